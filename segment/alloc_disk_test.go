@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// diskBench is a store in a real folder with one log that takes large batches.
+// diskBench is a store in a real directory, with one log that receives large batches.
 type diskBench struct {
 	bench
 	driver *posix.Driver
@@ -57,7 +57,7 @@ func newDiskBench(t *testing.T, o LogOptions, stateBytes int64) *diskBench {
 	return b
 }
 
-// turn goes on until nothing is in flight.
+// turn runs the loop until no operation is in flight.
 func (b *diskBench) turn() {
 	b.r.clock.advance(1e6)
 	s := b.r.store
@@ -83,10 +83,10 @@ func (b *diskBench) turn() {
 	}
 }
 
-// What a partition costs beside its produce requests: a state file for each
-// Options.StateBytes puts nothing on the heap, and the end of a segment, the next one and
-// the removal of the oldest a few objects for each LogOptions.SegmentBytes, by default
-// some four thousand requests of 256 KB: ten as it is shipped, eleven with the race detector.
+// Checks a partition's allocations outside produce requests. Writing a state file, once per
+// Options.StateBytes, allocates nothing. Rolling a segment and removing the oldest, once per
+// LogOptions.SegmentBytes (by default about 4,000 requests of 256 KB), allocates ten objects, or
+// eleven with the race detector.
 func TestStatesAndRollsAllocate(t *testing.T) {
 	long(t)
 	if runtime.GOOS != "linux" {

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// nullDisk ends every operation at once and stores nothing, so that what is
-// measured is the engine's own work.
+// nullDisk completes every operation immediately and stores nothing, so that only the engine's own
+// work is measured.
 type nullDisk struct {
 	ops   []*core.DiskOp
 	files core.FileID
@@ -27,8 +27,8 @@ func (d *nullDisk) Submit(op *core.DiskOp) bool {
 	return true
 }
 
-// reap ends what is in flight. An owner may submit an operation again from
-// within its completion, so the list is taken first.
+// reap completes the operations in flight. An owner may resubmit an operation from its completion
+// callback, so the list is detached first.
 func (d *nullDisk) reap(spare []*core.DiskOp) []*core.DiskOp {
 	ended := d.ops
 	d.ops = spare[:0]
@@ -38,7 +38,7 @@ func (d *nullDisk) reap(spare []*core.DiskOp) []*core.DiskOp {
 	return ended
 }
 
-// poolSlabs gives slabs out again.
+// poolSlabs reuses released slabs.
 type poolSlabs struct {
 	free map[int][]*core.Slab
 }
@@ -152,7 +152,7 @@ func TestAppendFlushAllocates(t *testing.T) {
 				b.turn()
 			}
 			for range c.turns {
-				// until each journal file has been used again and nothing grows any more
+				// Warm up until every journal file has been reused and no buffer grows anymore.
 				turn()
 			}
 			recycles, indexed := b.r.store.stats.JournalRecycles, b.r.store.stats.SegmentWrites

@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// burstRig has a none log that is as far ahead as it may be, and another log.
+// burstRig returns a rig with two logs, one of which has durability none and is as far ahead of the
+// disk as the burst limit allows.
 func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead, other *rigOwner) {
 	r = newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityNone
@@ -25,7 +26,7 @@ func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead,
 	return r, owners[0], owners[1]
 }
 
-// A burst at its bound has neither the cache nor the journal to itself.
+// A burst that has reached its limit does not monopolize the cache or the journal.
 func TestSyncBatchPassesBurst(t *testing.T) {
 	r, _, other := burstRig(t, 10<<10, nil)
 	for range 4 {
@@ -40,7 +41,7 @@ func TestSyncBatchPassesBurst(t *testing.T) {
 
 func TestEvictionLooksBehindBurst(t *testing.T) {
 	r, ahead, other := burstRig(t, 250<<10, nil)
-	ahead.log.writing.retryAt = r.clock.mono + 1 // its writes take long
+	ahead.log.writing.retryAt = r.clock.mono + 1 // simulate slow writes
 	for i := range 40 {
 		if err := other.tryAppend(1, 250<<10, core.DurabilitySync); err != nil {
 			t.Fatalf("batch %d: %v", i, err)
@@ -49,7 +50,8 @@ func TestEvictionLooksBehindBurst(t *testing.T) {
 	}
 }
 
-// The journal is full for as long as a slow disk takes to write what it holds to the segment.
+// Shutdown completes even though the journal stays full until a slow disk has flushed its contents
+// to the segment.
 func TestStopWritesBurstToSlowDisk(t *testing.T) {
 	r, ahead, _ := burstRig(t, 10<<10, func(o *rigOptions) {
 		o.driver.LatencyMin, o.driver.LatencyMax = 2, 2

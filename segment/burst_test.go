@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// scarceSlabs come from a home that is running out.
+// scarceSlabs allocates from a pool that is low on memory.
 type scarceSlabs struct{ core.HeapSlabs }
 
 func (s scarceSlabs) Get(n int) *core.Slab {
@@ -14,8 +14,8 @@ func (s scarceSlabs) Get(n int) *core.Slab {
 }
 func (scarceSlabs) Scarce() bool { return true }
 
-// A none topic runs ahead of a disk that does nothing, up to the first of its bounds. It takes
-// nothing from other topics, and a stop writes it all.
+// A topic with durability none runs ahead of a stalled disk until it hits one of its limits. It
+// does not starve other topics, and shutdown writes all of its data.
 func TestBurstIsBounded(t *testing.T) {
 	const cache, burst, batch = 2 << 20, 40 << 20, 250 << 10
 	for name, c := range map[string]struct {
@@ -69,14 +69,14 @@ func TestBurstIsBounded(t *testing.T) {
 	}
 }
 
-// burstRun is a producer that would send a batch each millisecond, to a disk with a pace.
+// burstRun simulates a producer that tries to send one batch per millisecond to a slow disk.
 type burstRun struct {
 	*rigOwner
 	steps int
 }
 
-// run lets milliseconds pass, with a turn of the disk in every so many of them or none. It returns
-// the longest time for which no batch was taken.
+// run simulates a number of milliseconds and lets the disk make progress at the given interval, or
+// never. It returns the longest time during which no batch was accepted.
 func (b *burstRun) run(millis, turnEvery int) (longest int) {
 	r, waited := b.rig, 0
 	for range millis {
@@ -93,8 +93,8 @@ func (b *burstRun) run(millis, turnEvery int) (longest int) {
 	return longest
 }
 
-// The bound of a burst follows the disk's speed. When it falls, producers go slower and do not
-// stop.
+// The burst limit tracks the disk's throughput. When it drops, producers slow down but do not
+// stall.
 func TestBurstSlowsProducersEvenly(t *testing.T) {
 	long(t)
 	const burstMillis, fast, slow = 500, 12, 60
@@ -106,7 +106,7 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 		})
 		b := &burstRun{rigOwner: r.serve(1)[0]}
 		b.append(1, 100)
-		// a disk that once was much faster says nothing of now
+		// Throughput in the distant past must not affect the current limit.
 		r.store.stats.SegmentBytes += 1 << 40
 		for range 60 {
 			r.tick(burstMillis * 1e6)
@@ -139,7 +139,7 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 	}
 }
 
-// Producers that have paused do not come back with all that they could have sent meanwhile.
+// A producer that pauses does not accumulate credit for everything it could have sent meanwhile.
 func TestBurstSavesLittleCredit(t *testing.T) {
 	s := &environment{mono: 1e9, options: Options{BurstNanos: 5e9}}
 	s.stats.SegmentBytes = 1 << 30
@@ -192,7 +192,7 @@ func TestIdleNoneLogIsSyncedAndRests(t *testing.T) {
 	}
 }
 
-// The cache wants its memory back all the time during a burst.
+// Constant cache pressure during a burst does not cause an fsync after every chain of writes.
 func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability, o.log.FlushBytes, o.log.SegmentBytes = core.DurabilityNone, 8<<20, 1<<30
@@ -213,8 +213,8 @@ func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 	}
 }
 
-// What a burst has handed to a slow disk must not fill a small cache, which would hold up all other
-// logs. A few turns after a sync are needed to give up what that has sealed.
+// A burst's writes in flight to a slow disk must not fill a small cache and block all other logs.
+// After an fsync, it takes a few turns to evict the chunks that it sealed.
 func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 	long(t)
 	const turns, diskEvery = 400, 30
@@ -233,7 +233,7 @@ func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 		r.clock.advance(1e6)
 		r.store.Flush(r.clock.mono)
 		for _, o := range owners[1:] {
-			_ = o.tryAppend(1, 250<<10, core.DurabilityNone) // they are meant to be slowed
+			_ = o.tryAppend(1, 250<<10, core.DurabilityNone) // throttling is expected
 		}
 		if owners[0].tryAppend(1, 100, core.DurabilitySync) != nil {
 			refused++

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// Open tails of quiet partitions cannot be given up and are older than what a busy
-// partition writes. However many there are, the cache keeps to its budget.
+// The open tails of quiet partitions cannot be evicted and are older than a busy partition's data.
+// The cache stays within its budget no matter how many there are.
 func TestCacheSeesPastQuietPartitions(t *testing.T) {
 	const quiet, budget = 3 * evictScanMax, 16 << 20
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
@@ -34,7 +34,8 @@ func TestCacheSeesPastQuietPartitions(t *testing.T) {
 	}
 }
 
-// While nobody reads, little of the budget is used; with the first read all of it is.
+// The cache uses little of its budget while there are no readers, and all of it after the first
+// read.
 func TestCacheGrowsForReaders(t *testing.T) {
 	long(t)
 	const budget, batch = 4 * idleCacheBytes, 250 << 10
@@ -64,7 +65,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 	}
 }
 
-// Batches that have to wait for their segment do not keep those of others in memory.
+// Batches that are waiting for a segment write do not prevent the eviction of other logs' batches.
 func TestCacheIsShedBehindWhatWaits(t *testing.T) {
 	long(t)
 	const batch = 250 << 10
@@ -101,9 +102,8 @@ func TestCacheIsShedBehindWhatWaits(t *testing.T) {
 	}
 }
 
-// The memory of open tails counts: when those of many quiet partitions take more
-// than the budget, some go to their segments long before the partitions are idle,
-// and what is counted is what is held.
+// Open tails count against the cache budget. When many quiet partitions exceed it, some tails are
+// flushed long before the partitions become idle, and the accounting matches the memory in use.
 func TestCacheBoundsOpenTails(t *testing.T) {
 	const partitions, budget = 600, 1 << 20
 	slabs := &heldSlabs{}
@@ -129,7 +129,7 @@ func TestCacheBoundsOpenTails(t *testing.T) {
 	if got := r.store.Stats().CacheBytes; got > budget {
 		t.Errorf("%d bytes are counted, the budget is %d", got, budget)
 	}
-	// Groups of the journal hold slabs of their own.
+	// Journal groups have their own slabs.
 	if held := slabs.bytes - slabs.journal(r); held > budget+budget/4 {
 		t.Errorf("%d bytes are held, the budget is %d", held, budget)
 	}
@@ -145,7 +145,7 @@ func TestCacheBoundsOpenTails(t *testing.T) {
 	t.Logf("%d appends were refused, %d bytes at most", refused, slabs.most)
 }
 
-// heldSlabs counts the bytes of the slabs that are out.
+// heldSlabs counts the bytes of the slabs in use.
 type heldSlabs struct{ bytes, most int64 }
 
 func (h *heldSlabs) Get(n int) *core.Slab {

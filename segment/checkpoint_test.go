@@ -23,13 +23,13 @@ func (r *rig) recycleAll(driver *rigOwner) {
 	r.settle()
 }
 
-// staleRig is a log whose failed segment still holds frames behind its durable
-// point, with higher indexes than any frame of the generation that came after.
+// staleRig returns a log whose failed segment still contains frames after its durable point, with
+// higher indexes than any frame of the next generation.
 func staleRig(t *testing.T) (r *rig, o, driver *rigOwner) {
 	r = newRig(t, nil)
 	owners := r.serve(16, 17)
 	o = owners[0]
-	o.append(1, 100<<10) // makes the segment
+	o.append(1, 100<<10) // creates the segment
 	r.settle()
 	o.append(1, 100<<10)
 	r.settle()
@@ -46,8 +46,8 @@ func staleRig(t *testing.T) (r *rig, o, driver *rigOwner) {
 	return r, o, owners[1]
 }
 
-// staysDiscarded kills, which keeps what no sync has seen, and requires the log to
-// come back as it was.
+// staysDiscarded kills the process, which preserves unsynced writes, and checks that the log
+// recovers unchanged.
 func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 	t.Helper()
 	if len(o.log.segments) != 1 {
@@ -63,24 +63,23 @@ func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 	got.check(0)
 }
 
-// Frames of a lower generation are discarded from where the next one begins, also
-// those that no frame of it stands beside: its record says so.
+// A generation record discards all older frames from the index where the new generation begins,
+// including those that no new frame replaces.
 func TestGenerationRecordDiscardsWhatNoFrameReplaces(t *testing.T) {
 	r, o, _ := staleRig(t)
 	staysDiscarded(t, r, o)
 }
 
-// The checkpoint repeats a partition's generation and where it begins: what was
-// discarded stays so when the journal file that held the generation's record has
-// been recycled.
+// The checkpoint carries a partition's generation and its first index, so discarded frames stay
+// discarded after the journal file with the generation record is recycled.
 func TestCheckpointRepeatsTheGeneration(t *testing.T) {
 	r, o, driver := staleRig(t)
 	r.recycleAll(driver)
 	staysDiscarded(t, r, o)
 }
 
-// The checkpoint repeats what is known durable: when the last frames of a segment
-// are corrupted after its journal files were recycled, that is corruption and not a torn tail.
+// The checkpoint carries the durable point. If a segment's last frames are corrupted after their
+// journal files were recycled, recovery reports corruption, not a torn tail.
 func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -111,8 +110,8 @@ func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 	}
 }
 
-// A file is free only when the checkpoint that replaces it is durable, also while no
-// topic asks for a sync.
+// A journal file is freed only after the checkpoint that replaces it is durable, even if no topic
+// requests an fsync.
 func TestRecyclingWaitsForItsCheckpoint(t *testing.T) {
 	r, owners := batchRig(t, 16, 17)
 	quiet, driver := owners[0], owners[1]
@@ -127,7 +126,7 @@ func TestRecyclingWaitsForItsCheckpoint(t *testing.T) {
 		driver.append(2, 3000)
 		r.turn()
 		if r.store.journal.recycler.file != nil || r.store.journal.preparer.busy {
-			wait = 3 // and a little longer: what was in flight has happened then
+			wait = 3 // a few more turns, so that operations in flight complete
 		}
 		if wait == 0 {
 			continue

@@ -23,7 +23,7 @@ func compactedRig(t *testing.T, options LogOptions) (*rig, *rigOwner) {
 	return r, r.serve(16)[0]
 }
 
-// pass lets time go by in steps of a minute.
+// pass advances the clock one minute at a time.
 func (r *rig) pass(d time.Duration) {
 	for range d / time.Minute {
 		r.tick(int64(time.Minute))
@@ -74,7 +74,8 @@ func TestMinCompactionLag(t *testing.T) {
 	}
 }
 
-// An idle log is compacted by its deadline, drops a tombstone when its time is up, and then rests.
+// An idle log is compacted by its deadline, drops a tombstone once it expires, and then needs no
+// further passes.
 func TestMaxCompactionLagAndTombstoneRetention(t *testing.T) {
 	for _, retention := range []time.Duration{time.Hour, 30 * time.Hour} {
 		r, o := compactedRig(t, LogOptions{CompactLagMaxNanos: int64(time.Hour),
@@ -153,8 +154,8 @@ func TestUnlimitedSegmentTimeNeverRolls(t *testing.T) {
 	}
 }
 
-// A batch header can promise a later record than the batch has. The lookup then continues with the
-// next segments, although a compacted segment has a higher number than they do.
+// A batch header can claim a later timestamp than any of its records has. The lookup then continues
+// with the following segments, even though a compacted segment has a higher number than they do.
 func TestLookupContinuesAfterCompactedSegment(t *testing.T) {
 	r, o := compactedRig(t, LogOptions{CompactLagMinNanos: int64(time.Minute)})
 	o.appendTimed("early", []byte("value"), 1, 100)

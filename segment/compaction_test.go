@@ -80,8 +80,8 @@ func (o *rigOwner) keys() (last map[string]string, records int) {
 	return last, records
 }
 
-// TestStoreCompacts: a store with a compacted topic keeps the last value of each
-// key, while it serves and after each manner of ending.
+// A compacted topic keeps the latest value of each key, both while the store runs and after every
+// kind of shutdown or crash.
 func TestStoreCompacts(t *testing.T) {
 	for name, end := range map[string]func(r *rig){
 		"power cut":  func(r *rig) { r.crash(7, mem.CrashOptions{}) },
@@ -148,7 +148,7 @@ func TestStoreCompacts(t *testing.T) {
 	}
 }
 
-// A pass that a stop of the store ends is no failure of it.
+// A compaction pass interrupted by shutdown does not count as a failure.
 func TestStoppedCompactionIsNoFailure(t *testing.T) {
 	var out bytes.Buffer
 	r := newRig(t, func(o *rigOptions) {
@@ -177,8 +177,8 @@ func TestStoppedCompactionIsNoFailure(t *testing.T) {
 	}
 }
 
-// TestStoreCompactsAcrossCrashes ends the store at any turn of a pass and its
-// swaps: the last value of each key that was durable stays the last.
+// Crashes the store at any turn of a compaction pass and its swaps. The latest durable value of
+// each key must survive.
 func TestStoreCompactsAcrossCrashes(t *testing.T) {
 	long(t)
 	swapped := 0

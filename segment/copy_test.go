@@ -47,7 +47,8 @@ func (r *rigReplica) records() []byte {
 	return b
 }
 
-// behindTheStart is a leader, and a follower of three entries whose next one it has no more.
+// behindTheStart returns a leader and a follower with three entries. The leader has already trimmed
+// the entry that the follower needs next.
 func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
 	leader, follower = newReplica(t, smallSegments), newReplica(t, smallSegments)
 	leader.lead(1)
@@ -70,7 +71,8 @@ func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
 	return leader, follower
 }
 
-// Whenever the power goes, the log is whole: the old one or the copy, with its promise.
+// Installing a copy is atomic: after a power failure at any point, the replica has either the old
+// log or the copy, and keeps its promise.
 func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 	leader, r := behindTheStart(t)
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
@@ -92,7 +94,7 @@ func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 			t.Fatalf("cut %d: index %d, %+v, left %v", seed, f.log.index, f.log.Promise(), left)
 		}
 	}
-	// so that the power also goes between the removal of one folder and the renaming of the other
+	// Also lose power between removing the old directory and renaming the new one.
 	rename := &mem.Fault{Kind: core.DiskRename, Path: format.CopyDir(replicaID)}
 	r.fs.Inject(rename)
 	if err := r.copyFrom(leader, func() { r.pass(500e6); powerCut() }); err != nil {
@@ -151,7 +153,8 @@ func TestFollowerCompactsAndIsCopied(t *testing.T) {
 	r.verify()
 }
 
-// Only the leader looks at ages. A follower frees the same space, that of its last segment too.
+// Only the leader evaluates time-based retention. A follower frees the same space, including its
+// last segment.
 func TestFollowerRemovesWhatItsLeaderHasTrimmed(t *testing.T) {
 	aging := func(o *rigOptions) { smallSegments(o); o.log.RetentionNanos = 10e9 }
 	leader, r := newReplica(t, aging), newReplica(t, aging)
@@ -190,7 +193,7 @@ func (r *rigReplica) corrupt(offset core.Offset) {
 	}
 }
 
-// A copy has each record that one of the two logs had, and calls the others damaged.
+// A copy contains every record that was intact in either log, and marks the rest as corrupt.
 func TestCopyRepairsDamage(t *testing.T) {
 	leader, r := newReplica(t, smallSegments), newReplica(t, smallSegments)
 	leader.lead(1)

@@ -11,29 +11,29 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// corruption is something that happened to the bytes of one file of a data folder.
+// corruption describes a change to the bytes of one file in a data directory.
 type corruption struct {
-	file   uint16 // which of the files, in the order of their names
+	file   uint16 // index into the files, sorted by name
 	action uint8
 	at     uint32
 	bytes  []byte
 }
 
 const (
-	corruptReplace  = iota // the file is these bytes
-	corruptWrite           // these bytes stand at a position
-	corruptInsert          // what stood there comes after them
-	corruptTruncate        // the file ends at the position
-	corruptMove            // what stands at the position is what stands at another one
+	corruptReplace  = iota // replace the file with these bytes
+	corruptWrite           // overwrite at the position
+	corruptInsert          // insert at the position
+	corruptTruncate        // truncate at the position
+	corruptMove            // copy bytes from one position to another
 	corruptFlip            // one bit
-	corruptZero            // a run of zeros, as a device gives for what it lost
-	corruptSwap            // the file is another file of the folder
+	corruptZero            // a run of zeros, as a device returns for lost data
+	corruptSwap            // replace the file with another in the directory
 	corruptRemove
-	corruptSealed // these bytes stand at the position, and every checksum around them is made good
+	corruptSealed // overwrite, then recompute the enclosing checksums
 	corruptionActions
 )
 
-// filesBelow are the paths of all files, in order.
+// filesBelow returns the paths of all files, sorted.
 func filesBelow(fs core.FS, dir string) (all []string) {
 	entries, err := fs.List(dir)
 	if err != nil {
@@ -50,7 +50,7 @@ func filesBelow(fs core.FS, dir string) (all []string) {
 	return all
 }
 
-// apply does it to a folder, and returns the file's name and its bytes before and after.
+// apply corrupts a file in the directory and returns its name and its contents before and after.
 func (h *corruption) apply(t rigT, fs *mem.FS, files []string) (name string, before, after []byte) {
 	t.Helper()
 	name = files[int(h.file)%len(files)]
@@ -114,9 +114,8 @@ func (h *corruption) apply(t rigT, fs *mem.FS, files []string) (name string, bef
 	return name, before, b
 }
 
-// reseal makes the checksums good of every structure whose place in the file is told
-// by the bytes before they were corrupted. What is checked by nothing but a checksum then
-// reaches the code behind it.
+// reseal recomputes the checksum of every structure, locating each one from the original bytes.
+// This lets corrupt data get past checksum verification and reach the decoders.
 func reseal(b, before []byte) {
 	header, err := format.ParseFileHeader(before)
 	if err != nil || len(b) < format.FileHeaderBytes {
@@ -148,7 +147,7 @@ func reseal(b, before []byte) {
 	}
 }
 
-// resealFrames does so for frames that stand one after the other, with padding.
+// resealFrames recomputes the checksums of a sequence of padded frames.
 func resealFrames(b, before []byte) {
 	for at := 0; at+format.FrameHeaderBytes <= len(before); {
 		_, payload, err := format.ParseFrame(before[at:])
@@ -157,7 +156,7 @@ func resealFrames(b, before []byte) {
 			continue
 		}
 		in := b[at:]
-		// The length is what it was when nothing was written over it.
+		// The length is unchanged unless the corruption overwrote it.
 		if n := uint64(binary.BigEndian.Uint32(in[52:])); format.FrameHeaderBytes+n <= uint64(len(in)) {
 			binary.BigEndian.PutUint32(in[12:],
 				proto.CRC(in[format.FrameHeaderBytes:format.FrameHeaderBytes+n]))

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Whoever meets damage, in whatever order: the ranges of a log are ascending and without overlap,
-// and each is counted once. Readers go around the first range that they are told, so that one out
-// of order would be met again and again.
+// A log's corrupt ranges stay sorted and disjoint, and each is counted once, regardless of the
+// order of discovery. Readers skip the first range reported to them, so a range that is out of
+// order would be hit repeatedly.
 func TestDamageIsKeptInOrder(t *testing.T) {
 	r := newRig(t, nil)
 	l := r.serve(16)[0].log

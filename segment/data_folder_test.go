@@ -13,9 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// dataFolder is a sound data folder: meta/, one shard whose journal fills two
-// files, and one partition with two segments, a tail that only the journal holds,
-// indexes and states.
+// dataFolder is a healthy data directory: meta/, one shard whose journal fills two files, and one
+// partition with two segments, indexes, state files and a tail that exists only in the journal.
 type dataFolder struct {
 	files    *formattest.Folder
 	dir      string // the partition's

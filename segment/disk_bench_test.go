@@ -16,8 +16,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Appends against the real disk, durable before they count, as a shard drives
-// them: partitions take turns, each with a bounded number of batches in flight.
+// Benchmarks durable appends on a real disk as a shard issues them: partitions take turns, each
+// with a bounded number of batches in flight.
 func BenchmarkDiskSmall(b *testing.B)  { benchmarkDisk(b, 128, 1, 256, 16) }
 func BenchmarkDiskMedium(b *testing.B) { benchmarkDisk(b, 128, 1000, 256, 1) }
 func BenchmarkDiskLarge(b *testing.B)  { benchmarkDisk(b, 4, 1000, 256, 8) }

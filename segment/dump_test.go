@@ -95,7 +95,7 @@ func TestDumpWithoutHeader(t *testing.T) {
 	}
 }
 
-// TestDumpTornTail: what no mark calls durable is a torn tail, not damage.
+// Bad bytes that no write mark covers as durable are reported as a torn tail, not as corruption.
 func TestDumpTornTail(t *testing.T) {
 	d := newDataFolder(t)
 	name := d.stem(1) + format.LogExtension
@@ -138,7 +138,7 @@ func TestDumpJSONLines(t *testing.T) {
 	}
 }
 
-// TestDumpAnyBytes: every flip and every truncation is survived.
+// Dump handles every bit flip and every truncation without panicking.
 func TestDumpAnyBytes(t *testing.T) {
 	long(t)
 	d := newDataFolder(t)

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What a none topic wrote straight to its segment is synced when the journal goes on
-// in its next file, at the latest.
+// Direct segment writes of a topic with durability none are synced no later than the next journal
+// rotation.
 func TestNoneIsSyncedAtRotation(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityNone, FlushBytes: 1 << 40}
@@ -47,9 +47,8 @@ func TestNoneIsSyncedAtRotation(t *testing.T) {
 	}
 }
 
-// A segment ends durable before the next one begins, also when its topic syncs
-// seldom: what a power cut leaves of a log is a prefix, and only the last segment
-// can be torn.
+// A segment is synced before the next one starts, even if its topic rarely syncs. A power failure
+// therefore leaves a prefix of the log, and only the last segment can be torn.
 func TestSegmentEndsDurable(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40,
@@ -80,8 +79,8 @@ func TestSegmentEndsDurable(t *testing.T) {
 	}
 }
 
-// After a failed segment write what the journal holds of the log is synced there
-// and kept: a batch topic has acked it.
+// After a failed segment write, the log's frames in the journal are synced and kept, because a
+// topic with durability batch has already acked them.
 func TestFailedWriteKeepsJournaledFrames(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	o := owners[0]
@@ -107,8 +106,8 @@ func TestFailedWriteKeepsJournaledFrames(t *testing.T) {
 	o.check(0)
 }
 
-// A state is written only when the segment holds its point durably: until then its
-// frames are in the journal alone, and a start from it would miss them.
+// A state file is written only once the segment is durable up to the state's point. Until then the
+// frames exist only in the journal, and recovery from that state would miss them.
 func TestStateWaitsForItsFrames(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 4 << 10 })
 	o := r.serve(16)[0]
@@ -164,8 +163,8 @@ func TestStateWaitsForItsFrames(t *testing.T) {
 	}
 }
 
-// A segment whose age nobody knows is kept: after a start the frames before the
-// newest state have not been read, and only a verified frame tells an age.
+// Retention keeps a segment of unknown age. Startup does not read the frames before the newest
+// state, and only a verified frame can establish an age.
 func TestUnknownAgeKeepsASegment(t *testing.T) {
 	r, _ := stateRig(t)
 	r.kill(1)
@@ -173,7 +172,7 @@ func TestUnknownAgeKeepsASegment(t *testing.T) {
 	if o.log.segments[0].appendLast != 0 {
 		t.Fatal("the first segment's age is known; this test is about one whose is not")
 	}
-	r.workers.full = true // nobody has time to read its index
+	r.workers.full = true // no worker is free to load the index
 	lo := o.log.options
 	lo.RetentionNanos = 3600e9
 	r.store.SetOptions(o.log, lo)
@@ -200,13 +199,13 @@ func TestUnknownAgeKeepsASegment(t *testing.T) {
 	}
 }
 
-// A log that syncs seldom takes small frames without end: it asks for a sync before the
-// frames that are not durable reach their bound.
+// A log that rarely syncs can accept small frames indefinitely, because it requests an fsync before
+// it hits the limit on unsynced frames.
 func TestSmallFramesAskForASync(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch} {
 		r := newRig(t, func(o *rigOptions) {
 			o.log = LogOptions{Durability: level, FlushNanos: 1e18, FlushBytes: 1 << 40}
-			// its next file would sync them
+			// Avoid a journal rotation, which would sync the frames.
 			o.folder.JournalFileBytes, o.folder.JournalBytes = 64<<20, 256<<20
 		})
 		o := r.serve(16)[0]
@@ -220,7 +219,8 @@ func TestSmallFramesAskForASync(t *testing.T) {
 	}
 }
 
-// Where a turn brings more frames than fit, the refusal itself asks for the sync that makes room.
+// If one turn appends more frames than the limit allows, the rejected append triggers the fsync
+// that frees up space.
 func TestFullLogAsksForASync(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityNone, FlushNanos: 1e18, FlushBytes: 1 << 40}

@@ -13,9 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A direct frame whose sync failed is not acked: it is rolled back, the segment
-// ends, and what comes after has a higher term and generation. Frames of the
-// journal survive.
+// A direct frame whose fsync failed is rolled back, not acked. The segment is closed, and later
+// frames have a higher term and generation. Journaled frames survive.
 func TestFailedSegmentSyncRollsBack(t *testing.T) {
 	testFailedSegment(t, core.DiskSync)
 }
@@ -56,7 +55,7 @@ func testFailedSegment(t *testing.T, kind core.DiskOpKind) {
 	}
 	o.append(4, 100)
 	r.settle()
-	r.tick(2e9) // the rest after a failure
+	r.tick(2e9) // wait out the failure backoff
 	o.append(1, 90<<10)
 	r.settle()
 	if o.log.DurableOffset() != o.log.EndOffset() {
@@ -80,7 +79,7 @@ func testFailedSegment(t *testing.T, kind core.DiskOpKind) {
 	}
 }
 
-// While a log returns to its durable point nothing is accepted.
+// A log rejects appends while it rolls back to its durable point.
 func TestFailingLogAcceptsNothing(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -101,7 +100,7 @@ func TestFailingLogAcceptsNothing(t *testing.T) {
 	o.append(1, 10)
 }
 
-// A failed journal write or sync ends the process: nothing in doubt is acked.
+// A failed journal write or fsync is fatal, so no write with an unknown outcome is acked.
 func TestFailedJournalEnds(t *testing.T) {
 	for _, kind := range []core.DiskOpKind{core.DiskWrite, core.DiskSync} {
 		r := newRig(t, nil)
@@ -125,8 +124,8 @@ func TestFailedJournalEnds(t *testing.T) {
 	}
 }
 
-// A full disk: appends are refused, what was acked is readable, the log accepts
-// again when space has returned.
+// On a full disk, appends are rejected and acked records stay readable. Appends resume once space
+// is freed.
 func TestFullDiskRecovers(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.FreeBytesLow, o.store.FreeBytesHigh = 2<<20, 3<<20
@@ -159,7 +158,7 @@ func TestFullDiskRecovers(t *testing.T) {
 	if o.log.StartOffset() != 1 {
 		t.Fatalf("the log starts at %d after the trim", o.log.StartOffset())
 	}
-	// Also when started while full.
+	// The same applies when the store starts on a full disk.
 	r.crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	total, free, _ = r.fs.Space()
 	r.fs.SetCapacity(total - free + 64<<10)
@@ -184,7 +183,7 @@ func TestFullDiskRecovers(t *testing.T) {
 	o.check(o.log.StartOffset())
 }
 
-// A read error costs its own range, and only while it lasts.
+// A read error affects only its own offset range, and only while it persists.
 func TestReadErrorIsItsRange(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
@@ -206,8 +205,8 @@ func TestReadErrorIsItsRange(t *testing.T) {
 	o.check(0)
 }
 
-// A segment write that fails under a state on its way takes the state with it. The
-// next one is taken later, and a clean stop does not wait for the lost one.
+// A failed segment write also discards the pending state that depends on it. A new state is taken
+// later, and a clean shutdown does not wait for the lost one.
 func TestFailureTakesTheStateWithIt(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 1 << 10 })
 	o := r.serve(1)[0]
@@ -231,8 +230,8 @@ func TestFailureTakesTheStateWithIt(t *testing.T) {
 	r.stop()
 }
 
-// A state that cannot be written is tried again and again, and told once; it is told anew when one
-// has been written since.
+// A failed state write is retried but logged only once. It is logged again if it recurs after a
+// successful write.
 func TestStateFailureIsToldOnce(t *testing.T) {
 	var out bytes.Buffer
 	r := newRig(t, func(o *rigOptions) {
@@ -260,9 +259,9 @@ func TestStateFailureIsToldOnce(t *testing.T) {
 	}
 }
 
-// An extent that cannot be had, as on a full disk, and a file that cannot be opened leave no hole
-// in the segment, no frame in it twice and nothing in its index that is not there: what is durable
-// is read from the disk, at once, after the disk has recovered, and after a power cut.
+// A failed preallocation (as on a full disk) or a failed open leaves no hole, duplicate frame or
+// dangling index entry in the segment. Durable records are readable from disk immediately, after
+// the disk recovers, and after a power failure.
 func TestFailedChainLeavesNoHole(t *testing.T) {
 	long(t)
 	for _, kind := range []core.DiskOpKind{core.DiskAllocate, core.DiskOpen} {
@@ -285,7 +284,7 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 	owners := r.serve(16, 17)
 	o := owners[0]
 	put := func() error { return o.tryAppend(1, size, level) }
-	for o.log.EndOffset() < 8 { // the segment is there, with frames that are not synced in it
+	for o.log.EndOffset() < 8 { // the segment exists and has unsynced frames
 		if err := put(); err != nil {
 			t.Fatal(err)
 		}
@@ -296,7 +295,7 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 		err = core.ErrDiskFull
 	}
 	if kind == core.DiskOpen {
-		for o.log.active().file != 0 { // another log's takes its place
+		for o.log.active().file != 0 { // until another log's file evicts it
 			owners[1].append(1, 100<<10)
 			r.settle()
 		}
@@ -311,7 +310,7 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 	}
 	o.check(0)
 	for range 6 {
-		r.tick(2e9) // the rest after a failure
+		r.tick(2e9) // wait out the failure backoff
 		if err := put(); err != nil && !errors.Is(err, core.ErrDiskFull) {
 			t.Fatal(err)
 		}
@@ -343,9 +342,8 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 	}
 }
 
-// While the disk stays full, every try to write a segment fails before anything was
-// written. The segment goes on where it ended, without a hole, and the term is not
-// raised with each try: nothing was lost.
+// While the disk is full, every segment write fails before it writes anything. The segment later
+// continues without a hole, and the retries do not bump the term, because nothing was lost.
 func TestFullDiskLeavesNoHoles(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 8 << 20 })
 	o := r.serve(16)[0]
@@ -357,7 +355,7 @@ func TestFullDiskLeavesNoHoles(t *testing.T) {
 	}
 	g := o.log.active()
 	position, segments := g.position, len(o.log.segments)
-	o.append(1, 40<<10) // goes through the journal, and to its segment when that is asked for
+	o.append(1, 40<<10) // journaled; reaches the segment when a flush is requested
 	r.settle()
 	term := o.log.Term()
 	full := r.fs.Inject(&mem.Fault{Kind: core.DiskAllocate, Path: "topics*", Count: -1,
@@ -394,12 +392,12 @@ func TestFullDiskLeavesNoHoles(t *testing.T) {
 	o.check(0)
 }
 
-// What stands behind the durable point of a failed segment is never read again,
-// although the disk may well hold it: other frames have its offsets.
+// Data after a failed segment's durable point is never read again, even if it is on disk, because
+// its offsets have been reused.
 func TestFailedSegmentIsReadUpToItsDurablePoint(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
-	o.append(1, 100<<10) // makes the segment
+	o.append(1, 100<<10) // creates the segment
 	r.settle()
 	o.append(1, 100<<10)
 	r.settle()
@@ -409,7 +407,7 @@ func TestFailedSegmentIsReadUpToItsDurablePoint(t *testing.T) {
 		o.append(1, 70<<10)
 	}
 	r.until("the roll back", func() bool { return len(o.rolled) == 1 })
-	// What was given up is not of the log's size any more, by which retention goes.
+	// Discarded frames no longer count toward the log size that retention uses.
 	if size := o.log.SizeBytes(); size != durable {
 		t.Fatalf("the log holds %d bytes after the roll back, %d are durable", size, durable)
 	}

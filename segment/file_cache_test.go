@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// Without descriptors nothing fails and nothing is taken back: idle files are given up, writes and
-// reads are tried again later, and the files come back with the descriptors.
+// Running out of file descriptors causes no failure or rollback. Idle files are closed, reads and
+// writes are retried, and files are reopened once descriptors are available.
 func TestNoDescriptorsLeft(t *testing.T) {
 	for _, kind := range []core.DiskOpKind{core.DiskOpen, core.DiskCreate} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 				r.store.files.enforceLimit()
 				r.settle()
 			}
-			for _, o := range owners { // what waits is bounded: the last ones are refused
+			for _, o := range owners { // the backlog is bounded, so the last appends are rejected
 				if err := o.tryAppend(1, 100<<10, core.DurabilitySync); err != nil &&
 					!errors.Is(err, ErrStoreBusy) {
 					t.Fatal(err)

@@ -29,10 +29,9 @@ func everyFile(t *testing.T, fs *mem.FS, dir string, found map[string]int64) {
 	}
 }
 
-// A flipped bit anywhere, in a header, a checksum or a body of any kind of file, is
-// never served as a record: what a reader gets is what was appended, or the range
-// that is damaged. What lies before and behind stays readable, nothing that was
-// acked is cut or used again, and the start succeeds.
+// A bit flip in a header, checksum or body of any kind of file is never served as a record: a
+// reader gets either the appended data or a corrupt range. Records before and after the range stay
+// readable, no acked offset is truncated or reused, and startup succeeds.
 func TestFlipAnywhere(t *testing.T) {
 	long(t)
 	r := newRig(t, func(o *rigOptions) {
@@ -85,8 +84,8 @@ func namesSorted(files map[string]int64) (names []string) {
 	return names
 }
 
-// flipPlaces are the places of a file to flip: in its header and its checksums, and
-// behind that ever further apart where something is written.
+// flipPlaces returns the positions to flip in a file: its header, its checksums, and then
+// increasingly distant positions in the written data.
 func flipPlaces(fs *mem.FS, t *testing.T, name string) (places []int64) {
 	raw := (&rig{t: t, fs: fs}).readAll(name)
 	if path.Ext(name) == ".jnl" && format.AllZero(raw[format.FileHeaderBytes:]) {

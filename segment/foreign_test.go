@@ -39,7 +39,7 @@ func (r *rig) addFile(name string, b []byte) {
 	}
 }
 
-// editHeader changes the header of a file and seals it anew.
+// editHeader changes a file's header and recomputes its checksum.
 func (r *rig) editHeader(name string, edit func(*format.FileHeader)) {
 	r.t.Helper()
 	h, err := format.ParseFileHeader(r.readAll(name))
@@ -56,8 +56,8 @@ func segmentPath(id core.PartitionID, base core.Offset, number core.SegmentNumbe
 	return path.Join(rigIdentity(id).dir(), format.SegmentName(base, number)+format.LogExtension)
 }
 
-// refusesByName requires partition 16 to be refused with a file's name and a reason,
-// whatever else is read of the folder to be as it was, and partition 17 to go on.
+// refusesByName checks that partition 16 fails to open with an error that gives the file name and a
+// reason, that the rest of the directory is unchanged, and that partition 17 still works.
 func refusesByName(t *testing.T, r *rig, what, name, reason string) {
 	t.Helper()
 	before := r.readAll(name)
@@ -80,8 +80,8 @@ func refusesByName(t *testing.T, r *rig, what, name, reason string) {
 	}
 }
 
-// A file that belongs elsewhere makes its partition refuse service and name it. It
-// is never merged and never removed, and the other partitions go on.
+// A file that belongs elsewhere makes its partition fail to open, with an error that names the
+// file. The file is never merged or removed, and other partitions keep working.
 func TestForeignFilesAreRefusedByName(t *testing.T) {
 	r := foreignRig(t)
 	second := segmentPath(16, 1, 2)
@@ -121,7 +121,7 @@ func TestForeignFilesAreRefusedByName(t *testing.T) {
 	}
 }
 
-// branchAfter is the rig started on its disk after a change, killed before it.
+// branchAfter kills the store, modifies its disk, and returns a rig restarted on the result.
 func (r *rig) branchAfter(do func(*rig)) *rig {
 	r.t.Helper()
 	c := *r
@@ -155,8 +155,8 @@ func TestOverlappingSegmentsAreRefusedByName(t *testing.T) {
 	}
 }
 
-// A journal file that belongs elsewhere stops the start and is named: nobody knows
-// whose votes and records it holds.
+// A foreign journal file fails startup with an error that names it, because there is no way to know
+// whose votes and records it contains.
 func TestForeignJournalIsRefusedByName(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
@@ -182,10 +182,9 @@ func TestForeignJournalIsRefusedByName(t *testing.T) {
 	}
 }
 
-// A record may hold the bytes of a whole journal group, made to follow the last one
-// of the journal. When the group that carries it is torn, recovery looks into it,
-// block by block, for the next one: only the file's own salt tells the forged group
-// from a real one, and clients never learn that.
+// A record's value may contain a forged journal group that appears to follow the journal's last
+// one. If the enclosing group is torn, recovery scans it block by block for the next group. Only
+// the file's salt, which clients never see, distinguishes the forgery from a real group.
 func TestForgedGroupIsNotReplayed(t *testing.T) {
 	marker := []byte(strings.Repeat("marker", 4))
 	run := func(value []byte) (*rig, int64, int64) {
@@ -208,7 +207,7 @@ func TestForgedGroupIsNotReplayed(t *testing.T) {
 	if in < group {
 		t.Fatalf("the record is at %d, its group at %d", in, group)
 	}
-	// What stands on the file's next boundary inside the record is the forged group.
+	// The forged group starts at the first block boundary inside the record.
 	boundary := format.AlignUp(in + int64(len(marker)))
 	head, err := format.ParseGroupHeader(r.readAll(r.store.journal.current.path)[group:])
 	if err != nil {
@@ -249,8 +248,8 @@ func TestForgedGroupIsNotReplayed(t *testing.T) {
 	}
 }
 
-// A frame of a kind that this build does not know stops its own partition and names
-// the place, in the journal and in a segment; the others go on.
+// A frame of an unknown kind, in the journal or a segment, stops only its own partition, with an
+// error that gives its location.
 func TestUnknownFrameStopsItsPartition(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -307,7 +306,7 @@ func TestUnknownFrameStopsItsPartition(t *testing.T) {
 		if other.log.EndOffset() != 2 {
 			t.Errorf("%s: the other partition ends at %d", c.name, other.log.EndOffset())
 		}
-		// It is set aside for a build that knows it.
+		// The frame is set aside for a build that understands it.
 		if err := f.hold(); err != nil {
 			t.Fatal(err)
 		}

@@ -7,9 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// gapRig is a log on whose disk a frame is missing while a later one is there: the
-// first was on its way to the segment when the power was cut, the second stood
-// synced in the journal. Neither was acked.
+// gapRig returns a log with a gap on disk. When power was lost, one frame was in flight to the
+// segment and a later one was already synced in the journal. Neither was acked.
 func gapRig(t *testing.T) (*rig, *rigOwner) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -32,8 +31,8 @@ func gapRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// Above the durable point a log is cut at its first gap, and the valid frames
-// beyond it with it; that is counted, and is no damage.
+// Above the durable point, recovery truncates a log at its first gap, dropping any valid frames
+// after it. This is counted, but is not corruption.
 func TestFramesBeyondAGapAreCut(t *testing.T) {
 	r, o := gapRig(t)
 	if o.log.EndOffset() != 1 {
@@ -51,8 +50,8 @@ func TestFramesBeyondAGapAreCut(t *testing.T) {
 	o.check(0)
 }
 
-// What a start cut stays cut: the frames that come after have the same indexes and
-// a higher generation, and the old ones are discarded at every later start.
+// Frames truncated by recovery never come back. New frames reuse their indexes with a higher
+// generation, so every later recovery discards the old ones.
 func TestGenerationRisesAtAnUncleanStart(t *testing.T) {
 	r, o := gapRig(t)
 	generation := o.log.Generation()

@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// heldRig is a store of which partition 17 has acknowledged records that the journal
-// alone holds, a trim and a second term, and which has ended.
+// heldRig returns a store that is no longer running, in which partition 17 has a trim, a second
+// term, and acked records that exist only in the journal.
 func heldRig(t *testing.T) (r *rig, want []rigBatch) {
 	r = newRig(t, nil)
 	for _, o := range r.serve(16, 17) {
@@ -41,7 +41,7 @@ func heldRig(t *testing.T) (r *rig, want []rigBatch) {
 	return r, o.history
 }
 
-// verifyHeld has the offline tools find in the folder everything that belongs there.
+// verifyHeld checks that the offline tools find all the expected data in the directory.
 func (r *rig) verifyHeld(message string) {
 	r.t.Helper()
 	r.fs.ClearFaults()
@@ -58,13 +58,13 @@ func (r *rig) verifyHeld(message string) {
 	}
 }
 
-// hold ends a start, as a shard does.
+// hold finishes startup as a shard does, setting aside the frames of unopened partitions.
 func (r *rig) hold() error {
 	known := func(core.PartitionID) bool { return true }
 	return errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known))
 }
 
-// held are the files that are set aside.
+// held returns the files that were set aside.
 func (r *rig) held() (names []string) {
 	entries, err := r.fs.List(format.HeldDir)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r *rig) held() (names []string) {
 	return names
 }
 
-// checkHeld opens partition 17 and wants back what was acknowledged.
+// checkHeld opens partition 17 and checks that it has every acked record.
 func (r *rig) checkHeld(want []rigBatch) {
 	r.t.Helper()
 	o := r.open(17)
@@ -92,9 +92,8 @@ func (r *rig) checkHeld(want []rigBatch) {
 	}
 }
 
-// Whatever keeps a start from opening a partition, the others are served, the journal
-// is recycled, and nothing acknowledged of the partition is lost by that: the first
-// start that can open it has everything.
+// If a partition fails to open for any reason, the others are served and the journal is recycled
+// without losing its acked records. The first startup that can open it recovers all of them.
 func TestRefusedPartitionLosesNothing(t *testing.T) {
 	long(t)
 	own := rigIdentity(17).dir()
@@ -137,7 +136,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 			r.fs = r.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
 			restore := func() {}
-			for start := range 3 { // it stays so for some starts
+			for start := range 3 { // across several restarts
 				restore = c.spoil(r)
 				r.start()
 				if _, err := r.tryOpen(17); err == nil {
@@ -183,8 +182,8 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 	}
 }
 
-// A start that cannot set aside what it must does not begin to serve, and a power cut
-// at any step of it loses nothing.
+// Startup fails if it cannot set aside an unopened partition's frames, and a power failure at any
+// step loses nothing.
 func TestSettingAsideFailsAtEveryStep(t *testing.T) {
 	r, want := heldRig(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
@@ -223,8 +222,8 @@ func TestSettingAsideFailsAtEveryStep(t *testing.T) {
 	}
 }
 
-// What was set aside and is corrupted later is no reason to start without it: the partition
-// is refused by the file's name, the others are served, and the file stays.
+// A corrupt held file is not ignored. Its partition fails to open with an error that names the
+// file, the other partitions are served, and the file is kept.
 func TestHurtHeldFileIsRefusedByName(t *testing.T) {
 	long(t)
 	r, want := heldRig(t)
@@ -260,7 +259,7 @@ func TestHurtHeldFileIsRefusedByName(t *testing.T) {
 	}
 }
 
-// What was set aside of a partition goes with its topic.
+// A partition's held files are deleted with its topic.
 func TestHeldFilesOfDeletedPartitionsGo(t *testing.T) {
 	r, _ := heldRig(t)
 	r.fs = r.fs.Kill(1)
@@ -284,7 +283,7 @@ func TestHeldFilesOfDeletedPartitionsGo(t *testing.T) {
 	}
 }
 
-// An error of the disk that passes does not cost the partition its service.
+// A transient disk error does not keep a partition from opening.
 func TestOpeningIsTriedAgainWhenTheDiskFails(t *testing.T) {
 	r, want := heldRig(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
@@ -299,8 +298,8 @@ func TestOpeningIsTriedAgainWhenTheDiskFails(t *testing.T) {
 	}
 }
 
-// A segment's end that the device does not give looks like one that was never written.
-// It may hold acknowledged records, so it is not cut.
+// An unreadable segment tail looks like one that was never written. It may hold acked records, so
+// it is not truncated.
 func TestUnreadableEndIsNotCut(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)
@@ -318,7 +317,7 @@ func TestUnreadableEndIsNotCut(t *testing.T) {
 	for at := range 8 * 12 {
 		good, bad := 5+10*(at/12), 1+5*(at%12)
 		c := r.branch(r.fs.Kill(0))
-		// the scan's first, so that it reads block by block
+		// Fail the scan's first read, so that it falls back to reading block by block.
 		c.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Skip: 1})
 		c.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Skip: good, Count: bad})
 		if o, err := c.tryOpen(16); err == nil && o.log.DurableOffset() < acked {

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A topic of ten thousand partitions is deleted while the workers are busy: each
-// folder's removal is done, and told, once they have room.
+// A topic with 10,000 partitions is deleted while the workers are busy. Each directory is removed,
+// and the removal reported, once a worker is free.
 func TestJobsWaitForWorkers(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve()

@@ -10,12 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// movingFS is a file system on which only a file that was told so while it was empty
-// stays where it is.
+// movingFS is a copy-on-write file system: a file is overwritten in place only if that was
+// requested while it was empty.
 type movingFS struct {
 	core.FS
 	stays  map[string]bool
-	always bool // no file stays
+	always bool // every file is copy-on-write
 }
 
 func (m *movingFS) OwnBlocks(path string) error {
@@ -39,8 +39,8 @@ func (m *movingFS) Rename(path, pathNew string) error {
 	return m.FS.Rename(path, pathNew)
 }
 
-// A journal that would take new space for what it writes over is replaced at the start by
-// one that does not, and nothing of it is lost.
+// Startup replaces a copy-on-write journal file with one that is overwritten in place, without
+// losing data.
 func TestJournalGetsItsOwnBlocks(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

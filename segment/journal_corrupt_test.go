@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 )
 
-// A journal file whose header and first group are both lost still tells of the
-// groups behind them: they are not forgotten as if the file were new.
+// A journal file that has lost both its header and its first group is not mistaken for a new file:
+// its later groups are still found.
 func TestJournalHeaderAndFirstGroupLost(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -31,8 +31,7 @@ func TestJournalHeaderAndFirstGroupLost(t *testing.T) {
 	}
 }
 
-// A free journal file holds nothing that anybody needs, and whatever length it is
-// found with is made whole again.
+// A free journal file holds no live data, so it is restored to full size whatever its length.
 func TestFreeJournalFileOfOddLength(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)

@@ -6,9 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Two groups were in flight when the power went: the first is gone, of the second
-// only the header is whole. The start cuts both. What is left of the second in the
-// file is no damage to any later start.
+// Two groups were in flight when power was lost: the first is gone, and only the second's header is
+// intact. Recovery truncates both, and later recoveries do not report the remains as corruption.
 func TestCutGroupIsNoDamageLater(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
 	o := r.serve(16)[0]

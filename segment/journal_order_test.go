@@ -51,8 +51,8 @@ func TestSyncGroupsWaitForUnsyncedOnes(t *testing.T) {
 	r.until("the ack", func() bool { return o.log.DurableOffset() == o.log.EndOffset() })
 }
 
-// While a sync is in flight the next group gathers, also one that needs no sync: it
-// would be called synced by a header that was written before it was.
+// While an fsync is in flight, the next group keeps accumulating, even if it needs no fsync.
+// Otherwise, a header written before that group could record it as synced.
 func TestNothingIsIssuedBesideASync(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	o, j := owners[0], r.store.journal
@@ -74,8 +74,8 @@ func TestNothingIsIssuedBesideASync(t *testing.T) {
 	r.until("the writes", func() bool { return o.log.WrittenOffset() == o.log.EndOffset() })
 }
 
-// The disk does not wait while the acks of a group are made: what has gathered behind
-// it is issued first. That stays after it in the journal, and says that it is synced.
+// The next group is issued before the current group's acks are sent, so that the disk does not sit
+// idle. It follows the current group in the journal and records it as synced.
 func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	o, j := owners[0], r.store.journal
@@ -100,9 +100,8 @@ func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
 	}
 }
 
-// The journal goes on in the next file only when the one before is synced: else a
-// group there would be acked as durable, and those before it, which it follows,
-// would be lost in a power cut.
+// The journal rotates only after the current file is synced. Otherwise, a group in the new file
+// could be acked as durable while a power failure could still lose its predecessors.
 func TestJournalRollSyncsTheFileBefore(t *testing.T) {
 	r, owners := batchRig(t, 16, 17)
 	plain, acked := owners[0], owners[1]
@@ -135,9 +134,9 @@ func TestJournalRollSyncsTheFileBefore(t *testing.T) {
 	}
 }
 
-// Of two unsynced groups in flight the later one may end first. Replay stops at the
-// first gap, so nothing of it counts before the earlier one has ended: a batch that
-// was called written survives kill -9.
+// Two unsynced groups in flight may complete out of order. Replay stops at the first gap, so the
+// later one does not count until the earlier one completes: a batch reported as written must
+// survive kill -9.
 func TestJournalGroupsCountInOrder(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
 	owners := r.serve(16, 17)

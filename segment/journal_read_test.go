@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A journal that a start is not given for a moment is not a torn one: nothing is cut and nothing
-// written over, and the next start finds everything that was acknowledged.
+// A transient read error in the journal at startup is not a torn write. Nothing is truncated or
+// overwritten, and the next startup recovers every acked record.
 func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
 	long(t)
 	refused := 0
@@ -24,14 +24,13 @@ func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
 		}
 		history, end := o.history, o.log.DurableOffset()
 		r.fs = r.fs.Kill(1)
-		// What a read did not give is asked for again block by block, so that many blocks are not
-		// given.
+		// A failed read is retried block by block, so the fault has to hit many blocks.
 		r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "*.jnl", Skip: skip, Count: count})
 		err := r.tryStart()
 		if err != nil && !errors.Is(err, format.ErrUnreadable) {
 			t.Fatalf("read %d: %v", skip, err)
 		}
-		if err == nil { // or it is the partition that says so, when its frames are read
+		if err == nil { // the error may surface later, when the partition reads its frames
 			o, err = r.tryOpen(16)
 		}
 		if err != nil {
@@ -42,7 +41,7 @@ func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
 		}
 		o.history = history
 		r.store.Start()
-		o.append(1, 300) // which may not write over what was not given
+		o.append(1, 300) // must not overwrite the unreadable data
 		r.settle()
 		if got := o.log.EndOffset(); got != end+1 || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("read %d: the log ends at %d with damage %v, %d was acknowledged before the last record",

@@ -7,9 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// The group that carries a file's last checkpoint entry takes a while to reach
-// the disk. The turns in between must not gather the entries again: when the file
-// has been recycled there is nothing left to gather from.
+// The group with a file's last checkpoint entry is slow to reach the disk. The turns in between
+// must not collect the entries again, because their source is gone once the file is recycled.
 func TestRecyclingWithASlowDisk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.driver.LatencyMin, o.driver.LatencyMax = 1, 6 })
 	owners := r.serve(1, 2, 3)
@@ -24,9 +23,8 @@ func TestRecyclingWithASlowDisk(t *testing.T) {
 	r.settle()
 }
 
-// A chunk whose frames were to be copied to the journal's head may be on its way
-// to the segment when the head is written. Its file is not free before the
-// segment has it.
+// A chunk that was due to be copied to the journal's head may already be in flight to the segment
+// when the head is written. Its journal file is not freed until the segment has the chunk.
 func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 20,
@@ -35,7 +33,7 @@ func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 	o, busy := owners[0], owners[1]
 	o.append(1, 200<<10)
 	r.store.logs.requestFlush(o.log, o.log.LastIndex())
-	r.settle() // its segment is there, so that large batches go to it alone
+	r.settle() // create the segment, so that large batches bypass the journal
 	o.append(1, 100)
 	k := &r.store.journal.recycler
 	for i := 0; !k.ready || k.file.number != 1; i++ {
@@ -49,7 +47,7 @@ func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 		t.Fatalf("durable %d, sealed %d: the frame is not to be copied", o.log.DurableOffset(),
 			o.log.sealed.Index)
 	}
-	// The next batches take the journaled one along to the segment, whose disk is slow.
+	// The next batches flush the journaled one to the segment, whose disk is slow.
 	slow := r.fs.Inject(&mem.Fault{Path: "topics/*", Action: mem.FaultDelay, Delay: 1000,
 		Count: -1})
 	o.append(1, 100)

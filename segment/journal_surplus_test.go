@@ -7,9 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// Each change of the shard count copies what is live to journals with room for twice as much. They
-// come back to their size: otherwise the next change finds more that is live, and makes them larger
-// again.
+// Each change of the shard count copies the live data to journals of twice that size. They must
+// shrink back afterward, or each change would find more live data and grow them further.
 func TestJournalComesBackToItsSize(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// A torn end may have whole groups behind it. The recovery that cuts there makes
-// them void; the next one must not take them for a sign that something is missing.
+// Intact groups may follow a torn one. The recovery that truncates there voids them, and the next
+// recovery must not treat them as evidence of lost data.
 func TestVoidGroupsAreNoDamage(t *testing.T) {
 	beyond := 0
 	for seed := range uint64(40) {
@@ -33,7 +33,7 @@ func TestVoidGroupsAreNoDamage(t *testing.T) {
 			t.Fatalf("seed %d: a torn end is called damage", seed)
 		}
 		if err := o.tryAppend(1, 100, core.DurabilitySync); err != nil {
-			// synced: now something calls groups synced that have higher sequences
+			// Once this append is synced, the journal records higher sequence numbers as synced.
 			t.Fatal(err)
 		}
 		r.settle()

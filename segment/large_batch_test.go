@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A batch above the largest size class goes the way of the others: acked when it is durable,
-// read from memory and from the disk, there after a power cut, and in its place among small ones.
+// A batch larger than the largest size class behaves like any other: it is acked when durable, is
+// readable from memory and disk, survives a power failure, and keeps its order among small batches.
 func TestLargestBatch(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -42,8 +42,7 @@ func (s *sizedSlabs) Get(n int) *core.Slab {
 	return s.HeapSlabs.Get(n)
 }
 
-// A read from the disk takes as much memory as the frame needs, and not as the largest there can
-// be.
+// A disk read allocates memory for the actual frame size, not for the maximum.
 func TestReadTakesWhatTheFrameNeeds(t *testing.T) {
 	slabs := &sizedSlabs{}
 	r := newRig(t, func(o *rigOptions) { o.slabs = slabs })

@@ -9,13 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// A change of the number of shards moves a damaged journal as it is: corruption stays corruption, by
-// name, what was acknowledged behind it stays where it is, and the start goes on. The journal that
-// it is moved to is whole, whatever the frames in it are, and must not be taken for proof that
-// nothing is missing.
+// Changing the shard count preserves a journal's corruption: it is still reported, acked records
+// after it keep their offsets, and startup succeeds. The new journal is well formed whatever frames
+// it holds, which must not be taken as proof that nothing was lost.
 func TestShardChangeKeepsDamage(t *testing.T) {
-	// In a frame's payload and in its header. More than a few bits, or the checksums would restore
-	// it.
+	// Corrupt a frame's payload and its header, by too many bits for the checksum to repair.
 	for _, at := range []int64{format.FrameHeaderBytes + 200, 40} {
 		for _, starts := range [][]int{{2, 1, 2}, {1, 2, 2, 1}} {
 			t.Run(fmt.Sprint(at, starts), func(t *testing.T) { moveDamage(t, at, starts) })

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A journal that cannot be read for a moment while the number of shards changes must not be moved
-// without what could not be read: the old one is removed after that.
+// A transient read error during a shard count change must not cause a partial copy of the journal,
+// because the old journal is deleted afterward.
 func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
 	refused := 0
 	for skip := range 24 {
@@ -25,7 +25,7 @@ func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
 			r.stop()
 		}
 		r.fs = r.fs.Kill(1)
-		// Twice: what a read did not give is asked for again block by block.
+		// Fail twice, because a failed read is retried block by block.
 		fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "*.jnl", Skip: skip, Count: 2})
 		r.options.folder.Shards, r.options.shard = 2, core.ShardOf(16, 2)
 		if err := r.tryStart(); err != nil {
@@ -38,7 +38,7 @@ func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
 		}
 		o, err := r.tryOpen(16)
 		if err != nil {
-			// the read that failed was this one: it is told, and nothing has been touched
+			// The fault hit this read. The error is reported and nothing was modified.
 			refused++
 			r.fs = r.fs.Kill(1)
 			r.start()

@@ -11,10 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A change of the list of journals that was cut between the copy and the file: the
-// file counts while it is whole, and the copy is made the same before the list is
-// used. Only so can the copy stand in for a file that is damaged later: it never
-// speaks of another time.
+// An update of the journal list is interrupted between writing the backup copy and the primary
+// file. An intact primary wins, and the copy is brought in line before the list is used. The two
+// never diverge, so the copy can replace a primary that is corrupted later.
 func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
@@ -55,8 +54,8 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	}
 }
 
-// With both of them damaged the start refuses and names the file: a folder whose
-// journals nobody can list is no fresh one.
+// If both the file and its copy are corrupt, startup fails and names the file. A directory without
+// a readable journal list must not be treated as new.
 func TestMetaWithoutAWholeCopyRefuses(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
@@ -73,8 +72,8 @@ func TestMetaWithoutAWholeCopyRefuses(t *testing.T) {
 	}
 }
 
-// On a full disk a start does without a copy that is missing or damaged: it says so,
-// and the next one with room writes it. One that is whole and differs has to go first.
+// On a full disk, startup logs a missing or corrupt copy and continues; the next startup with free
+// space rewrites it. An intact copy that differs from the primary cannot be left in place.
 func TestMetaCopyNeedsNoRoom(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)

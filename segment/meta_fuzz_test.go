@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// FuzzMetaFile puts any body with a good checksum in the place of the identity, or of
-// the layout, and opens the folder.
+// FuzzMetaFile replaces the identity or layout file with an arbitrary body that has a valid
+// checksum, and opens the directory.
 func FuzzMetaFile(f *testing.F) {
 	made := func(t rigT) (*mem.FS, *datafolder.Dir) {
 		files := mem.New()
@@ -27,7 +27,7 @@ func FuzzMetaFile(f *testing.F) {
 	layout := format.Layout{Journals: [][]format.JournalFile{first.Journal(0).Listed}}
 	f.Add(false, uint32(1), layout.Body())
 	f.Add(false, uint32(1<<32-1), layout.Body())
-	// of a negative size
+	// A negative size.
 	f.Add(false, uint32(1), append(binary.BigEndian.AppendUint32(nil, 1), 0, 0, 0, 1, 0, 0, 0, 1,
 		0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0))
 	f.Add(true, uint32(0), make([]byte, 16))

@@ -106,7 +106,8 @@ func runFaultModel(t *rapid.T) {
 			r.crash(rapid.Uint64().Draw(t, "crash"), mem.CrashOptions{})
 			for _, id := range ids {
 				o := r.open(id)
-				// What the state stands for is not replayed: it is what was there before.
+				// Batches covered by the state are not replayed, so take them from the earlier
+				// history.
 				skipped := o.batches - len(o.history)
 				if skipped > len(before[id]) {
 					t.Fatalf("partition %d: the state stands for %d batches, there were %d", id,

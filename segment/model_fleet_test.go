@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// fleet is the shards of a node on one disk, and what each partition must hold.
+// fleet is a node's shards on one disk, along with each partition's expected contents.
 type fleet struct {
 	t          rigT
 	fs         *mem.FS
@@ -21,25 +21,25 @@ type fleet struct {
 	partitions []*modelled // live ones, ascending
 	deleted    map[core.PartitionID]bool
 	nextID     core.PartitionID
-	lost       bool // a journal has failed: nothing more is acked before the next start
+	lost       bool // a journal failed: nothing more is acked until restart
 }
 
-// modelled is a partition as the model has it.
+// modelled is the model's view of a partition.
 type modelled struct {
 	id      core.PartitionID
 	options LogOptions
 	owner   *rigOwner
-	keep    []rigBatch // acked as durable: must be there as long as the partition is
+	keep    []rigBatch // acked as durable: must survive until the partition is deleted
 	written core.Offset
-	epoch   int32       // of the newest batch that was acked or shown at any level
-	start   core.Offset // acked
-	asked   core.Offset // the highest trim that was asked for
-	retains bool        // retention may move the start, too
+	epoch   int32       // of the newest batch acked or visible at any durability
+	start   core.Offset // acked log start offset
+	asked   core.Offset // highest trim offset requested
+	retains bool        // retention may also advance the log start
 }
 
 func (f *fleet) rigOf(id core.PartitionID) *rig { return f.rigs[core.ShardOf(id, len(f.rigs))] }
 
-// start opens the folder with a number of shards, and every partition.
+// start opens the data directory with the given number of shards, then opens every partition.
 func (f *fleet) start(shards int) {
 	f.t.Helper()
 	f.options.folder.Shards = shards
@@ -65,7 +65,7 @@ func (f *fleet) start(shards int) {
 	}
 }
 
-// serve ends the start.
+// serve completes startup.
 func (f *fleet) serve() {
 	f.t.Helper()
 	for _, r := range f.rigs {
@@ -91,14 +91,14 @@ func (f *fleet) create(o LogOptions) *modelled {
 	return p
 }
 
-// delete drops a partition. The deletion is on record from now on.
+// delete drops a partition. The deletion counts as committed from this point on.
 func (f *fleet) delete(p *modelled) {
 	f.deleted[p.id] = true
 	f.partitions = slices.DeleteFunc(f.partitions, func(q *modelled) bool { return q == p })
 	f.rigOf(p.id).store.DropLog(p.owner.log, nil)
 }
 
-// turn is one round of all shards; what was acked is noted before and after.
+// turn runs one turn of every shard, recording acks before and after.
 func (f *fleet) turn() {
 	f.t.Helper()
 	for _, r := range f.rigs {
@@ -108,7 +108,7 @@ func (f *fleet) turn() {
 	f.note()
 }
 
-// turns goes on for a while, or until nothing is in flight.
+// turns runs a limited number of turns, stopping early if nothing is in flight.
 func (f *fleet) turns(most int) {
 	f.t.Helper()
 	for range most {
@@ -132,7 +132,7 @@ func (f *fleet) tick(nanos int64) {
 	}
 }
 
-// note takes down what has been acked until now.
+// note records everything acked so far.
 func (f *fleet) note() {
 	f.t.Helper()
 	for _, p := range f.partitions {
@@ -165,7 +165,7 @@ func (f *fleet) note() {
 	}
 }
 
-// crashKind is how a node ends.
+// crashKind is the way in which a node goes down.
 type crashKind int
 
 const (
@@ -174,9 +174,9 @@ const (
 	endStop
 )
 
-// restart ends the node and starts it again, and holds what came back against
-// what was acked: of each partition a beginning of what was appended, with all
-// that was durable, and after a mere kill all that was written.
+// restart takes the node down, starts it again and checks the recovered logs against the acks. Each
+// partition must hold a prefix of its appends that includes every durable batch and, after a kill
+// without power loss, every written one.
 func (f *fleet) restart(kind crashKind, seed uint64, shards int) {
 	f.t.Helper()
 	f.note()
@@ -229,7 +229,7 @@ func (f *fleet) reopen(p *modelled, kind crashKind) {
 		f.t.Fatal(err)
 	}
 	o.log, p.owner, r.owners[p.id] = l, o, o
-	skipped := o.batches - len(o.history) // what the state stands for is not replayed
+	skipped := o.batches - len(o.history) // batches covered by the state are not replayed
 	if o.batches > len(before) {
 		f.t.Fatalf("partition %d has %d batches, %d were appended", p.id, o.batches, len(before))
 	}
@@ -274,8 +274,8 @@ func (f *fleet) reopen(p *modelled, kind crashKind) {
 	p.keep = slices.Clone(o.history[:min(len(o.history), max(len(p.keep), least))])
 }
 
-// check reads a partition and compares it with the model: a compacted one by the
-// newest value of each key.
+// check reads a partition and compares it with the model. For a compacted partition, it compares
+// the latest value of each key.
 func (f *fleet) check(p *modelled, bytesMax int) {
 	f.t.Helper()
 	o := p.owner

@@ -12,19 +12,18 @@ import (
 	"pgregory.net/rapid"
 )
 
-// storageModelStats add up what the last runs went through.
+// storageModelStats accumulates coverage counters across runs.
 var storageModelStats struct {
 	shardChanges, journalFailures, deletions, fullDisks                        int
 	recycles, rolls, compactions, retained, states, direct, failures, tailsCut uint64
 }
 
-// TestStorageModel drives the shards of a node through random work and holds every
-// partition against the list of what was appended and acked: small, direct and
-// compressed batches at all durabilities, rolls, trims, retention, compaction,
-// changes of durability, partitions that come and go, power cuts, kills, clean
-// stops, other numbers of shards, and a disk that fails and fills up.
+// TestStorageModel runs a random workload on a node's shards and checks every partition against the
+// appended and acked batches. It covers small, direct and compressed batches at every durability,
+// segment rolls, trims, retention, compaction, durability changes, partition creation and deletion,
+// power failures, kills, clean shutdowns, shard count changes, disk errors and a full disk.
 func TestStorageModel(t *testing.T) {
-	// Each run starts several nodes; the rest of -rapid.checks is for the long form.
+	// Each run starts several nodes, so only the long form uses the full -rapid.checks count.
 	checks := flag.Lookup("rapid.checks")
 	before := checks.Value.String()
 	defer func() { _ = checks.Value.Set(before) }()
@@ -60,7 +59,7 @@ func runStorageModel(t *rapid.T) {
 	}
 	f.options.driver = mem.DriverOptions{Reorder: rapid.Bool().Draw(t, "reorder"),
 		Seed: rapid.Uint64().Draw(t, "seed")}
-	batchSeed = 0 // what is stored depends on it, and a run has to be repeatable
+	batchSeed = 0 // batch contents depend on it, and runs must be reproducible
 	faults := rapid.Bool().Draw(t, "faults")
 	f.start(rapid.IntRange(1, 2).Draw(t, "shards"))
 	for range rapid.IntRange(1, 3).Draw(t, "partitions") {
@@ -90,7 +89,7 @@ func runStorageModel(t *rapid.T) {
 	f.addStats()
 }
 
-// addStats is called before the stores go.
+// addStats must be called before the stores are discarded.
 func (f *fleet) addStats() {
 	for _, r := range f.rigs {
 		a, b := &storageModelStats, &r.store.stats
@@ -117,7 +116,7 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 		}
 	case action == "direct":
 		_ = f.append(t, p, rapid.IntRange(64<<10, 200<<10).Draw(t, "size"))
-	case action == "fill": // enough for a segment, its state, and what retention and compaction do
+	case action == "fill": // enough to trigger a roll, a state, retention and compaction
 		for range rapid.SampledFrom([]int{6, 12}).Draw(t, "batches") {
 			_ = f.append(t, p, 70<<10)
 			f.turns(50)
@@ -163,7 +162,7 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 		if kind == endStop || rapid.Bool().Draw(t, "mended") {
 			f.recoverFromFaults(t)
 		} else {
-			f.fs.ClearFaults() // a start under faults is refused, which other tests look at
+			f.fs.ClearFaults() // startup fails under faults; other tests cover that
 			f.fs.SetCapacity(1 << 50)
 		}
 		shards := len(f.rigs)
@@ -175,7 +174,7 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 	}
 }
 
-// storageModelDeck are the steps, each as often as it is to come up.
+// storageModelDeck lists the actions, each repeated according to its weight.
 var storageModelDeck = []string{
 	"small", "fault", "fill", "small", "restart", "direct", "turn", "tick", "full", "small",
 	"turns", "direct", "tick",
@@ -214,8 +213,8 @@ func drawFault(t *rapid.T) *mem.Fault {
 	return fault
 }
 
-// tryCheck reads a partition while the disk may be failing: it may answer an error,
-// never other bytes.
+// tryCheck reads a partition while the disk may be failing. A read may return an error, but never
+// wrong data.
 func (f *fleet) tryCheck(t *rapid.T, p *modelled) {
 	if l := p.owner.log; l.state != logServing || f.lost {
 		return
@@ -224,7 +223,7 @@ func (f *fleet) tryCheck(t *rapid.T, p *modelled) {
 	f.check(p, rapid.SampledFrom([]int{1, 5000, 256 << 10}).Draw(t, "bytes"))
 }
 
-// recoverFromFaults makes the disk whole and has every partition take batches again.
+// recoverFromFaults clears the disk faults and waits until every partition accepts batches again.
 func (f *fleet) recoverFromFaults(t *rapid.T) {
 	f.fs.ClearFaults()
 	f.fs.SetCapacity(1 << 50)

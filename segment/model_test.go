@@ -14,13 +14,13 @@ import (
 type model struct {
 	batches []rigBatch
 	start   core.Offset // the log start that was acked
-	asked   core.Offset // the highest that was asked for
-	durable core.Offset // what was acked as durable
+	asked   core.Offset // highest log start requested
+	durable core.Offset // end of the records acked as durable
 	epoch   core.Term
 }
 
-// modelStats says what the last runs went through, so that the test notices when
-// it stops reaching a part of the engine.
+// modelStats counts the code paths that the runs exercised, so that the test notices when it stops
+// reaching part of the engine.
 var modelStats Stats
 
 // TestModel runs random work, crashes and restarts against lists of batches.
@@ -51,7 +51,7 @@ func runModel(t *rapid.T) {
 	for _, id := range ids {
 		models[id] = &model{}
 	}
-	note := func() { // what was acked until now
+	note := func() { // records the acks so far
 		for id, m := range models {
 			o := r.owners[id]
 			m.durable = max(m.durable, o.log.DurableOffset())
@@ -142,7 +142,7 @@ func runModel(t *rapid.T) {
 			for _, id := range ids {
 				models[id].batches = append([]rigBatch(nil), r.owners[id].history...)
 				if l := r.owners[id].log; !l.openNeeded && l.opening == 0 {
-					// before that nothing of the term was acked or shown
+					// Until then, nothing in this term was acked or visible.
 					models[id].epoch = l.Term()
 				}
 			}

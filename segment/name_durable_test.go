@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A start writes the frames behind a hole to a new segment, and ends before the name of
-// that segment is durable. What later starts find and seal under the name has to
-// survive a power cut.
+// Recovery rewrites the frames after a hole to a new segment, then crashes before the segment's
+// directory entry is durable. Once a later startup finds and seals that segment, it must survive a
+// power failure.
 func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityBatch
@@ -22,12 +22,12 @@ func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
 	r.settle()
 	for range 3 {
 		for range 9 {
-			o.append(1, 2000) // some of these make a write
+			o.append(1, 2000) // every few appends trigger a segment write
 			r.turn()
 		}
 		r.settle()
 	}
-	// The second write never came to the disk, the later ones did, and the journal has all.
+	// The second write never reached the disk, the later ones did, and the journal has them all.
 	lost := o.log.segments[0].path
 	r.fs = r.fs.Kill(1)
 	r.patch(lost, format.FileHeaderBytes+core.DiskAlignment, make([]byte, 2*core.DiskAlignment))

@@ -21,17 +21,18 @@ func (r *rig) openTogether(ids ...core.PartitionID) []LogRequest {
 	return list
 }
 
-// backwards does together what no order may matter to.
+// backwards is an Options.Parallel that runs the tasks in reverse, to show that order is
+// irrelevant.
 func backwards(n int, do func(i int)) {
 	for i := range n {
 		do(n - 1 - i)
 	}
 }
 
-// orders are the ways in which files are synced together: nil is the store's own.
+// orders are the Options.Parallel implementations under test; nil selects the store's default.
 var orders = map[string]func(n int, do func(i int)){"in order": nil, "backwards": backwards}
 
-// togetherRig has logs with segments that nothing has synced.
+// togetherRig returns a rig whose logs have unsynced segments.
 func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.Parallel = orders[order]
@@ -39,7 +40,7 @@ func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
 	})
 	for i, o := range r.serve(ids...) {
 		r.store.writers.unsynced = 0
-		o.append(1, 100<<10) // makes the segment
+		o.append(1, 100<<10) // creates the segment
 		r.settle()
 		for range 1 + i {
 			o.append(1, 100<<10)
@@ -52,8 +53,8 @@ func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
 	return r
 }
 
-// Logs that are opened together are as durable, and hold the same, as if each had been opened
-// alone: what they call durable survives the loss of all that was never synced.
+// Logs opened in one call have the same contents and durability as logs opened one by one:
+// everything they report as durable survives the loss of all unsynced data.
 func TestLogsOpenedTogetherAreSynced(t *testing.T) {
 	ids := []core.PartitionID{16, 17, 18, 19, 20}
 	for order := range orders {
@@ -80,8 +81,8 @@ func TestLogsOpenedTogetherAreSynced(t *testing.T) {
 	}
 }
 
-// A file that cannot be synced costs its own partition, whoever is opened beside it; an error that
-// passes costs nothing.
+// When logs are opened in one call, a failed fsync affects only its own partition, and a transient
+// error affects none.
 func TestFailedSyncOfALogOpenedTogether(t *testing.T) {
 	ids := []core.PartitionID{16, 17, 18}
 	for order := range orders {

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Logs that are opened together are what each would be alone, however their files are
-// read: in another order, of a disk that fails once, with little room for the journal.
+// Logs opened in one call match logs opened one by one, even if their files are read in a different
+// order, the disk fails once, or little memory is available for the journal.
 func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 	long(t)
 	for name, c := range map[string]struct {
@@ -71,7 +71,7 @@ func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 					t.Errorf("partition %d came back as %+v, want %+v; damaged %v", o.id, got,
 						before[i], o.log.CorruptRanges())
 				}
-				o.history = history[i] // what lies behind a state is not replayed
+				o.history = history[i] // batches covered by a state are not replayed
 			}
 			for _, f := range faults {
 				if f.Hits() == 0 {
@@ -86,8 +86,7 @@ func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 	}
 }
 
-// The newest of the journal stays in memory up to what the store may cache; the rest is
-// read again.
+// Startup keeps the newest journal data in memory, up to the cache limit, and rereads the rest.
 func TestStartKeepsThisMuchOfTheJournal(t *testing.T) {
 	for _, most := range []int64{1, 100 << 10, 1 << 30} {
 		t.Run(fmt.Sprint(most), func(t *testing.T) {

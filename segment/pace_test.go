@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Logs that are due together write in turn, and a batch that is waited for passes them.
+// Logs that are due for a background flush at the same time take turns, and a batch with a waiting
+// producer goes ahead of them.
 func TestBackgroundWritesTakeTurns(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(1, 2, 3, 4, 5, 6)
@@ -41,8 +42,8 @@ func TestBackgroundWritesTakeTurns(t *testing.T) {
 	}
 }
 
-// A log whose writer never pauses is synced all the same: by each of its bounds, and in small
-// steps.
+// A log that is written continuously is still synced, in small increments, whenever it reaches any
+// of its flush limits.
 func TestBusyWriterSyncs(t *testing.T) {
 	for name, c := range map[string]struct {
 		options LogOptions

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// positionRig has a log whose records are on the disk alone and whose indexes are not in memory.
+// positionRig returns a log whose records are only on disk and whose indexes are not in memory.
 func positionRig(t *testing.T) (*rig, *rigOwner) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.IdleNanos = 1e9
@@ -35,12 +35,12 @@ func positionRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// Who reads a log from its beginning on needs no index, however large the steps are: it may not be
-// in memory, nor in a file, and then making it takes a pass over the whole segment.
+// Reading a log sequentially from the start needs no index, whatever the read size. The index may
+// be neither in memory nor on disk, and rebuilding it scans the whole segment.
 func TestReadingOnNeedsNoIndex(t *testing.T) {
 	for _, step := range []int{1, 3000, 100 << 10, 1 << 20} {
 		r, o := positionRig(t)
-		r.workers.full = true // nobody can load one
+		r.workers.full = true // no worker is free to load an index
 		o.checkFrom(0, step)
 		for _, g := range o.log.segments {
 			if g.index != nil {
@@ -53,7 +53,7 @@ func TestReadingOnNeedsNoIndex(t *testing.T) {
 	}
 }
 
-// Damage that is met without an index has the range that the index gives it: what lies behind stays
+// Corruption found without an index gets the same range as with one, so later records stay
 // readable.
 func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 	for _, header := range []bool{true, false} {
@@ -93,7 +93,7 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 			}
 			f.Close()
 			if on {
-				if _, err := o.read(0, corrupted, 1000); err != nil { // up to it, from the cached position
+				if _, err := o.read(0, corrupted, 1000); err != nil { // from the cached position
 					t.Fatal(err)
 				}
 			}
@@ -118,7 +118,7 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 	}
 }
 
-// What a failed write takes back is not where a read goes on.
+// A read never resumes from a cached position that a failed write rolled back.
 func TestTrailEndsWithItsSegment(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
@@ -147,7 +147,7 @@ func TestTrailEndsWithItsSegment(t *testing.T) {
 	o.check(0)
 }
 
-// Many readers go through many segments at once, and each finds its place again.
+// Many readers scan many segments concurrently, and each keeps its cached position.
 func TestReadersKeepTheirTrails(t *testing.T) {
 	const readers, steps = 64, 50
 	var at positionCache

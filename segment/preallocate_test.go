@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// store appends a message as a client does, again when it was refused or rolled back. It
-// returns how often it was sent.
+// store appends a message, retrying like a client if it is rejected or rolled back. It returns the
+// number of attempts.
 func (o *rigOwner) store(bytes int) (tries int) {
 	o.rig.t.Helper()
 	end := o.log.DurableOffset()
@@ -24,15 +24,15 @@ func (o *rigOwner) store(bytes int) (tries int) {
 			o.rig.turn()
 		}
 		if o.log.DurableOffset() == end {
-			o.rig.clock.advance(2e9) // the rest after a failure
+			o.rig.clock.advance(2e9) // wait out the failure backoff
 			o.rig.store.Tick(o.rig.clock.mono)
 		}
 	}
 	return tries
 }
 
-// A limit on the size of files, below that of a segment and of an extent: segments end
-// where the limit is, and what is sent finds its way after few refusals.
+// With a file size limit smaller than a segment and an extent, segments roll at the limit, and
+// appends succeed after a few retries.
 func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 	const limit = 3 << 20 // more than a journal file has
 	for name, c := range map[string]struct{ messages, bytes int }{
@@ -69,7 +69,7 @@ func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 				t.Fatalf("after a power cut the log ends at %d with damage %v",
 					o.log.DurableOffset(), o.log.CorruptRanges())
 			}
-			o.history = want // what lies behind a state is not replayed
+			o.history = want // batches covered by a state are not replayed
 			o.check(0)
 			r.stop()
 			r.verify()
@@ -77,7 +77,7 @@ func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 	}
 }
 
-// A reservation that fails for another reason ends the segment too: it may be the file.
+// Any other preallocation failure also rolls the segment, since the file itself may be at fault.
 func TestSegmentEndsWhenItCannotBeReserved(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -94,9 +94,8 @@ func TestSegmentEndsWhenItCannotBeReserved(t *testing.T) {
 	o.check(0)
 }
 
-// What a segment reserves grows with what it holds: a partition that has just left its
-// first extent does not take as much of the disk as one that is filled all day, and
-// that one still seldom asks.
+// Preallocation grows with the segment. A partition that has just outgrown its first extent
+// reserves less space than a busy one, and the busy one rarely needs to preallocate.
 func TestExtentsGrowWithTheirSegment(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -107,7 +106,7 @@ func TestExtentsGrowWithTheirSegment(t *testing.T) {
 		r.settle()
 		g := o.log.active()
 		if g == nil {
-			continue // the first frames of a term go by the journal
+			continue // a term's first frames go through the journal
 		}
 		if g.position >= 3*core.SegmentExtentBytes {
 			break

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A promise is told only when no power cut can take it away.
+// A promise is reported only once it is durable.
 func TestPromiseIsDurableWhenTold(t *testing.T) {
 	r := newReplica(t, nil)
 	r.settle()

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 )
 
-// A folder that reads like a known partition's and is not written like it would never be
-// opened: it is moved aside by name instead of lying there unseen.
+// A directory whose name parses as a known partition's but is not in canonical form would never be
+// opened. It is quarantined and reported instead of going unnoticed.
 func TestQuarantineOfNamesThatReadAlike(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16)

@@ -2,7 +2,7 @@ package segment
 
 import "testing"
 
-// A store in which something is at risk wants its Tick in time; one at rest does not.
+// A store with unsynced data needs timely Tick calls; an idle store does not.
 func TestStoreIsQuietWhenNothingIsAtRisk(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	owners[0].append(1, 100)

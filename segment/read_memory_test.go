@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 )
 
-// A producer's tails take whatever memory comes free. A reader of records that are no more in
-// memory gets on all the same: reads have some for themselves, and give it back for the next.
+// Producers' tails consume all memory that becomes free. Reads from disk still make progress,
+// because they have their own reserve, which each read returns for the next.
 func TestReadsHaveMemoryOfTheirOwn(t *testing.T) {
 	shared, err := arena.NewLocal(32 << 20)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestReadsHaveMemoryOfTheirOwn(t *testing.T) {
 	o.history = history
 	r.store.Start()
 	r.settle()
-	// What tails hold: pieces of every block, so that none is free for a read.
+	// Simulate tails that pin part of every block, so that no block is free for a read.
 	var held []*core.Slab
 	for slab := shared.Get(core.SlabBytesMin); slab != nil; slab = shared.Get(core.SlabBytesMin) {
 		held = append(held, slab)

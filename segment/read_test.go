@@ -12,9 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A read from disk that copies small batches together and hands large ones out
-// where they lie keeps the memory of the large ones. Slabs that come home are
-// overwritten in tests, so that a read that does not is seen.
+// A disk read that copies small batches and returns large ones in place must retain the large ones'
+// slabs. Tests overwrite released slabs, so a missing reference shows up as bad data.
 func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
@@ -33,8 +32,8 @@ func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 	}
 }
 
-// A read says when its first batch was appended, from memory and from the disk, and Cost says which
-// it will be. One that is the broker's own look counts as no consumer's.
+// A read reports the append time of its first batch, whether served from memory or disk, and Cost
+// predicts which of the two it will be. The broker's internal reads do not count as consumer reads.
 func TestReadSaysWhenItWasStored(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
@@ -85,8 +84,8 @@ func TestReadSaysWhenItWasStored(t *testing.T) {
 	}
 }
 
-// Segments that somebody removed are damage like any other, in whatever order readers come upon it:
-// each stretch is told once, with its time, and ranges stay in order and apart.
+// Segments deleted externally are treated as corruption, in whatever order readers find them. Each
+// range is reported once, with its time, and ranges stay sorted and disjoint.
 func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 	var out bytes.Buffer
 	r, o := stateRig(t)
@@ -109,7 +108,7 @@ func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 	r.store.Start()
 	for range 2 {
 		for at := o.log.EndOffset() - 1; at >= 0; at-- {
-			// readers come upon the end of each stretch first
+			// Readers reach the end of each missing range first.
 			_, err := o.read(at, at+1, 1<<20)
 			var corrupt *CorruptError
 			gone := slices.ContainsFunc(want, func(w [2]core.Offset) bool {
@@ -133,10 +132,10 @@ func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 	}
 }
 
-// Records of a segment that cannot be read, nor its index, are an error for their
-// range, which readers can go behind; once it can be read, so can they.
+// If neither a segment nor its index can be read, reads return an error with the affected range,
+// which readers can skip. The records become readable again when the segment does.
 func TestReadWithoutAnIndexNamesItsRange(t *testing.T) {
-	// a start reads only what is behind the newest state
+	// Startup reads only the frames after the newest state.
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 64 << 10 })
 	o := r.serve(1)[0]
 	for range 12 {
@@ -162,7 +161,7 @@ func TestReadWithoutAnIndexNamesItsRange(t *testing.T) {
 	}
 	r.fs.ClearFaults()
 	for _, from := range []core.Offset{1, 0} {
-		// from its beginning a segment is read without an index
+		// Reading from the start of a segment needs no index.
 		if _, err := o.read(from, o.log.EndOffset(), 64<<10); err != nil {
 			t.Errorf("from %d, once it can be read again: %v", from, err)
 		}

@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A reader of a segment whose index is not in memory waits for a worker when all are busy, and is
-// before the jobs that producers leave, which otherwise take each place that comes free: it would
-// be refused for as long as they send.
+// A read that needs an index loaded waits when all workers are busy, and has priority over the jobs
+// that producers generate. Otherwise those jobs would take every free slot and starve the read for
+// as long as producers keep sending.
 func TestReaderIsBeforeTheJobsOfProducers(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -53,7 +53,7 @@ func TestReaderIsBeforeTheJobsOfProducers(t *testing.T) {
 	read.Release()
 }
 
-// countedJob is any job of the background.
+// countedJob stands in for any background job.
 type countedJob struct{}
 
 func (*countedJob) Run()  {}

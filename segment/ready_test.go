@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// A large batch does not wait until a segment's file is made: the journal has it by then.
+// A large batch does not wait for the segment file to be created; it goes to the journal instead.
 func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 1 << 20 })
 	o := r.serve(16)[0]
@@ -29,13 +29,13 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 	}
 	create = r.fs.Inject(create)
 	acked("the first segment")
-	r.settle() // the file is made, and has what the journal took
+	r.settle() // the file now exists and has the journaled batches
 	if g := o.log.active(); g == nil || g.lastIndex != o.log.LastIndex() {
 		t.Fatal("the segment was not written")
 	}
 	r.fs.ClearFaults()
 
-	// From then on batches go there and nowhere else, up to its end.
+	// From then on, batches go only to the segment, until it is full.
 	frames := r.store.stats.DirectFrames
 	o.append(1, 100<<10)
 	r.settle()
@@ -61,8 +61,8 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 	}
 }
 
-// While a partition's segment cannot be made, its large batches stay out of the journal, which all
-// partitions share and which could not be recycled before they are in a segment.
+// While a partition's segment cannot be created, its large batches stay out of the shared journal,
+// which could not be recycled until they reached a segment.
 func TestFileThatCannotBeMadePinsNoJournal(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// tailRig is a store whose log has a segment, and more behind it in the journal alone
-// than the next start keeps in memory. It has been killed, and no log is open.
+// tailRig returns a killed store with no open logs. Its log has one segment, followed by more
+// journal-only data than the next startup can keep in memory.
 func tailRig(t *testing.T) (r *rig, want []rigBatch) {
 	r = newRig(t, func(o *rigOptions) { o.store.FlushBytes = 4 << 20 })
 	o := r.serve(16)[0]
@@ -33,8 +33,8 @@ func tailRig(t *testing.T) (r *rig, want []rigBatch) {
 	return r, o.history
 }
 
-// openSpoiled opens a log and spoils the disk when everything is read and synced, before the tail
-// is written.
+// openSpoiled opens a log and calls spoil to inject a disk fault after recovery has read and synced
+// everything, but before it writes the tail.
 func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) {
 	o := &rigOwner{rig: r, id: id}
 	q := []LogRequest{{Identity: rigIdentity(id), Options: r.options.log, Owner: o}}
@@ -52,8 +52,8 @@ func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) 
 	return o, q[0].Err
 }
 
-// checkTail wants everything back, at once and after the journal has let it go and the power was
-// cut.
+// checkTail checks that all records are readable, both immediately and after the journal is
+// recycled and power is lost.
 func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	r.t.Helper()
 	whole := func(message string) {
@@ -93,8 +93,8 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	r.verify()
 }
 
-// A start brings to the segment what only the journal holds, and the segment does not
-// take it: it ends, another one gets the rest, and the partition is served.
+// If the segment rejects a write while recovery flushes journal-only frames to it, the segment is
+// closed, the remaining frames go to a new one, and the partition is served.
 func TestStartEndsASegmentThatTakesNoMore(t *testing.T) {
 	segment := rigIdentity(16).dir() + "/*.log"
 	for name, f := range map[string]*mem.Fault{
@@ -141,8 +141,8 @@ func TestStartEndsASegmentThatTakesNoMore(t *testing.T) {
 	}
 }
 
-// A full disk at a start: the partition is served from memory, and goes to its segment
-// when there is room. What a failed write has left is not gone on in.
+// If the disk is full at startup, the partition's tail is served from memory and flushed once there
+// is space. Writing does not resume in the remains of a failed write.
 func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 	segment := rigIdentity(16).dir() + "/*.log"
 	for name, f := range map[string]*mem.Fault{
@@ -178,7 +178,7 @@ func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 	}
 }
 
-// A first write that a new segment does not take is told, and leaves no empty file.
+// If the first write to a new segment fails, the error is reported and no empty file is left.
 func TestStartTellsOfASegmentThatTakesNothing(t *testing.T) {
 	r, want := tailRig(t)
 	own := rigIdentity(16).dir()
@@ -187,7 +187,7 @@ func TestStartTellsOfASegmentThatTakesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := r.openSpoiled(16, func() {
-		// The first chunk finds no room in the old file, and none in a new one behind its header.
+		// The first chunk fits neither in the old file nor after the header of a new one.
 		r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: own + "/*.log", Err: syscall.EFBIG})
 		r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: own + "/*.log", Skip: 1, Count: -1,
 			Err: syscall.EFBIG})

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// A process ends between the write of a new segment's header and its sync. The next one writes to
-// that segment, and the power goes: what the disk kept of that must never be without the header.
+// A process crashes between writing a new segment's header and syncing it. The next process appends
+// to that segment, and then power is lost. The appended data must never survive without the header.
 func TestHeaderOfAnEmptySegmentIsDurable(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
@@ -23,7 +23,7 @@ func TestHeaderOfAnEmptySegmentIsDurable(t *testing.T) {
 		}
 		return header.Hits() > 0
 	})
-	r.options.store.FlushBytes = 64 << 10 // the next start leaves in the journal what is there
+	r.options.store.FlushBytes = 64 << 10 // the next startup does not flush the journal
 	r.kill(1)
 	o = r.open(16)
 	if len(o.log.segments) != 1 || !o.log.segments[0].empty() {

@@ -16,7 +16,7 @@ type readRange struct {
 	to   int64
 }
 
-// watchedFS notes what is read through it.
+// watchedFS records the reads made through it.
 type watchedFS struct {
 	core.FS
 	reads []readRange
@@ -44,10 +44,9 @@ func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// A start reads what lies behind the newest state: of the segments before only the
-// headers, of the state's own segment nothing between the header and the state's
-// point. A bad index changes nothing about that: it is rebuilt when it is asked
-// for, for its segment alone.
+// Startup reads only the frames after the newest state. It reads just the headers of earlier
+// segments, and skips from the header to the state's point in the state's own segment. A bad index
+// does not change this: it is rebuilt on demand, for that segment only.
 func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.SegmentBytes = 4 << 20
@@ -121,7 +120,7 @@ func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
 		c.workers.full = false
 		c.store.Start()
 		o.history = history
-		o.check(o.log.segments[0].next - 1) // the answers are the same, by the index
+		o.check(o.log.segments[0].next - 1) // same results with the index
 		o.check(0)                          // and without
 		if rebuilt := c.store.stats.IndexesRebuilt > 0; spoilt && !rebuilt {
 			t.Error("a spoilt index was not rebuilt")
@@ -129,7 +128,7 @@ func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
 	}
 }
 
-// latestPosition is where the newest state's point lies in its segment.
+// latestPosition returns the position of the newest state's point in its segment.
 func latestPosition(r *rig, dir string, o *rigOwner) (int64, error) {
 	state, _, err := format.LatestValidState(r.fs, dir, &o.log.segments[0].header,
 		func(*format.State) bool {

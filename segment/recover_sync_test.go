@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What recovery accepts it calls durable, so it must be: a kill -9 leaves bytes in
-// the caches that no sync has seen. Each test kills, opens the log, and cuts the
-// power before anything else happens.
+// Recovery reports everything it accepts as durable, so it has to fsync it: kill -9 leaves unsynced
+// data in the page cache. Each test kills the process, opens the log, and immediately simulates a
+// power failure.
 func acceptedIsDurable(t *testing.T, r *rig, end core.Offset) {
 	t.Helper()
 	c := r.branch(r.fs.Kill(1))
@@ -45,7 +45,7 @@ func TestAcceptedSegmentsAreSyncedBeforeServing(t *testing.T) {
 	})
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
-	r.settle() // the journal had it until there was a file, and the next one goes there alone
+	r.settle() // the segment now exists, so the next batch bypasses the journal
 	frames := r.store.stats.DirectFrames
 	o.append(1, 100<<10)
 	r.settle()

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A start after a kill says so in one line, with what it read back, also when
-// nothing had to be cut. One after a clean stop, or in a new folder, does not.
+// Startup after a kill logs one line that summarizes what was recovered, even if nothing was
+// truncated. Startup after a clean shutdown, or in a new directory, does not.
 func TestRecoverySaysWhatCameBack(t *testing.T) {
 	const line = "recovered after an end that was not clean"
 	var out bytes.Buffer

@@ -19,16 +19,15 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Recovery of any byte string: a folder as the store writes it, one file of it corrupted,
-// and a start. Whatever the bytes are, the start ends, uses a bounded amount of memory,
-// harms no other partition, serves only what was stored, and never gives an offset a
-// second time that the rest of the folder knows to be durable.
+// These tests corrupt one file in a data directory written by the store, then start the store.
+// Whatever the corruption, startup terminates, uses bounded memory, leaves other partitions
+// unharmed, serves only data that was stored, and never reuses an offset that the remaining files
+// record as durable.
 
-// fixtureBytesMax bounds what a start and reading everything may allocate, of a folder of
-// a few MiB.
+// fixtureBytesMax bounds the memory allocated by starting up and reading a directory of a few MiB.
 const fixtureBytesMax = 256 << 20
 
-// dirFixture is a folder as it was left, and what stands in it.
+// dirFixture is a data directory and a description of its contents.
 type dirFixture struct {
 	name  string
 	fs    *mem.FS
@@ -38,7 +37,7 @@ type dirFixture struct {
 	clean bool
 }
 
-// fixtureLog is what a partition holds as long as nothing is corrupted.
+// fixtureLog is a partition's contents before any corruption.
 type fixtureLog struct {
 	id         core.PartitionID
 	start, end core.Offset
@@ -49,7 +48,7 @@ type fixtureLog struct {
 	points     []fixturePoint
 }
 
-// fixturePlace is a frame of the log, or a write mark, and where it stands.
+// fixturePlace is a log frame or a write mark, and its location.
 type fixturePlace struct {
 	file      string
 	from, to  int64
@@ -57,10 +56,10 @@ type fixturePlace struct {
 	inJournal bool
 }
 
-// fixturePoint is knowledge that everything up to an index is durable.
+// fixturePoint is on-disk evidence that everything up to an index is durable.
 type fixturePoint struct {
-	file    string // that says so
-	from    int64  // where; -1: the whole file
+	file    string // the file with the evidence
+	from    int64  // its position, or -1 for the whole file
 	to      int64
 	index   core.Index
 	next    core.Offset
@@ -75,7 +74,7 @@ func fixtureOptions(o *rigOptions) {
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 }
 
-// newDirFixture lets a store work for a while and leaves it in the way that is asked for.
+// newDirFixture runs a workload on a store and then stops or crashes it as requested.
 func newDirFixture(t rigT, ending string) *dirFixture {
 	t.Helper()
 	r := newRig(t, fixtureOptions)
@@ -90,7 +89,7 @@ func newDirFixture(t rigT, ending string) *dirFixture {
 			if random.IntN(3) == 0 {
 				o.append(1, 66<<10)
 			}
-			if round == 11 && i < 2 { // the first segments go
+			if round == 11 && i < 2 { // remove the first segments
 				if err := r.store.Trim(o.log, o.history[len(o.history)*2/3].next); err != nil {
 					t.Fatal(err)
 				}
@@ -111,7 +110,7 @@ func newDirFixture(t rigT, ending string) *dirFixture {
 		}
 		r.settle()
 		if round%4 == 3 {
-			r.tick(4e9) // tails go to their segments
+			r.tick(4e9) // flush the tails to their segments
 		} else {
 			r.tick(1e6)
 		}
@@ -136,7 +135,7 @@ func newDirFixture(t rigT, ending string) *dirFixture {
 	return h
 }
 
-// survey notes what a start finds when nothing is corrupted, and where it stands.
+// survey records what startup finds in the uncorrupted directory, and where.
 func (h *dirFixture) survey(t rigT, before *rig) {
 	t.Helper()
 	r := newRigOn(t, h.fs.Kill(1), fixtureOptions)
@@ -206,7 +205,7 @@ func (r *rig) readAllOf(fs *mem.FS, name string) []byte {
 	return c.readAll(name)
 }
 
-// changed is where a file's bytes differ: [first, last).
+// changed returns the range [first, last) in which a file's bytes differ.
 func changed(before, after []byte) (first, last int64) {
 	n := min(len(before), len(after))
 	first = int64(n)
@@ -233,10 +232,10 @@ type loss struct {
 	first, last int64
 	journal     bool
 	meta        bool
-	sealed      bool // checksums were made good: any content may be told
+	sealed      bool // checksums were recomputed, so any content may be served
 }
 
-// spares says whether bytes of a file stand as they were.
+// spares reports whether a byte range of a file is untouched by the corruption.
 func (w *loss) spares(file string, from, to int64) bool {
 	if file != w.file || w.first == w.last {
 		return true
@@ -244,8 +243,8 @@ func (w *loss) spares(file string, from, to int64) bool {
 	return from >= 0 && (to <= w.first || from >= w.last)
 }
 
-// known is the offset that the log must at least end at: what the rest of the folder
-// says to be durable, and the frames that follow without a gap.
+// known returns the minimum end of the recovered log: the point that the intact files record as
+// durable, plus any frames that follow it without a gap.
 func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 	index, next := core.Index(0), core.Offset(0)
 	for _, p := range l.points {
@@ -270,8 +269,8 @@ func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 	return index, next
 }
 
-// reached says whether a scan of a segment comes to a frame in spite of the wound: it
-// stands before it, or behind a mark that stands behind it.
+// reached reports whether a segment scan reaches a frame despite the corruption. The frame must
+// precede the corruption, or follow a write mark that comes after it.
 func (l *fixtureLog) reached(w *loss, p *fixturePlace) bool {
 	if p.file != w.file || p.inJournal || w.first == w.last || p.to <= w.first {
 		return true
@@ -286,7 +285,7 @@ func (l *fixtureLog) reached(w *loss, p *fixturePlace) bool {
 	return false
 }
 
-// fixtureOwner is a partition that believes nothing.
+// fixtureOwner is a stub partition that accepts any state without interpreting it.
 type fixtureOwner struct{ restored []byte }
 
 func (o *fixtureOwner) Advanced(*Log)                       {}
@@ -296,12 +295,12 @@ func (o *fixtureOwner) Snapshot(b []byte) []byte {
 }
 func (o *fixtureOwner) Restore(state []byte) error { o.restored = state; return nil }
 
-// Excerpt takes the whole frame along.
+// Excerpt keeps the frame's whole payload.
 func (o *fixtureOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
 
-// Replay asserts what a partition of a shard does.
+// Replay makes the same assertion as a real partition: data frames contain whole batches.
 func (o *fixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 	if h.Kind != format.FrameData {
 		return
@@ -310,7 +309,7 @@ func (o *fixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 		"the log replays whole batches")
 }
 
-// start opens a corrupted directory; nil logs are those that refuse.
+// start opens a corrupted directory. A log that fails to open is nil.
 func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[core.PartitionID]*Log,
 	err error) {
 	o := rigOptions{folder: smallFolder(shards), log: LogOptions{Durability: core.DurabilitySync},
@@ -368,7 +367,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 			if core.ShardOf(id, shards) != r.options.shard {
 				continue
 			}
-			// Where retention kept one state only, none is left to start from.
+			// If retention kept only one state, there is none to fall back to.
 			base := path.Ext(name) == format.StateExtension && errors.Is(err, ErrStateMissing)
 			if !w.journal && !(own && (path.Ext(name) == format.LogExtension || base || w.sealed)) {
 				about("partition %d refuses: %v", id, err)
@@ -384,7 +383,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 			outcome = o
 		}
 	}
-	// What is appended now is there after the next start, too.
+	// Records appended now must survive the next restart.
 	type appended struct {
 		base core.Offset
 		sum  uint32
@@ -418,7 +417,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 	for id, a := range fresh {
 		l := again[id]
 		if w.sealed && (w.journal || path.Dir(name) == rigIdentity(id).dir()) {
-			continue // what was told may have been that other frames come next
+			continue // the forged data may claim that other frames come next
 		}
 		if l == nil {
 			about("partition %d refuses at the second start: %v", id, err)
@@ -440,7 +439,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 	return outcome
 }
 
-// readAny reads everything, whatever it is.
+// readAny reads the whole log without checking its contents.
 func (h *dirFixture) readAny(r *rig, l *Log) {
 	at := l.StartOffset()
 	for range 2000 {
@@ -465,8 +464,8 @@ func (h *dirFixture) readAny(r *rig, l *Log) {
 	}
 }
 
-// check reads a log from its start to its end and compares.
-// Nothing is compared from an offset on where the log goes on with other records.
+// check reads a log from start to end and compares it with the fixture, up to the offset from which
+// the log continues with different records.
 func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 	about func(string, ...any)) (outcome string) {
 	index, known := want.known(w)
@@ -488,7 +487,7 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 			}
 			for _, b := range want.order {
 				if b.base < bad.Next && b.next > bad.Start {
-					// the log may start, and the damage end, within a batch
+					// The log start or the end of a corrupt range may fall within a batch.
 					told[b.base] = true
 				}
 			}
@@ -526,13 +525,13 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 				b.base, b.next)
 		}
 	}
-	sealed := core.Index(0) // below it a start does not look for copies in the journal
+	sealed := core.Index(0) // recovery ignores journal copies below this index
 	for _, p := range want.points {
 		if p.journal || p.from < 0 {
 			sealed = max(sealed, p.index)
 		}
 	}
-	if g := l.active(); g != nil { // what lies before it was synced before it began
+	if g := l.active(); g != nil { // earlier segments were synced before it was created
 		sealed = max(sealed, g.header.BaseIndex-1)
 	}
 	for i := range want.places {
@@ -561,14 +560,14 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 
 var fixtureEndings = []string{"killed", "stopped", "cut", "reopened"}
 
-// randomCorruption makes one of many likely and unlikely things happen.
+// randomCorruption returns one of many likely and unlikely corruptions.
 func randomCorruption(random *rand.Rand, h *dirFixture) *corruption {
 	x := &corruption{file: uint16(random.IntN(len(h.files))), action: uint8(random.IntN(corruptionActions)),
 		at: random.Uint32()}
 	switch random.IntN(4) {
 	case 0: // near the beginning
 		x.at = uint32(random.IntN(2 * format.FileHeaderBytes))
-	case 1: // at a block's
+	case 1: // at the start of a block
 		x.at = uint32(random.IntN(300)) * core.DiskAlignment
 		if random.IntN(2) == 0 {
 			x.at += uint32(random.IntN(2 * format.FrameHeaderBytes))
@@ -588,7 +587,7 @@ func randomCorruption(random *rand.Rand, h *dirFixture) *corruption {
 	return x
 }
 
-// TestRecoveryOfEachSegment takes each segment away, or a part of it.
+// TestRecoveryOfEachSegment destroys each segment in turn, in whole or in part.
 func TestRecoveryOfEachSegment(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}
@@ -616,8 +615,8 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// TestRecoveryOfSealedNonsense gives good checksums to contents that no broker writes. A
-// partition may refuse, a start may not panic.
+// Puts valid checksums on contents that no broker would write. A partition may fail to open, but
+// startup must not panic.
 func TestRecoveryOfSealedNonsense(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}
@@ -661,7 +660,7 @@ func TestRecoveryOfSealedNonsense(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// TestRecoveryOfAnyBytes corrupts directories in many ways, the same in each run.
+// TestRecoveryOfAnyBytes corrupts directories in many ways, using fixed seeds.
 func TestRecoveryOfAnyBytes(t *testing.T) {
 	outcomes := map[string]int{}
 	for i, ending := range fixtureEndings {
@@ -687,7 +686,7 @@ func TestRecoveryOfAnyBytes(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// FuzzRecovery corrupts directories as the fuzzer likes.
+// FuzzRecovery lets the fuzzer choose the corruption.
 func FuzzRecovery(f *testing.F) {
 	var folders []*dirFixture
 	for i, ending := range fixtureEndings {

@@ -8,16 +8,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// forgetAll is a loss of power that leaves nothing that was not synced, names included.
+// forgetAll is a power failure that loses everything unsynced, including directory entries.
 var forgetAll = mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}
 
-// A process that is killed leaves names that are seen and not durable. The next one
-// makes them so before it stores anything under them.
+// A killed process leaves directory entries that are visible but not durable. The next process
+// syncs them before it stores anything in those files.
 func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 	for seed := range uint64(10) {
 		r := newRig(t, nil)
 		o := r.serve(16)[0]
-		// The segment is there with its header, its folder is not synced: its first write waits.
+		// The segment and its header exist, but its directory is not synced, so the first write
+		// waits.
 		slow := r.fs.Inject(&mem.Fault{Kind: core.DiskSyncDir, Path: o.log.id.dir(),
 			Action: mem.FaultDelay, Delay: 1 << 40, Count: -1})
 		for i := 0; i < 20 && slow.Hits() == 0; i++ {
@@ -34,7 +35,7 @@ func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 		r.kill(seed)
 		o = r.open(16)
 		r.store.Start()
-		for range 10 { // the segment has its name now, so that they go straight to it
+		for range 10 { // the segment exists now, so these bypass the journal
 			o.append(1, 100<<10)
 			r.settle()
 		}
@@ -52,7 +53,7 @@ func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 	}
 }
 
-// The same of the files that say which layout counts, before anything follows from them.
+// The same applies to the files that select the current layout: they are synced before use.
 func TestLayoutOfAKilledProcessBecomesDurable(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(3, 100)

@@ -37,8 +37,8 @@ func (r *rig) patch(name string, at int64, b []byte) {
 	f.Close()
 }
 
-// The journal's last group, not known durable, torn at any byte: cut, and the next
-// append uses only offsets that were never acked.
+// If the journal's last group is not known to be durable and is torn at any byte, it is truncated.
+// The next append reuses only offsets that were never acked.
 func TestDurablePointTornJournalTail(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -124,8 +124,8 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 	}
 }
 
-// The same bytes below the durable point are damage: never cut, never reused, and
-// what is before and after stays readable.
+// The same bad bytes below the durable point are corruption. They are never truncated, their
+// offsets are never reused, and the records around them stay readable.
 func TestDurablePointDamageIsNeverCut(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -168,7 +168,7 @@ func TestDurablePointDamageIsNeverCut(t *testing.T) {
 			c := *r
 			c.ops = nil
 			c.fs = base.Kill(0)
-			if !clean { // as if the last group of the stop had been lost: not clean, marks decide
+			if !clean { // lose the clean shutdown mark, so that write marks decide
 				c.patch(format.JournalPath(1, 0, r.store.journal.current.number),
 					r.store.journal.position-core.DiskAlignment, make([]byte, core.DiskAlignment))
 			}
@@ -208,8 +208,8 @@ func TestDurablePointDamageIsNeverCut(t *testing.T) {
 	}
 }
 
-// A flipped bit in a synced journal group is damage, not the end of the journal:
-// what follows is kept.
+// A bit flip in a synced journal group is corruption, not the end of the journal, so later groups
+// are kept.
 func TestDurablePointJournalDamage(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -231,7 +231,7 @@ func TestDurablePointJournalDamage(t *testing.T) {
 		c.ops = nil
 		c.fs = r.fs.Kill(0)
 		raw := c.readAll(name)
-		// one byte of a header would be repaired
+		// Flip two bytes, because a single bad header byte would be repaired.
 		c.patch(name, at+in, []byte{raw[at+in] ^ 1, raw[at+in+1] ^ 1})
 		c.start()
 		if c.store.stats.JournalCorruptions == 0 {
@@ -279,9 +279,9 @@ func stateRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// A start reads only what lies behind the newest state; a bad state falls back to
-// the one before; without any, the log from its first frame; and without that the
-// partition refuses.
+// Startup reads only the frames after the newest state. If that state is bad it uses the previous
+// one, and with no state it replays from the first frame. If that is gone too, the partition fails
+// to open.
 func TestStateFallback(t *testing.T) {
 	r, o := stateRig(t)
 	history, sum := o.history, o.sum
@@ -402,14 +402,14 @@ func TestRetention(t *testing.T) {
 	if o.log.StartOffset() != start || o.sum != sum {
 		t.Fatalf("after a crash the log starts at %d, want %d", o.log.StartOffset(), start)
 	}
-	// By age: everything, after its time.
+	// Time-based retention eventually removes everything.
 	lo.RetentionBytes, lo.RetentionNanos = -1, 3600e9
 	r.store.SetOptions(o.log, lo)
 	r.tick(60e9)
 	if o.log.StartOffset() != start {
 		t.Fatal("removed before its time")
 	}
-	for range 50 { // two clocks that go together
+	for range 50 { // advance both clocks in step
 		r.tick(120e9)
 	}
 	for range 5 {
@@ -450,8 +450,7 @@ func TestClockJumpStopsRetention(t *testing.T) {
 	}
 }
 
-// A trim is durable before it is answered; after an emptied log the next offset is
-// still the next.
+// A trim is durable before it is acked, and emptying a log does not change its next offset.
 func TestTrim(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -484,7 +483,7 @@ func TestTrim(t *testing.T) {
 	}
 }
 
-// A deleted partition leaves no files and no claim on the journal.
+// A deleted partition leaves no files and does not pin the journal.
 func TestDropLog(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -527,7 +526,7 @@ func TestDropLog(t *testing.T) {
 	}
 }
 
-// Idle partitions hold no file and no memory; they are read and written again.
+// Idle partitions hold no open file and no memory, and can still be read and written.
 func TestIdleHoldsNothing(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	owners := r.serve(16, 17, 18)
@@ -555,8 +554,8 @@ func TestIdleHoldsNothing(t *testing.T) {
 	}
 }
 
-// A log that rests for good, because nothing ever leaves it, is looked at again once somebody has
-// read it: the indexes and files that a read took are given up.
+// An idle log with unlimited retention gets no periodic checks. A read schedules one, so that the
+// indexes and files that it opened are released.
 func TestIndexOfALogAtRest(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.IdleNanos = 1e9
@@ -591,7 +590,7 @@ func TestIndexOfALogAtRest(t *testing.T) {
 	}
 }
 
-// After a clean stop the next start keeps the term, and what was stopped is whole.
+// After a clean shutdown, the next startup keeps the term and finds the log intact.
 func TestCleanStopKeepsTerm(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log = LogOptions{Durability: core.DurabilityNone} })
 	o := r.serve(16)[0]
@@ -619,7 +618,7 @@ func TestCleanStopKeepsTerm(t *testing.T) {
 	o.check(0)
 }
 
-// A look-up by time finds the exact record, in memory and on the disk.
+// A lookup by timestamp finds the exact record, in memory and on disk.
 func TestLookupTime(t *testing.T) {
 	r, o := stateRig(t)
 	o.append(4, 10)

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A write that was taken back in part leaves a whole frame in the block of the last one that
-// counts. The block is durable and is not written again, so whoever walks the segment has to end
-// before that frame: another one has its index and its offset, in a later generation.
+// A partly rolled back write leaves an intact frame in the same block as the last valid one. That
+// block is durable and is never rewritten, so a segment scan must stop before the stale frame,
+// whose index and offset were reused in a later generation.
 func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
@@ -21,7 +21,7 @@ func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	}
 	o.append(1, 100) // goes to the journal
 	r.settle()
-	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*.log"}) // the write is done
+	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*.log"}) // the write succeeds
 	// goes to the segment with the large one
 	o.append(1, 100)
 	o.append(1, 130<<10)
@@ -35,7 +35,7 @@ func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	r.settle()
 	history := o.history
 
-	// The process ends before the next segment is made.
+	// The process is killed before the next segment is created.
 	r.kill(0)
 	o = r.open(16)
 	r.store.Start()

@@ -7,9 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A flipped bit anywhere in the header of a synced journal group, or in that of a
-// frame in it, loses nothing: the checksum says which byte it was. A flip in a
-// payload is damage of exactly that frame.
+// A bit flip in the header of a synced journal group, or of one of its frames, loses nothing,
+// because the checksum identifies the bad byte. A flip in a payload corrupts only that frame.
 func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -46,7 +45,7 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 	}{{"group", at}, {"first frame", at + format.GroupHeaderBytes}, {"second frame", second},
 		{"last group", middle}, {"its frame", middle + format.GroupHeaderBytes}} {
 		for bit := int64(0); bit < format.FrameHeaderBytes*8; bit += 11 {
-			// every bit of a byte comes up
+			// The stride covers every bit position within a byte.
 			c := *r
 			c.ops = nil
 			c.fs = base.Kill(0)
@@ -91,8 +90,8 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 	}
 }
 
-// A group whose frames nobody can tell any more may have held the end of any log:
-// also after a clean stop, offsets that may be used again carry a higher term.
+// A group whose frames cannot be identified may have held the end of any log. The term is therefore
+// bumped, even after a clean shutdown, in case offsets are reused.
 func TestJournalDamageRaisesTheTerm(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

@@ -17,9 +17,9 @@ import (
 
 var replicaSeeds = flag.Int("replica-seeds", 8, "histories of TestModelReplicas")
 
-// Three logs copy each other while leaders change, writes fail and the power is cut. Each is at all
-// times what one leader has written, keeps what was durable, and has applied only what is
-// committed.
+// Three logs replicate under leader changes, write failures and power failures. At all times, each
+// log is a prefix of some leader's log, keeps its durable entries, and has applied only committed
+// ones.
 func TestModelReplicas(t *testing.T) {
 	long(t)
 	for seed := range uint64(*replicaSeeds) {
@@ -40,15 +40,16 @@ type replicaModel struct {
 	nodes  []*rigReplica
 	leader *rigReplica
 	epoch  core.Term
-	// written is the log of each epoch's leader. A log is the beginning of that of its last term.
+	// written is the log of each epoch's leader. Every replica's log is a prefix of the one for its
+	// last term.
 	written   map[core.Term][]modelEntry
 	committed []modelEntry
 }
 
 type modelEntry struct {
 	format.FrameHeader
-	sum   uint64      // of the state behind it
-	start core.Offset // of the log behind it
+	sum   uint64      // state checksum after this entry
+	start core.Offset // log start offset after this entry
 }
 
 func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
@@ -135,7 +136,7 @@ func (m *replicaModel) step(n *rigReplica) {
 	}
 }
 
-// elect has a node lead if it holds all that is committed.
+// elect makes a node the leader if it has every committed entry.
 func (m *replicaModel) elect(n *rigReplica) {
 	n.pass(1e9)
 	n.turn()
@@ -151,7 +152,7 @@ func (m *replicaModel) elect(n *rigReplica) {
 	_, _ = n.store.OpenEpoch(n.log, m.epoch, []byte{1}) // else the next step elects again
 }
 
-// produce appends what the leader takes.
+// produce appends random batches, state frames and trims to the leader, ignoring rejections.
 func (m *replicaModel) produce() {
 	n := m.leader
 	for range 1 + m.dice.IntN(6) {
@@ -231,7 +232,7 @@ func (m *replicaModel) copyTo(n *rigReplica) {
 	}
 }
 
-// commit finds what two nodes hold durably, and tells one node.
+// commit finds the entries that are durable on two nodes, and notifies one node.
 func (m *replicaModel) commit(n *rigReplica) {
 	log := m.written[m.epoch]
 	var held []int
@@ -246,7 +247,7 @@ func (m *replicaModel) commit(n *rigReplica) {
 	}
 }
 
-// recreate has a replica leave and come back, if the others hold what is committed.
+// recreate removes a replica and adds it back, if the others have every committed entry.
 func (m *replicaModel) recreate(n *rigReplica) {
 	for _, o := range m.nodes {
 		if o != n && int(o.log.AppliedIndex()) < len(m.committed) {
@@ -260,7 +261,7 @@ func (m *replicaModel) recreate(n *rigReplica) {
 func (m *replicaModel) restart(n *rigReplica) {
 	n.fs.ClearFaults()
 	durable := m.logOf(n)[:n.log.DurableIndex()]
-	if n.log.replica.copy != nil && n.log.replica.paused { // it may take the place of a stale tail
+	if n.log.replica.copy != nil && n.log.replica.paused { // may replace a stale tail
 		durable = durable[:common(durable, m.committed)]
 	}
 	promise, kept := n.log.Promise(), n.log.replica.unsyncedCheckpoints == 0
@@ -305,7 +306,8 @@ func (m *replicaModel) check() {
 	}
 }
 
-// heal ends the faults: all come to apply the same log, and have the same records on disk.
+// heal clears the faults and checks that all replicas converge on the same applied log and the same
+// records on disk.
 func (m *replicaModel) heal() {
 	for round, same := 0, 0; same < len(m.nodes); round++ {
 		if round > 3000 {

@@ -12,7 +12,7 @@ import (
 
 const (
 	replicaID core.PartitionID = 16
-	fillerID  core.PartitionID = 17 // is not replicated, and has the journal recycled
+	fillerID  core.PartitionID = 17 // unreplicated; used to force journal recycling
 )
 
 // rigReplica is a store with a replicated log. Its state is a sum over the applied entries.
@@ -68,19 +68,19 @@ func (r *rigReplica) restart() {
 	r.powerCut()
 }
 
-// recycle has so many journal files freed.
+// recycle writes filler until the given number of journal files has been recycled.
 func (r *rigReplica) recycle(files uint64) {
 	r.t.Helper()
 	batch, want := valueBatch(make([]byte, 60_000)), r.store.stats.JournalRecycles+files
 	r.until("recycling", func() bool {
-		_ = r.filler.tryAppendBatch(batch, 1, core.DurabilitySync) // a refused one comes again
+		_ = r.filler.tryAppendBatch(batch, 1, core.DurabilitySync) // retried if rejected
 		r.filler.history = nil
 		r.pass(20e6)
 		return r.store.stats.JournalRecycles >= want
 	})
 }
 
-// pass lets time go by, without waiting for the disk.
+// pass advances the clock without waiting for the disk.
 func (r *rigReplica) pass(nanos int64) {
 	r.clock.advance(nanos)
 	r.store.Tick(r.clock.mono)
@@ -197,7 +197,7 @@ func (r *rigReplica) readFrames(from core.Index, bytesMax int) (entries []rigEnt
 	return entries, err
 }
 
-// catchUp takes what a leader has behind this log's end.
+// catchUp appends the leader's entries after this log's end.
 func (r *rigReplica) catchUp(leader *rigReplica) {
 	r.t.Helper()
 	for r.log.LastIndex() < leader.log.LastIndex() {
@@ -212,7 +212,7 @@ func (r *rigReplica) catchUp(leader *rigReplica) {
 	}
 }
 
-// readPiece is a piece of a copy as it arrives over a link.
+// readPiece returns a piece of a copy as it would arrive from the network.
 func (r *rigReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
 	r.t.Helper()
 	r.store.ReadPiece(r.log, from, bytesMax, func(read *transfer.Piece, e error) {

@@ -12,7 +12,7 @@ import (
 
 func smallSegments(o *rigOptions) { o.log.SegmentBytes, o.store.StateBytes = 256<<10, 100<<10 }
 
-// fork is another future of the replica, behind a power cut.
+// fork returns an independent copy of the replica, restarted after a power failure.
 func (r *rigReplica) fork(seed uint64) *rigReplica {
 	r.t.Helper()
 	f := &rigReplica{rig: r.branch(r.fs.Crash(seed, mem.CrashOptions{}))}
@@ -20,8 +20,9 @@ func (r *rigReplica) fork(seed uint64) *rigReplica {
 	return f
 }
 
-// Marks and checkpoints have called the entries durable that are cut. Whenever the power goes, the
-// log is the old one or the new one, and neither damaged nor suspect.
+// Truncates entries that write marks and checkpoints have recorded as durable. After a power
+// failure at any point, the log is either the old or the new one, and is neither corrupt nor
+// suspect.
 func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 	for next := core.Index(3); next <= 10; next++ {
 		r := newReplica(t, smallSegments)
@@ -160,7 +161,7 @@ func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
 	}
 }
 
-// A link may still send a large frame that the log has cut.
+// A large frame stays valid for a peer connection that is still sending it after truncation.
 func TestRetainedFrameOutlivesACut(t *testing.T) {
 	r := newReplica(t, nil)
 	r.log.tail.size = tailBytesMax
@@ -271,7 +272,7 @@ func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
 	endsAt(10)
 }
 
-// That is how an operator has a replica filled anew that cannot be opened.
+// Deleting the directory is how an operator rebuilds a replica that cannot be opened.
 func TestReplicaWithoutItsFolderIsEmptyAndSuspect(t *testing.T) {
 	leader, r := newReplica(t, nil), newReplica(t, smallSegments)
 	leader.lead(1)

@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// putGroup writes a group with frames of partition 16 into a journal file of a
-// folder and returns where the next one may stand.
+// putGroup writes a group with frames of partition 16 to a journal file and returns the position
+// for the next group.
 func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.GroupHeader,
 	frames ...format.FrameHeader) int64 {
 	t.Helper()
@@ -38,9 +38,9 @@ func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.Group
 	return at + int64(len(b))
 }
 
-// A start that could not read some groups cut them, and its first group names the
-// last one that it accepted. When the device gives the groups again at a later
-// start, they stay void: what was appended since has their frames' indexes.
+// Recovery truncates groups that it cannot read, and its first new group records the last one it
+// accepted. If those groups become readable at a later startup, they stay void, because newer
+// frames have reused their indexes.
 func TestRestartVoidsWhatWasCut(t *testing.T) {
 	fs := mem.New()
 	if _, err := datafolder.Open(fs, smallFolder(1)); err != nil {
@@ -81,9 +81,8 @@ func TestRestartVoidsWhatWasCut(t *testing.T) {
 	}
 }
 
-// Frames that were durable and are not in the file any more, at its very end, are
-// damage too: zeros or a file that is too short are no torn tail when something
-// calls the frames durable, and the next append goes behind them.
+// Durable frames missing from the very end of a file are corruption too. Zeros or a short file are
+// not a torn tail if the frames are recorded as durable, and the next append goes after them.
 func TestDurablePointMissingEnd(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -132,8 +131,8 @@ func TestDurablePointMissingEnd(t *testing.T) {
 	}
 }
 
-// A changed shard count does not make a stop clean that was not: terms rise as
-// after any unclean start. One that was clean stays clean.
+// Changing the shard count preserves whether the last shutdown was clean. After an unclean one,
+// terms are bumped as usual.
 func TestShardCountChangeKeepsUncleanness(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		r := newRig(t, nil)

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// cursorRig is a log that may have 200 KiB, with 60 KiB of records.
+// cursorRig returns a log with a 200 KiB size limit and 60 KiB of records.
 func cursorRig(t *testing.T) (*rig, *rigOwner) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.SegmentBytes = 64 << 10
@@ -23,7 +23,7 @@ func cursorRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// commits appends cursors of a size together, a turn for each.
+// commits appends cursor frames, one at a time, that add up to the given size.
 func (o *rigOwner) commits(bytes int) {
 	o.rig.t.Helper()
 	payload := make([]byte, 500)
@@ -42,8 +42,8 @@ func (o *rigOwner) commits(bytes int) {
 	}
 }
 
-// What groups commit does not take the room of records, also after a start, which knows what the
-// cursors of ended segments take from their indexes alone.
+// Groups' offset commits do not count toward the retention size. This also applies after a restart,
+// when only the indexes record how many cursor bytes the sealed segments contain.
 func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
 	r, o := cursorRig(t)
 	o.commits(180 << 10)
@@ -58,7 +58,7 @@ func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
 	if g := o.log.segments[0]; g.statsKnown || g.index != nil {
 		t.Fatal("the first segment's cursors are known after a start; this test is about one whose are not")
 	}
-	r.workers.full = true // nobody has time to read an index
+	r.workers.full = true // no worker is free to load an index
 	for range 5 {
 		r.clock.advance(1e6)
 		r.store.Tick(r.clock.mono)
@@ -85,8 +85,8 @@ func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
 	}
 }
 
-// Who commits without end fills no disk: what cursors take beyond as much as records may take
-// counts.
+// Endless offset commits cannot fill the disk: cursor bytes in excess of the retention size do
+// count toward it.
 func TestCursorsHaveABound(t *testing.T) {
 	_, o := cursorRig(t)
 	o.commits(600 << 10)

@@ -14,8 +14,8 @@ type holdingOwner struct {
 
 func (o holdingOwner) RetentionHold() core.Offset { return o.hold }
 
-// When the size limit cuts into an oversized segment, held records go only for their size, even if
-// an earlier lookup found that all of them are too old.
+// When the size limit falls inside an oversized segment, held records are removed only to meet that
+// limit, even if an earlier lookup found that all of them have expired.
 func TestSizeLimitKeepsHeldRecordsThatFit(t *testing.T) {
 	const records, hold = 300, 5
 	for _, restart := range []bool{false, true} {

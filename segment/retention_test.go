@@ -46,8 +46,8 @@ func (o *rigOwner) startsAt(want core.Offset) {
 	}
 }
 
-// What is too old leaves a log that gets a record a second, although nothing fills a segment and
-// the journal alone holds its records; and their bytes leave the disk.
+// Expired records are removed from a log that gets one record per second, and their disk space is
+// freed, even though no segment fills up and the records start out only in the journal.
 func TestOldRecordsLeaveAQuietLog(t *testing.T) {
 	r, o := agedRig(t, nil)
 	for range 40 {
@@ -93,7 +93,7 @@ func TestOldRecordsLeaveAQuietLog(t *testing.T) {
 	o.check(end)
 }
 
-// The log start also finds its way into one large segment that a start has not read.
+// The log start also advances within a single large segment that startup did not read.
 func TestOldRecordsLeaveALargeSegment(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos = 300 * second
@@ -120,14 +120,14 @@ func TestOldRecordsLeaveALargeSegment(t *testing.T) {
 		r.tick(second)
 		if want := core.Offset(2 * (at - 48)); at > 52 &&
 			(o.log.StartOffset() > want || o.log.StartOffset() < want-6) {
-			// a look takes a moment
+			// Allow for the time that a lookup takes.
 			t.Fatalf("after %d s the log starts at %d, want %d", at, o.log.StartOffset(), want)
 		}
 	}
 }
 
-// Young records stay in all segments of a log that a start has not read, also while it learns how
-// old the one is that is written to.
+// Unexpired records are kept in every segment that startup did not read, including while the active
+// segment's age is still being determined.
 func TestYoungSegmentsStayAfterAStart(t *testing.T) {
 	r, _ := stateRig(t)
 	r.stop()
@@ -149,8 +149,8 @@ func TestYoungSegmentsStayAfterAStart(t *testing.T) {
 	}
 }
 
-// What was written and never synced, as a topic of a weaker durability may have it, hides nothing
-// before it.
+// Unsynced data, which a topic with weaker durability may have, does not keep earlier records from
+// expiring.
 func TestOldRecordsLeaveAnUnsyncedSegment(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.Durability, o.log.FlushNanos, o.log.FlushBytes = core.DurabilityNone, 1e18, 1<<40
@@ -180,7 +180,7 @@ func TestOldRecordsLeaveAnUnsyncedSegment(t *testing.T) {
 	}
 }
 
-// An age that cannot be told keeps records.
+// Records whose age cannot be determined are kept.
 func TestUnreadableAgeKeepsRecords(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
@@ -192,7 +192,7 @@ func TestUnreadableAgeKeepsRecords(t *testing.T) {
 	}
 	r.kill(3)
 	o = r.reopen(16)[0]
-	r.workers.full = true // nobody has time to look
+	r.workers.full = true // no worker is free for the lookup
 	for range 20 {
 		r.clock.advance(second)
 		r.store.Tick(r.clock.mono)
@@ -210,7 +210,8 @@ func TestUnreadableAgeKeepsRecords(t *testing.T) {
 	}
 }
 
-// What the disk does not give for a moment may be young, wherever the reading fails.
+// Frames that are temporarily unreadable may not have expired, so they are kept wherever the read
+// fails.
 func TestFramesThatCannotBeReadStay(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos = 60 * second
@@ -254,8 +255,8 @@ func TestFramesThatCannotBeReadStay(t *testing.T) {
 	}
 }
 
-// Records that were stored while the clock was behind or ahead are as old as they are, also after
-// a restart, and retention goes on.
+// Records stored while the wall clock was behind or ahead expire at their true age, even across a
+// restart, and retention keeps working.
 func TestRetentionWhateverTheClockWas(t *testing.T) {
 	for _, jump := range []int64{-30 * 24 * 3600 * second, 2 * 24 * 3600 * second,
 		-1_700_000_000 * second, 20 * 365 * 24 * 3600 * second} {
@@ -307,7 +308,7 @@ func TestRetentionWhateverTheClockWas(t *testing.T) {
 	}
 }
 
-// A compacted log that gets little is sealed in time, so that it is compacted.
+// A compacted log with little traffic still rolls its segment in time to be compacted.
 func TestQuietCompactedLogIsSealed(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) { o.log.Compact, o.log.SegmentNanos = true, 10*second })
 	for range 60 {
@@ -324,7 +325,7 @@ func TestQuietCompactedLogIsSealed(t *testing.T) {
 	r.start()
 	o = r.reopen(16)[0]
 	before := o.log.active().header.Segment
-	for range 15 { // a restart begins no time anew
+	for range 15 { // a restart does not reset the timer
 		o.append(1, 100)
 		r.tick(second)
 	}
@@ -333,8 +334,8 @@ func TestQuietCompactedLogIsSealed(t *testing.T) {
 	}
 }
 
-// A process may end when some of the segments before the log start are removed and older ones are
-// not. That is no damage.
+// A crash may leave some segments before the log start removed while older ones remain. That is not
+// corruption.
 func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes, o.store.StateBytes = 512<<10, 96<<10 })
 	o := r.serve(16)[0]
@@ -347,7 +348,7 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 		t.Fatalf("%d segments, %d frames that the journal does not have: nothing would be missing",
 			n, r.store.stats.DirectFrames)
 	}
-	r.workers.full = true // nobody removes them
+	r.workers.full = true // no worker is free to remove them
 	if err := r.store.Trim(o.log, o.log.active().header.BaseOffset); err != nil {
 		t.Fatal(err)
 	}
@@ -372,8 +373,8 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 	r.verify()
 }
 
-// On a full disk a smaller retention and trims give space back, also of the one large segment
-// that holds everything.
+// On a full disk, lowering retention or trimming frees space, even if all the data is in one large
+// segment.
 func TestFullDiskGivesSpaceBack(t *testing.T) {
 	for _, way := range []string{"retention.bytes", "trim", "trim of all", "retention.ms"} {
 		t.Run(way, func(t *testing.T) {
@@ -390,7 +391,7 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 			if len(o.log.segments) != 1 {
 				t.Fatalf("%d segments", len(o.log.segments))
 			}
-			r.tick(70 * second) // what is reserved behind its end is given back
+			r.tick(70 * second) // releases the preallocated space after its end
 			r.tick(second)
 			total, free, _ := r.fs.Space()
 			r.fs.SetCapacity(total - free + 1<<20)
@@ -441,8 +442,8 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 	}
 }
 
-// A damaged frame tells no age, wherever it lies. It stays while it may be young, since other
-// replicas have it, and does not hold retention up afterwards.
+// The age of a corrupt frame is unknown, wherever it is. It is kept while it may be unexpired,
+// since other replicas have it, and does not block retention after that.
 func TestDamagedFramesStayForTheirTime(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos, o.log.SegmentBytes = 60*second, 32<<10

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// A sync failed and the process ended. The next start still reads what was written
-// from the system's cache, and its own sync succeeds without bringing it to the disk:
-// what it serves, and acknowledges again, has to survive a power cut all the same.
+// An fsync fails and the process exits. The next startup reads the unsynced data from the page
+// cache, and its own fsync succeeds without writing it to disk. Anything that it serves or acks
+// again must still survive a power failure.
 func TestFailedSyncIsNotTrustedByTheNextStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		size int

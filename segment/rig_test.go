@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// rig is a store on a disk in memory, driven turn by turn.
+// rig is a store on an in-memory disk, driven one turn at a time.
 type rig struct {
 	t       rigT
 	fs      *mem.FS
@@ -39,7 +39,7 @@ type rigOptions struct {
 	slabs  core.SlabSource
 	shard  core.ShardID
 	said   *slog.Logger
-	files  func(core.FS) core.FS // what the store sees instead of the disk's blocking view
+	files  func(core.FS) core.FS // wraps the blocking file system that the store sees
 }
 
 type rigClock struct{ wall, mono int64 }
@@ -79,7 +79,7 @@ func smallFolder(shards int) datafolder.Options {
 		JournalBytes: 4 * datafolder.JournalFileBytesMin, Rand: newSeeded(1)}
 }
 
-// rigT is what the rig needs of *testing.T and *rapid.T.
+// rigT is the subset of *testing.T and *rapid.T that the rig uses.
 type rigT interface {
 	Helper()
 	Fatal(...any)
@@ -99,7 +99,7 @@ func newRig(t rigT, change func(*rigOptions)) *rig {
 	return r
 }
 
-// start opens the folder and the store, not the logs.
+// start opens the data directory and the store, but not the logs.
 func (r *rig) start() {
 	r.t.Helper()
 	if err := r.tryStart(); err != nil {
@@ -192,7 +192,7 @@ func (r *rig) reap() {
 	}
 }
 
-// settle turns until nothing is in flight any more.
+// settle runs turns until nothing is in flight.
 func (r *rig) settle() {
 	r.t.Helper()
 	for quiet, turns := 0, 0; quiet < 3; turns++ {
@@ -213,7 +213,7 @@ func (r *rig) settle() {
 	}
 }
 
-// until turns until a condition holds.
+// until runs turns until the condition is true.
 func (r *rig) until(what string, ok func() bool) {
 	r.t.Helper()
 	for range 10_000 {
@@ -225,15 +225,14 @@ func (r *rig) until(what string, ok func() bool) {
 	r.t.Fatalf("%s did not happen", what)
 }
 
-// tick moves the clocks and does the chores.
+// tick advances the clocks and runs the store's periodic work.
 func (r *rig) tick(nanos int64) {
 	r.clock.advance(nanos)
 	r.store.Tick(r.clock.mono)
 	r.settle()
 }
 
-// branch is another future of the rig: it goes on from a file system, and this one is
-// not changed.
+// branch returns an independent copy of the rig that continues from the given file system.
 func (r *rig) branch(fs *mem.FS) *rig {
 	r.t.Helper()
 	c := *r
@@ -244,7 +243,7 @@ func (r *rig) branch(fs *mem.FS) *rig {
 	return &c
 }
 
-// crash cuts the power and starts again on what is left; logs are opened by the caller.
+// crash simulates a power failure and restarts on the surviving data. The caller opens the logs.
 func (r *rig) crash(seed uint64, options mem.CrashOptions) {
 	r.t.Helper()
 	r.fs = r.fs.Crash(seed, options)
@@ -257,7 +256,7 @@ func (r *rig) kill(seed uint64) {
 	r.start()
 }
 
-// stop ends cleanly and starts again.
+// stop shuts down cleanly and restarts.
 func (r *rig) stop() {
 	r.t.Helper()
 	r.store.Stop()
@@ -272,10 +271,10 @@ type rigOwner struct {
 	log     *Log
 	sum     uint64
 	batches int
-	history []rigBatch // what was appended and not rolled back, and what was replayed
+	history []rigBatch // batches replayed, or appended and not rolled back
 
 	advanced int
-	hear     func() // of each advance; nil: nobody listens
+	hear     func() // called on each advance; may be nil
 	rolled   []core.Offset
 	rollErr  error
 	restored bool
@@ -285,7 +284,7 @@ type rigBatch struct {
 	base  core.Offset
 	next  core.Offset
 	bytes []byte
-	sum   uint64 // of the state after it
+	sum   uint64 // state checksum after this batch
 }
 
 func (o *rigOwner) Advanced(l *Log) {
@@ -326,7 +325,7 @@ func (o *rigOwner) Snapshot(b []byte) []byte {
 
 func (o *rigOwner) Restore(state []byte) error {
 	o.restored = state != nil
-	o.sum, o.batches, o.history = 0, 0, nil // a start may try again
+	o.sum, o.batches, o.history = 0, 0, nil // startup may retry
 	if state == nil {
 		return nil
 	}
@@ -337,7 +336,7 @@ func (o *rigOwner) Restore(state []byte) error {
 	return nil
 }
 
-// Excerpt takes the whole frame along.
+// Excerpt keeps the frame's whole payload.
 func (o *rigOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
@@ -376,7 +375,7 @@ func makeBatch(count, size int, timestamp int64, seed uint64) proto.Batch {
 
 var batchSeed uint64
 
-// append hands a batch to the log and notes it.
+// append appends a batch to the log and records it in the history.
 func (o *rigOwner) tryAppend(count, size int, level core.Durability) error {
 	batchSeed++
 	return o.tryAppendBatch(makeBatch(count, size, 1000*int64(batchSeed), batchSeed), count, level)
@@ -412,7 +411,7 @@ func (o *rigOwner) append(count, size int) {
 	}
 }
 
-// ReadDone satisfies ReadOwner; the rig looks at the read itself.
+// ReadDone implements ReadOwner. It does nothing, because the rig polls the read.
 func (o *rigOwner) ReadDone(*Read) {}
 
 type rigRead struct {
@@ -422,7 +421,7 @@ type rigRead struct {
 
 func (r *rigRead) ReadDone(*Read) { r.done = true }
 
-// read gets everything from an offset on, read by read.
+// read returns the batches in [from, limit), using as many reads as needed.
 func (o *rigOwner) read(from, limit core.Offset, bytesMax int) ([]byte, error) {
 	o.rig.t.Helper()
 	var all []byte
@@ -500,7 +499,7 @@ func firstDifference(a, b []byte) string {
 	return "one is the beginning of the other"
 }
 
-// verify has the offline verifier look at the disk as it is.
+// verify runs the offline verifier on the disk's current contents.
 func (r *rig) verify() {
 	r.t.Helper()
 	var out bytes.Buffer
@@ -530,7 +529,7 @@ func valueBatch(value []byte) proto.Batch {
 	return slices.Clone(batch)
 }
 
-// rigReplicas decides as the only replica of a partition does.
+// rigReplicas makes the decisions of a partition's only replica.
 type rigReplicas struct{}
 
 func (rigReplicas) Reopened(s *Store, l *Log) {

@@ -28,8 +28,8 @@ func (r *rig) reopen(ids ...core.PartitionID) []*rigOwner {
 	return owners
 }
 
-// A frame that is durable in the journal is not acked before a direct frame
-// before it is: the prefix rule.
+// The prefix rule: a frame that is durable in the journal is not acked until every earlier direct
+// frame is durable too.
 func TestPrefixRule(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -54,7 +54,8 @@ func TestPrefixRule(t *testing.T) {
 	r.until("the ack", func() bool { return o.log.DurableOffset() == o.log.EndOffset() })
 }
 
-// The same in one partition's frames of lower durability: written follows the prefix.
+// The prefix rule also applies at lower durability: a frame counts as written only once all earlier
+// frames are.
 func TestPrefixRuleWritten(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
 	o := r.serve(16)[0]
@@ -82,7 +83,7 @@ func TestRaisedDurabilitySyncs(t *testing.T) {
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()
-	o.append(1, 100<<10) // takes along the frame that opens the term, which is always synced
+	o.append(1, 100<<10) // also flushes the term's opening frame, which is always synced
 	r.settle()
 	o.append(1, 100)
 	o.append(1, 100<<10)
@@ -143,8 +144,8 @@ func TestBatchIsSyncedInTime(t *testing.T) {
 	}
 }
 
-// The first frame of a term is synced before anything of it is acked or shown, at
-// any durability.
+// At any durability, a term's first frame is synced before anything in the term is acked or
+// visible.
 func TestFirstFrameOfTermIsSynced(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch,
 		core.DurabilitySync} {
@@ -177,7 +178,7 @@ func TestFirstFrameOfTermIsSynced(t *testing.T) {
 	}
 }
 
-// What none topics accepted is visible at once when the term is open.
+// With durability none, accepted records are visible immediately once the term is open.
 func TestNoneIsReachedInMemory(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
 	o := r.serve(16)[0]
@@ -189,11 +190,11 @@ func TestNoneIsReachedInMemory(t *testing.T) {
 	}
 }
 
-// recordingDisk notes every byte range that is written, to find rewrites.
+// recordingDisk records every byte range that is written, to detect overwrites.
 type recordingDisk struct {
 	core.Disk
 	t       testing.TB
-	written map[string]int64 // up to where each file was written
+	written map[string]int64 // end of the written range of each file
 	rewrote int
 }
 
@@ -210,7 +211,7 @@ func (d *recordingDisk) Submit(op *core.DiskOp) bool {
 				op.Offset)
 		}
 		name := fmt.Sprint(op.File)
-		if op.Offset == 0 { // a header begins the file's life anew
+		if op.Offset == 0 { // writing a header starts the file over
 			d.written[name] = int64(len(op.Buf))
 			continue
 		}
@@ -250,8 +251,8 @@ func TestDurableBytesAreNeverRewritten(t *testing.T) {
 	}
 }
 
-// A sync group is alone in flight, and a group is issued after its predecessor's
-// sync: the header says so.
+// A group that needs an fsync is the only one in flight, and the next group is issued after that
+// fsync, as its header records.
 func TestSyncGroupsFollowEachOther(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -288,7 +289,7 @@ func TestSyncGroupsFollowEachOther(t *testing.T) {
 	}
 }
 
-// Groups of batch topics may have two in flight, never more.
+// With durability batch, at most two groups are in flight.
 func TestUnsyncedGroupsInFlight(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18}
@@ -309,12 +310,12 @@ func TestUnsyncedGroupsInFlight(t *testing.T) {
 	}
 }
 
-// The segment's file and folder are durable before a frame in it is acked.
+// A segment's file and directory are durable before any frame in it is acked.
 func TestSegmentFolderIsSyncedBeforeAck(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
-	r.settle() // the journal had it until there was a file, and the next one goes there alone
+	r.settle() // the segment now exists, so the next batch bypasses the journal
 	frames := r.store.stats.DirectFrames
 	o.append(1, 100<<10)
 	r.until("the ack", func() bool { return o.log.DurableOffset() == 2 })
@@ -329,8 +330,8 @@ func TestSegmentFolderIsSyncedBeforeAck(t *testing.T) {
 	o.check(0)
 }
 
-// Frames dropped by a roll back stay dropped, although the journal holds them
-// synced, and their offsets hold what came after: generations.
+// Generations ensure that rolled back frames stay dropped even though they are synced in the
+// journal, and that their offsets hold the later records.
 func TestGenerationDiscardsDroppedFrames(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -341,7 +342,7 @@ func TestGenerationDiscardsDroppedFrames(t *testing.T) {
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*.log"})
 	o.append(1, 100<<10) // will fail
 	r.turn()
-	o.append(5, 100) // journaled and synced behind it
+	o.append(5, 100) // journaled and synced after it
 	r.until("the roll back", func() bool { return len(o.rolled) > 0 })
 	end := o.log.EndOffset()
 	if o.rolled[0] != 1 || end != 1 {
@@ -426,8 +427,7 @@ func TestRecycling(t *testing.T) {
 	}
 }
 
-// Without a free file ordinary frames wait, but a trim still gets through: the
-// journal's reserve.
+// With no free journal file, ordinary frames wait, but a trim can use the journal's reserve.
 func TestJournalReserve(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -484,7 +484,7 @@ func TestJournalReserve(t *testing.T) {
 	}
 }
 
-// A journal file that meta/ lists and that is missing is loss, never a fresh start.
+// A missing journal file that is listed in meta/ is treated as data loss, never as a fresh start.
 func TestMissingJournalFileIsLoss(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
@@ -499,7 +499,7 @@ func TestMissingJournalFileIsLoss(t *testing.T) {
 	}
 }
 
-// A folder whose meta/ is gone is not taken for a new one.
+// A data directory without meta/ is not mistaken for a new one.
 func TestLostMetaIsNoFreshStart(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -518,7 +518,7 @@ func TestLostMetaIsNoFreshStart(t *testing.T) {
 	}
 }
 
-// The making of a data folder may be cut short at any step.
+// Creating a data directory survives a crash at any step.
 func TestFolderCreationCrashes(t *testing.T) {
 	long(t)
 	for step := 0; ; step++ {
@@ -551,7 +551,7 @@ func TestFolderCreationCrashes(t *testing.T) {
 	}
 }
 
-// The change of the shard count may be cut short at any step, and repeated.
+// A shard count change can crash at any step and be retried.
 func TestShardCountChangeCrashes(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)
@@ -631,7 +631,7 @@ func newRigOn(t rigT, fs *mem.FS, change func(*rigOptions)) *rig {
 	return r
 }
 
-// Frames of a partition that nobody knows are kept aside, never dropped.
+// Frames of an unknown partition are quarantined, never dropped.
 func TestQuarantine(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -666,7 +666,7 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
-// A foreign segment file is refused by name, never merged.
+// A foreign segment file is rejected with an error that names it, and is never merged.
 func TestForeignSegmentIsRefused(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)

@@ -12,8 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// scrubRig has two logs of several segments, with states, and reads nothing again
-// unless it is asked to.
+// scrubRig returns two logs with several segments and states each. It scrubs only on request.
 func scrubRig(t *testing.T, change func(*rigOptions)) (*rig, []*rigOwner, *bytes.Buffer) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
@@ -43,14 +42,14 @@ func scrubRig(t *testing.T, change func(*rigOptions)) (*rig, []*rigOwner, *bytes
 	return r, owners, lines
 }
 
-// logged gathers what the store logs from now on.
+// logged captures the store's log output from now on.
 func logged(r *rig) *bytes.Buffer {
 	lines := &bytes.Buffer{}
 	r.store.log = slog.New(slog.NewTextHandler(lines, nil))
 	return lines
 }
 
-// verify has a log read again and waits for the end of it.
+// verify requests a scrub of a log and waits for it to finish.
 func (o *rigOwner) verify() {
 	o.rig.t.Helper()
 	o.rig.store.Verify(o.log)
@@ -88,8 +87,8 @@ func (r *rig) holds(name string) bool {
 
 func count(text, part string) int { return strings.Count(text, part) }
 
-// Each kind of damage is counted as what it is and told once, with its place, in
-// however many passes it is met.
+// Each corruption is counted under its own kind and reported once, with its location, however many
+// passes find it.
 func TestScrubTellsEachDamageOnce(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[1]
@@ -127,7 +126,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 	if stated.stateVerified || stated.statePoint != 0 {
 		t.Error("a state that is damaged still counts for retention")
 	}
-	// The index was made again: it is whole, and another flip is another damage.
+	// The rebuilt index is intact, and another flip counts as a new corruption.
 	if _, err := format.LoadIndex(r.fs, g.stem()+format.IndexExtension, &g.header,
 		g.end()); err != nil {
 		t.Fatal(err)
@@ -139,7 +138,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 	}
 }
 
-// A damaged header hides nothing behind it, and is written again.
+// A corrupt header is rewritten, and the frames after it stay readable.
 func TestScrubMendsAHeader(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[0]
@@ -165,7 +164,7 @@ func TestScrubMendsAHeader(t *testing.T) {
 	}
 }
 
-// A header that is damaged together with the first write is known from the index.
+// If both the header and the first write are corrupt, the header is restored from the index.
 func TestStartMendsAHeaderFromTheIndex(t *testing.T) {
 	r, owners, _ := scrubRig(t, nil)
 	g := owners[0].log.segments[1]
@@ -190,7 +189,7 @@ func TestStartMendsAHeaderFromTheIndex(t *testing.T) {
 	}
 }
 
-// A segment whose file is gone takes all its records with it; the others are served.
+// A missing segment file loses all of its records, but the other segments are still served.
 func TestScrubFindsAMissingFile(t *testing.T) {
 	r, owners, _ := scrubRig(t, nil)
 	o := owners[0]
@@ -208,8 +207,8 @@ func TestScrubFindsAMissingFile(t *testing.T) {
 	}
 }
 
-// What is synced of the segment that is being written is read again, too: a small
-// topic has no other for a week.
+// The synced part of the active segment is scrubbed too, since a small topic may have no other
+// segment for a week.
 func TestScrubReadsTheActiveSegment(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.ScrubNanos = -1 })
 	o := r.serve(16)[0]
@@ -231,8 +230,8 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 	}
 }
 
-// Between two passes nothing is read. What somebody asks for is read all the same,
-// and then is known to have been verified since.
+// The scrubber reads nothing between passes. A requested scrub still runs, and updates the time of
+// the last verification.
 func TestScrubRests(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubNanos = 3600e9 })
 	for range 100 {
@@ -265,12 +264,11 @@ func TestScrubRests(t *testing.T) {
 	}
 }
 
-// A pass goes on where the process before was, and a restart does not begin one
-// that is not due.
+// A scrub pass resumes where it left off after a restart, and a restart does not start one early.
 func TestScrubGoesOnAfterARestart(t *testing.T) {
 	r, _, _ := scrubRig(t, func(o *rigOptions) {
 		o.store.ScrubNanos = 3600e9
-		o.store.ScrubBytesPerSecond = 1 // a stretch at a time
+		o.store.ScrubBytesPerSecond = 1 // one range at a time
 	})
 	c := &r.store.scrubber
 	for c.pass.id != 17 {
@@ -310,14 +308,14 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 	if c.lastPassStart != began || r.store.stats.ScrubBytes != 0 {
 		t.Fatalf("%+v", c)
 	}
-	// A place that is damaged, or lies ahead of the clock, is as good as none.
+	// A saved position that is corrupt or dated in the future is ignored.
 	r.flip(format.ScrubPositionPath(0), format.FileHeaderBytes+20)
 	if c = restart(); c.lastPassStart != 0 || c.passStart != 0 {
 		t.Fatalf("%+v", c)
 	}
 }
 
-// A topic that is deleted does not wait until its segment has been read to the end.
+// Deleting a topic does not wait for the scrubber to finish its segment.
 func TestScrubLetsGoOfADroppedLog(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubBytesPerSecond = 1 })
 	l := owners[0].log
@@ -339,7 +337,7 @@ func TestScrubLetsGoOfADroppedLog(t *testing.T) {
 	}
 }
 
-// Settings that want old segments removed take effect on a log at rest.
+// Tighter retention settings take effect on an idle log.
 func TestSettingsWakeALogAtRest(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := owners[0]
@@ -362,8 +360,8 @@ func TestSettingsWakeALogAtRest(t *testing.T) {
 	}
 }
 
-// A flipped frame header costs what lies before the next place that is known to begin
-// a frame: reading again loses no more than a reader does, though marks are far apart.
+// A flipped frame header loses only the data up to the next known frame boundary. The scrubber
+// marks no more as corrupt than a read would, even though write marks are far apart.
 func TestScrubLosesNoMoreThanReads(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 1 << 20}
@@ -405,8 +403,8 @@ func TestScrubLosesNoMoreThanReads(t *testing.T) {
 	}
 }
 
-// What the device does not give for a moment is told, and is not kept from readers once it does;
-// the next pass forgets it.
+// A transient read error is reported, but does not block readers once the device recovers. The next
+// pass clears it.
 func TestScrubReadErrorPasses(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[1]

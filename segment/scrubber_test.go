@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// TestStoreScrubs: a store reads its sealed segments again within its budget,
-// finds a flipped bit that nobody has read, and answers that range alone as damaged.
+// The store scrubs its sealed segments within its I/O budget, finds a bit flip that no reader has
+// hit, and reports only that range as corrupt.
 func TestStoreScrubs(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
@@ -70,7 +70,7 @@ func TestStoreScrubs(t *testing.T) {
 	if _, err := o.read(d.Next, o.log.EndOffset(), 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	// The same place is reported once, however often it is met.
+	// The same corruption is reported only once, however often it is found.
 	round()
 	if len(o.log.CorruptRanges()) != 1 {
 		t.Fatalf("%+v", o.log.CorruptRanges())

@@ -8,10 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// Two thousand partitions with data, killed and started on a full disk; the start
-// is killed again at several places, and power cuts come into it. Each start has all
-// that was acked, none has more to read than the first, and when space returns
-// every partition takes batches.
+// Kills a store with 2,000 non-empty partitions and restarts it on a full disk, interrupting
+// startup at several points with kills and power failures. Every startup recovers all acked records
+// and reads no more than the first did. Once space is freed, every partition accepts batches.
 func TestStartOfManyPartitionsIsKilledAgain(t *testing.T) {
 	const partitions = 2000
 	r := newRig(t, func(o *rigOptions) {
@@ -104,8 +103,8 @@ func TestStartOfManyPartitionsIsKilledAgain(t *testing.T) {
 	}
 }
 
-// The wall clock goes a year ahead, stays there for days and comes back: nothing is
-// deleted before its time, and nothing is kept beyond it once the clocks agree.
+// The wall clock jumps a year ahead, stays there for days and jumps back. Nothing is deleted early,
+// and nothing is kept too long once the clocks agree.
 func TestClockAYearAheadAndBackDeletesNothingEarly(t *testing.T) {
 	const day, year = 24 * 3600e9, 365 * 24 * 3600e9
 	r := newRig(t, func(o *rigOptions) {

@@ -34,8 +34,7 @@ func (f *countedFile) ReadAt(p []byte, at int64) (int, error) {
 	return f.File.ReadAt(p, at)
 }
 
-// countReads opens every partition again and says how much was read for that,
-// without what the journal's own replay reads.
+// countReads reopens every partition and returns the bytes read, excluding journal replay.
 func (r *rig) countReads(ids []core.PartitionID, end func()) (perPartition int64) {
 	r.t.Helper()
 	count := &readCount{}
@@ -49,8 +48,8 @@ func (r *rig) countReads(ids []core.PartitionID, end func()) (perPartition int64
 	return (count.bytes - before) / int64(len(ids))
 }
 
-// What a start reads of a partition depends on what the partition holds behind its
-// state, not on what was reserved for it: thousands of idle partitions start fast.
+// The amount that startup reads depends on a partition's data after its state, not on its
+// preallocated space, so thousands of idle partitions start quickly.
 func TestStartReadsNoReservedExtents(t *testing.T) {
 	const partitions = 60
 	for _, c := range []struct {
@@ -102,12 +101,12 @@ func TestStartReadsNoReservedExtents(t *testing.T) {
 	}
 }
 
-// What is appended while a worker gives the reserve of an idle log back is not cut
-// with it, and the next extent of such a log is a small one.
+// Data appended while a worker releases an idle log's preallocated space is not truncated with it,
+// and that log's next extent is small.
 func TestExtentReturnedUnderAppends(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
-	o.append(1, 80<<10) // makes the segment
+	o.append(1, 80<<10) // creates the segment
 	r.settle()
 	o.append(1, 80<<10)
 	r.settle()

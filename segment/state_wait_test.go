@@ -20,8 +20,8 @@ func (o *eagerOwner) Advanced(l *Log) {
 	}
 }
 
-// What the owner appends when a chunk has become durable may push that chunk out
-// of memory. The state that the chunk carries is written all the same.
+// An append from the owner's durability callback may evict the chunk that just became durable. The
+// state attached to that chunk is still written.
 func TestStateOfAnEvictedChunk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes, o.store.StateBytes = 256<<10, 1<<10 })
 	r.serve()
@@ -31,7 +31,7 @@ func TestStateOfAnEvictedChunk(t *testing.T) {
 	r.settle()
 	r.clock.advance(1e6)
 	o.append(1, 100<<10)
-	r.store.Flush(r.clock.mono) // on its way to the segment
+	r.store.Flush(r.clock.mono) // in flight to the segment
 	r.store.Tick(r.clock.mono)  // takes the state
 	if !o.log.states.busy {
 		t.Fatal("no state was taken")

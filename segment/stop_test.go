@@ -7,16 +7,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// A log whose segment failed rests before it tries again. A stop in that time
-// stores what was appended meanwhile, or rolls it back: it never leaves it behind a
-// clean mark, after which its offsets would be used again in the same epoch.
+// A log backs off after a segment failure. A shutdown during the backoff either persists or rolls
+// back the pending appends. It never drops them silently under a clean shutdown mark, which would
+// let their offsets be reused in the same epoch.
 func TestStopDuringTheRestAfterAFailure(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilitySync, core.DurabilityBatch,
 		core.DurabilityNone} {
 		for _, failing := range []bool{false, true} {
 			r := newRig(t, func(o *rigOptions) { o.log.Durability = level })
 			o := r.serve(16)[0]
-			o.append(1, 100<<10) // makes the segment
+			o.append(1, 100<<10) // creates the segment
 			r.settle()
 			r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*"})
 			o.append(1, 100<<10)
@@ -24,7 +24,7 @@ func TestStopDuringTheRestAfterAFailure(t *testing.T) {
 			r.store.Flush(r.clock.mono)
 			o.append(1, 100)
 			r.settle() // the new term is open
-			// too large for the journal: waits for the rest to end
+			// Too large for the journal, so it waits for the backoff to end.
 			o.append(1, r.store.journal.frameBytesMax()+1)
 			o.append(1, 100)
 			r.turn()
@@ -52,8 +52,8 @@ func TestStopDuringTheRestAfterAFailure(t *testing.T) {
 	}
 }
 
-// The disk is full, the journal too, and nothing can be moved to segments: the stop
-// rolls back what was not stored and ends, with a clean mark.
+// The disk and the journal are full, and nothing can be flushed to segments. Shutdown rolls back
+// the unstored appends and completes with a clean shutdown mark.
 func TestStopOnAFullDisk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.FlushBytes = 16 << 20 })
 	owners := r.serve(16, 17, 18)
@@ -70,13 +70,13 @@ func TestStopOnAFullDisk(t *testing.T) {
 			!r.store.journal.syncing {
 			break
 		}
-		r.store.full = false // as if the look at the free space saw some
+		r.store.full = false // as if the free space check had found some
 	}
 	if len(r.store.logs.placing) == 0 {
 		t.Fatal("the journal still has room")
 	}
 	r.store.full = false
-	owners[1].append(1, 40<<10) // nothing of it is in the files that are to be emptied
+	owners[1].append(1, 40<<10) // has no data in the files being recycled
 	r.store.Stop()
 	for i := 0; !r.store.Stopped(); i++ {
 		if i > 10_000 {

@@ -14,8 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// surface is everything that an operator or a caller gets to hear of: what was
-// logged, and the errors that were answered.
+// surface collects everything that an operator or caller sees: log output and returned errors.
 type surface struct{ text strings.Builder }
 
 func (s *surface) Enabled(context.Context, slog.Level) bool { return true }
@@ -29,15 +28,15 @@ func (s *surface) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// answered takes an error that somebody was given.
+// answered records an error that was returned to a caller.
 func (s *surface) answered(err error) {
 	if err != nil {
 		fmt.Fprintln(&s.text, "answered", err)
 	}
 }
 
-// requireSurfaced requires each rule that hit something and did not merely delay it
-// to have come to light, and returns how many did.
+// requireSurfaced checks that every fault rule that fired, other than a delay, was reported. It
+// returns the number of such rules.
 func (s *surface) requireSurfaced(t *testing.T, faults []*mem.Fault) (surfaced int) {
 	t.Helper()
 	for i, f := range faults {
@@ -56,8 +55,8 @@ func (s *surface) requireSurfaced(t *testing.T, faults []*mem.Fault) (surfaced i
 	return surfaced
 }
 
-// Whatever fails on the disk comes to light, in an answer or in the log; nothing
-// acked is lost by it; and the log accepts appends again when the faults are over.
+// Every disk failure is reported in a returned error or a log message, no acked record is lost, and
+// the log accepts appends again once the faults stop.
 func TestEveryInjectedFaultSurfaces(t *testing.T) {
 	long(t)
 	total := 0
@@ -89,7 +88,8 @@ func runSurface(t *testing.T, seed uint64) int {
 	r.settle()
 	faults := mem.RandomFaults(seed, mem.FaultMix{
 		Count: 6, SkipMax: 3, Paths: []string{"topics/*.log", "topics*"}, DelayMax: 30,
-		// A close gives up its descriptor whatever it answers, after everything was synced.
+		// Close is left out: it runs after everything is synced, and releases the descriptor even
+		// if it fails.
 		Kinds: []core.DiskOpKind{
 			core.DiskWrite, core.DiskSync, core.DiskAllocate, core.DiskTruncate, core.DiskCreate,
 			core.DiskOpen,
@@ -165,8 +165,7 @@ func runSurface(t *testing.T, seed uint64) int {
 	return surfaced
 }
 
-// A journal that fails says so by its own error, which ends the process: nothing
-// that fails there goes unheard either, from the making of the files on.
+// Every journal failure, from file creation onward, is reported through the journal's fatal error.
 func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 	long(t)
 	total := 0
@@ -174,7 +173,7 @@ func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 		heard := &surface{}
 		r := newRig(t, func(o *rigOptions) { o.said = slog.New(heard) })
 		faults := mem.RandomFaults(seed, mem.FaultMix{
-			Count: 1, SkipMax: 9, Paths: []string{"*.jnl"}, // one: the first ends the process
+			Count: 1, SkipMax: 9, Paths: []string{"*.jnl"}, // the first failure is fatal
 			Kinds: []core.DiskOpKind{core.DiskWrite, core.DiskSync, core.DiskAllocate,
 				core.DiskOpen},
 			Actions: []mem.FaultAction{mem.FaultFail, mem.FaultTear},
@@ -191,7 +190,7 @@ func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 				r.store.Tick(r.clock.mono)
 			}
 		}
-		for range 20 { // what was in flight ends
+		for range 20 { // let operations in flight complete
 			r.turn()
 		}
 		durable := o.log.DurableOffset()

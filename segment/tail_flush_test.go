@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Small batches go through the journal, and their tail to the segment whenever
-// enough has gathered, long before the journal is full: else a partition would
-// run into its bound and refuse batches until something else flushed it.
+// Small batches go through the journal, and the tail is flushed to the segment whenever enough has
+// accumulated, long before the journal is full. Otherwise the partition would hit its limit and
+// reject batches until something else flushed it.
 func TestTailGoesToItsSegmentByItself(t *testing.T) {
 	long(t)
 	r := newRig(t, func(o *rigOptions) {

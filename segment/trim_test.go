@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// A trim whose frame was rolled back did not happen: the start stays, now and when
-// other frames take its index.
+// A trim whose frame was rolled back has no effect. The log start stays put, even after other
+// frames reuse its index.
 func TestRolledBackTrimMovesNothing(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(1)[0]
@@ -43,8 +43,8 @@ func TestRolledBackTrimMovesNothing(t *testing.T) {
 	}
 }
 
-// A trim waits for the frames before it. On a topic that syncs nothing by itself
-// it asks for their sync.
+// A trim waits for the frames before it to be durable, and requests an fsync if the topic would not
+// otherwise do one.
 func TestTrimOfUnsyncedLog(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch} {
 		r := newRig(t, func(o *rigOptions) { o.log.Durability = level })
@@ -67,7 +67,8 @@ func TestTrimOfUnsyncedLog(t *testing.T) {
 	}
 }
 
-// A trim whose log has large batches on their way to the segment, unsynced.
+// The fsync that a trim requests covers unsynced large batches, both those in flight to the segment
+// and those still waiting for the writer.
 func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityNone
@@ -77,7 +78,7 @@ func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
 	o.append(1, 100)
 	r.settle()
 	o.append(1, 300<<10)
-	r.store.Flush(r.clock.mono) // its chain is on its way
+	r.store.Flush(r.clock.mono) // its chain is in flight
 	o.append(1, 300<<10)
 	r.store.Flush(r.clock.mono) // this one waits for the writer
 	r.store.SetOptions(o.log, LogOptions{Durability: core.DurabilitySync, FlushNanos: 3600e9})
@@ -88,8 +89,8 @@ func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
 	}
 }
 
-// A state that is written together with a trim's frame knows the new start: a
-// restart reads nothing below the state's point.
+// A state written together with a trim's frame includes the new log start, because a restart reads
+// nothing before the state's point.
 func TestStateKnowsTheTrimInItsChunk(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(1)[0]
@@ -98,7 +99,7 @@ func TestStateKnowsTheTrimInItsChunk(t *testing.T) {
 	if err := r.store.Trim(o.log, 1); err != nil {
 		t.Fatal(err)
 	}
-	o.append(1, 100<<10) // goes straight to the segment and takes the trim along
+	o.append(1, 100<<10) // goes straight to the segment, along with the trim
 	o.log.states.bytes = r.store.options.StateBytes
 	r.store.Flush(r.clock.mono)
 	r.store.Tick(r.clock.mono)

@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestVerifyWhatCrashesLeave runs a store, ends it in any manner, and verifies
-// the folder before and after the next start: a crash leaves torn tails, never damage.
+// Runs a store, stops or crashes it in every way, and verifies the directory before and after the
+// next startup. A crash may leave torn tails, but never corruption.
 func TestVerifyWhatCrashesLeave(t *testing.T) {
 	long(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -82,8 +82,8 @@ func TestVerifyWhatCrashesLeave(t *testing.T) {
 	})
 }
 
-// What only the journal holds is counted, and a hole in the journal is told by the
-// partitions and offsets that it took.
+// Verify counts records that exist only in the journal, and reports the partitions and offsets lost
+// to a hole in the journal.
 func TestVerifyTellsWhatTheJournalLost(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)

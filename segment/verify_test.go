@@ -37,7 +37,7 @@ func TestVerifySoundFolder(t *testing.T) {
 	}
 }
 
-// TestVerifyReadsOnly: no operation that changes anything.
+// Verify performs no mutating operation.
 func TestVerifyReadsOnly(t *testing.T) {
 	d := newDataFolder(t)
 	d.files.FailAt = 1
@@ -53,8 +53,8 @@ func TestVerifyReadsOnly(t *testing.T) {
 	}
 }
 
-// TestVerifyFindsFlips flips bytes all over the folder, one at a time. What was
-// durable is damage; the tail of the journal, which nothing calls synced, is torn.
+// Flips bytes throughout the directory, one at a time. A flip in durable data is corruption; one in
+// the journal's tail, which is not recorded as synced, is a torn write.
 func TestVerifyFindsFlips(t *testing.T) {
 	long(t)
 	d := newDataFolder(t)
@@ -79,7 +79,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 			case strings.HasSuffix(name, ".jnl") && at >= format.FileHeaderBytes && !inGroup:
 				continue
 			case strings.Contains(text, format.ErrPadding.Error()):
-				continue // the flip is told, and nothing is lost
+				continue // the flip is reported, and nothing is lost
 			case name == last && int64(at) >= d.journals[1].Places[1].Position:
 				if sum.Torn == 0 {
 					t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
@@ -89,7 +89,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 					t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 				}
 			case name == d.stem(1)+format.LogExtension && sum.Torn > 0:
-				// The second segment was never synced: the journal holds what it loses.
+				// The second segment was never synced, so the journal still has its frames.
 			case sum.Damages == 0:
 				t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 			}
@@ -100,8 +100,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 	}
 }
 
-// TestVerifyFindsMistakes: whole files that are missing, doubled or foreign, and
-// frames that do not follow.
+// Verify detects missing, duplicate and foreign files, and frames that are out of sequence.
 func TestVerifyFindsMistakes(t *testing.T) {
 	for name, c := range map[string]struct {
 		change   func(d *dataFolder)
@@ -204,7 +203,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 	}
 }
 
-// TestVerifyVoidGenerations: frames that a later generation replaced are no damage.
+// Frames replaced by a later generation are not corruption.
 func TestVerifyVoidGenerations(t *testing.T) {
 	d := newDataFolder(t)
 	// from index 5 on again, under a new generation
@@ -244,7 +243,7 @@ func TestReportJSONLines(t *testing.T) {
 	}
 }
 
-// Verify knows every file that a broker leaves.
+// Verify recognizes every file that a broker creates.
 func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -263,7 +262,8 @@ func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
 	}
 }
 
-// What a storage device or a file manager leaves in the data folder is named and is no damage.
+// Files left in the data directory by a storage device or file manager are listed, but are not
+// corruption.
 func TestVerifyNamesForeignFiles(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// When more partitions write at once than the disk takes operations, the rest
-// waits for a later turn. The turn itself ends: it once went round for ever.
+// When more partitions write at once than the disk queue can hold, the remainder wait for a later
+// turn. The current turn must end instead of spinning.
 func TestWritersWaitForABusyDisk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.driver.OpsMax = 16

@@ -10,8 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A disk whose queue is full takes the chain at a later turn: the turn ends all
-// the same.
+// If the disk queue is full, the turn still ends, and the chain is submitted in a later one.
 func TestFullDiskQueueEndsTheTurn(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		r := newRig(t, func(o *rigOptions) { o.driver.OpsMax = 16 })
@@ -49,9 +48,8 @@ type ignored struct{}
 
 func (ignored) Complete(*core.DiskOp) {}
 
-// What a partition could not write while the first frame of its term was on its
-// way to the journal is written once that has arrived, without another append: a
-// partition at its bound gets none.
+// Writes that were blocked while the term's first frame was in flight to the journal resume when it
+// completes. They must not depend on another append, because a partition at its limit accepts none.
 func TestWriterGoesOnBehindTheOpening(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 50})

@@ -23,7 +23,7 @@ type testClock struct{ now int64 }
 func (c *testClock) Now() int64       { return c.now }
 func (c *testClock) Monotonic() int64 { return c.now }
 
-// keyedLog is a log of keyed records in sealed segments, and the truth about it.
+// keyedLog is a log of keyed records in sealed segments, along with its expected contents.
 type keyedLog struct {
 	t        testing.TB
 	files    *formattest.Folder
@@ -37,7 +37,7 @@ type keyedLog struct {
 	records   []proto.Record // by offset
 	sequences map[int64]int32
 	producers map[int64]int32 // next sequence
-	// cleaned is, for each offset, when a pass first made it clean; 0 never.
+	// cleaned is the time at which each offset was first compacted, or 0 if it never was.
 	cleaned []int64
 }
 
@@ -105,8 +105,7 @@ func (l *keyedLog) pass(mapBytes, segmentBytes int64, retention int64) *Pass {
 	return c
 }
 
-// swap does what the engine does with a pass's outputs, and stops before the
-// n-th operation that changes anything.
+// swap installs a pass's outputs as the engine does, and stops before the n-th mutating operation.
 func (l *keyedLog) swap(c *Pass, n int) {
 	l.files.Steps, l.files.FailAt = 0, n+1
 	defer func() { l.files.FailAt = 0 }()
@@ -129,7 +128,7 @@ func (l *keyedLog) swap(c *Pass, n int) {
 	}
 }
 
-// reopen applies the recovery rule to what is in the folder.
+// reopen applies the recovery rule to the files in the directory.
 func (l *keyedLog) reopen() {
 	l.t.Helper()
 	entries, err := l.files.List(formattest.PartitionDir)
@@ -233,7 +232,7 @@ func (l *keyedLog) read() (records []proto.Record, sequences map[int64]int32, er
 	return records, sequences, nil
 }
 
-// check holds the log to the truth.
+// check compares the log with its expected contents.
 func (l *keyedLog) check(clean core.Offset, retention int64, completed bool) error {
 	records, sequences, err := l.read()
 	if err != nil {
@@ -255,7 +254,7 @@ func (l *keyedLog) check(clean core.Offset, retention int64, completed bool) err
 			return fmt.Errorf("producer %d: last sequence %d, want %d", id, got, want)
 		}
 	}
-	newest := map[string]int64{}      // of all
+	newest := map[string]int64{}      // in the whole log
 	newestClean := map[string]int64{} // below the clean point
 	for _, r := range l.records {
 		newest[string(r.Key)] = r.Offset
@@ -278,7 +277,7 @@ func (l *keyedLog) check(clean core.Offset, retention int64, completed bool) err
 			if !present[r.Offset] && (r.Value != nil || young) {
 				return fmt.Errorf("the newest record of %q at %d is gone", r.Key, r.Offset)
 			}
-			// Nobody may see an older value as the last one of the key.
+			// A reader must never see an older value as the key's latest.
 			if at, ok := replayed[string(r.Key)]; ok && at != r.Offset {
 				return fmt.Errorf("offset %d is now the newest of %q, it is %d", at, r.Key,
 					r.Offset)
@@ -373,7 +372,7 @@ func TestCompactionAgainstModel(t *testing.T) {
 	})
 }
 
-// TestCompactionSmallMap needs several passes, each of which gets on.
+// Compaction with a small key map needs several passes, and each one makes progress.
 func TestCompactionSmallMap(t *testing.T) {
 	l := newKeyedLog(t)
 	for part := range 3 {
@@ -446,8 +445,7 @@ func TestCompactionOneFrameLargerThanTheMap(t *testing.T) {
 	}
 }
 
-// TestCompactionLeavesDamageAlone: a damaged segment is not rewritten, and as
-// long as it is there no tombstone goes.
+// A corrupt segment is not rewritten, and no tombstone is dropped while it exists.
 func TestCompactionLeavesDamageAlone(t *testing.T) {
 	l := newKeyedLog(t)
 	one := func(key, value string) {
@@ -507,8 +505,8 @@ func TestCompactionLeavesDamageAlone(t *testing.T) {
 	}
 }
 
-// TestCompactionAtEveryFailure fails each operation of the job in turn: an
-// error, nothing of the log touched, nothing left behind that recovery keeps.
+// Fails each of the job's operations in turn. The job must return an error, leave the log untouched
+// and leave no file that recovery would keep.
 func TestCompactionAtEveryFailure(t *testing.T) {
 	for failAt := 1; ; failAt++ {
 		l := newKeyedLog(t)
@@ -619,8 +617,8 @@ func TestVerifyAfterCompaction(t *testing.T) {
 	}
 }
 
-// FuzzCompaction compacts segments in which any bytes stand: what comes out is whole
-// frames, and no record that was not there.
+// FuzzCompaction compacts segments with arbitrary contents. The output must consist of valid frames
+// and contain only records from the input.
 func FuzzCompaction(f *testing.F) {
 	f.Add(uint32(format.FileHeaderBytes+100), []byte{1}, uint8(0))
 	f.Add(uint32(format.FileHeaderBytes), make([]byte, 300), uint8(1))

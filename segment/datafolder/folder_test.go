@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The journals of a new folder leave room for records on a small disk.
+// On a small disk, the journals of a new data directory are sized to leave space for records.
 func TestJournalFitsTheDisk(t *testing.T) {
 	const free = 300 << 20
 	var said bytes.Buffer
@@ -44,7 +44,8 @@ func TestJournalFitsTheDisk(t *testing.T) {
 	}
 }
 
-// What a newer release has written for good is refused before anything is read or changed.
+// A data directory that a newer release has irreversibly upgraded is rejected before anything is
+// read or changed.
 func TestFolderOfANewerRelease(t *testing.T) {
 	o := Options{Shards: 1, JournalBytes: 4 << 20, JournalFileBytes: 1 << 20}
 	for level := core.LevelFirst; level <= core.LevelNewest+1; level++ {

@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 )
 
-// BenchmarkWriteSync is a journal's work: chains of a write and an fdatasync into a
-// file that was filled before. depth is how many chains are in flight.
+// BenchmarkWriteSync mimics the journal: chains of a write and an fdatasync to a prefilled file.
+// depth is the number of chains in flight.
 func BenchmarkWriteSync(b *testing.B) {
 	for _, kind := range []core.DiskChoice{core.DiskUring, core.DiskPosix} {
 		for _, size := range []int{4 << 10, 64 << 10, 256 << 10} {
@@ -38,13 +38,13 @@ func BenchmarkWrite(b *testing.B) {
 
 const benchFileBytes = 64 << 20
 
-// chains owns the operations and says where the next write goes.
+// chains owns the operations and tracks the next write offset.
 type chains struct {
 	offset int64
 	err    error
 }
 
-// Complete keeps an error; the benchmark starts the next round.
+// Complete records any error; the benchmark starts the next round.
 func (c *chains) Complete(op *core.DiskOp) {
 	if op.Err != nil {
 		c.err = op.Err

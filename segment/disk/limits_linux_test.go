@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/disktest"
 )
 
-// use is an open folder with a driver, on this thread.
+// use is an open directory and a driver bound to the current thread.
 type use struct {
 	testing.TB
 	driver core.DiskDriver
@@ -82,8 +82,8 @@ func (u *use) create(path string) core.FileID {
 
 const limitEnv = "PULSEMQ_TEST_FILE_LIMIT"
 
-// A write that the kernel stores in part goes on, and says then why it was short.
-// The file size limit of a process makes one for real.
+// A short write is continued, and the retry reports the underlying error. The test causes a real
+// short write with the process's file size limit.
 func TestShortWrite(t *testing.T) {
 	for _, kind := range []core.DiskChoice{core.DiskUring, core.DiskPosix} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -124,8 +124,8 @@ func TestShortWrite(t *testing.T) {
 	}
 }
 
-// A full file system is told as such by writes, allocations and creates, and is no
-// obstacle to removing.
+// On a full file system, writes, allocations and creates report that the disk is full, and removal
+// still works.
 func TestFullFileSystem(t *testing.T) {
 	for _, kind := range []core.DiskChoice{core.DiskUring, core.DiskPosix} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestFullFileSystem(t *testing.T) {
 			if err := unix.Mount("none", dir, "tmpfs", 0, "size=256k"); err != nil {
 				t.Skipf("a small file system cannot be mounted here: %v", err)
 			}
-			// Registered before the folder's own clean-up, so that it runs after it.
+			// Registered before the directory's own cleanup, so that it runs after it.
 			t.Cleanup(func() {
 				if err := unix.Unmount(dir, 0); err != nil {
 					t.Error(err)

@@ -17,8 +17,8 @@ import (
 // refusedEnv tells the test binary that it is the process without io_uring.
 const refusedEnv = "PULSEMQ_TEST_IOURING_REFUSED"
 
-// In a process whose seccomp filter refuses io_uring, as containers do, auto takes
-// worker threads and says why, uring is an error, and the disk works.
+// When a seccomp filter blocks io_uring, as in containers, "auto" falls back to working worker
+// threads and reports why, and "uring" returns an error.
 func TestFallsBackWhenRefused(t *testing.T) {
 	if os.Getenv(refusedEnv) == "" {
 		test := exec.Command(os.Args[0], "-test.run=^TestFallsBackWhenRefused$", "-test.v")
@@ -80,7 +80,7 @@ type ignore struct{}
 
 func (ignore) Complete(*core.DiskOp) {}
 
-// refuseUring makes io_uring_setup answer EPERM in the whole process, for good.
+// refuseUring permanently makes io_uring_setup fail with EPERM in the whole process.
 func refuseUring(t *testing.T) {
 	const setup = 425
 	filter := []unix.SockFilter{

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestCleanPointsNeverDropEarly keeps the whole history beside the short one.
+// Compares the bounded list of clean points with the full history.
 func TestCleanPointsNeverDropEarly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const retention = 600
@@ -26,7 +26,7 @@ func TestCleanPointsNeverDropEarly(t *testing.T) {
 				t.Fatalf("clean up to %d, want %d: %v", c.Next(), next, c)
 			}
 			want := core.Offset(0)
-			late := core.Offset(0) // what was clean a third of the retention earlier
+			late := core.Offset(0) // the clean point a third of the retention earlier
 			for _, p := range all {
 				if now-p.Time >= retention {
 					want = max(want, p.Next)

@@ -13,10 +13,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// Decoders of one structure each. What decodes encodes to the same bytes: a field that
-// is not understood whole would be lost when recovery copies or rewrites it.
+// Each fuzz test covers one decoder. Anything that decodes must encode to the same bytes, or
+// recovery would lose a partly understood field when it copies or rewrites the structure.
 
-// FuzzFileHeader gives any 4 KiB a good checksum.
+// FuzzFileHeader decodes an arbitrary 4 KiB block with a valid checksum.
 func FuzzFileHeader(f *testing.F) {
 	h := formattest.SegmentHeader(3, 7, 2)
 	h.Clean[0] = format.CleanPoint{Next: 5, Time: 6}
@@ -43,7 +43,7 @@ func FuzzFileHeader(f *testing.F) {
 	})
 }
 
-// FuzzFrame gives any header and payload good checksums, and reads every kind of payload.
+// FuzzFrame decodes an arbitrary header and payload with valid checksums, as every kind of payload.
 func FuzzFrame(f *testing.F) {
 	w := formattest.SmallSegment(f)
 	for _, p := range w.Places {
@@ -105,7 +105,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// FuzzGroup gives any journal group good checksums.
+// FuzzGroup decodes an arbitrary journal group with valid checksums.
 func FuzzGroup(f *testing.F) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(2), 5)
 	w.Group(4, 1)
@@ -144,7 +144,7 @@ func FuzzGroup(f *testing.F) {
 	})
 }
 
-// FuzzNames reads names of files and folders. What one says is what makes it.
+// FuzzNames checks that any file or directory name that parses is formatted back to the same name.
 func FuzzNames(f *testing.F) {
 	for _, name := range []string{format.SegmentName(12, 3) + format.LogExtension,
 		format.SegmentName(0, 1) + ".log.new", format.LayoutDir(7), "layout--1",

@@ -14,7 +14,7 @@ func testEpochs() *format.EpochTable {
 	t := &format.EpochTable{}
 	t.Add(2, 1, 0)
 	t.Add(3, 11, 100)
-	t.Add(7, 12, 100) // a term that wrote nothing but its opening entry lies between
+	t.Add(7, 12, 100) // the term in between wrote only its opening entry
 	t.Add(9, 40, 250)
 	return t
 }
@@ -138,7 +138,7 @@ func TestEpochTableRefusesNonsense(t *testing.T) {
 	}
 }
 
-// FuzzEpochTable reads any bytes, as a state file holds them.
+// FuzzEpochTable decodes arbitrary bytes as a state file's epoch table.
 func FuzzEpochTable(f *testing.F) {
 	f.Add(format.AppendEpochTable(nil, testEpochs()))
 	f.Add([]byte{0, 0, 0, 1})

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawFrames adds random frames to an index and returns what a linear look finds.
+// drawFrames adds random frames to an index and returns them for comparison by linear search.
 type indexedFrame struct {
 	header    format.FrameHeader
 	position  int64
@@ -39,7 +39,7 @@ func drawFrames(t *rapid.T, x *format.Index) []indexedFrame {
 			h.Kind, h.Span, timestamp = format.FrameState, 0, format.TimestampNone
 		}
 		if i > 0 && rapid.IntRange(0, 4).Draw(t, "write") == 0 {
-			// it begins a write: its mark, on the disk's unit
+			// The frame begins a write, so a block-aligned write mark precedes it.
 			position = format.AlignUp(position)
 			x.Add(&format.FrameHeader{Kind: format.FrameWriteMark}, position, format.TimestampNone)
 			position += format.FrameHeaderBytes
@@ -106,7 +106,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 			t.Fatalf("max timestamp %d at %d, want %d at %d", x.MaxTimestamp, x.MaxTimestampOffset,
 				most, where)
 		}
-		// Cursors, each from the frame before it on; the first frame has none before it.
+		// Cursor bytes are measured from the preceding frame; the first frame has none.
 		cursors := int64(0)
 		for i, f := range frames {
 			if f.header.Kind == format.FrameState {
@@ -121,7 +121,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 		if x.CursorBytes != cursors {
 			t.Fatalf("%d bytes of cursors, want %d", x.CursorBytes, cursors)
 		}
-		// The file holds the same.
+		// The index file round-trips.
 		header := formattest.SegmentHeader(4, 0, 10)
 		_, back, err := format.ParseIndexFile(format.AppendIndexFile(nil, &header, x))
 		if err != nil || len(back.Entries) != len(x.Entries) || back.End != x.End ||
@@ -156,7 +156,7 @@ func TestIndexCut(t *testing.T) {
 				t.Fatal("the bound is below a record that is left")
 			}
 		}
-		// The log goes on behind the cut.
+		// The log continues after the truncation.
 		for _, g := range frames[cut:] {
 			x.Add(&g.header, g.position, g.timestamp)
 		}
@@ -184,7 +184,7 @@ func TestIndexAddAllocatesNothing(t *testing.T) {
 	}
 }
 
-// indexedFolder is a partition's folder with one sealed segment and its index.
+// indexedFolder is a partition directory with one sealed segment and its index.
 func indexedFolder(t testing.TB) (files *formattest.Folder, w *formattest.SegmentWriter,
 	stem string,
 	sealed format.SealedPoint) {
@@ -218,7 +218,7 @@ func TestOpenIndexRebuildsAndReuses(t *testing.T) {
 	}
 }
 
-// TestOpenIndexEveryFlipAndTruncation: whatever happens to the file, the index is the same.
+// Opening a flipped or truncated index file always yields the same index.
 func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
 	files, w, stem, sealed := indexedFolder(t)
 	s := &format.Scanner{}
@@ -272,8 +272,8 @@ func TestOpenIndexStale(t *testing.T) {
 	}
 }
 
-// FuzzIndexFile gives any body a good header and checksum, so that what the
-// checksum would refuse is looked at, too.
+// FuzzIndexFile wraps an arbitrary body in a valid header and checksum, so that it reaches the
+// decoder.
 func FuzzIndexFile(f *testing.F) {
 	h := formattest.SegmentHeader(1, 5, 1)
 	whole := func(body []byte) []byte {

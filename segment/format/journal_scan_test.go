@@ -48,7 +48,7 @@ func sameGroups(a, b []formattest.GroupPlace) error {
 	return nil
 }
 
-// smallJournal has four groups, each sync'd before the next was issued, over a recycled file.
+// smallJournal writes four groups to a recycled file, each synced before the next was issued.
 func smallJournal() *formattest.JournalWriter {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(2), 40)
 	w.Group(39, 3)
@@ -85,8 +85,8 @@ func TestJournalScanWalksGroupsAndIgnoresStaleOnes(t *testing.T) {
 	}
 }
 
-// TestJournalScanEveryFlippedByte: a flip in a group that a later one calls
-// synced is damage, in the last it is a tear; the others come back whole.
+// A flip in a group that a later group records as synced is corruption; in the last group it is a
+// torn write. The other groups are returned intact.
 func TestJournalScanEveryFlippedByte(t *testing.T) {
 	w := smallJournal()
 	b := w.Over(olderLife())
@@ -142,8 +142,8 @@ func TestJournalScanEveryTruncation(t *testing.T) {
 	}
 }
 
-// TestJournalScanTornBeforeUnsyncedGroup: two groups without sync were in
-// flight, the first is torn, the second whole. It was never acked; both go.
+// Two unsynced groups were in flight: the first is torn and the second intact. Neither was acked,
+// so both are dropped.
 func TestJournalScanTornBeforeUnsyncedGroup(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
@@ -163,8 +163,8 @@ func TestJournalScanTornBeforeUnsyncedGroup(t *testing.T) {
 	}
 }
 
-// TestJournalScanRestart: recovery cut a torn group and a whole one beyond it,
-// and went on behind them with a higher sequence.
+// Recovery truncated a torn group and an intact one after it, then continued after them with a
+// higher sequence number.
 func TestJournalScanRestart(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
@@ -181,7 +181,7 @@ func TestJournalScanRestart(t *testing.T) {
 		got.s.Cut != 1 || got.s.Expected != 12 {
 		t.Fatalf("%v %+v", err, got.s)
 	}
-	// Had the cut group been called synced by a later one, it would be damage.
+	// If a later group had recorded the truncated one as synced, it would be corruption.
 	w = formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
 	w.Group(1, 2)
@@ -196,8 +196,7 @@ func TestJournalScanRestart(t *testing.T) {
 	}
 }
 
-// TestJournalScanRestartAfterDamage: a restart that names a group as accepted
-// makes it damage when it is bad.
+// A bad group that a restart recorded as accepted is corruption.
 func TestJournalScanRestartAfterDamage(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
@@ -265,7 +264,7 @@ func TestEachFrame(t *testing.T) {
 		format.ErrFrameShort) {
 		t.Fatal(err)
 	}
-	// A kind of the future stops its own partition only.
+	// An unknown frame kind stops only its own partition.
 	h := format.FrameHeader{Kind: 17, Partition: 99, Bytes: 3}
 	future := make([]byte, format.FrameHeaderBytes+3)
 	h.Put(future)

@@ -122,8 +122,8 @@ func TestScanEveryFlippedByte(t *testing.T) {
 	}
 }
 
-// TestScanEveryTruncation cuts the file after each byte: all frames that end
-// before the cut come back, nothing else does.
+// Truncates the file after each byte. The scan must return exactly the frames that end before the
+// truncation.
 func TestScanEveryTruncation(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	s := &format.Scanner{}
@@ -172,7 +172,7 @@ func TestScanFindsWritesBehindAMissingOne(t *testing.T) {
 	}
 }
 
-// TestScanFindsMarksInsideAWrite: a bad frame header costs what stands before the next mark.
+// A bad frame header loses only the frames up to the next write mark.
 func TestScanFindsMarksInsideAWrite(t *testing.T) {
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(4, 0, 1))
 	w.Write(0, func() {
@@ -217,9 +217,8 @@ func TestScanStopsAtUnknownKind(t *testing.T) {
 	}
 }
 
-// TestScanIsNotFooledByStoredSegments stores a copy of a segment inside a
-// record, on block boundaries, damages the frame around it, and expects that none
-// of the copies is taken for a frame of the log.
+// Stores a block-aligned copy of a segment inside a record and corrupts the enclosing frame. The
+// scan must not mistake the embedded frames for the log's own.
 func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 	header := formattest.SegmentHeader(4, 0, 1)
 	inner := formattest.NewSegmentWriter(t, header) // same partition, same salt even
@@ -244,9 +243,8 @@ func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 	}
 }
 
-// A frame of another partition is not taken, in a write of its own or within one of the log's,
-// although everything else about it is as it should be: its place, its index, its offset, its
-// checksums.
+// The scan rejects another partition's frame, in its own write or within one of the log's, even if
+// its position, index, offset and checksums are all valid.
 func TestScanTakesNoFrameOfAnotherPartition(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		header := formattest.SegmentHeader(4, 0, 1)
@@ -308,7 +306,8 @@ func TestScanReadErrorCostsItsRangeOnly(t *testing.T) {
 	if h := got.Holes[0]; h.IndexFirst != 53 || h.IndexNext != 55 || got.Torn {
 		t.Fatalf("hole %v, torn %v", h, got.Torn)
 	}
-	// In the tail it must not look like zeros: it may hold what was acked last.
+	// An unreadable block in the tail must not be treated as zeros: it may hold the last acked
+	// records.
 	bad = w.Places[7].Position
 	got = formattest.ScanAll(t, &format.Scanner{}, failing{w.Bytes, map[int64]bool{bad: true}},
 		int64(len(w.Bytes)), &w.Header, nil)
@@ -317,8 +316,8 @@ func TestScanReadErrorCostsItsRangeOnly(t *testing.T) {
 	}
 }
 
-// What a frame lacks in its middle, because the device did not give it, is not called wrong: it may
-// be there at the next read.
+// A read error in the middle of a frame is not reported as a checksum mismatch, since the next read
+// may succeed.
 func TestScanReadErrorInsideOfAFrame(t *testing.T) {
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(1, 0, 1))
 	for range 3 {
@@ -388,7 +387,7 @@ func FuzzScanner(f *testing.F) {
 				t.Fatalf("hole %v", h)
 			}
 		}
-		// What is not a whole header must be refused without a panic as well.
+		// An incomplete header must also be rejected without a panic.
 		_ = s.Open(bytes.NewReader(body), int64(len(body)), nil)
 		for s.Next() {
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// sparseFile says of itself where something was written, and remembers what was read.
+// sparseFile reports its written extents and records the ranges that were read.
 type sparseFile struct {
 	*bytes.Reader
 	extents [][2]int64
@@ -50,7 +50,7 @@ func TestWindowReadsNothingAheadOfWhatWasWritten(t *testing.T) {
 	}
 }
 
-// A file system that is wrong about a hole costs nothing but reads.
+// If the file system misreports a hole, the only cost is extra reads.
 func TestWindowReadsWhatIsAskedFor(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 	f := &sparseFile{Reader: bytes.NewReader(content),
@@ -66,7 +66,7 @@ func TestWindowReadsWhatIsAskedFor(t *testing.T) {
 	}
 }
 
-// A window that moves on keeps what it has read of a frame, and does not read it again.
+// A sliding window keeps the part of a frame that it has already read.
 func TestWindowReadsEachByteOnce(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789abcdef"), 1<<18)
 	f := &sparseFile{Reader: bytes.NewReader(content),
@@ -89,8 +89,8 @@ func TestWindowReadsEachByteOnce(t *testing.T) {
 	}
 }
 
-// The search for writes behind the last one does not read what was only reserved, so
-// that the next start does not take it for written and read all of it.
+// The search for writes after the last one skips preallocated space. Reading it would make it look
+// written, and the next startup would then read all of it.
 func TestScanLeavesTheReserveAlone(t *testing.T) {
 	s := formattest.SmallSegment(t)
 	size := int64(len(s.Bytes) + 16<<20)

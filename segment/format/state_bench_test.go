@@ -9,10 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// BenchmarkStateWrite is what a partition costs beside its produce requests, once per
-// Options.StateBytes of frames: a state file in a real folder. Its allocations, over the
-// requests that bring so many bytes, are what row objects of pulsebench counts for
-// large batches.
+// BenchmarkStateWrite measures writing a state file to a real directory, which a partition does
+// once per Options.StateBytes of frames. Its allocations, divided by the requests that add up to
+// that many bytes, are what pulsebench's "objects" row counts for large batches.
 func BenchmarkStateWrite(b *testing.B) {
 	folder, err := posix.OpenDir(b.TempDir(), posix.DirOptions{})
 	if err != nil {

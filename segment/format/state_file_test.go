@@ -70,8 +70,8 @@ func writeState(t *testing.T, files *formattest.Folder, h format.FileHeader,
 
 func anyState(*format.State) bool { return true }
 
-// TestStateWriteAtEveryCrash cuts the power at each step: the older state, or
-// the new one, is always there, and the new one once the job says so.
+// Simulates a power failure at each step. The old or the new state always survives, and the new one
+// does once the job reports success.
 func TestStateWriteAtEveryCrash(t *testing.T) {
 	h := formattest.SegmentHeader(4, 100, 50)
 	older, newer := testState(h, 3), testState(h, 4)
@@ -118,7 +118,7 @@ func TestLatestValidStateFallsBack(t *testing.T) {
 	if err != nil || got.Segment != 5 {
 		t.Fatal(got, err)
 	}
-	// One whose base is gone is passed over without being called damaged.
+	// A state whose base is gone is skipped, but not reported as corrupt.
 	got, bad, err := format.LatestValidState(files, formattest.PartitionDir, &first,
 		func(s *format.State) bool {
 			return s.Segment != 5
@@ -160,7 +160,7 @@ func TestStateWriteReadsBack(t *testing.T) {
 	}
 }
 
-// FuzzStateFile gives any body a good header and checksum.
+// FuzzStateFile wraps an arbitrary body in a valid header and checksum.
 func FuzzStateFile(f *testing.F) {
 	h := formattest.SegmentHeader(1, 5, 1)
 	for _, n := range []int{0, 2} {

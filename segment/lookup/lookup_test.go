@@ -94,7 +94,7 @@ func TestTimeLookupAppendTime(t *testing.T) {
 	}
 }
 
-// TestTimeLookupBomb: a batch that would decompress past the limit is answered as a whole.
+// For a batch that would decompress past the limit, the lookup returns the batch as a whole.
 func TestTimeLookupBomb(t *testing.T) {
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(1, 0, 1))
 	before := w.Batch(0, proto.CodecNone, formattest.Record(5, "a", "b"))

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Marks are of a generation: a later one that begins below them has cut what they spoke of.
+// A mark belongs to a generation. A later generation that starts below the mark has truncated the
+// frames that it covered, and so caps it.
 func TestLaterGenerationCapsMarks(t *testing.T) {
 	p := &Partition{Checkpoint: format.Checkpoint{Flags: format.CheckpointReplicated},
 		Generations: []Generation{{Generation: 2, Start: 10},
@@ -17,8 +18,8 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 		generation core.Generation
 		want       core.Index
 	}{
-		{9, 1, 9}, {12, 1, 9}, {20, 1, 9}, // cut by the second
-		{12, 2, 12}, {20, 2, 14}, // by the third
+		{9, 1, 9}, {12, 1, 9}, {20, 1, 9}, // capped by generation 2
+		{12, 2, 12}, {20, 2, 14}, // capped by generation 3
 		{20, 3, 20},
 	} {
 		if got := p.ValidUpTo(c.index, c.generation); got != c.want {
@@ -28,7 +29,7 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 	}
 }
 
-// Of two checkpoints the later one knows what was cut between them.
+// With checkpoints from two generations, the later one accounts for the truncation between them.
 func TestCheckpointsOfTwoGenerations(t *testing.T) {
 	entry := func(g core.Generation, start, durable core.Index) *format.Checkpoint {
 		return &format.Checkpoint{Partition: 16, Term: 1, Flags: format.CheckpointReplicated,

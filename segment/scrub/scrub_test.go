@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// scrubAll runs stretches over a segment to its end.
+// scrubAll scrubs a whole segment, one range at a time.
 func scrubAll(t *testing.T, w *formattest.SegmentWriter, b []byte,
 	stretch int64) (holes []format.Hole, runs int,
 	err error) {
@@ -51,8 +51,8 @@ func TestScrubInStretches(t *testing.T) {
 	if holes, runs, err := scrubAll(t, w, w.Bytes, 1); len(holes) != 0 || runs < 5 || err != nil {
 		t.Fatal(holes, runs, err)
 	}
-	// A flip anywhere in the sealed part is found whatever the stretches, and
-	// bytes behind the sealed end do not matter.
+	// A flip anywhere in the sealed part is found for any range size, and bytes after the sealed
+	// end are ignored.
 	for at := format.FileHeaderBytes; at < len(w.Bytes)-2*core.DiskAlignment; at += 41 {
 		b := append([]byte(nil), w.Bytes...)
 		b[at] ^= 8
@@ -103,7 +103,7 @@ func TestScrubBudget(t *testing.T) {
 	now, read := int64(1), int64(0)
 	for range 100 { // ten seconds
 		if n := b.Take(now); n > 0 {
-			read += n + 7 // a stretch ends with a whole frame
+			read += n + 7 // a range ends on a frame boundary
 			b.Spend(n + 7)
 		}
 		now += 1e8
@@ -111,7 +111,7 @@ func TestScrubBudget(t *testing.T) {
 	if read < 9000 || read > 10_600 {
 		t.Fatalf("read %d bytes in ten seconds at 1000 a second", read)
 	}
-	now += 3600e9 // an hour of sleep saves up one second
+	now += 3600e9 // an idle hour earns only one second of budget
 	if b.Take(now) != 500 {
 		t.Fatal("nothing after an hour")
 	}
@@ -122,8 +122,8 @@ func TestScrubBudget(t *testing.T) {
 	}
 }
 
-// The frame is as it was written, the batch in it was not when it got there: the
-// producer's own checksum says so.
+// The frame is intact, but its batch was already corrupt when written. The producer's checksum
+// detects this.
 func TestScrubChecksBatches(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	var s format.Scanner

@@ -65,7 +65,7 @@ func FuzzPiece(f *testing.F) {
 		}
 		d := Writer{Files: mem.New(), Dir: "copies/1"}
 		if d.Write(p) == nil && p.State != nil {
-			_ = d.Finish(p.State) // refuses or writes, and does not panic
+			_ = d.Finish(p.State) // may fail or succeed, but must not panic
 		}
 	})
 }

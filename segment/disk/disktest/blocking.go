@@ -25,7 +25,7 @@ func testBlockingView(f *fixture) {
 	_, err = disk.Create("x/a")
 	check("create of what exists", err, fs.ErrExist)
 
-	// The blocking view needs no alignment.
+	// The blocking API does not require alignment.
 	n, err := file.WriteAt([]byte("hello"), 3)
 	if n != 5 || err != nil {
 		f.Errorf("WriteAt: %d, %v", n, err)

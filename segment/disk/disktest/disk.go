@@ -14,8 +14,8 @@ const (
 	FilesMax = 8
 )
 
-// Disk is a disk under test: a driver and the blocking view of the same directory. It is opened on
-// the thread that uses it.
+// Disk is a disk under test: a driver and a blocking core.FS for the same directory. It is opened
+// on the thread that uses it.
 type Disk struct {
 	Driver core.DiskDriver
 	FS     core.FS
@@ -85,7 +85,7 @@ func (f *fixture) chain(ops ...*core.DiskOp) *core.DiskOp {
 	return ops[0]
 }
 
-// submit hands a chain over and fails the test when there is no room.
+// submit submits a chain and fails the test if the driver is full.
 func (f *fixture) submit(ops ...*core.DiskOp) {
 	f.Helper()
 	if !f.Driver.Submit(f.chain(ops...)) {

@@ -82,8 +82,8 @@ func TestCrashDropsWhatIsNotSynced(t *testing.T) {
 	}
 }
 
-// Over the seeds every outcome of an unsynced overwrite is seen: nothing of it, all
-// of it, and a tear inside a page, always in whole sectors.
+// Across the seeds, every outcome of an unsynced overwrite occurs: lost, kept, and torn within a
+// page, always at a sector boundary.
 func TestCrashTearsBySector(t *testing.T) {
 	s := New()
 	file := durable(t, s, "a", 1, 1)
@@ -130,7 +130,7 @@ func TestCrashMayKeepAnEarlierVersion(t *testing.T) {
 	}
 }
 
-// A file's size is lost or kept apart from its content.
+// A crash may lose or keep a file's size independently of its contents.
 func TestCrashLosesSize(t *testing.T) {
 	s := New()
 	file := durable(t, s, "a", 1, 1)
@@ -156,7 +156,7 @@ func TestCrashLosesSize(t *testing.T) {
 	}
 }
 
-// Creates, renames and unlinks need SyncDir; a file's own sync does not save its name.
+// Creates, renames and unlinks need SyncDir; syncing a file does not persist its directory entry.
 func TestCrashDropsEntries(t *testing.T) {
 	s := New()
 	durable(t, s, "old", 1, 1)
@@ -197,7 +197,7 @@ func TestCrashDropsEntries(t *testing.T) {
 	}
 }
 
-// A rename over a file may be lost; then the replaced file is there, whole.
+// A crash may undo a rename over an existing file, which then reappears intact.
 func TestCrashBringsBackTheReplacedFile(t *testing.T) {
 	s := New()
 	durable(t, s, "a", 1, 1)
@@ -216,7 +216,7 @@ func TestCrashBringsBackTheReplacedFile(t *testing.T) {
 	}
 }
 
-// After a failed sync the content is not saved by syncing again, only by writing again.
+// After a failed fsync, another fsync does not persist the data. It has to be written again.
 func TestFailedSyncForsakesPages(t *testing.T) {
 	s := New()
 	file := durable(t, s, "a", 1, 1)
@@ -266,7 +266,7 @@ func TestKillKeepsTheCaches(t *testing.T) {
 	}
 }
 
-// An operation in flight may have happened, or not; of a chain a beginning.
+// An operation in flight during a crash may or may not take effect. For a chain, a prefix does.
 func TestCrashWithOperationsInFlight(t *testing.T) {
 	s := New()
 	d := s.Driver(DriverOptions{})
@@ -294,7 +294,7 @@ func TestCrashWithOperationsInFlight(t *testing.T) {
 	if len(seen) != 3 || !seen["1 1"] || !seen["2 1"] || !seen["2 3"] {
 		t.Errorf("outcomes %v, want none, the first, or both writes", seen)
 	}
-	// Data drops what the chain did not sync; a chain that came to its sync is safe.
+	// The Data option drops the chain's unsynced writes; a chain that reached its fsync is safe.
 	seen = map[string]bool{}
 	for seed := range uint64(200) {
 		got := content(t, s.Crash(seed, CrashOptions{Data: FateDrop}), "a")
@@ -312,7 +312,7 @@ func TestCrashWithOperationsInFlight(t *testing.T) {
 	}
 }
 
-// The same seed gives the same survivor.
+// The same seed produces the same state after a crash.
 func TestCrashIsDeterministic(t *testing.T) {
 	s := New()
 	for i := range 10 {
@@ -343,8 +343,8 @@ func TestCrashIsDeterministic(t *testing.T) {
 	}
 }
 
-// Whatever is done, a crash keeps every synced page and gives of every other one a
-// version that was written since. What survived is durable.
+// After any sequence of operations, a crash keeps every synced page, and every other page has some
+// version written since its last fsync. The surviving data is durable.
 func TestCrashModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()

@@ -155,7 +155,7 @@ func TestLatencyAndDelay(t *testing.T) {
 		t.Fatal("a stalled sync ended early")
 	}
 	c.now += 2_000
-	if d.Reap(out) != 0 { // the first Reap started its time
+	if d.Reap(out) != 0 { // the first Reap started the delay
 		due, _ = d.Due()
 		t.Fatalf("a stalled sync ended at %d, due at %d", c.now, due)
 	}
@@ -232,7 +232,7 @@ func TestFaultRules(t *testing.T) {
 			t.Errorf("sync on a full disk: %v", op.Next.Err)
 		}
 	}
-	// Both views go through the rules.
+	// Fault rules apply to both the driver and the blocking API.
 	blocking, err := s.Open("x")
 	must(t, err)
 	if err := blocking.Sync(); !errors.Is(err, core.ErrDiskFull) {
@@ -268,7 +268,8 @@ func TestGlob(t *testing.T) {
 	}
 }
 
-// A full disk refuses what takes space, lets the rest go on, and recovers.
+// A full disk rejects operations that need space, allows the others, and recovers once space is
+// freed.
 func TestCapacity(t *testing.T) {
 	s, o := New(), &owner{}
 	d := s.Driver(DriverOptions{})
@@ -295,7 +296,7 @@ func TestCapacity(t *testing.T) {
 	if finish(d, allocate); !errors.Is(allocate.Err, core.ErrDiskFull) {
 		t.Errorf("allocation on a full disk: %v", allocate.Err)
 	}
-	must(t, write(0)) // overwriting takes nothing
+	must(t, write(0)) // overwriting needs no space
 	cut := &core.DiskOp{Kind: core.DiskTruncate, File: file, Length: 2 * pageBytes, Owner: o}
 	finish(d, cut)
 	must(t, cut.Err)
@@ -315,7 +316,7 @@ func TestCapacity(t *testing.T) {
 	}
 }
 
-// A crash and a kill count the space anew, of what is left.
+// After a crash or a kill, used space is recomputed from the surviving files.
 func TestSpaceAfterACrash(t *testing.T) {
 	s := New()
 	durable(t, s, "a", 1, 2)

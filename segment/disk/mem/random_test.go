@@ -47,7 +47,7 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// The error of a rule is found where the operation's error goes, as the disk's own.
+// An injected error is reported in the same way as a real disk error.
 func TestInjectedErrorIsTheDisks(t *testing.T) {
 	s := New()
 	s.Inject(&Fault{Kind: core.DiskCreate, Err: &InjectedError{Rule: 3, Cause: syscall.ENOSPC}})

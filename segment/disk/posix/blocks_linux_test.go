@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Whatever the file system, a file that gets blocks of its own keeps its bytes.
+// OwnBlocks preserves a file's contents on every file system.
 func TestOwnBlocksKeepsTheBytes(t *testing.T) {
 	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
@@ -24,7 +24,7 @@ func TestOwnBlocksKeepsTheBytes(t *testing.T) {
 	}
 	defer f.Close()
 	want := bytes.Repeat([]byte("sixteen bytes ab"), 64<<10)
-	for range 2 { // while it is empty, and with what it has
+	for range 2 { // once empty, once with data
 		if err := files.OwnBlocks("one"); err != nil && !errors.Is(err, core.ErrDiskCopyOnWrite) {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestOwnBlocksKeepsTheBytes(t *testing.T) {
 	}
 }
 
-// Statfs counts in Frsize, whatever Bsize says suits I/O.
+// Statfs block counts are in units of Frsize, not Bsize (the preferred I/O size).
 func TestSpaceIsCountedInFragments(t *testing.T) {
 	if unit := blockUnit(&unix.Statfs_t{Bsize: 1 << 20, Frsize: 4096}); unit != 4096 {
 		t.Fatalf("a block has %d bytes", unit)
@@ -48,7 +48,7 @@ func TestSpaceIsCountedInFragments(t *testing.T) {
 	}
 }
 
-// O_DIRECT wants what the device wants; the broker's unit is 4 KiB.
+// O_DIRECT needs the device's alignment, so one coarser than the broker's 4 KiB is rejected.
 func TestCoarseAlignmentIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		stat   unix.Statx_t

@@ -40,7 +40,7 @@ func openChosen(direct bool, choose func(*posix.Dir)) func(testing.TB) disktest.
 
 func TestConformance(t *testing.T) { disktest.Run(t, open(false)) }
 
-// Names are resolved with os.Root where the kernel does not do it.
+// Runs the suite with os.Root, the fallback for kernels that cannot confine path resolution.
 func TestConformanceRooted(t *testing.T) {
 	disktest.Run(t, openChosen(false, (*posix.Dir).ResolveRooted))
 }

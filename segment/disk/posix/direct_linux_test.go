@@ -29,7 +29,7 @@ func TestDirectRefused(t *testing.T) {
 	}
 }
 
-// The journal leaves the page cache when it is opened. Segments stay, for the next start.
+// Opening a journal file evicts it from the page cache. Segments stay cached for the next startup.
 func TestOnlyWhatIsWrittenOverLeavesTheCache(t *testing.T) {
 	folder, err := OpenDir(t.TempDir(), DirOptions{Direct: true})
 	if err != nil {

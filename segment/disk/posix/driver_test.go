@@ -11,7 +11,7 @@ type ignore struct{}
 
 func (ignore) Complete(*core.DiskOp) {}
 
-// Steady writes, syncs and reads allocate nothing, on the workers neither.
+// In steady state, writes, fsyncs and reads do not allocate, even on the worker threads.
 func TestDriverAllocatesNothing(t *testing.T) {
 	d := open(true)(t)
 	out := make([]*core.DiskOp, 4)

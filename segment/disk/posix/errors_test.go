@@ -28,7 +28,7 @@ func TestFullDiskIsNamed(t *testing.T) {
 	}
 }
 
-// Zeros are written where a file system cannot reserve.
+// If the file system cannot preallocate, zeros are written instead.
 func TestWriteZeros(t *testing.T) {
 	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
@@ -61,8 +61,8 @@ func TestWriteZeros(t *testing.T) {
 	}
 }
 
-// An operation that the system puts off again and again fails in the end: it would hold its worker,
-// and the stop, for ever. Progress begins the count anew.
+// An operation that keeps failing with a transient error eventually gives up; otherwise it would
+// block its worker, and shutdown, forever. Progress resets the retry count.
 func TestAttemptsAreBounded(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {

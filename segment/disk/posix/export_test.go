@@ -1,7 +1,7 @@
 package posix
 
-// ResolveRooted makes a folder resolve names as it does where the kernel has no call
-// for it, or a sandbox refuses it.
+// ResolveRooted forces the fallback path resolution that is used when the kernel lacks the system
+// call or a sandbox blocks it.
 func (f *Dir) ResolveRooted() {
 	_ = f.resolver.close()
 	f.resolver = rootResolver{f.root}

@@ -12,8 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// What is done for each state file of a partition puts nothing on the heap: files,
-// names and folders.
+// The file, path and directory operations needed to write a state file do not allocate.
 func TestFilesAllocateNothing(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("names are resolved by os.Root here")
@@ -61,7 +60,7 @@ func TestFilesAllocateNothing(t *testing.T) {
 		note(file.Close())
 		note(files.Remove(name))
 	}
-	for range 20 { // until there are files to use again
+	for range 20 { // warm up the file pool
 		turn()
 	}
 	if n := testing.AllocsPerRun(50, turn); n != 0 {
@@ -72,7 +71,7 @@ func TestFilesAllocateNothing(t *testing.T) {
 	}
 }
 
-// A file that is used behind its end is told so: it has not become another one.
+// Using a file after Close returns an error and never affects another file.
 func TestClosedFileIsNobodyElses(t *testing.T) {
 	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	for i := range 200 {
@@ -102,7 +101,7 @@ func TestClosedFileIsNobodyElses(t *testing.T) {
 	}
 }
 
-// A path longer than most is no different.
+// An unusually long path works like any other.
 func TestLongPath(t *testing.T) {
 	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	dir := strings.TrimSuffix(strings.Repeat(strings.Repeat("d", 100)+"/", 8), "/")

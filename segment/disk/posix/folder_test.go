@@ -23,8 +23,7 @@ func openDirFlag(t *testing.T, dir string, options posix.DirOptions) *posix.Dir 
 	return folder
 }
 
-// A symbolic link in the data folder leads nowhere outside it; one inside works. So
-// it is with every way to resolve names.
+// With every path resolver, symbolic links work inside the data directory but cannot escape it.
 func TestLinksDoNotLeadOut(t *testing.T) {
 	t.Run("native", func(t *testing.T) { linksDoNotLeadOut(t, func(*posix.Dir) {}) })
 	t.Run("rooted", func(t *testing.T) { linksDoNotLeadOut(t, (*posix.Dir).ResolveRooted) })
@@ -83,7 +82,7 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Dir)) {
 		fs.Remove("real/b")); err != nil {
 		t.Errorf("a link inside the folder: %v", err)
 	}
-	// What is removed is a link itself, never what it leads to.
+	// Removing a link removes the link itself, never its target.
 	if err := errors.Join(fs.Remove("file"), fs.Remove("out")); err != nil {
 		t.Error(err)
 	}
@@ -104,7 +103,8 @@ func TestMissingFolder(t *testing.T) {
 	}
 }
 
-// Offline tools read a folder that a broker has locked; the lock file is no data.
+// Offline tools can read a directory that a broker has locked. The lock file does not count as
+// data.
 func TestLockIsForBrokers(t *testing.T) {
 	dir := t.TempDir()
 	openDirFlag(t, dir, posix.DirOptions{Lock: true})
@@ -120,8 +120,8 @@ func TestLockIsForBrokers(t *testing.T) {
 
 const holderEnv = "PULSEMQ_TEST_LOCK_HOLDER"
 
-// The lock ends with the process that holds it, however that ends; meanwhile the
-// error names it.
+// The lock is released however its process exits. While it is held, the error identifies the
+// process.
 func TestLockDiesWithItsProcess(t *testing.T) {
 	if dir := os.Getenv(holderEnv); dir != "" {
 		if _, err := posix.OpenDir(dir, posix.DirOptions{Lock: true}); err != nil {

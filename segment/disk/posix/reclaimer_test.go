@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// reclaimed is a folder with a file of some steps that is open beside it, to look at once it has no
-// name.
+// reclaimed returns a directory with a file that is several reclaim steps long, plus a separate
+// handle for inspecting the file after it is unlinked.
 func reclaimed(t *testing.T, name string) (*Dir, *os.File) {
 	t.Helper()
 	folder, err := OpenDir(t.TempDir(), DirOptions{})
@@ -56,8 +56,8 @@ func until(t *testing.T, file *os.File, want int64) {
 	t.Fatalf("it has %d bytes; %d should be left", size, want)
 }
 
-// Every way in which a name goes gives a large file back in steps: the last one is left for its
-// end.
+// However a large file is unlinked, its space is reclaimed in steps. The last step is left to the
+// final close.
 func TestLargeFilesGoInSteps(t *testing.T) {
 	for name, remove := range map[string]func(*Dir, string) error{
 		"operation": func(f *Dir, path string) error {
@@ -83,7 +83,8 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 	}
 }
 
-// What has another name keeps its bytes: a copy of the data folder may be made of hard links.
+// A file with another hard link is not truncated, since a backup of the data directory may consist
+// of hard links.
 func TestOtherNamesKeepTheirBytes(t *testing.T) {
 	folder, file := reclaimed(t, "a")
 	if err := os.Link(filepath.Join(folder.dir, "a"), filepath.Join(folder.dir, "b")); err != nil {
@@ -102,14 +103,14 @@ func TestOtherNamesKeepTheirBytes(t *testing.T) {
 	until(t, file, 1)
 }
 
-// However many files are removed, so many are held open; and a folder that is closed holds none.
+// The number of removed files held open is bounded, and a closed directory holds none.
 func TestReclaimerIsBounded(t *testing.T) {
 	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := &folder.reclaimer
-	r.running = true // nobody takes anything out
+	r.running = true // keep the queue from being drained
 	for i := range reclaimFilesMax + 10 {
 		name := fmt.Sprint(i)
 		file := sized(t, filepath.Join(folder.dir, name), reclaimStepBytes+1)
@@ -142,7 +143,8 @@ func TestReclaimerIsBounded(t *testing.T) {
 	}
 }
 
-// All that waits is given back in the time that it may take, and never slower than the least rate.
+// The reclaimer speeds up to clear its backlog by the deadline, and never drops below the minimum
+// rate.
 func TestReclaimerHurries(t *testing.T) {
 	for _, waiting := range []int64{4 * reclaimStepBytes, 1 << 30, 64 << 30, 1 << 40} {
 		folder, err := OpenDir(t.TempDir(), DirOptions{})
@@ -150,7 +152,7 @@ func TestReclaimerHurries(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &folder.reclaimer
-		r.running = true // nobody takes anything out
+		r.running = true // keep the queue from being drained
 		sized(t, filepath.Join(folder.dir, "a"), waiting)
 		if err := folder.FS().Remove("a"); err != nil {
 			t.Fatal(err)
@@ -172,7 +174,7 @@ func TestReclaimerHurries(t *testing.T) {
 	}
 }
 
-// Removing a symbolic link removes nothing of what it leads to.
+// Removing a symbolic link does not touch its target.
 func TestRemoveAllFollowsNoLink(t *testing.T) {
 	folder, file := reclaimed(t, "real/a")
 	if err := os.Symlink("real", filepath.Join(folder.dir, "link")); err != nil {
@@ -201,9 +203,10 @@ func TestSlowStepsKeepTheRate(t *testing.T) {
 	}
 }
 
-// Under retention as much is removed as is written. What waits must leave room for that.
+// Under retention, data is deleted as fast as it is written. The backlog of files waiting to be
+// reclaimed must leave space for those writes.
 func TestWaitingFilesDoNotFillASmallDisk(t *testing.T) {
-	const buf, each = 12 << 30, 1 << 30 // beside the logs; removed in a second
+	const buf, each = 12 << 30, 1 << 30 // spare space; bytes removed per second
 	waiting := int64(0)
 	for second := range 300 {
 		if waiting += each; waiting >= buf {

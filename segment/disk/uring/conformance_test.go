@@ -47,7 +47,7 @@ func open(direct bool) func(testing.TB) disktest.Disk {
 
 func TestConformance(t *testing.T) { disktest.Run(t, open(true)) }
 
-// Older kernels get a ring with fewer flags, whose completions come another way.
+// Older kernels get a ring with fewer setup flags, which delivers completions differently.
 func TestConformanceOfOlderSetups(t *testing.T) {
 	for first := 1; first < uring.Setups(); first++ {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {

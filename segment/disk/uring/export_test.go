@@ -2,11 +2,11 @@
 
 package uring
 
-// Setups is how many ways there are to make a ring.
+// Setups is the number of ring configurations that the driver tries.
 func Setups() int { return len(setupFlags) }
 
-// FromSetup leaves out the ways before the given one, as an older kernel does, and
-// returns what undoes it.
+// FromSetup skips the ring configurations before the given one, to mimic an older kernel. It
+// returns a function that restores them.
 func FromSetup(first int) (restore func()) {
 	saved := setupFlags
 	setupFlags = setupFlags[first:]

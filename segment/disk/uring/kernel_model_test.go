@@ -12,13 +12,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// modelEntry is a submission entry that a model of the kernel took.
+// modelEntry is a submission queue entry consumed by the kernel model.
 type modelEntry struct {
 	slot int32
 	link bool // the next one starts only after this one
 }
 
-// takeRuns takes the prepared entries in the kernel's place, run by run.
+// takeRuns consumes the prepared entries as the kernel would, grouped into linked runs.
 func (b *bench) takeRuns() (runs [][]modelEntry) {
 	k := b.kernel
 	mask := uint32(len(k.sqes) - 1)
@@ -38,10 +38,9 @@ func (b *bench) takeRuns() (runs [][]modelEntry) {
 	return runs
 }
 
-// Whatever the kernel answers within its rules — success, interruption, failure,
-// short writes and reads, cancellation behind a link that broke — every operation
-// ends once, in the order of its chain, and a chain is a number of successes, at
-// most one failure, and cancellations.
+// For any legal kernel result (success, interruption, failure, a short write or read, or
+// cancellation after a broken link), every operation completes exactly once and in chain order. A
+// chain's results are zero or more successes, at most one failure, and then cancellations.
 func TestAnyAnswersOfTheKernel(t *testing.T) {
 	b := newBench(t)
 	out := make([]*core.DiskOp, 16)
@@ -64,7 +63,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 				}
 			}
 		}
-		// answer lets the kernel do the first operation of a run.
+		// answer has the kernel model execute the first operation of a run.
 		answer := func(t *rapid.T) {
 			if len(running) == 0 {
 				t.Skip()
@@ -73,7 +72,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 			run := running[i]
 			op := b.slots[run[0].slot].op
 			whole := int32(0)
-			var ends []int32 // of the operations that the entry is for, in bytes from its beginning
+			var ends []int32 // end of each of the entry's operations, in bytes from its start
 			var coalesced []*core.DiskOp
 			for at, n := run[0].slot, b.slots[run[0].slot].coalesced; op.Kind != core.DiskSync &&
 				n >= 0; at, n = b.slots[at].next, n-1 {
@@ -92,14 +91,14 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 			case value == -int32(syscall.EAGAIN) || value == -int32(syscall.EINTR):
 			case value == -int32(syscall.EIO):
 				decided[op] = syscall.EIO
-			case op.Kind == core.DiskWrite: // what is short is written on
+			case op.Kind == core.DiskWrite: // a short write is continued
 				for i, end := range ends {
 					if end <= value {
 						decided[coalesced[i]] = nil
 					}
 				}
 			case op.Kind == core.DiskRead && value == 4096 && value < whole:
-				// read on
+				// A short read is continued.
 			default:
 				decided[op] = nil
 			}
@@ -122,7 +121,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 				for range rapid.IntRange(1, 6).Draw(t, "length") {
 					switch rapid.IntRange(0, 3).Draw(t, "kind") {
 					case 0, 1:
-						// without one it joins
+						// Without a gap, adjacent writes are merged.
 						end += rapid.SampledFrom([]int64{0, 0, 4096}).Draw(t, "gap")
 						ops = append(ops, b.write(end, 1))
 						ops[len(ops)-1].Buf = aligned(1, 2*4096)
@@ -179,7 +178,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 	})
 }
 
-// Another thread than the ring's is told so, where the kernel checks it.
+// Using the ring from another thread returns an error, on kernels that check for it.
 func TestAnotherThreadIsRefused(t *testing.T) {
 	b := newBench(t)
 	if b.kernel.flags&setupSingleIssuer == 0 {

@@ -111,8 +111,8 @@ func (b *bench) write(offset int64, value byte) *core.DiskOp {
 		Buf: aligned(value, core.DiskAlignment)}
 }
 
-// withhold takes the prepared entries away from the kernel and returns the slots
-// they were for, so that a test can answer in the kernel's place.
+// withhold removes the prepared entries before the kernel sees them and returns their slots, so
+// that a test can supply the completions.
 func (b *bench) withhold() []int32 {
 	k := b.kernel
 	var slots []int32
@@ -130,8 +130,8 @@ func (b *bench) answer(slot int32, result int32) {
 
 const canceled = -int32(syscall.ECANCELED)
 
-// EAGAIN and EINTR are not seen outside: the run goes on from where it stopped,
-// also when the kernel canceled what was linked behind it.
+// EAGAIN and EINTR are invisible to callers: the run resumes where it stopped, even if the kernel
+// canceled the operations linked after it.
 func TestInterruptedOperationsStartAgain(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EAGAIN, syscall.EINTR} {
 		b := newBench(t)
@@ -160,7 +160,7 @@ func TestInterruptedOperationsStartAgain(t *testing.T) {
 	}
 }
 
-// An error that does not go away is believed in the end.
+// An interruption that persists is eventually reported as an error.
 func TestInterruptionForEver(t *testing.T) {
 	b := newBench(t)
 	op := b.write(0, 1)
@@ -177,8 +177,7 @@ func TestInterruptionForEver(t *testing.T) {
 	}
 }
 
-// A write that was stored in part goes on behind its whole pages, and the chain
-// behind it is none the worse.
+// A short write resumes after its last complete page, and the rest of the chain is unaffected.
 func TestShortWriteIsWrittenOn(t *testing.T) {
 	b := newBench(t)
 	first, second := b.write(0, 1), b.write(4*4096, 4)
@@ -197,14 +196,14 @@ func TestShortWriteIsWrittenOn(t *testing.T) {
 	read := &core.DiskOp{Kind: core.DiskRead, File: b.file, Buf: aligned(0, 5*4096)}
 	b.submit(read)
 	b.reap(1)
-	for page, want := range []byte{1: 2, 2: 3, 4: 4} { // the first was only said to be stored
+	for page, want := range []byte{1: 2, 2: 3, 4: 4} { // page 0 was never really written
 		if want != 0 && read.Buf[page*4096] != want {
 			t.Errorf("page %d holds %d", page, read.Buf[page*4096])
 		}
 	}
 }
 
-// A disk that stores nothing and says no error is believed in the end.
+// A write that keeps returning zero bytes and no error eventually fails the chain.
 func TestWriteThatStoresNothingFailsTheChain(t *testing.T) {
 	b := newBench(t)
 	first, second, third := b.write(0, 1), b.write(2*4096, 2),
@@ -227,7 +226,7 @@ func TestWriteThatStoresNothingFailsTheChain(t *testing.T) {
 	}
 }
 
-// A read that returned less than the file holds is read on.
+// A short read before the end of the file is continued.
 func TestShortReadIsReadOn(t *testing.T) {
 	b := newBench(t)
 	for i := range int64(3) {
@@ -245,8 +244,8 @@ func TestShortReadIsReadOn(t *testing.T) {
 	}
 }
 
-// When the kernel takes only a part of a run, the rest must not start before its
-// predecessors have ended, nor at all when they fail.
+// When the kernel accepts only part of a run, the rest must wait for its predecessors to complete,
+// and must not run if they fail.
 func TestRunSubmittedInParts(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		for parts := 1; parts <= 3; parts++ {
@@ -259,7 +258,7 @@ func TestRunSubmittedInParts(t *testing.T) {
 			other := b.write(20*4096, 9)
 			b.submit(first, second, third, sync)
 			b.submit(other)
-			// As the kernel does it when it has no memory for the next request.
+			// Mimic a kernel that has no memory for the next request.
 			k := b.kernel
 			*k.sqTailShared = k.sqTail
 			n, _, errno := syscall.Syscall6(iouring.SYS_IO_URING_ENTER, uintptr(k.fd),
@@ -372,8 +371,8 @@ func TestCompletionQueueOverflow(t *testing.T) {
 	}
 }
 
-// A ring that no longer works is an error of Flush and Park, also when Reap was the
-// first to see it; the loop must not wait for completions that never come.
+// Flush and Park report a broken ring, even if Reap noticed it first. The loop must not wait for
+// completions that will never arrive.
 func TestBrokenRingIsReported(t *testing.T) {
 	b := newBench(t)
 	b.submit(b.write(0, 1))
@@ -413,9 +412,9 @@ func TestRefusalSaysWho(t *testing.T) {
 	}
 }
 
-// A chain is asked for as it stands: writes and an fdatasync, tied by soft links,
-// so that a write that fails stops the sync behind it. A hard link would let the
-// sync succeed, and what was not written would be acked.
+// A chain is submitted as writes and an fdatasync joined by soft links, so that a failed write
+// cancels the sync after it. With a hard link the sync would succeed, and unwritten data would be
+// acked.
 func TestChainAsTheKernelSeesIt(t *testing.T) {
 	b := newBench(t)
 	b.submit(b.write(0, 1), b.write(2*4096, 2), b.write(3*4096, 3),

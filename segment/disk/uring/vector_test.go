@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// asked are the entries that are prepared: what of, and how many writes each is for.
+// asked returns the opcodes of the prepared entries and the number of writes in each.
 func (b *bench) asked() (opcodes []uint8, writes []int) {
 	k := b.kernel
 	for at := k.sqTail - uint32(k.prepared()); at != k.sqTail; at++ {
@@ -23,7 +23,7 @@ func (b *bench) asked() (opcodes []uint8, writes []int) {
 	return opcodes, writes
 }
 
-// content reads pages of the file from its beginning and gives the first byte of each.
+// content reads pages from the start of the file and returns the first byte of each.
 func (b *bench) content(pages int) []byte {
 	read := &core.DiskOp{Kind: core.DiskRead, File: b.file,
 		Buf: aligned(0, pages*core.DiskAlignment)}
@@ -39,7 +39,7 @@ func (b *bench) content(pages int) []byte {
 	return first
 }
 
-// Writes that adjoin are one entry, whose bytes lie where those of each would.
+// Adjacent writes are merged into one entry, and the data lands at the same offsets.
 func TestAdjoiningWritesAreOne(t *testing.T) {
 	b := newBench(t)
 	ops := []*core.DiskOp{b.write(0, 1), b.write(4096, 2), b.write(8192, 3),
@@ -60,8 +60,8 @@ func TestAdjoiningWritesAreOne(t *testing.T) {
 	}
 }
 
-// What does not go on where the one before ended, in its file, is an entry of its own; so is what
-// is too much for one.
+// A write gets its own entry if it is not contiguous with the previous one, or if the merged entry
+// would be too large.
 func TestWritesThatDoNotJoin(t *testing.T) {
 	large := func(b *bench, offset int64, bytes int) *core.DiskOp {
 		op := b.write(offset, 1)
@@ -121,7 +121,7 @@ func TestWritesThatDoNotJoin(t *testing.T) {
 	}
 }
 
-// Two files are never one write, also where their offsets would fit.
+// Writes to different files are never merged, even if their offsets are contiguous.
 func TestWritesOfTwoFilesDoNotJoin(t *testing.T) {
 	b := newBench(t)
 	create := &core.DiskOp{Kind: core.DiskCreate, Path: "other"}
@@ -139,8 +139,8 @@ func TestWritesOfTwoFilesDoNotJoin(t *testing.T) {
 	}
 }
 
-// A vectored write that was stored in part goes on in the middle of it: what was stored in whole is
-// not written again, and nothing behind it is left out.
+// A short vectored write resumes in the middle: completed writes are not repeated, and no later one
+// is skipped.
 func TestShortVectorIsWrittenOn(t *testing.T) {
 	for stored, again := range map[int32]int{0: 3, 512: 3, 4096: 2, 4096 + 512: 2, 2 * 4096: 1} {
 		b := newBench(t)
@@ -161,7 +161,7 @@ func TestShortVectorIsWrittenOn(t *testing.T) {
 			}
 		}
 		got, want := b.content(3), []byte{1, 2, 3}
-		for i := 3 - again; i < 3; i++ { // those before were only said to be stored
+		for i := 3 - again; i < 3; i++ { // earlier ones were never really written
 			if got[i] != want[i] {
 				t.Errorf("%d bytes stored: the file holds %v", stored, got)
 			}
@@ -169,7 +169,7 @@ func TestShortVectorIsWrittenOn(t *testing.T) {
 	}
 }
 
-// A vectored write that failed has stored nothing that can be relied on.
+// When a vectored write fails, none of its parts counts as written.
 func TestFailedVectorFailsItsChain(t *testing.T) {
 	b := newBench(t)
 	ops := []*core.DiskOp{b.write(0, 1), b.write(4096, 2), {Kind: core.DiskSync, File: b.file}}
@@ -184,7 +184,7 @@ func TestFailedVectorFailsItsChain(t *testing.T) {
 	}
 }
 
-// A vectored write that the kernel has not taken starts again whole, behind what it waits for.
+// A vectored write that the kernel did not accept is resubmitted in full, after its predecessors.
 func TestVectorHeldBack(t *testing.T) {
 	b := newBench(t)
 	first, second, third := b.write(8192, 3), b.write(0, 1), b.write(4096, 2)

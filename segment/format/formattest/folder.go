@@ -28,7 +28,7 @@ type Folder struct {
 	// Steps counts mutating operations. Every operation from step FailAt onward fails.
 	Steps, FailAt int
 	Reads         int
-	Garble        bool // reads come back with a bit changed
+	Garble        bool // reads return data with a flipped bit
 }
 
 type folderFile struct {

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// JournalWriter makes the bytes of a journal file as the engine lays them out.
+// JournalWriter builds a journal file in the engine's on-disk layout.
 type JournalWriter struct {
 	Header   format.FileHeader
 	Bytes    []byte
@@ -61,7 +61,7 @@ func (w *JournalWriter) Frames(synced uint64, body []byte) {
 	w.Sequence++
 }
 
-// Over lays this file over an older one, as recycling does.
+// Over overlays this file on an older one, as recycling does.
 func (w *JournalWriter) Over(old []byte) []byte {
 	b := append([]byte(nil), w.Bytes...)
 	if len(old) > len(b) {

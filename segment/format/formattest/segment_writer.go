@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// SegmentWriter makes the bytes of a segment file as the engine lays them out.
+// SegmentWriter builds a segment file in the engine's on-disk layout.
 type SegmentWriter struct {
 	t      testing.TB
 	Header format.FileHeader
