@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 )
 
@@ -51,14 +52,28 @@ func (g *graph) against(from, to int) int {
 	return min(g.uses[from][to], 1) - min(g.uses[to][from], 1)
 }
 
-// order puts users before what they use, so that few arrows run back: each file moves to its best
-// place until none has a better one. To find the fewest of all would take longer than anybody
-// waits.
+// order puts each file before those that it uses, so that few arrows run back. Finding the best
+// order is too slow, so it improves several starting orders and returns the best result. With only
+// the alphabetical start, renaming a file could change the count.
 func (g *graph) order() []int {
-	order := make([]int, len(g.files))
-	for i := range order {
-		order[i] = i
+	const starts = 50
+	start := make([]int, len(g.files))
+	for i := range start {
+		start[i] = i
 	}
+	best := g.improve(slices.Clone(start))
+	random := rand.New(rand.NewPCG(1, 1))
+	for range starts {
+		random.Shuffle(len(start), func(i, j int) { start[i], start[j] = start[j], start[i] })
+		if order := g.improve(slices.Clone(start)); len(g.back(order)) < len(g.back(best)) {
+			best = order
+		}
+	}
+	return best
+}
+
+// improve moves each file to its best position until no move helps.
+func (g *graph) improve(order []int) []int {
 	for moved := true; moved; {
 		moved = false
 		for at := range order {
