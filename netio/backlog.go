@@ -51,7 +51,7 @@ func (r *Reactor) nextRequest(shard core.ShardID) *mail.Request {
 	return &r.request
 }
 
-// commitRequest sends the request that place returned.
+// commitRequest sends the request that nextRequest returned.
 func (r *Reactor) commitRequest(shard core.ShardID, q *mail.Request) {
 	q.Reactor = r.index
 	if q == &r.request {

@@ -23,7 +23,7 @@ func cursorRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// commits appends cursor frames, one at a time, that add up to the given size.
+// commits appends state frames, one at a time, that add up to the given size.
 func (o *rigOwner) commits(bytes int) {
 	o.rig.t.Helper()
 	payload := make([]byte, 500)

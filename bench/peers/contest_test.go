@@ -220,7 +220,7 @@ func TestEveryFaultAtOnce(t *testing.T) {
 		"-contests", "none,burst:nats", "-duration", "0", "-peers", "kafka,other", "-burst", "1",
 		"-iggy", t.TempDir()}, new(bytes.Buffer), new(bytes.Buffer))
 	for _, want := range []string{"-runs", "-streams", "-contests", "-duration", "make build",
-		"with -kafka", "peer other", "-burst", "iggy-server", "none of [nats]"} {
+		"with -kafka", "peer other", "-burst", "iggy-server", "brokers ([nats])"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not name %s", err, want)
 		}
