@@ -74,6 +74,7 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		"a full disk blocks a follower's cache":                {3, 5187},
 		"a stop before a lease is committed":                   {3, 935},
 		"a slow clock after a blackout, with one node cut off": {3, 1094},
+		"a disk fault while the metadata log is corrupted":     {3, 4955},
 	} {
 		if o := simulate(run.seed, options{nodes: run.nodes}); o.failed != nil {
 			t.Errorf("%s: %v", name, o.failed)

@@ -27,14 +27,27 @@ func (c *cluster) corruptMetadata(n *node) {
 				return true
 			}
 			n.kill()
-			if c.flipMetadata(n); c.seed%2 == 0 {
-				c.overwriteMetadataHeaders(n)
-			}
+			c.withoutDiskFaults(n, func() {
+				if c.flipMetadata(n); c.seed%2 == 0 {
+					c.overwriteMetadataHeaders(n)
+				}
+			})
 			n.held = false
 			c.changes--
 			return false
 		})
 	})
+}
+
+// withoutDiskFaults lets the simulator edit a stopped node's files. The disk's faults and its lack
+// of space are meant for the broker, and apply again afterward.
+func (c *cluster) withoutDiskFaults(n *node, edit func()) {
+	capacity, _, _ := n.files.Space()
+	n.files.ClearFaults()
+	n.files.SetCapacity(1 << 50)
+	edit()
+	n.files.SetCapacity(capacity)
+	c.faults.arm(n)
 }
 
 // flipMetadata corrupts a byte in one of the node's registrations, in the segment and in the journal
