@@ -102,20 +102,28 @@ func (p *partition) unreadable(index core.Index) bool {
 	return slices.ContainsFunc(p.followers, func(f follower) bool { return f.state == stateNeedsCopy && f.next == index })
 }
 
+// mayDiscardByResponses reports whether the followers' responses allow discarding an entry. A node
+// that was left out of the base may have helped commit the entry, so the responses of the rest prove
+// nothing. The entry is then discarded only if it is lost anyway: this leader cannot read it, and no
+// other replica of the base has it.
+func (p *partition) mayDiscardByResponses(index core.Index, now int64) bool {
+	lacks := func(node core.NodeID) bool { return p.neverAcked(node, index, now) }
+	mayHave := func(m quorumMember) bool { return m.flags&isBase != 0 && m.node != p.Node && !lacks(m.node) }
+	if p.baseReduced && (!p.unreadable(index) || slices.ContainsFunc(p.members[:], mayHave)) {
+		return false
+	}
+	return p.MayDiscard(index, lacks)
+}
+
 // discardBlocked runs in each periodic check of a leader.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	index := r.blocked(p)
-	// A node that was left out of the base may have helped commit the entry, so the responses of the
-	// rest prove nothing. They count only if this leader has lost its own copy anyway.
-	lacks := func(node core.NodeID) bool {
-		return p.neverAcked(node, index, r.now) && (!p.baseReduced || p.unreadable(index))
-	}
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.epochStart:
 		p.uncommitted = Position{p.Promise.Epoch, index}
 		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
-	case (p.MayDiscard(index, lacks) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):
+	case (p.mayDiscardByResponses(index, r.now) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)
 		p.stored.lostTail()
 	}

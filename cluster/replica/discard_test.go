@@ -1,6 +1,10 @@
 package replica
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // Node 1 has records that node 2 lacks, and one of them is damaged.
 func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
@@ -28,6 +32,24 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 			if end := follower.log.EndOffset(); end != 5 || len(leader.corruptRanges()) > 0 {
 				t.Errorf("%d records, damage %v", end, leader.corruptRanges())
 			}
+		}
+	}
+}
+
+// Node 5 is being replaced, and may have committed an entry together with nodes 1 and 4. Node 1 leads
+// and cannot read the entry, so node 4 may have the last copy.
+func TestUnreadableEntryIsKeptIfAReducedBaseMayHaveACopy(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	s.produce(1)
+	log, base := s.nodes[0].partition().log, Voters{1, 2, 3, 4}
+	index := log.Last().Index
+	p := &partition{State: State{Node: 1}, log: log, baseReduced: true}
+	p.Appoint(Appointment{Epoch: 3, Leader: 1, Voters: base, Base: base}, log)
+	p.role, p.epochStart = roleLeader, index+1
+	for node := core.NodeID(2); node <= 4; node++ {
+		p.followers = append(p.followers, follower{node: node, state: stateNeedsCopy, next: index})
+		if got, want := p.mayDiscardByResponses(index, s.now), node == 4; got != want {
+			t.Errorf("nodes 2 to %d lack the entry: may discard it is %v, want %v", node, got, want)
 		}
 	}
 }
