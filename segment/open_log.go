@@ -193,7 +193,8 @@ func (r *recovery) reconcile() error {
 	if r.err != nil {
 		return r.err
 	}
-	return runSteps(r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments)
+	return runSteps(r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments,
+		r.requestFirstState)
 }
 
 // complete finishes recovery. The accepted frames must be fsynced first, because it may write after

@@ -39,3 +39,29 @@ func TestQuarantineOfNamesThatReadAlike(t *testing.T) {
 		t.Fatalf("the partition's own folder: %v, %v", list, err)
 	}
 }
+
+// A log that was opened without its files continues in a segment that does not begin at index 1.
+func TestLogWithoutFilesOpensAgainAfterAKill(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 64 << 20 })
+	owners := r.serve(16, 17)
+	owners[0].append(1, 100<<10)
+	r.settle()
+	r.recycleAll(owners[1]) // only the segment has the batch now
+	r.stop()
+	id := rigIdentity(16)
+	if err := r.fs.RemoveAll(id.dir()); err != nil {
+		t.Fatal(err)
+	}
+	r.start()
+	o, other := r.open(16), r.open(17)
+	r.store.Start()
+	o.append(1, 100<<10)
+	r.settle()
+	r.tick(1e9)
+	r.recycleAll(other)
+	end := o.log.EndOffset()
+	r.kill(1)
+	if got := r.open(16).log.EndOffset(); end != 2 || got != end {
+		t.Errorf("the log ends at %d before the kill and at %d after it, want 2", end, got)
+	}
+}

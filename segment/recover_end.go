@@ -282,3 +282,13 @@ func (r *recovery) syncHeader(g *segment) error {
 	r.unsynced[g.path] = true
 	return rewriteRange(f, 0, format.FileHeaderBytes)
 }
+
+// requestFirstState makes a state file due if the log has lost its files and its first entries. Its
+// next segment will not begin at index 1, so no later startup can open it without a state file.
+func (r *recovery) requestFirstState() error {
+	l := r.log
+	if len(l.segments) == 0 && l.index > 0 && (len(r.accepted) == 0 || r.accepted[0].Index > 1) {
+		l.states.bytes = max(l.states.bytes, r.store.options.StateBytes)
+	}
+	return nil
+}
