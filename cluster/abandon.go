@@ -21,8 +21,9 @@ const (
 	producerIDsSince     = 1_767_225_600
 )
 
-// SkipAhead skips the epochs and IDs that a lost majority may have issued. The time keeps producer
-// IDs apart if two nodes are forced from the same metadata, one after the other.
+// SkipAhead skips the epochs and IDs that a lost majority may have issued. The next producer ID
+// also depends on now. Two nodes that are force-recovered from the same metadata at different times
+// therefore issue different producer IDs.
 func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
 	m.partitionNext += metadataGap
@@ -31,9 +32,9 @@ func (m *Metadata) SkipAhead(now time.Time) {
 	m.view = nil
 }
 
-// planAbandon abandons the data directories of nodes, even if that costs a partition its majority.
-// The returned moves list those partitions. The commands are applied in order. After any of them,
-// the same request plans the remainder.
+// planAbandon plans to give up the data directories of the given nodes, even if a partition loses
+// its majority as a result. The returned moves list those partitions. The commands must be applied
+// in order. If only some are applied, repeating the request plans the rest.
 func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, *proto.Error) {
 	lost, err := m.lostNodes(nodes, rules)
 	if err != nil {
@@ -49,8 +50,8 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	if err != nil {
 		return nil, nil, err
 	}
-	// Marking an epoch active makes its voters the base. No leader has opened it, so the controller
-	// holds an election among them.
+	// The new epoch is marked active at once, so later leaders need only a majority of its voters.
+	// No leader has started the epoch, so the controller holds an election among those voters.
 	plan, appoint, active := &PartitionsPlan{}, &PartitionsAppoint{}, &PartitionsActive{}
 	for _, move := range p.moves {
 		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
@@ -117,8 +118,8 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 				core.Quote(move.Topic.Name))
 		}
 	default:
-		// Any survivor may have the newest log. With three or more survivors, a majority would not
-		// include all of them unless lost nodes still count as voters.
+		// Any survivor may have the newest log, so a majority must include every survivor. With
+		// three or more survivors, some lost nodes stay voters to make the majority that large.
 		to := append(up, gone[:min(max(0, len(up)-2), len(gone))]...)
 		move.To = slices.Sorted(slices.Values(to[:min(len(to), core.ReplicasMax)]))
 	}

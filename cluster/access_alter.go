@@ -74,8 +74,8 @@ func (m *Metadata) accessAlter(c *AccessAlter) *proto.Error {
 // Access returns the view's policy, for access.Of.
 func (v *view) Access() *access.Policy { return v.access }
 
-// otherTopic returns how an error refers to a topic that the request did not name. If there are
-// grants, the client may lack permission to see that topic.
+// otherTopic returns the text for mentioning, in an error, a topic that the request did not name.
+// Once there is an access policy, it hides the name, which the client may not be allowed to see.
 func (m *Metadata) otherTopic(name string) string {
 	if m.access != access.Empty {
 		return "another topic"

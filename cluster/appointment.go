@@ -10,7 +10,8 @@ import (
 
 // Appointment is the metadata's record of a partition's leader and replicas. Epochs only rise.
 type Appointment struct {
-	// Epoch is -1 for a partition created by a standalone broker, whose log has the epoch.
+	// Epoch is -1 for a partition created by a standalone broker. The epoch of such a partition is
+	// stored in its log instead.
 	Epoch  core.LeaderEpoch
 	Leader core.NodeID
 	Voters []core.NodeID // ascending

@@ -36,8 +36,8 @@ const (
 	kindFactorSet         = 21
 	kindBalanceSet        = 22
 
-	// FeatureFinalize above LevelFirst. Release 0.1 would accept any level in kindFeatureFinalize,
-	// but this kind stops it from starting.
+	// This kind encodes a FeatureFinalize above LevelFirst. Release 0.1 would accept any level in
+	// kindFeatureFinalize. It does not know this kind, so it refuses to start.
 	kindFeatureFinalizeLater = 23
 
 	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards

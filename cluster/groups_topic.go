@@ -3,8 +3,8 @@ package cluster
 import "github.com/pulsemq/pulsemq/core"
 
 // dependentReplicas returns the replication factor with which core.GroupsTopic survives as many
-// node failures as any other topic. It is 0 if the default is enough, and below
-// core.LevelSafeguards, where a controller of release 0.2 would remove the extra replicas again.
+// node failures as any other topic. It returns 0 if the default is enough. It also returns 0 below
+// core.LevelSafeguards, because a controller of release 0.2 would remove the extra replicas again.
 func (m *Metadata) dependentReplicas() (replicas int) {
 	if m.featureLevel < core.LevelSafeguards {
 		return 0

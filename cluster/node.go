@@ -67,8 +67,8 @@ type NodeRemove struct {
 
 // NodeReplace assigns a node ID to a new, empty data directory in two steps. The first command
 // announces the replacement, and every replica that depends on the old directory is moved away. The
-// second binds the new directory. A node that has lost its promises must not vote, in partitions or
-// in the metadata.
+// second binds the new directory. Two steps are needed because an empty node has forgotten which
+// leaders it promised to reject, so it must not vote, in partitions or in the metadata.
 type NodeReplace struct {
 	Node        core.NodeID
 	DirectoryID [16]byte
@@ -321,8 +321,9 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	return nil
 }
 
-// votes counts the partitions that depend on the node, as a voter or as part of the base, whose
-// majority is consulted when a leader is appointed. alone counts those with no other voter.
+// votes counts the partitions that list the node in Appointment.Voters or Appointment.Base. A node
+// in Base matters because a new leader must consult a majority of Base. The alone result counts the
+// partitions whose only voter is the node.
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {

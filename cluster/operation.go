@@ -167,8 +167,8 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 				node, n.Replicas)
 		}
 	}
-	// Where commands are guarded, this one is written even if it changes nothing: it may cancel a
-	// move that is still in flight.
+	// If the request has a guard (see guard.go), write the command even if it changes nothing. It
+	// may cancel an earlier move command that is still in flight.
 	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) &&
 		m.GuardOf(r) == nil {
 		return nil, nil

@@ -47,9 +47,11 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 
 // Place chooses nodes for new partitions: least loaded first, and one replica per rack where
 // possible. The leader is the node that leads the fewest of the new partitions, and then the fewest
-// overall. With fewer nodes than replicas, each node gets one. Nodes that are down or draining get
-// only the replicas that others cannot accept. They are used because a partition with three
-// replicas tolerates the loss of one, and a partition with two does not.
+// overall. With fewer nodes than replicas, each node gets one.
+//
+// Nodes that are down or draining get only the replicas that other nodes cannot accept. That is
+// better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
+// partition with two does not.
 func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
 	*proto.Error) {
 	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)

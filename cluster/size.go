@@ -12,11 +12,12 @@ import (
 const (
 	// partitionsBytesMax is the size up to which topics, partitions and replicas can be added.
 	partitionsBytesMax = 12 << 20
-	// settingsBytesMax is higher, so that internal topics can still be created at that size, and an
-	// operator can still change settings and grants.
+	// settingsBytesMax is higher than partitionsBytesMax. Once that limit is reached, internal
+	// topics can still be created, and an operator can still change settings and grants.
 	settingsBytesMax = 13 << 20
-	// snapshotBytesMax replaces settingsBytesMax for metadata that is already larger, because
-	// release 0.2 had no limit. It applies to the snapshot's real size, and only when planning.
+	// snapshotBytesMax applies to metadata that already exceeds settingsBytesMax, which is possible
+	// because release 0.2 had no limit. It is compared with the snapshot's real size, and only when
+	// a command is planned.
 	snapshotBytesMax = core.StateOwnerBytesMax - 512<<10
 )
 

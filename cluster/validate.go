@@ -234,7 +234,8 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 }
 
 // keepsDedupWindow reports whether a topic sets its own deduplication window and the change does
-// not mention it. The default window does not count, because even topics without IDs have it.
+// not mention it. The default window does not count, because every topic has it, even one whose
+// messages have no deduplication IDs.
 func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 	const key = proto.TopicConfigDedupWindowMs
 	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
@@ -268,7 +269,8 @@ const settingsMax = 512
 // parseSettings turns settings into a map. A key given twice is an error.
 func parseSettings(noun string, known []string, set []proto.TopicConfig,
 	unset []string) (map[string]string, core.ConfigErrors) {
-	// Each error costs far more memory and time than the few bytes that cause it.
+	// Limit the count before validating. An invalid setting takes only a few bytes to send, but its
+	// error costs far more memory and time.
 	if n := len(set) + len(unset); n > settingsMax {
 		return nil, core.ConfigErrors{{Key: "settings", Problem: fmt.Sprintf(
 			"the request has %d settings, but the limit is %d", n, settingsMax)}}

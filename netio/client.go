@@ -64,7 +64,8 @@ func (c *Conn) info() ConnInfo {
 	return info
 }
 
-// infosPerTurn limits how many connections a reactor copies per turn, since its clients wait.
+// infosPerTurn limits how many ConnInfo values a reactor collects per turn, because its clients are
+// not served in the meantime.
 const infosPerTurn = 1024
 
 // Connections lists the open connections. It must not be called by a reactor.

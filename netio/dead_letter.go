@@ -37,7 +37,8 @@ func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
 	}
 }
 
-// allowDeadLetters checks the headers of a valid batch for a dead-letter topic.
+// allowDeadLetters checks the mq-topic headers in a batch that is produced to a dead-letter topic.
+// The batch must already be validated.
 func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 	if c.mayDeadLetter("") { // all topics
 		return nil
@@ -64,8 +65,8 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 	return nil
 }
 
-// mayDeadLetter reports whether the connection may dead-letter a topic's messages. Consumers may,
-// because libraries dead-letter the messages that they fail to process.
+// mayDeadLetter reports whether the connection may dead-letter a topic's messages. The consume
+// permission is enough, because client libraries dead-letter messages that they fail to process.
 func (c *Conn) mayDeadLetter(topic string) bool {
 	rights := c.Permissions().On(proto.ResourceTopic, topic)
 	return rights.Has(proto.RightProduce) || rights.Has(proto.RightConsume)

@@ -16,7 +16,8 @@ const (
 	principalsMax = 10_000
 	grantsMax     = 1_000 // per principal
 	rolesMax      = 32    // per principal
-	// policyBytesMax leaves most of a state file to the topics.
+	// policyBytesMax limits the policy's size, so that most of a metadata snapshot is left for
+	// topics.
 	policyBytesMax = 5 << 20
 
 	keepOldMsMax  = 366 * 24 * 3600 * 1000
@@ -83,16 +84,16 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	return &next, nil
 }
 
-// draft is a policy being changed. Entries are shared with the previous policy until they are
-// copied. bytes does not count the copies.
+// draft is a policy being changed. It shares each entry with the previous policy until the entry is
+// copied for editing. The bytes field does not count the copied entries.
 type draft struct {
 	Policy
 	alteration *Alteration
 	copied     map[*Entry]bool
 }
 
-// MustBeCreated reports whether a principal must be created explicitly. A misspelled name of such a
-// kind is rejected instead of being granted permissions.
+// MustBeCreated reports whether a principal is a user or a role, which must be created before use.
+// A grant to a misspelled user or role is therefore rejected.
 func MustBeCreated(name string) bool { return Kind(name) == User || Kind(name) == Role }
 
 func isEmpty(e *Entry) bool {
@@ -200,7 +201,8 @@ func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
 	i := IndexOfGrant(e.Grants, &g)
 	switch {
 	case c.Op == proto.AccessOpRevoke && i < 0:
-		// Succeeding here would wrongly suggest that the permission is gone.
+		// There is no such grant to revoke. Reporting success would suggest that the permission is
+		// gone, but the principal may still have it through a role, for example.
 		return invalid("%s has no direct grant of %s; pulsectl access explain shows where a permission comes from",
 			e.Name, GrantText(&g))
 	case c.Op == proto.AccessOpRevoke:

@@ -15,7 +15,8 @@ type Identity struct {
 
 	// Expires is when the token or certificate expires, or zero for other methods.
 	Expires time.Time
-	// StoredKey identifies the password that was used. The login is valid as long as that password.
+	// StoredKey identifies the password that was used. The login stays valid only while that
+	// password is valid.
 	StoredKey []byte
 }
 

@@ -26,10 +26,12 @@ type prefix struct {
 }
 
 var (
-	// Everything applies to anyone with direct access to the data directory.
+	// Everything has all permissions. It applies to anyone with direct access to the data
+	// directory.
 	Everything = NewPermissions(onAll(^Rights(0))...)
-	// Unauthenticated applies to everyone when authentication is off. It lacks secure, so that an
-	// unauthenticated client cannot create the first administrator and lock out the owner.
+	// Unauthenticated applies to everyone when authentication is off. It lacks the "secure"
+	// permission, so that an unauthenticated client cannot create the first administrator and lock
+	// out the owner.
 	Unauthenticated = NewPermissions(onAll(^secure)...)
 )
 
@@ -93,8 +95,8 @@ func (p *Permissions) SeesGroup(name string) bool {
 // OnAnyTopic returns the permissions that apply to at least one topic.
 func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }
 
-// KeepsReading reports whether p includes every consume and join permission in before. These are
-// the permissions whose use outlasts a request.
+// KeepsReading reports whether p still has every "consume" and "join" permission that the before
+// argument has. Only these permissions stay in use after a request has ended.
 func (p *Permissions) KeepsReading(before *Permissions) bool {
 	const reading = consume | join
 	for i := range p.on {

@@ -36,7 +36,8 @@ var Empty = &Policy{entries: builtIn}
 // import this package.
 func Of(view core.View) *Policy { return view.(interface{ Access() *Policy }).Access() }
 
-// NewPolicy builds a policy from entries that a broker listed. It decides as that broker would.
+// NewPolicy builds a policy from entries that a broker listed. The policy allows and denies the
+// same requests as that broker.
 func NewPolicy(entries []Entry) (*Policy, error) {
 	p := &Policy{entries: slices.Clone(builtIn)}
 	for i := range entries {

@@ -34,8 +34,8 @@ func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQ
 // IsAdmin reports whether the permissions include secure on the cluster.
 func (p *Permissions) IsAdmin() bool { return p.On(proto.ResourceCluster, "")&secure != 0 }
 
-// Creatable returns the names and prefixes of the topics or groups that the permissions allow to
-// create. Existing topics and groups with these names count toward a quota.
+// Creatable returns the names and prefixes under which p allows creating topics or groups. Existing
+// topics and groups that match them count toward the principal's quota.
 func (p *Permissions) Creatable(resource proto.Resource) (names, prefixes []string) {
 	const creating = manage | join
 	for name, rights := range p.on[resource].exact {

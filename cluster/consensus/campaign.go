@@ -6,9 +6,9 @@ import "github.com/pulsemq/pulsemq/core"
 // do not collide.
 const campaignEvery = 3
 
-// campaign is a voter's attempt to get elected before its election timeout. It retries, because a
-// voter that does not yet know of the leader's exit ignores it, and that voter's own log may be too
-// short to win.
+// campaign is a voter's attempt to get elected before its election timeout. The attempt is retried,
+// because other voters ignore it until they learn that the leader has exited. Their own logs may be
+// too short for them to win instead.
 type campaign struct {
 	at, until uint64    // ticks
 	term      core.Term // a later term means an election is in progress; don't disrupt it

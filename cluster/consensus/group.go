@@ -323,7 +323,7 @@ func (g *Group) changeProposed() bool {
 	return g.change.Index > g.applied.Index && g.change.Term == g.current().Term
 }
 
-// lag records a commit index that the leader's disk has to reach, and since when.
+// lag records a commit index that the leader's disk has not reached yet, and when the wait began.
 type lag struct {
 	committed  core.Index
 	since      uint64

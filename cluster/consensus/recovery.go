@@ -14,11 +14,11 @@ import (
 //   - The member continues recoveryTermGap terms ahead, past any election in which it may have voted.
 //     That costs the group one election.
 
-// recoveryTermGap is far more than a candidate can be ahead of a majority, which has to agree to each
-// of its new terms in a pre-vote.
+// recoveryTermGap is how many terms a recovered member skips. No candidate can get nearly this far
+// ahead of a majority, because a majority must approve each new term in a pre-vote.
 const recoveryTermGap = 64
 
-// recovery is the entry that a leader has appended for a member's request.
+// recovery identifies the log entry that the leader appended for a member's RecoveryRequest.
 type recovery struct {
 	token Token
 	at    position

@@ -239,9 +239,9 @@ func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
 	return nil
 }
 
-// pickTransferee returns the remaining voter with the longest log, or 0 if there is none. A
-// departing leader transfers leadership to it first, or the group would have no leader until an
-// election.
+// pickTransferee returns the remaining voter with the longest log, or 0 if there is none. A leader
+// transfers leadership to that voter before it leaves the group. Otherwise the group would have no
+// leader until the next election.
 func (g *Group) pickTransferee(voters []core.NodeID) (transferee core.NodeID) {
 	longest := uint64(0)
 	g.raft.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
@@ -284,9 +284,10 @@ func (g *Group) LeaderDied(node core.NodeID) {
 }
 
 // handleAppliedPosition handles the applied position that a member sends in response to a pre-vote.
-// Without it, a group can deadlock after a membership change. The former voters know that the
-// change is committed and cannot campaign. The new voters do not know, so they need the former
-// voters' votes, which are refused if those have longer logs.
+// The position tells this member what is committed, which prevents a deadlock after a membership
+// change. In that deadlock, the former voters know that the change is committed, so they cannot
+// campaign. The new voters do not know, so they still ask the former voters for votes. A former
+// voter with a longer log refuses.
 func (g *Group) handleAppliedPosition(from core.NodeID, at position) {
 	s := g.current()
 	term, err := (&storage{log: &g.log}).Term(uint64(at.Index))

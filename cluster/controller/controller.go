@@ -15,8 +15,9 @@ const (
 	// positions. A voter with a longer log can still be appointed later, but that costs a copy.
 	positionsTimeout = 300 * time.Millisecond
 
-	// activationTimeout is how long an epoch may take to become active before its leader is checked. A node
-	// with a stuck disk is alive but never learns of its appointment.
+	// activationTimeout is how long an epoch may take to become active before the controller checks
+	// on its leader. Heartbeats are not enough: a node with a stuck disk is alive, but never learns
+	// that it was appointed.
 	activationTimeout = 2 * time.Second
 
 	// maintenanceInterval is the interval between runs of the non-urgent tasks.
@@ -40,7 +41,8 @@ type Position struct {
 	Index     core.Index
 	// Suspect is set if the replica may lack entries that it acknowledged.
 	Suspect bool
-	// LeadsOrOpens is set if it leads the promised epoch, or only awaits other replicas to do so.
+	// LeadsOrOpens is set if the replica leads the epoch in Promised, or will lead it as soon as
+	// other replicas respond.
 	LeadsOrOpens bool
 }
 
@@ -66,7 +68,7 @@ type Actions struct {
 	// up, and reports NoteTransferReady. A leader that is shutting down does the same without a
 	// request.
 	Transfers []Transfer
-	// Lost are the nodes that have just been down for RebuildAfter.
+	// Lost lists the nodes whose downtime has just reached RebuildAfter.
 	Lost []core.NodeID
 }
 
@@ -95,7 +97,8 @@ type Controller struct {
 	balanceDue    int64 // when to check their balance again after an election
 	transferring  map[core.PartitionID]int64
 
-	// inactive holds the epochs that were not active at the last check, made at inactiveAt.
+	// The inactive map holds the epochs that were not active at the last check. inactiveAt is the
+	// time of that check.
 	inactive   map[Epoch]bool
 	inactiveAt int64
 

@@ -176,7 +176,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 	}
 }
 
-// stuck reports whether an epoch is overdue because of its leader.
+// stuck reports whether an epoch has taken too long to become active, and its leader is the cause.
 func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
 		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
@@ -197,9 +197,10 @@ func compareLogs(a, b *candidate) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 }
 
-// compare returns a positive number if a is a better leader than b. If newest is set, the newer log
-// wins even if unfit or suspect: an older log has failed to open the epoch, and never will if the
-// entries it lacks are trimmed, compacted or corrupt.
+// compare returns a positive number if a is a better leader than b. If newest is set, the candidate
+// with the newer log wins even if it is unfit or suspect. The caller sets newest after a leader
+// with an older log has failed to start its epoch. Such a leader can never start if the entries
+// that it lacks are trimmed, compacted or corrupt.
 func (c *Controller) compare(now int64, a, b *candidate, newest bool,
 	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)

@@ -127,7 +127,8 @@ func (c *Controller) remove(m *cluster.Metadata, o *Actions) {
 	}
 }
 
-// fit reports whether a node can be given work. A node that has not reported yet keeps its plans.
+// fit reports whether a node can be given work. A node that has not reported yet counts as fit, so
+// that the replica moves planned for it are not canceled.
 func (c *Controller) fit(id core.NodeID, now int64) bool {
 	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Unfit)
 }
@@ -172,9 +173,9 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 	return len(moves) > 0
 }
 
-// balance moves leaders off draining nodes, while the cluster is balancing, and once some time
-// after an election or a node's return. Otherwise leaders stay where an operator put them. moving
-// means that replica moves are in progress.
+// balance moves leaders in three cases: a node is draining, the cluster is balancing, or an
+// election or a node's return happened a while ago (once for each). Otherwise leaders stay where an
+// operator put them. The moving argument is true while replica moves are in progress.
 func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Actions) {
 	maps.DeleteFunc(c.transferring, func(_ core.PartitionID, since int64) bool {
 		return now-since >= transferTimeout

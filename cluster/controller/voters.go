@@ -16,8 +16,8 @@ func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []
 	vote, learn []core.NodeID) {
 	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
 	if m.Node(c.self) == nil {
-		// Another node registered before the node that bootstraps the cluster. The latter must stay
-		// the controller, because only it knows which nodes are still expected.
+		// The node that bootstraps the cluster has not registered yet, although another node has.
+		// It must stay the controller, because only it knows which nodes are still expected.
 		return voters, learners
 	}
 	vote = c.voters(now, m, voters)
@@ -62,8 +62,8 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 			n := m.Node(id)
 			return n == nil || n.IsLeaving() || c.deadForLong(id, now)
 		})
-		// A rack with several voters gives one to a rack that has at least two fewer. It can always
-		// spare one that is not the controller.
+		// If one rack has at least two more voters than another, a vote moves to the rack with
+		// fewer. The crowded rack has several voters, so one of them is not the controller.
 		crowded := slices.IndexFunc(voters, func(id core.NodeID) bool {
 			n := m.Node(id)
 			return next != nil && n != nil && id != c.self && racks(n.Rack) >= racks(next.Rack)+2

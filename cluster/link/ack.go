@@ -17,8 +17,8 @@ const (
 // Ack reports how much of a shard's traffic on one connection the receiver has finished with.
 type Ack struct {
 	From core.ShardID // the sending shard
-	// Released is the total credit returned since the connection opened, in bytes. It is for a
-	// Credit that the shard keeps in addition to the session's.
+	// Released is the total credit returned since the connection opened, in bytes. A shard that
+	// tracks its own Credit, separately from the session's, passes it to Credit.Return.
 	Released uint64
 	// Sequences lists the newly acknowledged batches, in any order.
 	Sequences Sequences

@@ -10,10 +10,13 @@ type Credit struct {
 	taken, returned uint64 // since the connection began
 }
 
-// smallShare has two uses. Batches leave an eighth of the credit for messages, so that replica
-// messages still reach a node with a slow disk. And a frame larger than the credit may be sent
-// while at most an eighth is in flight. Small nodes then need not grant enough for the largest
-// frame, and the constant trickle of messages cannot starve it.
+// smallShare defines a fraction of the credit (one eighth) that has two uses:
+//
+//   - Batches leave that fraction free for messages, so that replica messages still reach a node
+//     with a slow disk.
+//   - A frame larger than the whole credit may be sent while at most that fraction is in flight.
+//     Small nodes then need not grant enough credit for the largest frame, and the constant trickle
+//     of messages cannot block such a frame forever.
 const smallShare = 8
 
 // BatchCost returns the credit that a batch uses.

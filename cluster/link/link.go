@@ -13,7 +13,7 @@ const (
 	redialMax = time.Second
 )
 
-// redialsPerTick bounds the attempts that do not wait for a tick.
+// redialsPerTick limits how many immediate connection attempts a link makes between two ticks.
 const redialsPerTick = 3
 
 // Control is the pseudo shard of the node-wide link. That link carries pings and messages from any

@@ -67,9 +67,9 @@ func (p *Peers) Failed(l *Link, err error) {
 	}
 }
 
-// Redial calls dial for links that should not wait for a tick: those to a node that just connected,
-// and those whose connection broke, where a refused connection reveals that the process exited.
-// Call it after every event.
+// Redial calls dial for the links that should not wait for a tick. These are links to a node that
+// just connected, and links whose connection broke. For a broken link, a refused connection quickly
+// reveals that the peer's process has exited. Call Redial after every event.
 func (p *Peers) Redial(dial func(*Link)) {
 	if !p.urgent {
 		return
@@ -121,8 +121,8 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 	}
 }
 
-// Opened replaces an older connection of the same link. The node that redialed knows best that the
-// old one is dead, and must not get the credit twice.
+// Opened handles a new session, and closes any older connection of the same link. The peer
+// redialed, so it considers the old connection dead. Keeping both would grant it credit twice.
 func (p *Peers) Opened(s *Session) {
 	if !s.dialed {
 		p.RequestRedial(s.peer.Node)

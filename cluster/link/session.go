@@ -423,7 +423,8 @@ func (s *Session) handleHello(head []byte) (err error) {
 	if s.want != 0 && s.peer.Node != s.want {
 		return wrongNode(s.peer.Node, s.want)
 	}
-	// Refusing here keeps the connection from displacing the one that the peer really has to us.
+	// Refuse a connection that was meant for another node. Otherwise it would replace the peer's
+	// real connection to this node.
 	if s.peer.To != 0 && s.peer.To != s.self.Hello.Node {
 		return wrongNode(s.self.Hello.Node, s.peer.To)
 	}

@@ -79,8 +79,8 @@ func (n *peerNode) hasCatchUpRoom() bool {
 	return !n.paused && n.catchUpBytes+readBytesMax <= catchUpBytesMax
 }
 
-// readForFollower reads a follower's next missing entries. For a learner it reads the charged
-// amount.
+// readForFollower reads a follower's next missing entries. For a learner, the read is limited to
+// the charged argument: the bytes already deducted from the rate limit's budget.
 func (r *Replicator) readForFollower(id followerID, n *peerNode, charged int) {
 	p := &r.partitions[id.slot]
 	f := &p.followers[id.followerIndex]

@@ -15,8 +15,8 @@ import (
 // leader wrote the entry itself in the previous epoch. The second way works while a replica is down.
 
 // MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
-// resign: only if no majority of the base can have it. lacks reports whether a node promised this
-// epoch without the entry and cannot have lost it.
+// resign. It may do so only if no majority of the base can have the entry. The lacks callback must
+// report true only for a node that promised this epoch without the entry and cannot have lost it.
 func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool {
 	if s.role != roleLeader || s.commit >= min(index, s.epochStart) {
 		return false
@@ -33,9 +33,9 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 	return 2*holders <= all
 }
 
-// MayDiscardOwn is like MayDiscard for a leader that resigned from the epoch of own, and had written
-// but not committed the entries from own on. If it leads the very next epoch, no other leader has
-// had a chance to commit them.
+// MayDiscardOwn is like MayDiscard, for entries that this leader wrote itself but did not commit
+// before it resigned. The own argument is the position of the first such entry. If the leader's new
+// epoch directly follows that entry's epoch, no other leader has had a chance to commit them.
 func (s *State) MayDiscardOwn(index core.Index, own Position) bool {
 	return s.role == roleLeader && s.commit < min(index, s.epochStart) &&
 		own.Term != 0 && own.Term+1 == s.Promise.Epoch && own.Index <= index
@@ -85,9 +85,11 @@ func (r *Replicator) allFollowersStuck(p *partition, index core.Index) bool {
 }
 
 // neverAcked reports whether a node is known not to have acknowledged an entry in an earlier epoch.
-// A different entry at that index is no proof, because corruption may have removed a whole term
-// from this log. A suspect may have acknowledged the entry and lost it, so its response counts only
-// on a topic without fsync, and only if this leader cannot read the entry either.
+//
+// It is not enough that the node has a different entry at that index, because corruption may have
+// removed a whole term from the leader's log. A suspect replica may have acknowledged the entry and
+// then lost it. Its response therefore counts only if the topic runs without fsync and the leader
+// cannot read the entry either.
 func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bool {
 	if !p.stuckBy(node, index, now) {
 		return false
@@ -107,8 +109,9 @@ func (p *partition) unreadable(index core.Index) bool {
 // discardBlocked runs in each periodic check of a leader.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	index := r.blocked(p)
-	// A node that was left out of the base may have helped commit the entry, so the responses of the
-	// rest prove nothing. They count only if this leader has lost its own copy anyway.
+	// A node that was left out of the base may have helped commit the entry. In that case,
+	// responses from the other nodes do not prove that it is uncommitted. They are then used only
+	// if this leader cannot read its own copy anyway.
 	lacks := func(node core.NodeID) bool {
 		return p.neverAcked(node, index, r.now) && (!p.baseReduced || p.unreadable(index))
 	}

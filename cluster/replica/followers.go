@@ -15,11 +15,11 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	acked  core.Index
 	offset core.Offset // after the last record it acked in this epoch, or 0
-	// joined is the commit index when it began to follow. Its lag is measured from then, and is
-	// meaningless until it reaches that index.
+	// The joined field is the commit index at the time the follower started following. Its lag is
+	// measured from that time, and is meaningless until the follower reaches that index.
 	joined core.Index
-	// The leader's log ended at goal at time goalAt. caughtUpAt is the goalAt of the last goal
-	// reached.
+	// The goal field is the index that the follower must reach next: the leader's log end at time
+	// goalAt. When the follower reaches it, goalAt is copied to caughtUpAt.
 	goal               core.Index
 	goalAt, caughtUpAt int64
 }

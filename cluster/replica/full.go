@@ -19,9 +19,9 @@ import (
 // fullReportTTL is how long a report of a full disk counts. Reports are repeated well before that.
 const fullReportTTL = int64(1500 * time.Millisecond)
 
-// recreateInterval is the minimum time between two deletions of a replica to make room. The new
-// replica copies the leader's first segment with its trimmed records, which may fill the disk
-// again, and then needs time to free them.
+// recreateInterval is the minimum time between two deletions of a replica to free disk space. The
+// recreated replica copies the leader's first segment, including records that are already trimmed.
+// Those records may fill the disk again, and the replica needs time to free them.
 const recreateInterval = int64(30 * time.Second)
 
 // ErrFollowersFull is the core.ErrDiskFull of a leader whose own disk may have room.
@@ -75,8 +75,9 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	}
 }
 
-// handleLogStart frees what the leader has trimmed. The last segment can be removed only after a
-// new entry has begun the next one, so a replica that is mostly trimmed starts again from nothing.
+// handleLogStart frees the records that the leader has trimmed. A log's last segment can be removed
+// only after a new entry has begun the next segment. A replica whose records are mostly trimmed is
+// therefore replaced by an empty one instead.
 func (r *Replicator) handleLogStart(c *peer, start logStart) {
 	s, known := r.slots[start.partition]
 	if !known || !r.diskFull() {
@@ -91,7 +92,8 @@ func (r *Replicator) handleLogStart(c *peer, start logStart) {
 		l.recreateAt = max(l.recreateAt, r.now+fullReportTTL) // removing whole segments may be enough
 		return
 	}
-	// A suspect may have helped commit entries after its end, and an empty replica would hide that.
+	// A suspect replica may have acknowledged entries beyond its current log end and lost them.
+	// Replacing it with an empty replica would hide that loss.
 	covered := start.commit > l.log.LastIndex() && !p.Suspect
 	if covered && r.now >= l.recreateAt && l.log.MostlyTrimmed() {
 		r.ports.Owner.Outdated(s)
@@ -111,8 +113,9 @@ func (r *Replicator) resignIfFull(s Slot, p *partition) {
 	}
 }
 
-// delaysOldEntries reports whether a new leader delays sending older entries to a follower with
-// room. It may be about to discard them, and that follower would bring them back in the next epoch.
+// delaysOldEntries reports whether a new leader should hold back entries of earlier epochs from a
+// follower that has free disk space. The leader may be about to discard those entries. A follower
+// that had stored them would bring them back in the next epoch.
 func (r *Replicator) delaysOldEntries(p *partition, f *follower, held core.Index) bool {
 	return p.commit < p.epochStart && held+1 < p.epochStart && r.now < p.openedAt+2*fullReportTTL &&
 		r.now >= f.peer.fullUntil && p.stored != nil && p.stored.LacksRoom()

@@ -23,8 +23,8 @@ const (
 	pieceTimeout = int64(2 * time.Second)
 	// copyStallTimeout is how long a copy may go without a piece before a queued copy replaces it.
 	copyStallTimeout = int64(30 * time.Second)
-	// repairPauseMax is how long at a time a replica under repair rejects entries, so that the copy
-	// can catch up with its log.
+	// repairPauseMax limits each pause in which a replica under repair rejects new entries. The
+	// pause lets the copy catch up with the replica's log.
 	repairPauseMax = int64(time.Second)
 	// copyRetryDelay is the delay after a failed copy.
 	copyRetryDelay = int64(3 * time.Second)
@@ -37,10 +37,12 @@ type logCopy struct {
 	copy     *segment.Copy // nil while queued
 	isRepair bool          // the replica keeps following during the copy
 	writing  bool
-	// divergedIn is the epoch whose log contradicts what the replica has committed; 0: none.
+	// divergedIn is the epoch in which the leader's log contradicted entries that this replica has
+	// committed, or 0 if there is none.
 	divergedIn core.Term
 
-	// Monotonic times: the next request, the last entries received, and the end of the halt.
+	// Monotonic times: when the next request is due, when entries last arrived, and when the pause
+	// for a repair ends (see repairPauseMax).
 	requestAt, progressAt, pausedUntil int64
 }
 
@@ -120,8 +122,9 @@ func (r *Replicator) requestPiece(f *logCopy) {
 	p, m := f.log.partition(), &f.source.answers
 	w := pieceRequest{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
 	if p.role == roleFollower && p.savedPromise == p.Promise {
-		// Batch acks do not count after a rejection, so the request carries the ack. A halted
-		// replica waits for its last entry to commit, which may depend on that ack.
+		// The leader ignores batch acks after a rejection, so this request carries the ack. A
+		// replica that is paused for a repair waits for its last entry to commit, which may depend
+		// on that ack.
 		_, w.acked = p.Ack(p.log)
 	}
 	m.add(messagePieceRequest, appendPieceRequest(m.body, w))
@@ -159,7 +162,8 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 		return nil
 	}
 	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
-		// Only applied entries of this log can fill a gap before the piece.
+		// If the copy has a gap before this piece, entries from the local log can fill it, but only
+		// once they are applied.
 		p.Commit(request.epoch, c.Node, h.Index)
 		f.log.partition().applyCommitted()
 		r.markDirty(s, p)
@@ -184,8 +188,8 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 		return
 	}
 	l.repaired()
-	// A later epoch may have been promised since the last piece arrived. The copy is all committed,
-	// so that epoch's leader has it too.
+	// A later epoch may have been promised since the last piece arrived. The copy contains only
+	// committed entries, so the leader of that epoch has them too.
 	p, end := l.partition(), l.log.LastIndex()
 	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
 	p.commit = end

@@ -10,7 +10,8 @@ type Slot uint32
 type partition struct {
 	id  core.PartitionID // 0: the slot is free
 	log Log
-	// The list of deliveries waiting for this log, as indexes into Replicator.waits plus 1.
+	// The ends of the list of received batches that wait for this log to become durable. Each is an
+	// index into Replicator.waits, plus 1.
 	firstWait, lastWait int32
 	reportedCommit      core.Index // the commit index last reported to the owner
 	savedPromise        Promise    // durable
@@ -30,13 +31,15 @@ type partition struct {
 	restarted bool
 
 	State
-	// lagsSince is the monotonic time at which it fell behind the leader's commit index, or 0.
+	// lagsSince is the monotonic time when this replica fell behind the leader's commit index, or
+	// 0.
 	lagsSince int64
 	leader    leaderRef   // the leader that gets its responses
 	stored    *Replicated // log, if it is a storage engine log; only those can be copied
 	logCopy   *logCopy    // the copy that will replace the log, or nil
 
-	// setAsideIn is the last epoch whose log contradicted this synced replica; 0 if none does.
+	// setAsideIn is the last epoch in which the leader's log contradicted this fsynced replica's
+	// committed entries, or 0 if there is no conflict. See replaceDiverged.
 	setAsideIn core.Term
 
 	// The index that was waiting to become durable at the last check, and for how many checks.
@@ -49,13 +52,15 @@ type partition struct {
 	sentCommit   core.Index
 	followers    []follower
 	confirmRound uint32 // the current or last confirmation round
-	// suspectChecks counts the checks at which the epoch could have opened if suspects counted.
+	// suspectChecks counts the periodic checks at which the epoch could have opened if promises
+	// from suspect replicas had been accepted.
 	suspectChecks uint32
 	// restartChecks counts the checks at which the epoch waited for the rest of the base.
 	restartChecks uint8
 	// baseReduced is Appointment.BaseReduced of the epoch that it leads.
 	baseReduced bool
-	// uncommitted is the first entry that it could not commit when it last resigned to discard it.
+	// The uncommitted field is set when this leader resigns in order to discard entries. It is the
+	// position of the first entry that the leader could not commit.
 	uncommitted Position
 }
 
@@ -93,11 +98,12 @@ type follower struct {
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// needsCommitNotice means that it must be sent the commit index and, as it may be suspect, the
-	// log end.
+	// needsCommitNotice means that the follower must be sent the commit index. It also gets the log
+	// end, which it needs if it is suspect.
 	needsCommitNotice bool
-	// Its last response, and where its log diverged from this one at that time. The flags apply
-	// while an epoch is opening. commonKnown is false if this log has changed since.
+	// The follower's last response, and where its log diverged from the leader's at that time. The
+	// flags apply while an epoch is opening. commonKnown is false if the leader's log has changed
+	// since the response.
 	answered, commonKnown bool
 	restarted             bool
 	answer                Answer
@@ -108,8 +114,8 @@ type follower struct {
 	throttledRequest pieceRequest // a request held by the rate limit; none if partition is 0
 	corruptUntil     int64        // monotonic; it reported corruption recently
 
-	// noRoomAt is the entry that it has refused for lack of disk space, which counts until
-	// noRoomUntil (monotonic).
+	// noRoomAt is the entry that the follower refused for lack of disk space. The refusal expires
+	// at the monotonic time noRoomUntil.
 	noRoomAt    core.Index
 	noRoomUntil int64
 

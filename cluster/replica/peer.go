@@ -37,7 +37,8 @@ type peer struct {
 
 	fullUntil int64 // monotonic; it has reported a full disk
 
-	// These go on the link that the other shard dialed. A rejection arrives before its batch's ack.
+	// Responses and acks are sent on the link that the other shard dialed. If an entry is rejected,
+	// the rejection arrives before the ack for its batch.
 	answers outbox
 	acks    []Delivery
 }

@@ -81,8 +81,9 @@ type Owner interface {
 	// Discarded reports that a leader has truncated an uncommitted tail, because the tail is
 	// corrupt or its followers have no room for it.
 	Discarded(s Slot)
-	// Outdated reports that a follower on a full disk should be replaced by an empty replica. A
-	// majority without it has all its entries. The replica may be removed during the call.
+	// Outdated reports that a follower on a full disk should be replaced by an empty replica. The
+	// other replicas form a majority that has all of the follower's entries. The replica may be
+	// removed during the call.
 	Outdated(s Slot)
 	// Left reports that an active epoch excludes this replica, so its directory may be deleted.
 	// This is the last use of the replica, which may be removed during the call.

@@ -85,8 +85,8 @@ func (r *Replicator) handleIntact(c *peer, d corruptionReport) {
 	}
 }
 
-// repaired doubles the delay before the next repair whenever corruption remains, because the source
-// may lack the records without knowing it.
+// repaired runs after a repair. If corruption remains, it doubles the delay before the next repair,
+// because the source of the copy may lack the records without knowing it.
 func (l *Replicated) repaired() {
 	if l.repairBackoff = max(2*l.repairBackoff, copyRetryDelay); len(l.corruptRanges()) == 0 {
 		l.repairBackoff = 0

@@ -48,8 +48,9 @@ func (r *Replica) CommittedOffset(level core.Durability) core.Offset {
 	return r.log.CommitOffset()
 }
 
-// waitsForDisk reports whether level requires fsync although the topic does not. Such a topic
-// commits once a majority has written, so the entry must also be fsynced on this node.
+// waitsForDisk reports whether the requested durability level requires fsync although the topic
+// does not. Such a topic commits an entry once a majority has written it, without fsync. The
+// request must therefore also wait for this node's fsync.
 func (r *Replica) waitsForDisk(level core.Durability) bool {
 	return level == core.DurabilitySync && !r.replicated.synced
 }

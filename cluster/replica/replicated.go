@@ -74,7 +74,8 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	p := l.partition()
 	if p.synced = l.synced; !p.synced && p.setAsideIn != 0 {
 		l.replicator.setAside(p, 0)
-		// The leader sends nothing until it gets the answer that was withheld.
+		// This replica withheld its response (see awaitsCopy), and the leader sends nothing until
+		// it gets one.
 		if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
 			p.leader.answerDue = true
 		}
@@ -165,11 +166,13 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// OpenEpoch appends the first entry of an epoch. After a large gap in the epochs, the entry is
-// marked as restored, which means that the log may have lost committed entries. No other entry can
-// close the gap, so the mark is written again if a crash or a new leader removes it.
+// OpenEpoch appends the first entry of an epoch. A forced recovery leaves a large gap in the epoch
+// numbers. After such a gap, the entry is marked as restored, which means that the log may have
+// lost committed entries. If a crash or a new leader removes the marked entry, the log has the gap
+// again, so the next epoch's first entry is marked too.
 func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
-	// Half the gap, because lost nodes may have led epochs that the surviving metadata lacks.
+	// Compare with half the gap, because lost nodes may have led epochs that the surviving metadata
+	// does not know about. Their entries make the gap look smaller.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
 	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
 	index, err := l.store.OpenEpoch(l.log, epoch, payload)
@@ -188,8 +191,9 @@ func (l *Replicated) Truncate(next core.Index) bool {
 	return done
 }
 
-// SavePromise writes a promise to disk. A leaving replica's promise is skipped, because it would be
-// deleted with the directory. This node's durable metadata takes its place.
+// SavePromise writes a promise to disk. It skips the promise of a replica that is being removed,
+// because the promise would be deleted with the directory. In that case, this node's durable
+// metadata serves as the record of the promise.
 func (l *Replicated) SavePromise(p Promise) {
 	if p.Leader == 0 {
 		return

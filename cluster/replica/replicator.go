@@ -134,7 +134,8 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	if a.Active {
 		p.Activate(a)
 		if p.IsOpening() && a.Epoch == p.Promise.Epoch {
-			// abandon has activated the epoch, so its old base will never promise it.
+			// A forced recovery (cluster/abandon.go) has marked the epoch active, so the replicas
+			// of its old base will never promise it.
 			p.Resign()
 			r.resetEpoch(s, p)
 		}

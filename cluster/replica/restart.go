@@ -14,16 +14,16 @@ import (
 // restartChecksMax is the number of periodic checks after which a leader stops waiting.
 const restartChecksMax = 2
 
-// hasCommitOf reports whether an entry comes from the promised leader, and carries a commit index
-// that this log has and that lies in the leader's own epoch. Only such an index covers all that
-// earlier leaders committed.
+// hasCommitOf reports whether this log has reached the commit index that an entry carries. The
+// entry must come from the promised leader, and the index must belong to that leader's own epoch.
+// Only such an index covers everything that earlier leaders committed.
 func (p *partition) hasCommitOf(e *link.Entry) bool {
 	return e.Epoch == p.Promise.Epoch && p.log.TermAt(e.Commit) == e.Epoch
 }
 
-// needsRestarted reports whether some of the base has not responded or has a newer log, and the
-// promises make a majority only with those of restarted replicas. Replicas without fsync are suspect
-// after a reboot anyway.
+// needsRestarted reports whether a new leader has a majority of promises only by counting restarted
+// replicas. It returns false once the whole base has responded and no log is newer than the
+// leader's. It also returns false without fsync, where replicas are suspect after a reboot anyway.
 func (p *partition) needsRestarted() bool {
 	if !p.synced || p.all(isBase, hasAnswered) {
 		return false

@@ -22,8 +22,8 @@ type State struct {
 	// matched is the last index known to match the log of the promised epoch's leader.
 	matched core.Index
 	commit  core.Index
-	// catchUpTarget is the leader's last index when a suspect first learned it, plus one, or 0
-	// until then.
+	// catchUpTarget is 1 plus the leader's last index, as this suspect replica first learned it. It
+	// is 0 until the replica learns that index.
 	catchUpTarget core.Index
 	epochStart    core.Index // the entry that opened the epoch that it leads
 	members       [2 * VotersMax]quorumMember
