@@ -79,7 +79,8 @@ func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListen
 				absent = append(absent, err)
 				continue
 			}
-			// Another process on this address and port would get some of our clients.
+			// Fail instead of skipping this address: another process that listens on it would get
+			// some of our clients.
 			closeAll(open)
 			return nil, err
 		}

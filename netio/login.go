@@ -55,9 +55,10 @@ func (c *Conn) Mechanisms() []string {
 	return nil
 }
 
-// OfferLogin is Mechanisms for a protocol whose clients cannot skip authentication once they have
-// credentials. If users exist but authentication is not required yet, it lets Login check the
-// credentials anyway. The connection then stays anonymous.
+// OfferLogin is like Mechanisms, but for a protocol whose clients always authenticate if they are
+// configured with credentials. If users exist but authentication is not required yet, OfferLogin
+// still returns the mechanisms. Login then checks the credentials, but the connection stays
+// anonymous.
 func (c *Conn) OfferLogin() []string {
 	if g := &c.reactor.auth; !g.required && g.policy != nil && g.policy.HadUser() {
 		c.login.optional = true

@@ -35,15 +35,17 @@ type loop struct {
 }
 
 const (
-	// smallEventBytes is the largest event that costs a shard less to process than to wake up for.
+	// smallEventBytes is the size up to which a socket event counts as small. Waking a shard for
+	// such an event costs more than processing it.
 	smallEventBytes = 2 << 10
 
 	// spinRoundMax is the number of events per round above which the loop does not spin, because
 	// other threads need the CPU more.
 	spinRoundMax = 2
 
-	// spinAfterResponse is how long a nearby client takes from a response to its next request. For
-	// a single client with small requests, spinForFsync also covers an fsync on a fast disk.
+	// spinAfterResponse is how long the loop normally busy-polls: the time that a nearby client
+	// takes to send its next request after a response. spinForFsync applies instead to a single
+	// client with small requests, and is long enough to include an fsync on a fast disk.
 	spinAfterResponse = 100 * time.Microsecond
 	spinForFsync      = 250 * time.Microsecond
 )
@@ -59,8 +61,8 @@ func (l *loop) spin() time.Duration {
 	return spinAfterResponse
 }
 
-// received finishes a socket event. Each round of events ends with a turn. Shards are woken for the
-// first event and in that turn, but not for the small events in between.
+// received finishes a socket event. It wakes the shards for the first event in a round of events,
+// but not for the small events that follow. Those wait for the Reactor.Turn that ends every round.
 func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
@@ -92,8 +94,8 @@ func (l *loop) turn() {
 // rather than busy.
 const suspendMin = int64(time.Second)
 
-// tick checks deadlines, excluding time that the process was suspended. The tick was scheduled
-// since nanoseconds after the previous one.
+// tick checks deadlines, excluding time that the process was suspended. The since argument is the
+// planned interval between the previous tick and this one, in nanoseconds.
 func (l *loop) tick(since int64) {
 	now := l.reactor.clock.Monotonic()
 	if late := now - l.lastTickAt - since; l.lastTickAt != 0 && late >= suspendMin {

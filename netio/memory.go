@@ -54,8 +54,8 @@ func (r *Reactor) ReservationMax() int { return r.large.max / 4 * 3 }
 // Reserved returns the size of all reservations.
 func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 
-// Loan lets a protocol's budget, which has own bytes guaranteed, borrow more from the broker's
-// memory pool.
+// Loan lets a protocol's memory budget borrow from the broker's memory pool. The own argument is
+// the number of bytes that the budget is guaranteed without borrowing.
 func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }
 
 // CanReserve reports whether the budget for large requests and the principal's share of it have room.
@@ -64,9 +64,10 @@ func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 // CanReserveSmall is CanReserve for the budget for small requests.
 func (c *Conn) CanReserveSmall(bytes int) bool { return c.canReserve(true, bytes) }
 
-// canReserve lets an authenticated principal use a quarter of the budget even if others have
-// emptied the pool. That overcommits the pool. If unread responses hold the memory, limitUnsent
-// then frees it. An administrator gets that quarter even if others have filled the budget.
+// canReserve reports whether the connection may reserve bytes. An authenticated principal may use a
+// quarter of the budget even if others have emptied the broker's memory pool. The pool is then
+// overcommitted, and limitUnsent frees memory if unread responses are holding it. An administrator
+// gets its quarter even if others have filled the budget itself.
 func (c *Conn) canReserve(small bool, bytes int) bool {
 	p := c.Principal
 	b, byPrincipal := c.reactor.budgetOf(small, p)
@@ -110,7 +111,8 @@ func (r *Reactor) resize(v *Reservation, bytes int) {
 func (r *Reactor) unsentLimit() int { return min(r.settings.Unsent.Max, r.unsentLoan.Limit()) }
 
 // FlushDue reports whether a session should wait for the next turn before it builds a response. One
-// turn can serve thousands of connections, and their responses count as unread only after it.
+// turn can build responses for thousands of connections, and these count toward the budget for
+// unread responses only when the turn ends.
 func (r *Reactor) FlushDue() bool { return r.unflushed > r.unsentLimit()/8 }
 
 // AwaitDrain reports whether a session should wait for the socket to accept its queued responses

@@ -51,8 +51,9 @@ type output struct {
 	headsSent   int // bytes of heads already written
 	chunk       int // size of the last write with records, which may still be buffered
 
-	// written counts the bytes passed to the socket, and accepted those that it had accepted at the
-	// last check. stuckSince is when it last made progress.
+	// The written field counts the bytes passed to the socket for writing. The accepted field is
+	// how many of them the kernel had accepted at the last check. stuckSince is when the socket
+	// last made progress.
 	written    int64
 	accepted   int64
 	stuckSince int64
@@ -285,7 +286,8 @@ func (c *Conn) flushRecords() {
 				buf = append(buf, slice...)
 				continue
 			}
-			// Room for the copied bytes before this slice, the slice, and those at the end.
+			// Make room for three more slices: the copied bytes before this slice, the slice
+			// itself, and the copied bytes at the end of the write.
 			if len(slices)+3 > core.AnswerSlicesMax {
 				write()
 			}

@@ -77,8 +77,9 @@ func (c *Conn) promoteOverflow(p *Principal) *proto.Error {
 }
 
 // requestEviction asks the principal with the most connections to close one, and reports whether it
-// did. It does so only if the newcomer has fewer connections, or is an administrator within
-// administratorConnections. The newcomer's meter already counts its new connection.
+// did. It asks only if the newly authenticated principal (newcomer) has fewer connections than that
+// principal, or is an administrator with at most administratorConnections. The newcomer's count
+// already includes its new connection.
 func (l *meters) requestEviction(newcomer *meter, administrator bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

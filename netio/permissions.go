@@ -84,8 +84,9 @@ func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right)
 	return c.reactor.partitionOf(topic, number)
 }
 
-// AllowPartitionToRead is AllowPartition for a read whose leader epoch may allow a follower to
-// serve it. The shard checks whether this node has a follower.
+// AllowPartitionToRead is like AllowPartition, but for reads. If the epoch is
+// proto.LeaderEpochAnyReplica, this node need not lead the partition. The shard then checks whether
+// this node has a follower replica of it.
 func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.Right,
 	epoch core.LeaderEpoch) (*core.Topic, *core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, right)
@@ -146,8 +147,8 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 	if resource == proto.ResourceCluster {
 		on = "the cluster"
 	}
-	// Clients look a topic up before they use it, so the see permission is denied first, whether
-	// they meant to produce or consume.
+	// Clients look up a topic before they use it, so both producers and consumers are denied the
+	// "see" permission first. Name the permissions that they really need.
 	if resource == proto.ResourceTopic && right == proto.RightSee {
 		on += "; sending messages needs produce and reading them needs consume, and both include see"
 	}

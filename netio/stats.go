@@ -81,7 +81,7 @@ func (s *Stats) Fail(code proto.Code) {
 	s.Failures[code]++
 }
 
-// Answered records the latency of one request.
+// Answered is called when a request has been answered, and records its latency.
 func (s *Stats) Answered(command proto.Command, nanoseconds int64) {
 	h := s.Other
 	switch command {
@@ -116,6 +116,7 @@ func (p *statsSnapshots) publish(s *Stats) {
 	p.requested.Store(false)
 }
 
-// request requests a copy, and fresh reports whether it is ready. Any thread may call them.
+// The request method asks the reactor for a copy of its Stats, and the fresh method reports whether
+// that copy is ready. Any thread may call them.
 func (p *statsSnapshots) request()    { p.requested.Store(true) }
 func (p *statsSnapshots) fresh() bool { return !p.requested.Load() }

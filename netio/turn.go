@@ -106,7 +106,8 @@ func (r *Reactor) Tick() (wait int64) {
 }
 
 // RecordSuspend records that the process was suspended for the given nanoseconds, as by SIGSTOP or
-// system sleep. Otherwise, the next tick would close every connection in the middle of a request.
+// system sleep. That time does not count toward deadlines. If it did, the next tick would close
+// every connection that is in the middle of a request.
 func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
 // deliver passes a shard's response to its session.

@@ -4,8 +4,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// advance moves the log's written and durable points as far as the prefix rule (see Log) allows,
-// and notifies the owner if either moved.
+// advance moves the log's written and durable offsets forward, and notifies the owner if either
+// moved. An offset passes a frame only once that frame and all earlier ones are written or durable,
+// respectively (the prefix rule; see Log).
 func (s *logLists) advance(l *Log) {
 	r := &l.pending
 	moved := false

@@ -109,8 +109,9 @@ func (s *Store) checkCapacity(l *Log) error {
 	return nil
 }
 
-// needsBurst reports whether a log may buffer more data only as part of a burst. Data outside the
-// burst counts against the cache, and must not fill it so far that all logs stall.
+// needsBurst reports whether a log has reached its normal limits, so that further data must use the
+// extra buffer for write bursts (see burst). Data outside that buffer counts against the cache, and
+// must not fill the cache so far that all logs stall.
 func (s *Store) needsBurst(l *Log) bool {
 	k := &s.tails.cache
 	return l.dirtyBytes >= logDirtyBytesMax ||

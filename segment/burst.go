@@ -6,7 +6,8 @@ const (
 	// burstFreeShare limits a burst to 1/burstFreeShare of the free disk space.
 	burstFreeShare = 8
 
-	// burstCreditMax is the most that a throttled burst accepts at once: one chain of writes.
+	// burstCreditMax is the most bytes that a throttled burst accepts at once. It is the size of
+	// one chain, a sequence of writes that are submitted to the disk together.
 	burstCreditMax = 8 << 20
 )
 
@@ -19,8 +20,9 @@ type burst struct {
 	credit     int64 // bytes that may still be accepted; producers wait while it is negative
 	refilledAt int64 // monotonic
 
-	// The higher of two measurements is used as the disk's speed. current excludes idle time before
-	// the burst. recent keeps the earlier speed in case a disk stall caused the burst.
+	// The disk's speed is taken to be the higher of two measurements. The current meter restarts
+	// with each burst, so it excludes the idle time before it. The recent meter remembers the speed
+	// before the burst, in case a disk stall caused the burst.
 	current, recent throughputMeter
 }
 
@@ -39,8 +41,9 @@ type throughputMeter struct {
 	written uint64 // Stats.SegmentBytes at that time
 }
 
-// decay drops the older half of the window once it exceeds twice Options.BurstNanos. It must also
-// be called between bursts, or the next burst would use an average over hours.
+// decay keeps the measurement recent: once the measured period exceeds twice Options.BurstNanos, it
+// drops the older half. It must also be called between bursts, or the next burst would use an
+// average over hours.
 func (m *throughputMeter) decay(s *environment) {
 	if nanos := s.mono - m.since; nanos > 2*s.options.BurstNanos {
 		m.since += nanos / 2
@@ -60,8 +63,9 @@ func (s *environment) diskLagging(l *Log) bool {
 		l.dirtyBytes > s.options.FlushBytes && s.options.BurstNanos > 0
 }
 
-// total returns the burst's memory. That includes submitted chunks: the cache cannot evict them
-// before their fsync, and a few chains of writes would fill a small cache.
+// total returns the memory that the burst uses, including chunks already submitted to the disk.
+// Those are counted here because the cache cannot evict them before their fsync, and a few
+// submissions would fill a small cache.
 func (b *burst) total() int64 { return b.bytes + b.issued }
 
 // admits reports whether a log's next chunk is admitted to the burst.
@@ -77,9 +81,10 @@ func (b *burst) admits(s *environment, l *Log) bool {
 	return b.credit >= 0
 }
 
-// refill adds credit. The first half of the burst's limit fills freely, and then producers are
-// throttled progressively. At three quarters they get half of the disk's speed from refill and half
-// from issue. The last quarter absorbs disk stalls.
+// refill adds credit, which is the number of bytes that producers may add to the burst. Producers
+// are not throttled until the burst reaches half of its limit, and are then slowed progressively.
+// At three quarters of the limit, they run at the disk's speed: half of their credit comes from
+// this method, and half from burst.issue. The last quarter absorbs disk stalls.
 func (b *burst) refill(s *environment, limit int64) {
 	nanos := s.mono - b.refilledAt
 	b.refilledAt = s.mono
@@ -100,9 +105,9 @@ func (b *burst) add(c *chunk) {
 	b.credit -= c.charged
 }
 
-// issue counts a chunk that is submitted to the disk. Half of its size is credited regardless of
-// the limit: a slowing disk can push the limit below the current size, and producers would then
-// stall for seconds.
+// issue accounts for a chunk that is submitted to the disk. It gives producers credit for half of
+// the chunk's size, even if the burst is over its limit. When the disk slows down, the limit can
+// fall below the burst's size, and without this credit producers would stall for seconds.
 func (b *burst) issue(c *chunk) {
 	if c.burst == burstWaiting {
 		c.burst = burstIssued

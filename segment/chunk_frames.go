@@ -10,7 +10,8 @@ import (
 
 // This file iterates over the frames of a chunk.
 
-// seek returns a frame's slab position, scanning from where copying to the journal stopped.
+// seek returns the position in the slab of the frame with the given index. It starts scanning after
+// the frames that have already been copied to the journal.
 func (c *chunk) seek(index core.Index) int {
 	at := c.start + format.FrameHeaderBytes
 	if c.placedAt > at {

@@ -14,9 +14,10 @@ const (
 	uncommittedBytesMax      = 64 << 20
 )
 
-// impliedCommit returns the commit index that a frame's existence implies, since its leader would
-// not have accepted it otherwise. This bounds what followers and recovery buffer while they know no
-// commit index. An epoch's first entry is always accepted, so it implies nothing.
+// impliedCommit returns an index that must be committed if a frame exists at the given index. A
+// leader accepts a frame only within unappliedFramesMax of its applied index, so anything further
+// back is committed. This bounds what followers and recovery buffer while they know no commit
+// index. An epoch's first entry is always accepted, so it implies nothing.
 func impliedCommit(kind format.FrameKind, index core.Index) core.Index {
 	if kind == format.FrameMembership || index <= unappliedFramesMax {
 		return 0
@@ -90,9 +91,10 @@ func (s *logLists) apply(l *Log) bool {
 	return true
 }
 
-// overApplyLimit reports whether a leader must wait until more of its log is applied. At half of
-// the excerpt limit it requests an fsync, which a low-durability topic might not get for a long
-// time.
+// overApplyLimit reports whether a leader must wait until more of its log is applied. One limit is
+// on excerpts, the parts of unapplied frames that are kept for Replay. At half of that limit, it
+// requests an fsync: frames are applied only once they are durable, and a low-durability topic
+// might not be fsynced for a long time.
 func (s *logLists) overApplyLimit(l *Log) bool {
 	u := &l.replica.unapplied
 	excerpts := len(u.excerpts) - u.excerptAt
@@ -121,7 +123,8 @@ type unappliedFrame struct {
 	excerptBytes int
 }
 
-// push adds a complete frame and asks the owner for its excerpt.
+// push adds a complete frame. It keeps only the frame's header and its excerpt, the part of the
+// payload that the log's owner needs for Replay.
 func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
 	u.pushExcerpt(format.DecodeFrameHeader(frame), nil)
 	f, at := &u.frames[len(u.frames)-1], len(u.excerpts)
@@ -198,7 +201,8 @@ func (s *logLists) frameClosed(c *chunk, at int) {
 	}
 }
 
-// notifyClosed passes this turn's frames to the owners that still lead the frames' epochs.
+// notifyClosed passes each frame that was completed in this turn to its log's owner, unless the log
+// is no longer the leader in the frame's epoch.
 func (s *logLists) notifyClosed() {
 	for i := 0; i < len(s.closed); i++ { // the callback may append
 		c := s.closed[i]

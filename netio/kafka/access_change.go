@@ -31,8 +31,8 @@ func (s *session) allowSecurity() *proto.Error {
 	return nil
 }
 
-// policy returns the users and grants of the reactor's view, which includes the session's own
-// changes. An anonymous client has access to none of them.
+// policy returns the users and grants in the reactor's current metadata, including changes that
+// this session has made. For an anonymous client, it returns an empty policy.
 func (s *session) policy() *access.Policy {
 	if s.conn.Principal == netio.Anonymous {
 		return access.Empty

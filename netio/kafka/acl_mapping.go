@@ -137,8 +137,8 @@ func targetOf(a *acl) (t aclTarget, e *proto.Error) {
 	return t, nil
 }
 
-// rightsOf returns the permissions that an operation stands for. ALL needs no see permission,
-// because the others imply it.
+// rightsOf returns the permissions that a Kafka operation stands for. The result for ALL omits the
+// "see" permission, because the other permissions imply it.
 func rightsOf(resource proto.Resource, operation kmsg.ACLOperation) (rights []proto.Right) {
 	for _, r := range aclRights[resource] {
 		if r.operations.has(operation) || operation == kmsg.ACLOperationAll && r.right != proto.RightSee {
@@ -148,8 +148,8 @@ func rightsOf(resource proto.Resource, operation kmsg.ACLOperation) (rights []pr
 	return rights
 }
 
-// rightsFor returns the permissions to grant for an operation. requested is all operations that the
-// same request asks for on the same target.
+// rightsFor returns the permissions to grant for an operation. The requested argument holds every
+// operation that the same request asks for on the same target.
 func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
 	requested operationSet) ([]proto.Right, *proto.Error) {
 	rights := rightsOf(resource, operation)
@@ -167,8 +167,8 @@ func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
 		operation, resource)
 }
 
-// eachACL visits the ACLs that the grants of a principal amount to, with the permissions that
-// deleting each one revokes.
+// eachACL translates a principal's grants to ACLs and visits each ACL. The visitor also gets the
+// permissions that would be revoked if that ACL were deleted.
 func eachACL(e *access.Entry, visit func(t aclTarget, a acl, rights []proto.Right)) {
 	var targets []aclTarget
 	held := make(map[aclTarget]access.Rights)

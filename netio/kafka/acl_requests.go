@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// aclBytes covers an ACL in a response, and the change that deletes it.
+// aclBytes is the estimated memory for one ACL in a response, plus the change that deletes it.
 const aclBytes = 512
 
 // aclsMax bounds the ACLs in one response.
@@ -20,8 +20,9 @@ func (s *session) tooManyACLs() *proto.Error {
 	return invalidACL("more than %d ACLs match: filter by principal or resource", s.aclsMax())
 }
 
-// errACLsHidden has the code SECURITY_DISABLED, which release 0.2 gave to every caller. A console
-// interprets it to mean that there are no ACLs to show, and can fail on an authorization error.
+// errACLsHidden is the error for a client that may not list ACLs. Its code is SECURITY_DISABLED,
+// which release 0.2 returned to every caller. Kafka consoles take that code to mean that there are
+// no ACLs to show, whereas an authorization error can make them fail.
 var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure permission on the cluster")
 
 // allowListing is allowSecurity for DescribeAcls. It audits no denial, because consoles keep asking.
@@ -121,8 +122,9 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 	})
 }
 
-// isProducer reports whether a principal has or is getting the Write ACL on a topic. kafka-acls.sh
-// --producer asks for Create along with Write, and leaves out Write if that ACL exists.
+// isProducer reports whether a principal already has the Write ACL on a topic, or gets it in this
+// request. Both count, because kafka-acls.sh --producer normally asks for Create and Write
+// together, but asks only for Create if the Write ACL already exists.
 func (s *session) isProducer(t aclTarget, requested operationSet) bool {
 	e, write := s.policy().Entry(t.principal), t.change(proto.AccessOpGrant, proto.RightProduce).Grant
 	return t.resource == proto.ResourceTopic &&

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// reportedEpoch returns the leader epoch to report to clients. They compare every epoch with the
-// one in Metadata, and wait for that to catch up. A standalone broker raises epochs without
-// updating the metadata, so it reports -1, which means that the broker has no epochs.
+// reportedEpoch returns the leader epoch to report to clients. A client compares each epoch that it
+// receives with the epoch in Metadata, and waits until Metadata has caught up. A standalone broker
+// raises epochs without updating the metadata, so it reports -1, which means "no epochs".
 func reportedEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
 	if p.LeaderEpoch < 0 {
 		return -1

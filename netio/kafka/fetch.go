@@ -315,7 +315,7 @@ func (f *fetch) handleWatch(shard core.ShardID, a *mail.Answer) bool {
 	return false
 }
 
-// drop returns the batches that were read to their shards.
+// drop releases the batches that the fetch has read, handing each back to the shard that owns it.
 func (f *fetch) drop() {
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -9,7 +9,8 @@ import (
 // splice is the position in a response at which a part's records are inserted.
 type splice struct{ at, part int }
 
-// finish sends the response. Batches of reads still in flight are returned when they arrive.
+// finish sends the response. If a read is still in flight, its batches are handed back to the shard
+// when they arrive.
 func (f *fetch) finish() {
 	s := f.session
 	w := writer{b: f.heads[:0], flexible: f.header.flexible}

@@ -43,8 +43,9 @@ func (r *redirects) record(id core.PartitionID, now int64) {
 	r.until[id], r.expireAt = now+redirectCooldown, now+redirectCooldown
 }
 
-// parseRack reads the client's rack, which follows the topics. It is empty if follower fetching is
-// off. Nodes on release 0.2 do not serve Kafka clients as followers.
+// parseRack reads the client's rack, which follows the topics in the request. It returns nil if
+// follower fetching is off. It also returns nil while the cluster may have nodes on release 0.2,
+// because their followers do not serve Kafka clients.
 func (f *fetch) parseRack(r *reader) []byte {
 	version, flexible, reactor := f.header.version, f.header.flexible, f.session.reactor
 	if version < 11 || !reactor.settings.FollowerFetching || reactor.View().Level() < core.LevelSafeguards {

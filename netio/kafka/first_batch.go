@@ -16,8 +16,9 @@ const (
 	// firstBatchesMax limits the partitions remembered. Further partitions accept any first
 	// sequence, as in Kafka.
 	firstBatchesMax = 1024
-	// firstBatchWait is how long a first batch is remembered. Its retry may have gone to another
-	// leader, and then this session never sees it stored.
+	// firstBatchWait is how long a session remembers that it has sent sequence 0 to a partition.
+	// The entry must expire, because the producer may retry the batch on another leader, and then
+	// this session never sees it stored.
 	firstBatchWait = int64(time.Minute)
 )
 
@@ -55,7 +56,7 @@ func (s *session) trackBatchHeader(piece []byte) {
 	s.firstBatches[topicPartition{in.topic.name, number}] = s.reactor.Uptime()
 }
 
-// forgetFirstBatch forgets the first batch of a partition that has stored a batch.
+// forgetFirstBatch stops tracking a partition in firstBatches, once it has stored a batch.
 func (s *session) forgetFirstBatch(x *exchange, part int) {
 	if len(s.firstBatches) == 0 {
 		return

@@ -16,7 +16,8 @@ const (
 	// Settings.Input limits those bytes per reactor. Each connection can always use heldBytesFree, so
 	// that large requests do not block other clients' heartbeats.
 	heldBytesFree = 4 << 10
-	// heldCopies covers the spare capacity of the buffers that hold those bytes.
+	// heldCopies is a multiplier on the bytes of pending requests. It allows for the spare capacity
+	// of their buffers.
 	heldCopies = 2
 
 	// entryBytes estimates the memory for one topic or partition in a request.

@@ -45,7 +45,8 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	})
 }
 
-// memberCodeOf is groupCodeOf for requests in which clients treat a loading coordinator as fatal.
+// memberCodeOf is like groupCodeOf, but reports a coordinator that is still loading as not
+// available. It is for requests in which clients treat the "loading" error as fatal.
 func memberCodeOf(e *proto.Error) int16 {
 	if c := groupCodeOf(e); c != int16(codeCoordinatorLoading) {
 		return c

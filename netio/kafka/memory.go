@@ -19,15 +19,17 @@ import (
 // served. It waits if there is none, because most Kafka responses cannot say "try again".
 
 const (
-	// itemBytes covers a topic, partition, group or setting in a request, and numberBytes an element
-	// of a list of numbers.
+	// itemBytes is the estimated memory for one topic, partition, group or setting in a request.
+	// numberBytes is the estimate for one element in a list of numbers.
 	itemBytes   = 768
 	numberBytes = 192
-	// bodyCopies covers the decoded request's strings, and their copies in the response.
+	// bodyCopies is a multiplier on a request's size. It allows for the decoded strings and for
+	// their copies in the response.
 	bodyCopies = 4
 
-	// decodeCopies is how many times its size a request can need while it is decoded. Up to
-	// freeDecodeBytesMax, that fits in the garbage collector's headroom.
+	// decodeCopies is a multiplier on a request's size that gives its peak memory during decoding.
+	// For a request of up to freeDecodeBytesMax, that peak fits in the garbage collector's
+	// headroom.
 	decodeCopies       = 64
 	freeDecodeBytesMax = 16 << 10
 
@@ -38,7 +40,8 @@ const (
 	// many such requests are in flight before their actual size is known.
 	listingBytes = 512 << 10
 
-	// stepBytes covers a step of a plan, and createdTopicBytes a new topic's settings in a response.
+	// stepBytes is the estimated memory for one shard request in a plan. createdTopicBytes is the
+	// estimate for a new topic's settings in a response.
 	stepBytes         = 384
 	createdTopicBytes = 6 << 10
 
@@ -96,11 +99,13 @@ func listsState(m kmsg.Request) bool {
 		a == apiDeleteACLs
 }
 
-// canDecode returns true if the budget has room to decode the oldest exchange. Otherwise the exchange
-// is served again when there is room. It reserves nothing, because the reactor does nothing else
-// until the request has been decoded and its items have been counted. It asks for at most half of a
-// principal's share, or large requests would be served one at a time. The garbage collector's
-// headroom covers the rest.
+// canDecode reports whether the memory budget has room to decode the connection's oldest request.
+// If not, the request is retried when there is room.
+//
+// It reserves nothing, because the reactor does no other work until it has decoded the request and
+// counted its items. It requires at most half of a principal's share of the budget to be free.
+// Requiring more would serve large requests one at a time. Any further memory for decoding comes
+// from the garbage collector's headroom.
 func (s *session) canDecode(x *exchange) bool {
 	return len(x.body) <= freeDecodeBytesMax || !s.conn.LoggedIn() ||
 		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))

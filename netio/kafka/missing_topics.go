@@ -14,8 +14,9 @@ type missingTopics struct {
 	until  int64 // Reactor.Uptime
 }
 
-// logMissingTopic reports a topic that Kafka would have created by default. Its clients wait for it
-// without raising an error, so only the log and an alert can show this to an operator.
+// logMissingTopic logs a missing topic that Kafka would have auto-created by default. Kafka clients
+// wait for such a topic without raising an error, so an operator can find out only from the log or
+// an alert.
 func (s *session) logMissingTopic(name string) {
 	r, m := s.reactor, &s.reactor.missing
 	if s.canSee(name) && !r.Stale() { // a client without permission gets an error that it reports

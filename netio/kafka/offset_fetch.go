@@ -33,8 +33,9 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 		s.fetchGroups(m.Version, groups, true)
 		return
 	}
-	// To find all offsets of a group, the coordinator asks the leaders in this node's view. A deposed
-	// leader would omit what was committed to its successor, so the view has to be current.
+	// To find all offsets of a group, the coordinator asks the partition leaders that this node's
+	// metadata lists. A former leader would miss offsets that were committed on the new leader, so
+	// first check that the metadata is current.
 	p, current := &plan{session: s}, false
 	p.admin(&mail.MetadataEpoch{}, func(a *mail.Answer, e *proto.Error) {
 		s.reactor.Refresh()

@@ -25,8 +25,9 @@ const (
 	// limit.
 	produceBytesMax = 100 << 20
 
-	// pooledBodiesMax is how many of a connection's queued requests keep their pooled buffers. The
-	// others are copied, because a buffer can be far larger than the body that is counted.
+	// pooledBodiesMax is how many of a connection's queued requests keep their pooled buffers.
+	// Further requests are copied out of the buffer, because the memory budget counts only the
+	// request's size, and the buffer can be far larger.
 	pooledBodiesMax = 4
 
 	// requestBytesPerSecondMin is the minimum average rate at which a request must arrive.

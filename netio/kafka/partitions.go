@@ -46,8 +46,8 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	p.answer(&kmsg.CreatePartitionsResponse{Topics: results})
 }
 
-// listsAllNodes reports whether replicas lists all nodes, which is the only possible assignment
-// then.
+// listsAllNodes reports whether replicas lists every node of the cluster. Such a replica assignment
+// can be accepted, because a topic with a replica on every node has no other placement.
 func (s *session) listsAllNodes(replicas []int32) bool {
 	return slices.EqualFunc(slices.Sorted(slices.Values(replicas)), s.reactor.View().Brokers(),
 		func(id int32, b core.Broker) bool { return id == int32(b.ID) })

@@ -74,7 +74,8 @@ func (s *session) allowOperator() *proto.Error {
 	return nil
 }
 
-// memberRights returns the permissions to check for operations open to both members and managers.
+// memberRights returns the permissions to check on a group and on its topics. It is for operations
+// that are open both to the group's members and to clients with the manage permission.
 func (s *session) memberRights(group string) (onGroup, onTopics proto.Right) {
 	if s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
 		return proto.RightManage, proto.RightSee

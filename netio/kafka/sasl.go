@@ -103,7 +103,8 @@ func (s *session) saslRaw(x *exchange) {
 func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 	s.call = &s.sasl
 	s.conn.Login(s.sasl.mechanism, message, func(step netio.LoginStep) {
-		// clients treat any error response as final
+		// Close the connection instead of responding, because clients treat any error response as
+		// final.
 		if step.Err != nil && step.Err.Code.Retriable() {
 			s.end("the broker cannot authenticate the client right now", step.Err)
 			return

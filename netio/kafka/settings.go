@@ -18,8 +18,9 @@ type Settings struct {
 	// RequestTimeout applies to requests that specify no timeout.
 	RequestTimeout int64
 
-	// Reading pauses above these limits on batch bytes in flight, per connection and per reactor.
-	// They fit one partition's limit even if each batch uses a slab of twice its size.
+	// Reading pauses when the batch bytes in flight exceed WindowBytes on one connection, or
+	// ReactorWindowBytes on one reactor. Both stay within the limit for a single partition, even if
+	// each batch occupies a buffer (slab) of twice its size.
 	WindowBytes, ReactorWindowBytes int
 
 	// AutoCreate lets Metadata requests create missing topics.
@@ -32,8 +33,8 @@ type Settings struct {
 
 	// BatchBytesMax is the largest batch that this node can receive.
 	BatchBytesMax int
-	// AdminBytesMax bounds a request that lists topics or partitions, and ConfigsBytesMax the
-	// response to a DescribeConfigs request above requestBytesMax.
+	// AdminBytesMax limits the size of a request that lists topics or partitions. ConfigsBytesMax
+	// limits the response to a DescribeConfigs request that is larger than requestBytesMax.
 	AdminBytesMax, ConfigsBytesMax int
 
 	// Input is the reactor's budget for pending requests, excluding their batches.
@@ -63,8 +64,9 @@ const (
 	// answerBytesMax limits the size of the records in one response.
 	answerBytesMax = 8 << 20
 
-	// A shard lets one connection hold 1/connectionShare of its memory for fetched batches, and at
-	// least connectionBytesMin. A response is held until it is complete, so it must fit in that.
+	// Each shard has a memory budget for fetched batches. One connection may hold 1/connectionShare
+	// of that budget, or connectionBytesMin if that is more. A response stays in memory until it is
+	// complete, so it must fit in the connection's share.
 	connectionShare    = 8
 	connectionBytesMin = 2 << 20
 )

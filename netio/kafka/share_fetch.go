@@ -215,6 +215,7 @@ func (f *shareFetch) add(d delivery) bool {
 	return true
 }
 
-// The share session receives the shards' responses and owns all resources, so these do nothing.
+// These methods do nothing, because the share session receives the shards' responses and owns all
+// resources.
 func (f *shareFetch) answer(core.ShardID, int, *mail.Answer) {}
 func (f *shareFetch) drop()                                  {}

@@ -110,8 +110,9 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 	return entries, nil
 }
 
-// impliedBeforeSafeguards reports whether a value that cannot be stored yet is close enough to
-// the defaults to be accepted anyway, as it was in release 0.2.
+// impliedBeforeSafeguards reports whether a setting's value is close enough to PulseMQ's default
+// behavior to be accepted without being stored, as release 0.2 did. This matters until the cluster
+// reaches core.LevelSafeguards and can store the setting.
 func impliedBeforeSafeguards(name, native string) bool {
 	switch name {
 	case "max.message.bytes":
@@ -178,7 +179,8 @@ func nearestAllowed(key core.TopicKey, n int64) string {
 	return strconv.FormatInt(min(max(n, minimum), limit), 10)
 }
 
-// inactiveProblem checks a setting that is not a whole number and has no effect in PulseMQ.
+// inactiveProblem validates a Kafka setting that has no effect in PulseMQ and whose value is not an
+// integer. It returns what is wrong with the value, or "" if the value is accepted.
 func inactiveProblem(name, value string) string {
 	if only, ok := onlyDefaults[name]; ok && !strings.EqualFold(value, only) {
 		return "PulseMQ supports only " + only

@@ -77,9 +77,9 @@ func newKeyCache(c core.OIDCConfig, roots *x509.CertPool, log *slog.Logger) *key
 	}}
 }
 
-// check returns nil if one of the issuer's keys has signed a token. id is the token's key ID, if it
-// has one. A key counts as unknown only if a fetch that began after the token arrived did not
-// return it. Until then, the error is ErrUnavailable.
+// check returns nil if one of the issuer's keys has signed a token. The id argument is the token's
+// key ID, if it has one. Before check rejects a key as unknown, it needs a key set whose download
+// began after the token arrived. Until it has one, it returns ErrUnavailable.
 func (k *keyCache) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bool) error {
 	found, fresh := k.cached(id, now)
 	signed := slices.ContainsFunc(found, signedBy)

@@ -17,8 +17,9 @@ import (
 // deriveWaitMax is how long a password check waits for its turn.
 const deriveWaitMax = 2 * time.Second
 
-// verifiers holds the credentials that a proof is checked against. Their number is fixed and all
-// are tried, so the work is the same for a user with two passwords, one password, or no account.
+// verifiers holds the stored credentials that a client's SCRAM proof is checked against. The array
+// has a fixed size and every entry is tried. A login therefore takes the same work whether the user
+// has two passwords, has one, or does not exist.
 type verifiers [access.SecretsMax]scram.StoredCredentials
 
 // lookUp returns a user's verifiers for a mechanism, with fakes for any that are missing. Like a

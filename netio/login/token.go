@@ -23,7 +23,8 @@ const (
 	groupsMax = 256
 )
 
-// algorithms lists only asymmetric algorithms. With a symmetric one, the public key could sign.
+// algorithms lists only asymmetric algorithms. If a symmetric one were allowed, anyone could forge
+// a token by using the issuer's public key as the shared secret.
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256,
 	jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
@@ -124,7 +125,8 @@ func (t *tokenVerifier) principal(claims map[string]any) (string, error) {
 	if problem := access.NameProblem(access.Token + t.prefix + name); problem != "" {
 		return "", fmt.Errorf("the token's %s claim is invalid: %s", t.oidc.NameClaim, problem)
 	}
-	// Some issuers let people enter any address, and some send the flag as a string.
+	// Check email_verified, because some issuers let users enter any email address. Some issuers
+	// send this claim as a string instead of a boolean.
 	if verified, present := claims["email_verified"]; t.oidc.NameClaim == "email" && present &&
 		verified != true && verified != "true" {
 		return "", errors.New("the token's email is not verified")

@@ -4,8 +4,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// growWindow enlarges the window if more than half of it is needed. That is true of any client that
-// is blocked on its window, because of either its requests in flight or its next request alone.
+// growWindow enlarges the flow control window if the client needs more than half of it. This
+// includes every client that is blocked on its window: either its requests in flight or its next
+// request must be larger than half of the window.
 func (s *session) growWindow(needed int64) {
 	w := &s.window
 	if needed <= w.granted/2 || w.barrier != 0 {
@@ -22,10 +23,10 @@ func (s *session) growWindow(needed int64) {
 	s.pushWindow()
 }
 
-// growWindowForPoll makes room for a maximum-size batch alongside a long poll. A batch larger than
-// the window must be sent alone, so it and all later requests would wait seconds for the poll. Most
-// group members never send such a batch, so this applies only while less than half of the budget is
-// in use.
+// growWindowForPoll enlarges the window so that a maximum-size batch fits alongside a long poll. A
+// batch larger than the window can be sent only when nothing else is in flight, so the batch and
+// all later requests would wait seconds for the poll to end. Most group members never send such a
+// batch, so the window grows only while less than half of the reactor's window budget is in use.
 func (s *session) growWindowForPoll() {
 	r := s.reactor
 	if want := int64(r.settings.BatchBytesMax) + windowBytesMin; s.window.granted < want &&

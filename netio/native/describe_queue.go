@@ -67,18 +67,21 @@ func (d *queueParts) failed(i int, e *proto.Error) {
 
 func (d *queueParts) answered(i int, a *mail.Answer) {
 	d.response.Items[i] = *a.Body.(*proto.QueuePartition)
-	// A request can name one partition many times, so the lists must not pile up until the end.
+	// Trim each result as it arrives. A request can name one partition many times, so untrimmed
+	// lists would pile up in memory.
 	boundBlockers(&d.response.Items[i], len(d.response.Items))
 }
 
 func (d *queueParts) finish() proto.Message { return &d.response }
 
-// blockersBytesMax limits the details on oldest records across all partitions of a response, so
-// that it fits in a frame even for a topic with the maximum number of partitions.
+// blockersBytesMax limits the bytes that one response uses to describe the oldest records of its
+// partitions. It keeps the response within a frame even for a topic with the maximum number of
+// partitions.
 const blockersBytesMax = 512 << 10
 
-// boundBlockers cuts a partition's lists to its share of a response with the given number of
-// partitions. The shortened lists are copies, so that the rest can be freed.
+// boundBlockers trims a partition's lists of records to an equal share of blockersBytesMax, given
+// the number of partitions in the response. It copies the entries that it keeps, so that the full
+// lists can be freed.
 func boundBlockers(p *proto.QueuePartition, partitions int) {
 	remaining := blockersBytesMax / partitions
 	p.Blockers, p.Retrying = fitting(p.Blockers, remaining), fitting(p.Retrying, remaining)

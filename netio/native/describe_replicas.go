@@ -58,7 +58,7 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 	return d.reactor.Shard(q.Partition), nil
 }
 
-// failed leaves the entry as it would be for a partition that this node does not lead.
+// failed does nothing, so the partition is reported as if this node did not lead it.
 func (d *replicaParts) failed(int, *proto.Error) {}
 
 func (d *replicaParts) answered(i int, a *mail.Answer) {

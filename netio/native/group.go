@@ -42,8 +42,8 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	case topic != nil:
 		s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 			uint32(len(topic.Partitions)))])
-	// A heartbeat implies that the group exists, so this node's metadata may be lagging. Trying to
-	// create the topic shows whether it exists.
+	// A heartbeat implies that the group exists, so the groups topic may be missing only because
+	// this node's metadata is behind. Trying to create the topic shows whether it exists.
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
 		s.createGroupsTopic(id, m)
 	default:

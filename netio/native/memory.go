@@ -15,12 +15,15 @@ const (
 	// freeItemsMax is how many items of small requests a connection can have in flight without a
 	// reservation, so that heartbeats and most fetches always pass.
 	freeItemsMax = 32
-	// frequentItemBytes is the minimum size of an item in the payload of a frequent request.
+	// frequentItemBytes is the minimum encoded size of an item in a frequent request, such as FETCH
+	// or HEARTBEAT. smallItems uses it to estimate the number of items.
 	frequentItemBytes = 12
 
-	// payloadCopies covers the buffer that collects a payload, and the decoded strings.
+	// payloadCopies is a multiplier on a payload's size. It allows for the buffer that collects the
+	// payload and for the decoded strings.
 	payloadCopies = 3
-	// itemBytes covers a list element, its request to a shard, and its part of the response.
+	// itemBytes is the estimated memory for one list element, including its request to a shard and
+	// its part of the response.
 	itemBytes = 512
 )
 

@@ -26,8 +26,8 @@ type recordCredit struct {
 // recordLoan is one shard's share of the credit.
 type recordLoan struct {
 	lent int64 // credit that the shard has not used
-	// wants is set when the shard has reported records but no credit. It does not report that again
-	// until it gets credit.
+	// wants is set when the shard has reported that it has records to lease but no credit. The
+	// shard does not repeat that report until it gets credit.
 	wants    bool
 	recalled bool // a recall of unused credit is in flight
 }

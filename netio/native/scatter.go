@@ -57,8 +57,9 @@ func (s *session) scatter(id uint64, count int, p parts) *scatter {
 	return sc
 }
 
-// gather is scatter for a request that keeps its results until all have arrived. It rejects the
-// request and returns nil if the reactor is already collecting too many.
+// gather is like scatter, but for a request that keeps the results of its parts until all have
+// arrived. If the reactor already holds too many such results, it rejects the request and returns
+// nil.
 func (s *session) gather(id uint64, count int, p parts) *scatter {
 	r := s.reactor
 	if r.results > 0 && r.results+count > scatterResultsMax {

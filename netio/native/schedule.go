@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// schedule passes a command about scheduled messages to the partition of their schedule topic.
+// schedule forwards a command about a topic's scheduled messages to the partition that stores them,
+// which belongs to a separate schedule topic.
 func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
 		s.refuse(id, proto.AsError(err))

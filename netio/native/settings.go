@@ -46,8 +46,8 @@ func NewSettings(c *core.Config, windowBudgetBytes int64) Settings {
 	return Settings{
 		NodeID:           c.Broker.NodeID,
 		HandshakeTimeout: int64(c.Network.HandshakeTimeout),
-		// HELLO promises that a connection may be idle for three intervals, and a PING is useful
-		// only before the idle timeout.
+		// Cap the keepalive interval. The HELLO response promises that a connection may be idle for
+		// three intervals, and a PING that arrives after the idle timeout is useless.
 		Keepalive:         int64(min(c.Network.Keepalive, c.Network.IdleTimeout/keepalivesPerIdle)),
 		IdleTimeout:       int64(c.Network.IdleTimeout),
 		RequestTimeout:    int64(requestTimeoutDefault),

@@ -173,7 +173,8 @@ func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 	sub.credit.answer(shard, a, at)
 }
 
-// added completes one part of the change in progress.
+// added handles a shard's response to adding a partition, and reports the result to the
+// subscription change in progress.
 func (sub *subscription) added(at *subscribedPartition, a *mail.Answer) {
 	if at == nil || !at.waiting || sub.change == nil {
 		return

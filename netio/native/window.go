@@ -18,8 +18,9 @@ const (
 	// connections that are becoming busy.
 	windowScarceShare = 8
 
-	// A window is resized only by more than a quarter, because each change costs a frame or two.
-	// Fair shares add up to three quarters of the budget, which leaves space for that slack.
+	// A window is resized only if its size would change by more than a quarter, because each change
+	// costs a frame or two. To leave room for that slack, the connections' fair shares add up to
+	// only three quarters of the budget.
 	windowFairShare  = 4
 	windowSlackShare = 4
 )

@@ -53,7 +53,8 @@ func walk(v reflect.Value, path string, yield func(List) bool) bool {
 	return true
 }
 
-// number makes an element distinct through its first name or number, and reports whether it has one.
+// number makes a list element unique by writing i into its first string or integer field. It
+// reports whether the element has such a field.
 func number(v reflect.Value, i int) bool {
 	switch v.Kind() {
 	case reflect.String:

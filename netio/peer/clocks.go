@@ -17,8 +17,8 @@ type clockMonitor struct {
 	clock   *core.ClusterClock
 	log     *slog.Logger
 	newNode bool // the node started with a data directory that belonged to no cluster
-	// latest is the latest wall-clock time that the data directory had seen at startup. Unlike the
-	// other times, it is an absolute one.
+	// latest is the newest wall-clock time recorded in the data directory, as of startup. It is an
+	// absolute time, whereas the other times here are offsets from the monotonic clock.
 	latest int64
 
 	members   []core.Broker  // nil until this node is one of them
@@ -43,7 +43,7 @@ func (c *clockMonitor) Time() link.Time {
 	return t
 }
 
-// Reported records a peer's clock.
+// Reported is called with the time that a peer has reported, and stores it.
 func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 	now := c.clock.Monotonic()
 	r := clockReading{node: peer.Node, wall: t.Wall - now}

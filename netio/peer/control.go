@@ -114,8 +114,8 @@ func (r *Router) releaseCredit() {
 // Pinged reports a peer's liveness to the shards.
 func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 	if r.cluster == (link.ClusterID{}) && s.Peer().Cluster != r.cluster {
-		// This node has no cluster, but a cluster member is pinging it, so that cluster expects a
-		// member at this address.
+		// This node has not joined a cluster, but a cluster member is pinging it. That cluster
+		// expects a member at this address, so ask to join it.
 		r.notifyMetadata(&mail.Message{Kind: mail.MessageJoin})
 	}
 	if !s.IsHeartbeat() || s.Peer().Recovering { // it serves nothing, so it counts as down

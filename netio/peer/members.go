@@ -27,8 +27,8 @@ func (r *Router) syncLinks() {
 	joined := id != r.cluster
 	r.cluster, self.Hello.Cluster = id, id
 	for _, c := range slices.Clone(r.open) {
-		// A peer that is looking for a cluster was told that this node has none, so it must
-		// reconnect.
+		// This node had no cluster when it sent its HELLO to the peer, which is still looking for
+		// one. Close the connection, so that the peer reconnects and learns of the cluster.
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})
@@ -66,7 +66,8 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	}) {
 		return
 	}
-	// Reuse a seed's connection: the node is about to serve, and its messages must not be lost.
+	// If a seed connection to the node is open, reuse it instead of dialing again. The node is
+	// about to start serving, and its messages must not be lost.
 	var l *link.Link
 	if i := slices.IndexFunc(r.seeds, func(s *seed) bool {
 		return s.session() != nil && s.session().Peer().Node == node
@@ -115,9 +116,11 @@ func (r *Router) isMember(node *link.Hello) bool {
 }
 
 // checkPeer allows replication only between data directories that are in this node's metadata. A
-// different directory with the same node ID is a different replica, and does not know which leader
-// epochs the previous one promised to reject. A node whose directory was retired while it was down
-// finds out here, because Raft no longer sends it anything.
+// new directory under the same node ID is a different replica: it does not know which leader epochs
+// the old directory promised to reject.
+//
+// This check is also how a node learns that it was decommissioned or replaced while it was down,
+// because Raft no longer sends it anything.
 func (r *Router) checkPeer(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
 		reason := link.ReasonRetired

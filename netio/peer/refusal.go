@@ -50,9 +50,10 @@ func (r *Router) handleRefusal(refusal *link.Refusal) {
 	}
 }
 
-// mayBeReplacement reports whether the node that refuses this data directory may not know yet that
-// the previous one was retired. That is possible if another member has admitted this node, or if
-// admissionTicks have not passed yet.
+// mayBeReplacement reports whether a refusal of this node's data directory may be out of date. If
+// this directory replaces an earlier one, the refusing node may not have heard of the replacement
+// yet. That is possible if another member has admitted this node, or if admissionTicks have not
+// passed since the first refusal.
 func (r *Router) mayBeReplacement() bool {
 	r.admissionDeadline = cmp.Or(r.admissionDeadline, r.ticks+admissionTicks)
 	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *connection) bool {

@@ -79,9 +79,9 @@ func (r *Router) Allocate(s *link.Session, to core.ShardID, headBytes, bodyBytes
 	return b
 }
 
-// allocate gets memory from the arena, or from the heap if that is full. A shard frees the memory
-// in its next turn, long before it releases the credit, so its arena is smaller than the total
-// credit of all links.
+// allocate gets memory from a shard's arena, or from the heap if the arena is full. The arena is
+// smaller than the total flow control credit of all links. That is normally enough, because a shard
+// frees the memory in its next turn, long before it returns the credit to the sender.
 func allocate(arena mail.Arena, bytes int) ([]byte, *core.Slab) {
 	if slab := arena.Get(bytes); slab != nil {
 		return slab.Bytes[:bytes], slab
@@ -89,7 +89,7 @@ func allocate(arena mail.Arena, bytes int) ([]byte, *core.Slab) {
 	return make([]byte, bytes), nil
 }
 
-// Batch passes entries on to their shard.
+// Batch is called with replicated log entries from another node, and passes them to their shard.
 func (r *Router) Batch(s *link.Session, b *link.Batch) {
 	c := r.bySession[s]
 	p := c.packet(mail.PacketBatch)
@@ -98,7 +98,8 @@ func (r *Router) Batch(s *link.Session, b *link.Batch) {
 	r.shards[b.To].Received.Put(p)
 }
 
-// Acked forwards acks and credit to the sending shard.
+// Acked is called with acks and credit from another node, and passes them to the shard that sent
+// the data.
 func (r *Router) Acked(s *link.Session, a *link.Ack) {
 	if s.Shard() == link.Control {
 		return

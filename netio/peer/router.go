@@ -136,7 +136,7 @@ func (r *Router) Opened(s *link.Session) {
 	r.announce(c, mail.PacketOpened)
 }
 
-// Message forwards a message from a shard on another node.
+// Message is called with a message from a shard on another node, and passes it to a local shard.
 func (r *Router) Message(s *link.Session, m *link.Message) {
 	if s.Shard() == link.Control {
 		r.receiveMessage(s, m)

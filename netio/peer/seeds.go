@@ -95,8 +95,9 @@ func (r *Router) findCluster() {
 // searching reports whether some member has been unreachable at its registered address for a while.
 func (r *Router) searching() bool { return r.ticks-r.connectedAt >= searchTicks }
 
-// findMembers looks for unreachable members at the seeds. One connection is enough for a node to
-// register its new address, after which the other links follow.
+// findMembers dials the seed addresses to find members that are unreachable at their registered
+// address. A node that has moved needs only one connection to register its new address. The other
+// links then connect to that address.
 func (r *Router) findMembers() {
 	for _, s := range r.seeds {
 		if l := r.controlLink(s.node); l == nil || l.Session() == nil {
@@ -125,8 +126,9 @@ func (r *Router) hasLinkTo(address string) bool {
 	})
 }
 
-// handleSeedConnected handles a seed's open connection. It becomes the control link if the peer is
-// a member. It remains a seed connection if the peer joined the cluster while this node was away.
+// handleSeedConnected handles an open connection to a seed address. If the peer is a known member,
+// the connection becomes the control link to it. If the peer joined the cluster while this node was
+// away, the connection stays open as a seed connection.
 func (r *Router) handleSeedConnected(s *seed, peer *link.Hello) {
 	if old := r.controlLink(peer.Node); old != nil {
 		r.Peers.Remove(old)

@@ -28,7 +28,8 @@ func (r *Router) recordToken(peer *link.Hello, body []byte) {
 // isStaleCopy reports whether a peer's data directory lacks a token that the peer once announced.
 func (r *Router) isStaleCopy(peer *link.Hello) bool {
 	w := r.tokens[peer.Node]
-	// The process that announced the token may have renewed it since its HELLO.
+	// The peer may have renewed its token after sending the HELLO on this connection. Its history
+	// then lacks the announced token even though the directory is not an old copy.
 	return w.incarnation == peer.DirectoryID && !peer.Recovering &&
 		peer.History.Newest().Value != w.token.Value && !peer.History.Includes(w.token)
 }

@@ -25,9 +25,9 @@ func (s *Set) FirstToExpire() *x509.Certificate {
 }
 
 // Expiring returns the first certificate to expire within the notice period, or nil if there is
-// none. Short-lived certificates are renewed automatically, with a half or a third of their lifetime
-// left, so the notice is at most a quarter of the lifetime. A CA never gets less notice than the
-// set's own certificate.
+// none. The period is capped at a quarter of a certificate's lifetime, because short-lived
+// certificates are renewed automatically with a half or a third of their lifetime left. The period
+// for a CA is never shorter than the one for the set's own certificate.
 func (s *Set) Expiring(notice time.Duration, now time.Time) (first *x509.Certificate) {
 	for _, c := range append(s.Chain(), s.cas...) {
 		due := c.NotAfter.Sub(now) < min(notice, max(lifetime(c), lifetime(s.Own.Leaf))/4)

@@ -7,8 +7,9 @@ const (
 	recordBytesMax = 16 << 10
 	// plainBytesMax is how many decrypted bytes are buffered before they are passed on.
 	plainBytesMax = 128 << 10
-	// sealedBytesMax is the same for encrypted bytes. With one more record, a write stays within
-	// 256 KiB, because gnet keeps unsent bytes in buffers that are rounded up to a power of two.
+	// sealedBytesMax is how many encrypted bytes are buffered before they are written. It leaves
+	// room for one more TLS record within 256 KiB. A larger write would waste memory, because gnet
+	// keeps unsent bytes in buffers that are rounded up to a power of two.
 	sealedBytesMax = 256<<10 - recordBytesMax - 1<<10
 )
 

@@ -55,8 +55,8 @@ func (w *Waker) poll(loop gnet.EventLoop, wait time.Duration) bool {
 	return n > 0
 }
 
-// Sleep is Wait for an idle loop, for which it is cheaper than gnet's own wait. It has no timeout,
-// so a task that gnet has already noticed does not run until the next event.
+// Sleep is like Wait, but for an idle loop, where it is cheaper than letting gnet wait. It has no
+// timeout, so a task that gnet has noticed but not yet run is delayed until the next event.
 func (w *Waker) Sleep(loop gnet.EventLoop) {
 	w.pollFD = unix.PollFd{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}
 	_ = blocking.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.pollFD)), 1, 0, 0, 0, 0)

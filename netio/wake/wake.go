@@ -23,8 +23,9 @@ const waitMax = 5 * time.Millisecond
 // the loop. gnet's own ways of waking a loop (Execute, Wake, AsyncWrite) allocate each time.
 type Waker struct {
 	pending atomic.Bool
-	// file's Write is safe against a concurrent Close. It is in blocking mode, because Go's poller
-	// would otherwise watch it and wake a thread for every byte that is read.
+	// file is the end of the socket pair that Kick writes to. An os.File makes that write safe
+	// against a concurrent Close. It is in blocking mode, because Go's poller would otherwise watch
+	// it and wake a thread for every byte that is read.
 	file *os.File
 	peer net.Conn // until it is given to the loop
 
@@ -83,9 +84,10 @@ func (w *Waker) Consume(c gnet.Conn) {
 	w.pending.Store(false)
 }
 
-// Wait finishes an event, and in a busy loop blocks until the next one. Otherwise, gnet would find
-// no event and call runtime.Gosched, which wakes a second thread and makes a pinned one wait for
-// it. A loop with a dedicated CPU may first spin for up to spin.
+// Wait is called at the end of an event. If the loop is busy, Wait blocks until the next event.
+// Without it, gnet would find no event and call runtime.Gosched, which wakes a second thread and
+// makes a loop that is pinned to its thread wait for that one. The spin argument is how long a loop
+// with a dedicated CPU may busy-poll before it blocks.
 func (w *Waker) Wait(loop gnet.EventLoop, spin time.Duration) {
 	before := w.lastWait
 	if w.lastWait = time.Now(); w.lastWait.Sub(before) > waitMax || w.Pending() {

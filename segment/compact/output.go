@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Output is a segment written by a pass. It is durable, but until it is swapped in, it has a name
-// that recovery deletes.
+// Output is a segment written by a compaction pass. It is durable, but it has a temporary file name
+// until Swap makes it part of the log. Recovery deletes files with such names.
 type Output struct {
 	Header   format.FileHeader
 	Dir      string
@@ -50,8 +50,8 @@ func (o *Output) discard(files core.FS) {
 const (
 	// writeBytes is about how much an output writes at a time.
 	writeBytes = 1 << 20
-	// markBytes is the distance between marks within a write, so that a corrupt frame header does
-	// not lose the rest of the write.
+	// markBytes is the distance between write marks within one write. A reader can resume at the
+	// next mark, so a corrupt frame header does not lose the rest of the write.
 	markBytes = 16 << 10
 )
 
@@ -126,7 +126,8 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}
-		// An output must reach the last index that it replaces.
+		// An output must end at the same index as the segments that it replaces, so keep their last
+		// frame as an empty one.
 		last := *h
 		last.Kind = format.FrameData
 		return w.mergeEmpty(&last)
@@ -211,8 +212,8 @@ func (w *outputWriter) flush() error {
 	return nil
 }
 
-// finish makes the output durable. It writes the header last, so that the clean point's time is not
-// earlier than the work it records.
+// finish makes the output durable. It writes the header last, because the header records when the
+// compaction happened, and that time must not be earlier than the work itself.
 func (w *outputWriter) finish(clean format.CleanPoints) error {
 	if err := w.flushEmpty(); err != nil {
 		return err

@@ -64,8 +64,9 @@ type Pass struct {
 	MapBytes int64
 	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
-	// KeepState keeps the frames that only change state, and the segments that have nothing else.
-	// Release 0.2 can misread the order of segments once those are gone.
+	// KeepState keeps frames that only change partition state, such as offset commits, and segments
+	// that contain only such frames. Release 0.2 can misread the order of segments if those
+	// segments are removed.
 	KeepState bool
 	// TombstoneRetention is in nanoseconds.
 	TombstoneRetention int64
@@ -79,11 +80,11 @@ type Pass struct {
 
 	// Outputs must be swapped in, in order. It is empty if nothing had to change.
 	Outputs []*Output
-	// CleanNext is how far the log is clean once the outputs are in place.
+	// CleanNext is the offset up to which the log is compacted once the outputs are in place.
 	CleanNext core.Offset
-	// Skipped lists the segments that were skipped because they are corrupt or contain frames
-	// that later ones replaced. While there are any, no tombstone is dropped, because an older
-	// record may remain in them indefinitely.
+	// Skipped lists the segments that were not rewritten, because they are corrupt or contain
+	// frames that later frames replaced. If any segment is skipped, no tombstone is dropped,
+	// because an older record with the same key may remain in that segment indefinitely.
 	Skipped []core.SegmentNumber
 	// AppendLast is the append time of the last frame of each input that is not skipped.
 	AppendLast map[core.SegmentNumber]int64
@@ -363,7 +364,8 @@ func (c *Pass) addKeys(payload []byte, grow bool) bool {
 	return fits
 }
 
-// groups splits the segments below the clean point into runs that become one segment each.
+// groups splits the segments that this pass compacts (those below CleanNext) into runs. Each run is
+// merged into one output segment.
 func (c *Pass) groups() [][]Segment {
 	var groups [][]Segment
 	open, size := false, int64(0)
