@@ -38,7 +38,8 @@ type compactor struct {
 	swaps   []*compact.Output // outputs of the finished pass that remain to be swapped in
 }
 
-// tick starts a pass if none is running and a log needs one. It examines at most visits logs.
+// tick starts a compaction pass if none is running and a log needs one. The visits argument limits
+// how many logs it examines.
 func (c *compactor) tick(visits int) {
 	c.stop.Store(c.stopping)
 	if c.waiting {
@@ -62,9 +63,9 @@ func (c *compactor) tick(visits int) {
 	}
 }
 
-// reclaim starts rewriting a log's first segment without the records before the log start. It is
-// used on a full disk, and only if it frees at least as much space as it temporarily needs.
-// Otherwise a segment stays until all of it can be removed.
+// reclaim frees space on a full disk: it starts rewriting a log's first segment without the records
+// before the log start. It does so only if the rewrite frees at least as much space as it
+// temporarily needs. Otherwise the segment stays until all of it can be removed.
 func (c *compactor) reclaim(l *Log) bool {
 	if len(l.segments) < 2 || !l.restorable(0) {
 		return false
@@ -85,8 +86,9 @@ func (c *compactor) reclaim(l *Log) bool {
 	return true
 }
 
-// compactable returns the segments that a pass may rewrite. They are sealed and precede two valid
-// state files, so that recovery never replays compacted data.
+// compactable returns the segments that a compaction pass may rewrite. Each must be fully fsynced,
+// and at least two later segments must have a valid state file. Recovery replays the log from a
+// state file, so it then never replays compacted data.
 func (l *Log) compactable() []compact.Segment {
 	states, n := 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {

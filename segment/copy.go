@@ -37,7 +37,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	case err != nil:
 		return nil, err
 	case r.copy != nil || r.unsyncedCheckpoints > 0:
-		// The journal may still mark the previous copy as finished.
+		// Wait, because the journal may still record the previous copy as finished.
 		return nil, ErrStoreBusy
 	case s.full:
 		return nil, core.ErrDiskFull
@@ -54,10 +54,12 @@ func (s *Store) HasRoomForCopy(l *Log) bool { return s.space.free > 2*l.SizeByte
 // Next returns the index to request from ReadPiece. It is valid while no Write is in progress.
 func (c *Copy) Next() core.Index { return c.dataDir.Next.Index }
 
-// Write takes ownership of the next piece and calls done later. A piece that carries a state
-// snapshot is the last one, and installs the copy: the log accepts no frames until it has been
-// replaced and its owner's Restore was called. The caller must therefore strip a snapshot that is
-// older than the log. After an error the copy is over and the log is unchanged.
+// Write takes ownership of the next piece and calls done later. After an error the copy is over and
+// the log is unchanged.
+//
+// A piece that carries a state snapshot is the last one, and makes the copy replace the log. The
+// log accepts no frames until it has been replaced and its owner's Restore has been called. The
+// caller must therefore remove the snapshot from a piece if the snapshot is older than the log.
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done

@@ -130,7 +130,8 @@ func (r *pieceRead) Done() {
 	}
 }
 
-// finish attaches the state to a piece that reaches the applied index, if both fit in one message.
+// finish adds the state snapshot to the piece if the piece reaches the applied index and the two
+// fit in one message.
 func (r *pieceRead) finish() {
 	l, p := r.log, &r.piece
 	if at := l.replica; at.applied > 0 && r.next == at.applied+1 && l.state != logDropped {

@@ -140,9 +140,9 @@ func (l *Log) logAttrs() []any {
 		l.id.Partition}
 }
 
-// recordMissing records offsets that no frame contains. Frames are contiguous even after
-// compaction, so a gap is corruption that an earlier recovery skipped. A recovery that starts after
-// the gap does not find it again.
+// recordMissing records a range of offsets that no frame contains. Frames are contiguous even after
+// compaction, so such a gap is corruption that an earlier recovery skipped. Later recoveries don't
+// rediscover the gap if they start scanning after it.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
 	next = max(next, start+1)
 	s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)

@@ -39,8 +39,8 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	return l
 }
 
-// SetOptions changes a log's settings. Raising the durability first fsyncs the pending frames,
-// because by the prefix rule no later frame can be acked as durable until then.
+// SetOptions changes a log's settings. Raising the durability level also fsyncs the pending frames,
+// because a frame can be acked as durable only when all earlier frames are durable.
 func (s *Store) SetOptions(l *Log, o LogOptions) {
 	raised := o.Durability > l.options.Durability
 	o.Replicated = l.options.Replicated

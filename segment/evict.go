@@ -20,9 +20,10 @@ func (s *tails) enforceBudget() {
 	}
 }
 
-// evictSealed evicts about n bytes of sealed chunks, without forcing any flush. Each call examines
-// a few chunks and resumes where the last one stopped, so that chunks that must wait (for example,
-// for their partition's first segment) do not block the eviction of newer ones.
+// evictSealed evicts about n bytes of chunks that are already fsynced in their segments. It forces
+// no flush. Some chunks can't be evicted yet, for example because their partition has no segment.
+// So that they don't block newer chunks, each call examines a few chunks and the next call resumes
+// after them.
 func (s *tails) evictSealed(n int64) {
 	k := &s.cache
 	c := k.evictCursor
@@ -32,7 +33,8 @@ func (s *tails) evictSealed(n int64) {
 	for scanned := 0; c != nil && n > 0 && scanned < idleCacheScanMax; scanned++ {
 		newer := c.newer
 		if c.state == chunkSealed {
-			// The log's earlier chunks are sealed too, but may not have been when last examined.
+			// Evict the log's earlier chunks too. They are sealed now, even if they weren't when
+			// the scan passed them.
 			for l := c.log; c.log != nil; {
 				first := l.chunks.at(0)
 				n -= first.charged

@@ -32,10 +32,12 @@ func (s *Store) rollBackFailed() {
 	s.logs.failed = kept
 }
 
-// rollBack discards every frame after the durable point and starts a new generation. It keeps the
-// generation if nothing was lost or written, so that retries on a full disk do not keep raising the
-// term. Durable frames that the segment lacks are still in the journal and in memory. They are
-// copied to a new segment and keep their generation.
+// rollBack discards every frame after the durable point and starts a new generation. If nothing was
+// lost or written, it keeps the current generation, so that retries on a full disk do not keep
+// raising the term.
+//
+// Durable frames that are missing from the segment are still in the journal and in memory. Those
+// frames are copied to a new segment with their original generation.
 func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
 	s.states.cancel(l)
@@ -48,9 +50,9 @@ func (s *Store) rollBack(l *Log) {
 		r.suspect, r.trustAt = r.suspect || r.trustAt != 0 || acked, 0
 	}
 	s.truncateToDurable(l)
-	// The segment's contents after its durable point are unknown: nothing after a failed write, or
-	// frames that will be rewritten after a failed fsync or open. Continuing in this segment would
-	// leave a hole or duplicate frames.
+	// The segment's contents after its durable point can't be trusted. After a failed write, the
+	// data may be missing, and continuing in this segment would leave a hole. After a failed fsync
+	// or open, the frames may be there, and rewriting them in this segment would duplicate them.
 	g := l.active()
 	ended := g != nil && g.lastIndex > l.sealed.Index
 	if lost || ended { // otherwise no index is written twice, so the generation can stay

@@ -129,19 +129,19 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	return c
 }
 
-// startChunkForCheckpoint starts a new chunk for frames that must wait for a checkpoint. Older
-// frames must not wait with them: the journal may need those flushed to make room for that
-// checkpoint.
+// startChunkForCheckpoint starts a new chunk for frames that can't go to the segment until a
+// checkpoint is durable. If older frames shared that chunk, they would be held back too. That could
+// deadlock, because the journal may need the older frames flushed to make room for the checkpoint.
 func (s *Store) startChunkForCheckpoint(l *Log) {
 	if c := l.chunks.last(); l.opening == l.index+1 && c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c)
 	}
 }
 
-// AdvanceFollowerStart moves a follower's log start to one that its leader has committed, without
-// waiting for the control frame that moves it. A follower with a full disk cannot reach that frame.
-// The start does not move past the applied entries, and it moves only once a journal checkpoint has
-// made it durable. AdvanceFollowerStart reports whether there is anything to move.
+// AdvanceFollowerStart moves a follower's log start to an offset that the leader has committed, and
+// reports whether there is anything to move. Normally a control frame moves the start, but a
+// follower with a full disk cannot replicate as far as that frame. The start never moves past the
+// applied entries. The move takes effect once a journal checkpoint has made it durable.
 func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 	r := l.replica
 	if start = min(start, r.appliedOffset); start <= l.start || s.checkWritable(l) != nil {

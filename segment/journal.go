@@ -14,8 +14,9 @@ const (
 	// runs alone, after its predecessors have completed.
 	journalGroupsMax = 2
 
-	// copyForwardBytesMax applies when a journal file is recycled. A partition with fewer unsealed
-	// bytes in that file has them copied to the journal's head instead of flushed to its segment.
+	// copyForwardBytesMax decides how a partition's frames are saved when their journal file is
+	// recycled. If fewer bytes than this are not yet durable in a segment, they are copied to the
+	// journal's head. Otherwise they are flushed to the segment.
 	copyForwardBytesMax = 64 << 10
 
 	// lingerBytesMax is how much pending data triggers a write without lingering.
@@ -201,8 +202,9 @@ func (j *journal) needsSync() bool {
 	return false
 }
 
-// buildGroup fills a group with recycled data, queued checkpoints and the logs' frames after
-// Log.placed. It returns nil if there is nothing to write or no room for it.
+// buildGroup fills a group with data from the journal file being recycled, queued checkpoints and
+// each log's new frames (those after Log.placed). It returns nil if there is nothing to write or no
+// room for it.
 func (j *journal) buildGroup() *journalGroup {
 	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
 		len(j.logs.checkpoints) == 0 {
@@ -279,9 +281,9 @@ func (j *journal) allocGroup() *journalGroup {
 	return g
 }
 
-// addLogs copies each log's frames into the group while there is room. Ordinary frames may fill
-// it up to ordinary, and frames that may use the reserve up to reserve. It returns the number of
-// logs with frames left.
+// addLogs copies each log's frames into the group while there is room, and returns the number of
+// logs with frames left. The ordinary argument limits the group's size for most frames. The reserve
+// argument is the limit for frames that may use the journal's reserved space.
 func (j *journal) addLogs(g *journalGroup, ordinary, reserve int) int {
 	if j.tails.cache.burst.bytes > 0 { // a burst would fill every group, so the others go first
 		g.limit = ordinary
@@ -604,8 +606,9 @@ func (j *journal) roll() bool {
 
 func framePayloadCRC(frame []byte) uint32 { return binary.BigEndian.Uint32(frame[12:]) }
 
-// rolled requests an fsync for all unsynced logs, so that direct writes with durability none become
-// durable by the next journal rotation at the latest.
+// rolled runs after the journal switches files, and requests an fsync for all unsynced logs. With
+// durability none, data written directly to a segment thus becomes durable by the next journal
+// rotation at the latest.
 func (j *journal) rolled() {
 	for _, l := range j.logs.unsynced {
 		j.logs.requestSync(l)

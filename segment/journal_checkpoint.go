@@ -85,7 +85,8 @@ func (j *journal) addCheckpoints(g *journalGroup) {
 	if len(entries) == 0 {
 		return
 	}
-	// Record this boot only after the checkpoints that mark logs as suspect because of the reboot.
+	// Record the new boot ID only when no checkpoints remain queued. Those that mark logs as
+	// possibly missing entries after the reboot must reach the journal before it.
 	if boot := bootNumber(j.options.BootID); len(kept) == 0 && j.boot != boot {
 		j.boot = boot
 		entries = format.AppendCheckpoint(entries, format.JournalCheckpoint(0, boot))

@@ -29,9 +29,9 @@ type recycler struct {
 	scratch   []byte
 }
 
-// recycleDue reports whether the oldest file should be emptied, because few files are free or too
-// many are live. The latter happens after a change of the shard count. Each change copies the live
-// data, so the excess would otherwise keep growing.
+// recycleDue reports whether the oldest journal file should be emptied, because few files are free
+// or too many are in use. Too many can be in use after a change of the shard count. Every such
+// change copies all the files in use, so without recycling their number would keep growing.
 func (j *journal) recycleDue() bool {
 	live, free := len(j.live), len(j.free)+len(j.preparer.queue)
 	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.dataDir.JournalFiles)
@@ -118,8 +118,9 @@ func (j *journal) addRecycled(g *journalGroup) {
 		if t.last > t.log.sealed.Index {
 			var whole bool
 			if bytes, whole = t.log.unsealedBytes(t.last); !whole {
-				// The writer took the chunk after recycleStep chose to copy it. Until that write is
-				// durable, this file has the only durable copy.
+				// After recycleStep chose to copy these frames, the segment writer took their
+				// chunk. Until the segment write is durable, the journal file being recycled has
+				// their only durable copy.
 				flush()
 				j.logs.requestFlush(t.log, t.last)
 				k.waiting = append(k.waiting, t)

@@ -89,10 +89,11 @@ type Log struct {
 	corruptRanges       []CorruptRange
 	harmlessCorruptions []harmlessCorruption // file corruption that lost no records
 
-	// If openNeeded is set, the next append first opens the term with a generation record and a
-	// no-op. recordNeeded is set until that record is in a group. opening is the no-op's index
-	// until it is durable, and 0 after that; frames from that index on stay out of the segment
-	// meanwhile. In a replicated log they wait for a checkpoint instead.
+	// These fields track the start of a new term. If openNeeded is set, the next append is preceded
+	// by a generation record and a no-op frame. recordNeeded stays set until that record is in a
+	// journal group. The opening field is the no-op's index until the no-op is durable, and then 0.
+	// Until then, frames from that index on are not written to the segment. In a replicated log,
+	// they wait for a checkpoint instead of the no-op.
 	openNeeded   bool
 	recordNeeded bool
 	opening      core.Index

@@ -40,10 +40,12 @@ type logStates struct {
 // logRetention tracks retention's progress on a log.
 type logRetention struct {
 	at int64 // monotonic time of the next check by age and size
-	// swept means that nothing has changed since the last sweep of data before the log start.
+	// The swept flag is set if nothing has changed since retention last removed data before the log
+	// start.
 	swept  bool
 	expiry expiryPoint
-	// forcedRolls counts the rolls for the compaction deadline since the log ended at forcedEnd.
+	// forcedRolls counts the segment rolls that the compaction deadline has forced since the log's
+	// end offset reached forcedEnd.
 	forcedRolls int
 	forcedEnd   core.Offset
 }

@@ -83,10 +83,10 @@ func (l *Log) active() *segment {
 	return nil
 }
 
-// segmentReady reports whether the active segment has room for all pending data, so that nothing
-// waits for a new segment and its directory fsyncs. It also returns true if the last attempt to
-// create a segment failed. Large batches then wait for the retry instead of filling the journal,
-// which all partitions share.
+// segmentReady reports whether the active segment has room for all pending data, so that no write
+// has to wait for a new segment and its directory fsyncs. It also returns true if the last attempt
+// to create a segment failed. That makes large batches wait for the next attempt, instead of
+// filling the journal that all partitions share.
 func (l *Log) segmentReady() bool {
 	g := l.active()
 	return l.writing.createFailed || g != nil && !g.ended && !l.writing.rollWanted &&

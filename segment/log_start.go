@@ -30,8 +30,9 @@ func (s *logLists) applyTrims(l *Log) bool {
 	return n > 0
 }
 
-// startAt returns the log start according to the frames up to an index. It is ahead of StartOffset
-// while a trim's frame is durable but the owner has not been notified.
+// startAt returns the log start that results from the frames up to an index. The result can be
+// ahead of StartOffset, when a frame that moves the start is durable but the log's owner has not
+// been notified yet.
 func (l *Log) startAt(index core.Index) core.Offset {
 	start := l.start
 	for _, t := range l.trims {

@@ -117,8 +117,8 @@ func (u *timeLookup) step() {
 	u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
 }
 
-// stepMax searches where the indexes place the greatest timestamp. If that record is outside the
-// readable range, it scans everything.
+// stepMax looks for the record with the greatest timestamp, at the position that the segment
+// indexes give. If that record is outside the readable range, it scans everything.
 func (u *timeLookup) stepMax() {
 	l := u.log
 	newest := format.TimestampNone

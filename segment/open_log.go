@@ -196,8 +196,8 @@ func (r *recovery) reconcile() error {
 	return runSteps(r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments)
 }
 
-// complete finishes recovery. The accepted frames must be fsynced first, because it may write after
-// them and counts them as durable.
+// complete finishes recovery. The caller must already have fsynced the accepted frames, because
+// this step treats them as durable and may write after them.
 func (r *recovery) complete() error { return runSteps(r.loadTail, r.flushHeld, r.finish) }
 
 func runSteps(steps ...func() error) error {

@@ -55,8 +55,9 @@ type Options struct {
 	// LingerNanos is the minimum time between two journal groups that contain only frames with
 	// durability none. If it is set, the caller must call Flush that often after an append.
 	LingerNanos int64
-	// BurstBytes is the memory beyond CacheBytes that topics with durability none may use while
-	// they are ahead of the disk. BurstNanos limits that backlog in disk time. 0 disables bursts.
+	// BurstBytes is the extra memory, beyond CacheBytes, that topics with durability none may use
+	// when data arrives faster than the disk writes it. BurstNanos limits that backlog by the time
+	// the disk needs to write it. 0 disables bursts.
 	BurstBytes, BurstNanos int64
 	// RetainNanos is the interval between retention checks.
 	RetainNanos int64
@@ -160,9 +161,9 @@ type LogOptions struct {
 	// Replicated makes the log one of several replicas, owned by a ReplicaOwner. The log never
 	// raises its own term, and entries take effect once committed. SetOptions does not change it.
 	Replicated bool
-	// ReplayDurable makes a log that is not replicated treat its owner as a replicated log does:
-	// Replay gets every frame once it is durable, and Snapshot returns the state after the replayed
-	// frames. It is read only when the log is opened or created.
+	// ReplayDurable makes an unreplicated log call its owner the way a replicated log does: Replay
+	// gets every frame once it is durable, and Snapshot returns the state after the replayed
+	// frames. The option is read only when the log is opened or created.
 	ReplayDurable bool
 	// OnlyReplica tells the recovery of a replicated log that there is no other replica.
 	OnlyReplica bool

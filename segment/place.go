@@ -6,9 +6,10 @@ const (
 	// their segments later without their own fsync.
 	directFilesMax = 8
 
-	// directBytesMin is the amount per partition and turn from which batches go directly to the
-	// segment regardless of directFilesMax. Writing them twice would cost more than the fsync, and
-	// the fsyncs of different files run in parallel.
+	// directBytesMin is a threshold on the bytes that one partition appends in one turn. At or
+	// above it, batches go directly to the segment regardless of directFilesMax. Writing them to
+	// the journal as well would cost more than the extra fsync, and the fsyncs of different files
+	// run in parallel.
 	directBytesMin = 192 << 10
 )
 

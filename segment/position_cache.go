@@ -24,8 +24,8 @@ type positionCache struct {
 	uses uint64
 }
 
-// cachedPosition records that the first frame at or after position, ignoring padding and write
-// marks, starts at or before offset.
+// cachedPosition is a file position from which a read of offset can start. The first frame found
+// there, ignoring padding and write marks, starts at or before offset.
 type cachedPosition struct {
 	segment  *segment
 	offset   core.Offset

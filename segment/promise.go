@@ -28,9 +28,9 @@ func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	})
 }
 
-// Suspect reports whether a replicated log may lack entries that it acknowledged, because they were
-// not fsynced when the machine crashed or a write failed, or because the disk lost the log's end.
-// The flag survives restarts until ClearSuspect is called.
+// Suspect reports whether a replicated log may lack entries that it acknowledged. That happens if
+// the machine crashed or a write failed before the entries were fsynced, or if the disk lost the
+// log's end. The flag survives restarts until ClearSuspect is called.
 func (l *Log) Suspect() bool { return l.replica.suspect }
 
 // ClearSuspect declares that the log again has every entry that it may have acknowledged. The

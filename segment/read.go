@@ -58,8 +58,9 @@ func (l *Log) cached(offset core.Offset) (chunk int, ok bool) {
 	return chunk, chunk < l.chunks.len() && l.chunks.at(chunk).base <= offset
 }
 
-// ReadCost estimates the bytes read from disk to fetch one batch at an offset, or returns 0 if it
-// is in memory. The active segment may have no index there, and then has to be read to its end.
+// ReadCost estimates the bytes read from disk to fetch one batch at an offset, or returns 0 if the
+// batch is in memory. If the active segment's index does not cover the offset, the whole segment
+// has to be read.
 func (l *Log) ReadCost(offset core.Offset) int64 {
 	if _, ok := l.cached(offset); ok {
 		return 0

@@ -175,8 +175,9 @@ func (d *diskRead) fetch(n int) {
 	}
 }
 
-// slab returns memory for a read, or nil. It tries the pool shared with tails and the cache first,
-// which saves the read reserve for when a producer takes all memory that becomes free.
+// slab returns memory for a read, or nil. It tries the pool that reads share with appends and the
+// cache before it uses the reserve for reads. That saves the reserve for times when a producer
+// takes all memory as soon as it becomes free.
 func (s *reads) slab(n int) *core.Slab {
 	if slab := s.ports.Slabs.Get(n); slab != nil {
 		return slab

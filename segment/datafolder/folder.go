@@ -33,7 +33,8 @@ const (
 	// JournalFileBytesDefault and JournalFilesDefault make a journal of 256 MiB per shard.
 	JournalFileBytesDefault = 64 << 20
 	JournalFilesDefault     = 4
-	// JournalFileBytesMin holds a header and a few groups with the largest gathered frame.
+	// JournalFileBytesMin fits a file header and a few journal groups, each with the largest frame
+	// of combined small batches.
 	JournalFileBytesMin = 1 << 20
 	// journalFilesMin allows for one file being written, one being emptied, and one free.
 	journalFilesMin = 3
@@ -59,7 +60,8 @@ type Dir struct {
 
 	clock clockStart // under mu
 
-	// The target per shard. Changing the shard count or interrupting startup can create more.
+	// JournalFiles is the intended number of journal files per shard. There can be more after a
+	// change of the shard count or an interrupted startup.
 	JournalFiles int
 }
 
@@ -115,9 +117,9 @@ func Open(files core.FS, o Options) (*Dir, error) {
 	if err := d.repairMeta(); err != nil {
 		return nil, err
 	}
-	// The previous process may have exited after renaming these files but before syncing the
-	// directory. Changes that depend on them, such as removing another layout, must not become
-	// durable first.
+	// The previous process may have exited after renaming files in meta/ but before syncing the
+	// directory. Sync it now, so that the renames are durable before any change that depends on
+	// them, such as removing another layout.
 	if err := files.SyncDir(format.MetaDir); err != nil {
 		return nil, err
 	}

@@ -50,7 +50,8 @@ func (d *Dir) changeShards(o *Options) error {
 	journals := make([][]format.JournalFile, o.Shards)
 	for shard := range journals {
 		files := o.JournalBytes / o.JournalFileBytes
-		// Group padding, and space too small for a group's last frame, can waste up to half.
+		// Allow twice the needed size. Up to half can be wasted on padding and on leftover space
+		// that is too small for a group's last frame.
 		for files < 2*needed[shard]/o.JournalFileBytes+journalFilesMin {
 			files++
 		}

@@ -68,9 +68,9 @@ func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
 // FS returns the blocking view of the directory.
 func (f *Dir) FS() core.FS { return f.posix.FS() }
 
-// Driver creates a driver for the calling thread, which must be locked to its goroutine
-// (runtime.LockOSThread) and make all later calls. waker is the one on which this thread announces
-// that it is going to sleep.
+// Driver creates a driver for the calling thread. That thread must be locked to its goroutine
+// (runtime.LockOSThread) and must make all later calls to the driver. Before it sleeps, the thread
+// must announce that on the given waker.
 func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, error) {
 	bounds = bounds.withDefaults()
 	choice := f.choice

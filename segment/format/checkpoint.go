@@ -28,8 +28,9 @@ type SealedPoint struct {
 // replayed.
 const CheckpointJournal core.PartitionID = 0
 
-// JournalCheckpoint returns the journal's own entry. Its Durable field identifies the machine boot
-// during which replicated logs were written, or is 0 if none were.
+// JournalCheckpoint returns the checkpoint entry that describes the journal itself. Its Durable
+// field holds an ID of the machine boot during which replicated logs were written, or 0 if none
+// were written.
 func JournalCheckpoint(floor, boot uint64) *Checkpoint {
 	return &Checkpoint{Partition: CheckpointJournal, Commit: core.Index(floor),
 		Durable: core.Index(boot)}
@@ -43,8 +44,8 @@ const (
 	CheckpointReplicated CheckpointFlags = 1 << iota
 	// CheckpointSuspect means that the log may be missing entries that it acknowledged.
 	CheckpointSuspect
-	// CheckpointDropped voids the partition's earlier journal contents. While it is the partition's
-	// last entry, the partition's directory is void too.
+	// CheckpointDropped invalidates everything that the journal held for the partition before this
+	// entry. As long as no later entry exists for the partition, its directory is invalid too.
 	CheckpointDropped
 	// CheckpointCopied accompanies CheckpointDropped when a finished copy replaces the directory.
 	CheckpointCopied

@@ -45,9 +45,10 @@ func (c *CleanPoints) Droppable(now, retention int64) core.Offset {
 	return next
 }
 
-// Add returns the history with one more compaction. Points younger than the retention are kept at
-// least a sixth of it apart: a point too close to the second-to-last replaces the last. This may
-// keep a tombstone up to that much longer, but never drops one early.
+// Add returns the history with one more compaction. Within the tombstone retention period, points
+// are kept at least a sixth of that period apart. If the new point is too close to the
+// second-to-last one, it replaces the last one. A tombstone may therefore be kept up to a sixth
+// longer, but is never dropped early.
 func (c CleanPoints) Add(next core.Offset, now, retention int64) CleanPoints {
 	n := c.used()
 	if n > 0 {

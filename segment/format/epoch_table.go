@@ -43,8 +43,8 @@ func (t *EpochTable) Add(term core.Term, index core.Index, offset core.Offset) b
 		core.Assert(index > last.Index && offset >= last.Offset, "an epoch must not start before the previous epoch")
 	}
 	if len(t.Starts) >= EpochTableMax {
-		// The older epoch keeps its start. Offsets of the newer epoch now map to the older term, so
-		// a reader that saw the newer term has to recheck its position.
+		// Merge the two oldest epochs by removing the second. Its offsets now map to the oldest
+		// term, so a reader that saw the removed term has to recheck its position.
 		t.Starts = append(t.Starts[:1], t.Starts[2:]...)
 	}
 	t.Starts = append(t.Starts, EpochStart{Term: term, Index: index, Offset: offset})
@@ -68,10 +68,10 @@ func (t *EpochTable) TermAt(offset core.Offset) (core.Term, bool) {
 	return t.Starts[i-1].Term, true
 }
 
-// End takes the term of a reader's last record. It returns this log's greatest term at or below
-// that term, and the offset at which it ends. The newest term ends at logEnd. A reader positioned
-// beyond the returned offset has read records that this log no longer has. End returns false if the
-// log has no term that old.
+// End lets a reader check whether its log has diverged from this one. The term argument is the term
+// of the reader's last record. End returns this log's greatest term that is not above it, and the
+// offset where that term ends (logEnd for the newest term). A reader beyond that offset has read
+// records that this log no longer has. End returns false if the log has no term that old.
 func (t *EpochTable) End(term core.Term, logEnd core.Offset) (core.Term, core.Offset, bool) {
 	i := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Term > term })
 	if i == 0 {

@@ -159,10 +159,11 @@ func (k FileKind) String() string {
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
 
-// SegmentsOverlap reports whether a segment claims frames of the next one, by base index, in a way
-// that the broker never produces. Segment numbers increase with base indexes: a later segment
-// begins at an earlier index only if compaction wrote it. Any other file in between with a higher
-// number would cut off the previous segment's frames and substitute its own.
+// SegmentsOverlap reports whether two segments conflict in a way that the broker never produces.
+// The segments must be neighbors in order of base index, with a before b. Normally segment numbers
+// increase in that order, and only a segment written by compaction has a higher number than its
+// successor. Any other file with a higher number would cut off the previous segment's frames and
+// substitute its own.
 func SegmentsOverlap(a, b *FileHeader) bool {
 	return a.Segment == b.Segment || a.BaseOffset > b.BaseOffset ||
 		a.Segment > b.Segment && a.ReplacesNext == 0

@@ -46,9 +46,9 @@ type Index struct {
 	// AppendTimeLast is the newest frame's wall clock time, for retention by age. 0 means unknown.
 	AppendTimeLast int64
 
-	// CursorBytes is the space used by state frames, including the padding between each and the
-	// previous frame: a separate write is padded to the disk block size. Retention by size counts
-	// records, not consumer progress.
+	// CursorBytes is the space used by state frames, such as consumer progress. Retention by size
+	// counts only records, so it excludes this space. The padding before each state frame is
+	// included, because every write is padded to the disk block size.
 	CursorBytes int64
 
 	LastEntry int64 // position of the last entry
@@ -125,8 +125,8 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 // Find returns the entry from which to scan for the frame that contains offset: the last entry at
 // or below it. It returns false if offset precedes the segment.
 func (x *Index) Find(offset core.Offset) (IndexEntry, bool) {
-	// Entries with equal offsets are frames without a span and the frame after them. The last of
-	// these may be the data frame itself.
+	// Several entries can have the same offset, because a frame without records takes up no
+	// offsets. Take the last such entry, which may be the data frame itself.
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset })
 	if i == 0 {
 		return IndexEntry{}, false

@@ -31,9 +31,9 @@ var (
 type GroupFlags uint8
 
 const (
-	// GroupRestart marks the first group after startup. Its sequence may be any value above its
-	// Synced, which is the last group that recovery accepted. Groups between the two were truncated
-	// and must never be replayed.
+	// GroupRestart marks the first group after startup. Its Synced field is the last group that
+	// recovery accepted, and its own sequence may be any higher value. Groups with a sequence
+	// between those two were discarded and must never be replayed.
 	GroupRestart GroupFlags = 1 << iota
 	// GroupClean marks the last group of a clean shutdown. All earlier groups are synced.
 	GroupClean

@@ -57,10 +57,10 @@ type JournalScanner struct {
 	// data as synced.
 	Torn      bool
 	TornCause error
-	// Beyond counts the valid groups after the torn one. They were issued before it was known to be
-	// written, so they were never acknowledged and are dropped with it.
+	// Beyond counts the valid groups after the torn group. They were issued before the torn group's
+	// write had completed, so they were never acknowledged and are dropped too.
 	Beyond int
-	// Cut counts whole groups that a restart declared void.
+	// Cut counts complete groups that were discarded by the recovery at an earlier restart.
 	Cut int
 	// SyncedMax is the highest sequence that any valid group in the file records as synced,
 	// including groups beyond the torn end.
@@ -161,8 +161,9 @@ func (s *JournalScanner) Next() bool {
 	return true
 }
 
-// restarts reports whether a group begins a restart whose recovery accepted groups up to the last
-// one here, or fewer. The groups that it did not accept are void.
+// restarts reports whether h is the first group after a restart, and that restart's recovery
+// accepted nothing beyond the last group scanned so far. Groups that the recovery did not accept
+// are invalid.
 func (s *JournalScanner) restarts(h *GroupHeader) bool {
 	return h.Flags&GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
@@ -192,9 +193,10 @@ func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
 	return h, err
 }
 
-// resync searches the rest of the file when the next group is not where it should be. A later group
-// that records the missing one as synced indicates corruption, and a restart group indicates that
-// recovery truncated it. In both cases the scan continues there. Otherwise the log ends here.
+// resync searches the rest of the file when the next group is not where it should be. The scan
+// continues at a later group in two cases. If that group records the missing one as synced, the gap
+// is corruption. If it is the first group after a restart, an earlier recovery discarded the
+// missing one. Otherwise the log ends here.
 func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 	torn := !errors.Is(cause, errScanZeros) && !errors.Is(cause, ErrGroupStale)
 	var found GroupHeader

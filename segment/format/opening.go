@@ -7,8 +7,8 @@ import (
 )
 
 // AppendOpening appends the payload of a FrameMembership: the IDs of the epoch's voters, u32 each.
-// A restored frame, which needs core.LevelSafeguards, has the ID 0 before them. It means the log
-// may have lost committed entries just before this frame.
+// If restored is set, the ID 0 comes first. This marks a "restored frame", which means that the log
+// may have lost committed entries just before it. Restored frames need core.LevelSafeguards.
 func AppendOpening(b []byte, voters []core.NodeID, restored bool) []byte {
 	if restored {
 		b = binary.BigEndian.AppendUint32(b, 0)
@@ -19,7 +19,8 @@ func AppendOpening(b []byte, voters []core.NodeID, restored bool) []byte {
 	return b
 }
 
-// IsRestored reports whether a frame is a restored frame.
+// IsRestored reports whether a frame says that committed entries may have been lost just before it.
+// See AppendOpening.
 func IsRestored(h *FrameHeader, payload []byte) bool {
 	return h.Kind == FrameMembership && len(payload) >= 4 && binary.BigEndian.Uint32(payload) == 0
 }

@@ -308,8 +308,8 @@ func (s *Scanner) found(h FrameHeader, payload []byte) {
 	s.index, s.next, s.indexed = h.Index, h.Next(), true
 }
 
-// open starts a hole at s.At, or extends the hole that no frame has closed yet. The rejected bytes
-// reach up to end.
+// open starts a hole at s.At, or extends the current hole if no valid frame has ended it yet. The
+// end argument is the position where the invalid bytes stop.
 func (s *Scanner) open(cause error, end int64) {
 	if s.HoleOpen {
 		s.hole.End = -1
@@ -340,8 +340,8 @@ func (s *Scanner) resync(cause error, from int64) {
 			}
 		}
 		if AllZero(b) {
-			// Continue at a block that has not been read, because a block that was read counts as
-			// written.
+			// Jump to the next written range, starting after the bytes just read. Reading a
+			// preallocated block makes the file system report it as written.
 			if at += int64(len(b)); anchor < 0 {
 				at, _ = s.Window.extent(at)
 			}

@@ -167,8 +167,8 @@ func stateFileBytes(s *State) int {
 		len(s.Owner) + 4
 }
 
-// writeVerified writes and syncs a file, then reads it back and compares. room has the file's
-// length.
+// writeVerified writes and syncs a file, then reads it back and compares. The room argument is the
+// buffer for reading back, and has the file's length.
 func writeVerified(files core.FS, name string, b, room []byte) error {
 	if err := WriteFile(files, name, b, true); err != nil {
 		return err
@@ -243,10 +243,10 @@ func LoadState(files core.FS, name string, want *FileHeader, base core.Offset) (
 	return s, nil
 }
 
-// LatestValidState returns the newest valid state that usable accepts. usable reports whether the
-// state's base still exists: its segment is present, and no later generation discarded its frames.
-// bad lists the files skipped because they are corrupt. A nil state without an error means that no
-// state was ever written. ErrStateUnusable means that files exist but none is usable.
+// LatestValidState returns the newest valid state that the usable callback accepts. The callback
+// must check that the state's segment is present and that no later generation discarded its frames.
+// Corrupt files are skipped and returned in bad. A nil state without an error means that no state
+// was ever written. ErrStateUnusable means that files exist but none is usable.
 func LatestValidState(files core.FS, dir string, want *FileHeader,
 	usable func(*State) bool) (state *State, bad []StateCandidate, err error) {
 	found, err := ListStates(files, dir, want)

@@ -140,8 +140,8 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 		return
 	}
 	shown := 0
-	// last is each partition's newest frame. If a hole separates it from the partition's next
-	// frame, the frames missing between them were lost in the hole.
+	// Track each partition's newest frame. If a hole comes before the partition's next frame, any
+	// frames missing between the two were lost in that hole.
 	type point struct {
 		index  core.Index
 		next   core.Offset

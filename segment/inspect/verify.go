@@ -122,8 +122,9 @@ func (j *journalState) recordGeneration(g core.Generation, at core.Index) {
 	}
 }
 
-// validUpTo returns how much is still valid of a mark that declared an index durable in a
-// generation. A replicated log may have been truncated since.
+// validUpTo takes an index that a write mark declared durable in the given generation, and returns
+// the index up to which that still applies. The result is lower if a replicated log has been
+// truncated since.
 func (j *journalState) validUpTo(index core.Index, generation core.Generation) core.Index {
 	if j.flags&format.CheckpointReplicated != 0 {
 		for g, at := range j.starts {
@@ -586,8 +587,8 @@ type frameRun struct {
 	file        string
 }
 
-// addToRuns adds a frame to the last run or starts a new run. The frame covers the indexes from
-// first up to its own. In compacted segments, this includes earlier frames that were emptied.
+// addToRuns adds a frame to the last run or starts a new run. The frame covers the indexes [first,
+// h.Index]. In a compacted segment, that range includes earlier frames that compaction emptied.
 func addToRuns(runs []frameRun, h *format.FrameHeader, first core.Index, file string) []frameRun {
 	if n := len(runs); n > 0 {
 		r := &runs[n-1]

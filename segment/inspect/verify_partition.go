@@ -397,8 +397,8 @@ func (p *partitionVerifier) isTorn(h *format.Hole) bool {
 	return true
 }
 
-// coveredUpTo returns the index up to which the frames from the given one onward exist elsewhere:
-// in the journal, or in a later segment that was written instead.
+// coveredUpTo returns the end of the range of frames, starting at index, that also exist elsewhere:
+// in the journal, or in a later segment to which they were rewritten.
 func (p *partitionVerifier) coveredUpTo(index core.Index) core.Index {
 	next := index
 	for _, runs := range [][]frameRun{p.journaled.runs, p.runs} {
@@ -467,7 +467,8 @@ func (p *partitionVerifier) checkRuns() {
 // them.
 func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Offset, file string) {
 	if end >= 0 && end <= p.journaled.logStart {
-		// Segments before the log start are removed concurrently, and the process exited partway.
+		// This gap is harmless. Segments before the log start are removed concurrently, in no fixed
+		// order, and the process exited partway.
 		return
 	}
 	for i := range p.segments {
@@ -478,8 +479,8 @@ func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Off
 			}
 		}
 	}
-	// This frame survived and was written after a lost synced group, so the data missing before it
-	// was durable too.
+	// If the journal lost a synced group and a frame written after that group survived, the entries
+	// missing before the frame had been durable too.
 	lost := p.corruptJournal[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,

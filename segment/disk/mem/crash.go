@@ -71,8 +71,9 @@ func (s *FS) Kill(seed uint64) *FS {
 	return c.FS
 }
 
-// chooser makes random decisions. The odds are also random, chosen once per crash: with even odds
-// for every sector, states that are almost entirely lost or kept would never occur.
+// chooser randomly decides what survives a crash. The probability of survival is itself chosen at
+// random, once per crash. With a fixed 50% for every sector, no crash would ever lose or keep
+// almost everything.
 type chooser struct {
 	random *rand.Rand
 	odds   float64

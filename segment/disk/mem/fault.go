@@ -127,7 +127,8 @@ func (f *Fault) hit(kind core.DiskOpKind, path string) bool {
 	return true
 }
 
-// fail is match for operations that can only fail.
+// fail returns the injected error for an operation, if any. It is used instead of match for
+// operations whose only possible fault is an error.
 func (s *FS) fail(kind core.DiskOpKind, path string) error {
 	return s.match(kind, path).failure()
 }

@@ -30,9 +30,9 @@ type fileData struct {
 	unsynced     map[int64][]page
 	sizeUnsynced []int64 // sizes since the last sync, oldest first
 
-	// dropped are the unsynced pages that a failed sync dropped, so that the next sync skips them.
-	// The kernel marks such pages clean and still serves them to readers. A program that retries
-	// the sync and trusts the result loses them in a crash.
+	// The dropped set holds the unsynced pages that a failed sync gave up on, so that the next sync
+	// skips them. This mimics the kernel, which marks such pages clean and still serves them to
+	// readers. A program that retries the sync and trusts the result loses those pages in a crash.
 	dropped map[int64]bool
 }
 

@@ -165,8 +165,9 @@ func (f *Dir) removeAll(path string) error {
 	if err != nil {
 		return err
 	}
-	// Remove each file individually, then the rest: directories, files that could not be removed,
-	// and a symbolic link, which a walk would follow.
+	// Unlink the regular files one by one, so that their space is freed gradually. RemoveAll then
+	// removes the directories and any files that could not be unlinked. If path is a symbolic link,
+	// skip the walk, which would follow the link.
 	if info, err := f.root.Lstat(path); err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 		return f.root.RemoveAll(path)
 	}

@@ -52,8 +52,8 @@ type completion struct {
 
 var _ core.DiskDriver = (*Driver)(nil)
 
-// NewDriver starts the workers. waker is the one on which the loop that calls Park announces that
-// it is going to sleep.
+// NewDriver starts the workers. Before it sleeps, the loop that calls Park must announce that on
+// the given waker.
 func NewDriver(folder *Dir, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")

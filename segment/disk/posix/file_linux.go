@@ -106,8 +106,9 @@ func (f *File) Extent(position int64) (start, end int64, err error) {
 	return start, end, err
 }
 
-// disableReadahead disables kernel readahead. Users of the blocking view read large pieces and know
-// where a file ends. Preallocated zeros that were read ahead would count as written from then on.
+// disableReadahead disables kernel readahead. Callers of FS don't need it: they read large pieces
+// and know where a file ends. It also does harm: once preallocated zeros have been read ahead,
+// Extent reports them as written data.
 func disableReadahead(file *File) { _ = unix.Fadvise(file.fd, 0, 0, unix.FADV_RANDOM) }
 
 // blockUnit returns the unit of Statfs block counts. Bsize is the preferred I/O size, which is

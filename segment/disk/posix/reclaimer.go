@@ -79,8 +79,9 @@ func (r *reclaimer) enqueue(file *File) bool {
 	return true
 }
 
-// reclaimTimeFor returns less than reclaimTime if the backlog exceeds the free space. With
-// retention, that much time's worth of writes is always waiting, which would fill a small disk.
+// reclaimTimeFor returns the time allowed for freeing a backlog of removed files. That is
+// reclaimTime, or less if the backlog exceeds the free space. Retention removes data as fast as it
+// is written, so the backlog always holds that period's writes, which could fill a small disk.
 func reclaimTimeFor(bytes, free int64) time.Duration {
 	if free >= bytes {
 		return reclaimTime
@@ -115,8 +116,9 @@ func (r *reclaimer) run() {
 	}
 }
 
-// stepAfter returns the step size that maintains the rate after a slow step. On a saturated disk
-// each step waits for the writes, and retention has to keep up with them.
+// stepAfter returns how many bytes the next step should free. A slow step is followed by a larger
+// one, to maintain the rate. On a saturated disk every step waits for other writes, but space must
+// still be freed as fast as those writes use it.
 func stepAfter(took, planned time.Duration) int64 {
 	return reclaimStepBytes * min(1+int64(took/planned), reclaimStepsMax)
 }

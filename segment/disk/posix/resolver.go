@@ -8,7 +8,8 @@ import (
 // resolver performs the path operations that are frequent under load. Its paths are already
 // validated. It must not follow a symbolic link out of the data directory.
 type resolver interface {
-	// open returns a descriptor, and its owner when that is not the caller.
+	// open returns a file descriptor. If owner is not nil, the descriptor belongs to that os.File
+	// and not to the caller.
 	open(path string, flag int) (fd int, owner *os.File, err error)
 	remove(path string) error
 	rename(path, pathNew string) error

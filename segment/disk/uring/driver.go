@@ -61,8 +61,9 @@ type Driver struct {
 
 var _ core.DiskDriver = (*Driver)(nil)
 
-// New creates a driver for the calling thread, which must be locked to its goroutine and make all
-// later calls. waker is the one on which the thread announces that it is going to sleep.
+// New creates a driver for the calling thread. That thread must be locked to its goroutine and must
+// make all later calls to the driver. Before it sleeps, the thread must announce that on the given
+// waker.
 func New(folder *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")

@@ -16,7 +16,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/blocking"
 )
 
-// longWaitNanos is longer than a recently active shard parks.
+// longWaitNanos is the timeout above which a wait uses blocking.Syscall6. A recently active shard
+// sleeps for less than this.
 const longWaitNanos = 5e6
 
 type (

@@ -15,8 +15,8 @@ import (
 // triesMax limits the retries after EAGAIN, EINTR or a zero-byte write before an operation fails.
 const triesMax = 1000
 
-// linkable operations can share a run. A read gets its own run, because a short read would break
-// the link.
+// linkable reports whether operations of this kind can be linked into one run. A read gets its own
+// run, because a short read would break the link.
 func linkable(kind core.DiskOpKind) bool { return kind == core.DiskWrite || kind == core.DiskSync }
 
 // start starts the run at the beginning of a chain.
