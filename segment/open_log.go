@@ -197,8 +197,8 @@ func (r *recovery) reconcile() error {
 		r.requestFirstState)
 }
 
-// complete finishes recovery. The accepted frames must be fsynced first, because it may write after
-// them and counts them as durable.
+// complete finishes recovery. The caller must already have fsynced the accepted frames, because
+// this step treats them as durable and may write after them.
 func (r *recovery) complete() error { return runSteps(r.loadTail, r.flushHeld, r.finish) }
 
 func runSteps(steps ...func() error) error {
