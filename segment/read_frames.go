@@ -61,7 +61,8 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	}
 }
 
-// knowsTermBefore reports whether the epoch table is exact from index-1 onward.
+// knowsTermBefore reports whether the epoch table has the exact term of every entry from index-1
+// onward.
 func (l *Log) knowsTermBefore(index core.Index) bool {
 	starts := l.epochs.Starts
 	if len(starts) == format.EpochTableMax {
@@ -114,7 +115,8 @@ func (l *Log) segmentFrom(index core.Index) *segment {
 
 func (r *frameRead) fromDisk() {
 	g := r.log.segmentFrom(r.next)
-	// A compacted frame would give the follower a different state than the original did.
+	// Compacted segments are not served this way, because replaying a compacted frame would give
+	// the follower a different state than replaying the original.
 	if g == nil || g.header.BaseIndex > r.next || g.header.ReplacesNext != 0 {
 		r.finish(ErrFramesUnavailable)
 		return

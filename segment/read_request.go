@@ -52,7 +52,7 @@ type Read struct {
 	// FirstAppendTime is the first batch's append time in Unix nanoseconds, or 0 if there is no
 	// batch.
 	FirstAppendTime int64
-	// Expired is the offset before which the batches are older than the log's TTL.
+	// Expired is the offset below which every batch of the result is older than the log's TTL.
 	Expired core.Offset
 	// Filtered is how many of Records the owner has filtered out.
 	Filtered int

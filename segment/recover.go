@@ -70,7 +70,8 @@ type recovery struct {
 	hasTornTail   map[*segment]bool  // segments with bytes after their last frame
 	scanned       map[*segment]int64 // end of each segment's last frame; zeros or a tail follow
 	unreadableErr error              // the error for unreadable blocks in a segment
-	// Frames below unreadableTo may be in unreadable blocks after a segment's last frame.
+	// If unreadable blocks follow a segment's last frame, they may hold frames with an index below
+	// unreadableTo.
 	unreadableTo core.Index
 	excerpts     []byte // backing storage for the frames' excerpts
 	accepted     []recoveredFrame
@@ -80,8 +81,8 @@ type recovery struct {
 	headersWritten int   // corrupt segment headers that were rewritten
 }
 
-// excerptBytesMax limits the excerpts that a scan keeps per log, because many logs are opened at
-// once. Frames beyond the limit are read a second time.
+// excerptBytesMax limits the memory per log for excerpts, the parts of scanned frames that replay
+// needs. Many logs are opened at once. Frames beyond the limit are read a second time.
 const excerptBytesMax = 1 << 20
 
 // listSegments finds and sorts the log's segments, and removes unfinished files. It fails if a
@@ -120,9 +121,9 @@ func (r *recovery) listSegments() error {
 		}
 	}
 	if !s.replay.Clean && len(l.segments) > 0 {
-		// The process may have crashed between a rename and the directory fsync. Losing that name
-		// later would also lose the data sealed in the file from now on, whose other copies get
-		// freed.
+		// The process may have crashed between renaming a segment file and fsyncing the directory.
+		// A power loss could then undo the rename. That would also lose the data that is fsynced to
+		// the file from now on, because the other copies of that data get freed.
 		if err := s.ports.FS.SyncDir(dir); err != nil {
 			return err
 		}
@@ -354,7 +355,7 @@ func (r *recovery) recordDurable(index core.Index, next core.Offset, generation 
 	}
 }
 
-// scanSegments reads the frames after the state's point.
+// scanSegments reads the frames that follow the position recorded in the state file.
 func (r *recovery) scanSegments() error {
 	l := r.log
 	p := r.journal

@@ -61,7 +61,8 @@ func (r *recovery) findEnds() *segmentEnds {
 	return e
 }
 
-// endBeforeHole ends the last segment before the frame that it lost. loadTail rewrites the rest.
+// endBeforeHole ends the last segment before the first frame that is missing from it (see
+// findHole). loadTail rewrites the frames from there on.
 func (r *recovery) endBeforeHole(e *segmentEnds) {
 	g := r.log.active()
 	e.position[g], e.newest[g] = format.FileHeaderBytes, 0
@@ -182,8 +183,9 @@ func (r *recovery) sealSegments(e *segmentEnds) error {
 	return nil
 }
 
-// findHole returns the first accepted frame that only the journal has although the last segment has
-// later ones, or -1. Such holes occur because unsynced writes survive a power loss in any order.
+// findHole looks for a hole in the last segment: an accepted frame that is only in the journal,
+// although the segment has later frames. It returns the first such frame's position in r.accepted,
+// or -1. Holes occur because a power loss may keep a later unsynced write and lose an earlier one.
 func (r *recovery) findHole() int {
 	g := r.log.active()
 	if g == nil {

@@ -23,9 +23,9 @@ func (r *recovery) finishDirChange() error {
 	return nil
 }
 
-// keepsLostEnd reports whether durable entries missing from the log's end are kept as a corrupt
-// range, so that their offsets are not reused. That applies if no other replica can restore them
-// and an intact entry precedes them to supply the term.
+// keepsLostEnd reports whether durable entries that are missing from the log's end are kept as a
+// corrupt range, so that their offsets are not reused. This has two conditions: no other replica
+// can restore the entries, and an intact entry precedes them. That entry supplies their term.
 func (r *recovery) keepsLostEnd() bool {
 	return r.log.options.OnlyReplica && (r.log.index > 0 || len(r.accepted) > 0)
 }
@@ -138,7 +138,8 @@ func (r *recovery) finishReplica() error {
 		s.logs.checkpointFirst(l, nil)
 		return nil
 	}
-	// Keep the held files until the journal has the promise again.
+	// Remove the log's files from format.HeldDir only after a checkpoint has put the replica's
+	// Promise (its epoch and leader) back in the journal.
 	remove := &removeFilesJob{environment: s.environment, dir: format.HeldDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)

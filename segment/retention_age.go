@@ -13,8 +13,9 @@ import (
 const expiryScansMax = 4
 
 // startWithinSegment refines the log start inside a segment. It returns the offset of the first
-// unexpired frame that, if before is nonzero, is also at or after that file position in segment
-// first. Frames on disk are searched by a worker, and a later call uses the result.
+// unexpired frame. A nonzero before argument is a file position in l.segments[first], and frames
+// that start earlier are skipped too. Frames on disk are searched by a worker, and a later call
+// uses the result.
 func (s *retention) startWithinSegment(l *Log, start core.Offset, first int, before int64) core.Offset {
 	ageMax, a := l.options.RetentionNanos, &l.retention.expiry
 	if ageMax < 0 && before == 0 || start >= l.end {
@@ -114,7 +115,8 @@ type expiryScan struct {
 	from      int64 // frames before this position are known to be removable
 	before    int64
 	hold      core.Offset // frames past this offset are not removed by age
-	// Everything before start is known to be removable. -1 asks only for the segment's age.
+	// Records below this offset are known to be removable. If it is -1, the scan only finds the
+	// segment's age.
 	start core.Offset
 	clock core.SteadyClock
 	mono  int64

@@ -322,7 +322,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		if c.recordHarmlessCorruption(l, g.stem()+format.StateExtension, 0, j.StateErr, msgCorruptState) {
 			c.stats.ScrubStates++
 		}
-		// Retention must not rely on this state file, and a new one is needed.
+		// Retention must not rely on the corrupt state file, so schedule a new one.
 		g.statePoint, g.stateVerified = 0, false
 		l.states.bytes = max(l.states.bytes, c.options.StateBytes)
 		c.logs.activate(l)

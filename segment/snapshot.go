@@ -9,9 +9,9 @@ type snapshots struct {
 	tails  *tails
 }
 
-// take asks the owner for its state at the log's end. It becomes a .state
-// file once the segment holds that point durably. If the log has an applier, the owner is asked
-// when that point is applied.
+// take asks the owner for a snapshot of its state at the log's end. The snapshot is written to a
+// .state file once the segment is durable up to that point. If the log has an applier, the request
+// to the owner is delayed until that point is applied.
 func (s *snapshots) take(l *Log) {
 	c := l.chunks.last()
 	if c == nil || l.states.busy || l.state != logServing || l.opening != 0 || l.openNeeded ||

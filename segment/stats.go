@@ -68,7 +68,7 @@ type Stats struct {
 	ScrubLeft  int64 `metric:"pulsemq_scrub_left_bytes Bytes left to read in the current scrubber pass."`
 }
 
-// WriteAmplification is how many bytes reached the disk per byte of batch.
+// WriteAmplification returns the bytes written to disk, divided by the bytes of appended batches.
 func (s *Stats) WriteAmplification() float64 {
 	if s.AppendBytes == 0 {
 		return 0

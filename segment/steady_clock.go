@@ -23,8 +23,8 @@ type clockMonitor struct {
 	saveAt               int64 // monotonic time of the next write
 }
 
-// start initializes the store's steady time, and logs a warning if the wall clock moved during the
-// downtime by an amount that ages will not count.
+// start initializes the store's steady time, which is used to compute the age of data. It logs a
+// warning if the wall clock moved while the broker was down and ages will not include that time.
 func (s *clockMonitor) start() {
 	var gap, counted int64
 	s.steady, gap, counted = s.dataDir.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)

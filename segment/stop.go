@@ -81,8 +81,8 @@ var errStopNoRoom = fmt.Errorf("the journal is full and the broker is shutting d
 func (s *Store) fillFinalGroup(g *journalGroup) {
 	g.final, g.sync = true, true
 	if len(s.failedToOpen) == 0 && !s.stopUnclean {
-		// A log that could not be opened still needs recovery under a new term, so there is no
-		// clean mark in that case.
+		// The clean mark is set only if every log was opened. A log that failed to open still needs
+		// recovery under a new term.
 		g.flags = format.GroupClean
 	}
 	var entries []byte
@@ -112,8 +112,9 @@ func (s *Store) stopLog(l *Log) bool {
 		return false
 	}
 	if l.pending.count > 0 {
-		// Frames that wait after a disk failure get one more try. They are either stored, or rolled
-		// back and failed, because the clean mark guarantees that no offset is in doubt.
+		// Frames that are waiting for a retry after a disk failure get one more try. The clean mark
+		// guarantees that no offset is in doubt, so each frame must be either stored or rolled back
+		// with an error.
 		if l.writing.retryAt > 0 {
 			l.writing.retryAt = 0
 			s.logs.kick(l)

@@ -86,7 +86,7 @@ func (s *tails) closeChunk(c *chunk) {
 		s.cache.add(c, int64(len(c.slab.Bytes)))
 	} else {
 		l.tail.at = end
-		// These bytes are charged to the chunk from now on.
+		// In the cache budget, move these bytes from the log's tail to the chunk.
 		s.cache.chargeTail(l, -min(int64(end-c.start), l.tail.charged))
 		s.cache.add(c, int64(end-c.start))
 	}

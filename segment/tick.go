@@ -6,8 +6,9 @@ const (
 	// tickFlushesMax limits how many idle logs one Tick flushes to their segments.
 	tickFlushesMax = 8
 
-	// After quietNanos without activity, only age-based work remains. Tick then visits one log per
-	// quietVisitNanos, however often pings wake the shard, but at least quietLogsMin per call.
+	// After quietNanos without activity, only age-based work remains, so Tick slows down. It visits
+	// one log per quietVisitNanos, even if pings wake the shard more often. Each call still visits
+	// at least quietLogsMin logs.
 	quietNanos      = 2e9
 	quietVisitNanos = 1e9 / tickLogsMax
 	quietLogsMin    = 4

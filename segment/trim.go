@@ -64,7 +64,7 @@ func (s *Store) applyRetention(l *Log) {
 
 // rollForCompaction rolls the segments of an idle log that has a compaction deadline, so that its
 // last records become compactable. A segment rolls only when a frame is written, so the leader
-// repeats the log start, which also reaches the followers.
+// appends a control frame that repeats the current log start. The followers get that frame too.
 func (s *Store) rollForCompaction(l *Log) {
 	g, r := l.active(), &l.retention
 	if r.forcedEnd != l.end {

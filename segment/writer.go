@@ -70,8 +70,8 @@ type writer struct {
 	allocated int64              // end of the preallocated space after the chain completes
 }
 
-// start visits each kicked log once. A log that finds the disk queue full kicks itself for the next
-// turn, because the queue cannot drain during this one.
+// start visits each log that logLists.kick has scheduled, once. A log that finds the disk queue
+// full is scheduled again for the next turn, because the queue cannot drain during this turn.
 func (s *writers) start() {
 	kicked := len(s.logs.kicked)
 	for l := s.pacer.next(); l != nil; l = s.pacer.next() {
@@ -334,9 +334,9 @@ func (s *writers) writeChunks(w *writer) {
 	s.submitChain(w)
 }
 
-// defersSync reports whether a log in a burst defers its fsync to one of the chains that must
-// follow. The cache requests fsyncs constantly during a burst, and they would take most of the
-// disk's time.
+// defersSync reports whether a log postpones its fsync to a later chain of writes. It does so
+// during a burst, when appends outpace the disk and more chains are certain to follow. The cache
+// requests fsyncs constantly during a burst, and those fsyncs would take most of the disk's time.
 func (s *writers) defersSync(l *Log) bool {
 	share := s.options.CacheBytes / 4 / int64(max(len(s.logs.unsynced), 1))
 	return s.diskLagging(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)

@@ -80,8 +80,8 @@ func (p *delayer) throttle() int64 {
 
 // delay adds a batch to the end of the queue.
 func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
-	// No flow-control window limits this sender, so it could use up the slabs that all topics
-	// share.
+	// No flow-control window limits a producer that wants no response, so its delayed batches could
+	// use up the memory that all topics share.
 	if r.Acks == acksNone && r.Slab.Scarce() {
 		return errOverloadedDelay
 	}

@@ -187,7 +187,8 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		return
 	}
 	if r.Next > p.HighWatermark() {
-		// The durability was raised during the read: wait for the records to reach it.
+		// The topic's durability setting was raised during the read, which moved the high watermark
+		// back. Wait until the records are visible again.
 		r.Release()
 		f.releaseMemory()
 		f.enqueue()

@@ -26,8 +26,9 @@ func (f *fetch) waitFor(found int) {
 	}
 	f.wakeBytes = 0
 	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden {
-		// Bytes that are appended but not yet visible count as new, since found excludes them. The
-		// number of acked bytes hidden by a raised durability is unknown.
+		// Bytes that are appended but not yet visible count as new, because the found argument
+		// excludes them. This calculation is skipped while a raised durability setting hides acked
+		// records, because their size is unknown.
 		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
 	}
 	f.waiterIndex = len(p.waiters)
@@ -71,8 +72,8 @@ func (p *fetches) wake() bool {
 	return true
 }
 
-// configured handles a raised durability, which moves the high watermark back to the fsynced
-// offset. Waiting fetches are woken when it advances again.
+// configured handles an increase of the topic's durability setting, which moves the high watermark
+// back to the fsynced offset. Waiting fetches are woken when the high watermark advances again.
 func (p *fetches) configured() {
 	if visible := p.HighWatermark(); visible < p.visible {
 		p.visible, p.hidden = visible, max(p.visible, p.hidden)

@@ -77,8 +77,9 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	return false, checkKeys(&p.Shard.Records, batch, core.DecompressedBytesMax)
 }
 
-// repairsTime reports whether a compressed batch gets its max timestamp from its records. That
-// takes a decompression, which is saved if the client is trusted and the header is plausible.
+// repairsTime reports whether a compressed batch's max timestamp is recomputed from its records.
+// That requires decompressing the batch, so it is skipped if the client is trusted and the header
+// is plausible.
 func (p *inspector) repairsTime(r *mail.Request) bool {
 	return r.RepairTime && (!r.TrustTime || !plausibleTime(requestBatch(r)) ||
 		p.Topic.Config.CompressionValidate)

@@ -37,8 +37,9 @@ type messageIDs struct {
 	partition *port.Partition
 	budget    *idBudget
 	table     *dedup.Table
-	// shared is set in the committed state of a single broker once it serves. The serving copy then
-	// adds IDs to the same table, and those below AttributesEnd are the committed ones.
+	// On a single broker, the committed state and the copy that serves requests use one table. The
+	// shared field is set in the committed state once that copy exists. The copy adds IDs to the
+	// table, and only those below AttributesEnd are committed.
 	shared  bool
 	records *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
 }
@@ -84,8 +85,8 @@ func (d *messageIDs) copies() int {
 	return 1
 }
 
-// append is like Replica.Append, but drops duplicates and returns them. Their originals precede the
-// batch, so its acknowledgment covers them.
+// append is like Replica.Append, but drops duplicate messages and returns them. The originals are
+// earlier in the log, so acknowledging this batch also confirms that they are stored.
 func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	[]proto.DuplicateRecord, error) {
 	p := d.partition
@@ -190,8 +191,8 @@ func (d *messageIDs) Start() {}
 // Stop does nothing, because no request waits for the table.
 func (d *messageIDs) Stop(*proto.Error) {}
 
-// AppendState appends the offset after the last batch with attributes (i64), then the table. It is
-// the last section, and uses the space that the sections in b have left.
+// AppendState appends the offset after the last batch with attributes (i64), then the table. This
+// is the last section of the state, so it may use all the space left by the sections already in b.
 func (d *messageIDs) AppendState(b []byte) []byte {
 	if d.partition.AttributesEnd == 0 {
 		return b

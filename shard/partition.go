@@ -121,7 +121,7 @@ func (p *partition) deletedError() *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
 
-// retire stops serving permanently. Waiting and later requests fail with why.
+// retire stops serving permanently. Waiting and later requests fail with the given error.
 func (p *partition) retire(why *proto.Error) {
 	p.Retired, p.RetiredErr = true, why
 	p.acker.failAcks(why)

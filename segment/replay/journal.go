@@ -567,9 +567,9 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 	p.Checkpoint.Durable = max(p.ValidUpTo(old.Durable, old.Generation), c.Durable)
 }
 
-// KeepSynced records in the checkpoint that the frames a corrupt journal had synced are durable.
-// The journal that the frames move to is intact, so it would not otherwise show that an earlier
-// missing frame was lost, and the log would be truncated there.
+// KeepSynced raises the checkpoint's durable index to cover the frames that a corrupt journal had
+// fsynced. Those frames are moving to an intact journal. Without the checkpoint, a gap before them
+// would look like an unfinished write instead of lost data, and the log would be truncated there.
 func (p *Partition) KeepSynced(id core.PartitionID) {
 	p.Checkpoint.Durable = p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation)
 	for i := range p.Frames {

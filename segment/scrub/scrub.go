@@ -191,9 +191,9 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	case s.Err() != nil && errors.Is(s.Err(), format.ErrFrameUnknown):
 		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
 	case j.Next.Index < j.End.Index || s.Torn && s.Tail.Start < format.AlignUp(j.Next.Position):
-		// Nothing valid follows, but either the segment was sealed at a later position or this is
-		// the last write's padding. Any bytes after that were left by a failed write, and the
-		// segment was ended before them.
+		// No valid frame follows, and data is corrupt for one of two reasons: the segment was
+		// sealed at a later position, or the last write's padding has bad bytes. Bytes after the
+		// padding don't count. A failed write left them, and the segment was ended before them.
 		h := s.Tail
 		if !s.Torn {
 			h = format.Hole{Start: format.AlignUp(j.Next.Position),

@@ -72,7 +72,8 @@ func (d *Writer) stem(g *Segment) string {
 
 func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted bool) error {
 	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
-		// Since the last piece, the source has merged this frame with frames already received.
+		// Since the last piece, compaction at the source has merged this frame with frames that
+		// were already received. Keep only the offsets that are new.
 		h.BaseOffset, h.Span = d.Next.Offset, uint32(h.Next()-d.Next.Offset)
 	}
 	if d.Next.Index == 0 || h.Partition != d.Header.Partition || !format.FrameIndexed(h.Kind) ||

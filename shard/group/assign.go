@@ -165,8 +165,8 @@ func (g *Group) startMoves(now int64) {
 			m.RebalanceDeadline = now + m.RebalanceTimeout
 			m.Version = g.Epoch
 		case revoking[m]:
-			// The revoked set may have changed, so applying the older version no longer confirms
-			// it.
+			// The set of revoked partitions may have changed. Issue a new version, because
+			// confirming the old one would not prove that the member has released them.
 			m.Version = g.Epoch
 		case m.RebalanceDeadline != 0:
 			// The revocation was canceled, but the member may have released the partitions already.

@@ -14,14 +14,15 @@ import (
 // same name is unaffected, because its epochs are higher than those of all earlier groups.
 
 const (
-	// claimChecksMax limits a shard's claim checks in flight.
+	// claimChecksMax limits a shard's claimCheck requests in flight.
 	claimChecksMax = 64
 
-	// claimsMax limits the claims waiting for a check. Beyond it, takeovers are rejected.
+	// claimsMax limits the claims that are waiting for a claimCheck. At the limit, requests to take
+	// over a partition are rejected.
 	claimsMax = 16_384
 )
 
-// claim is a group that owns partitions of this shard under an epoch.
+// claim records that a group took ownership of partitions on this shard, and under which epoch.
 type claim struct {
 	group string
 	epoch int64
@@ -36,7 +37,8 @@ type claimCheck struct {
 
 var claimChecks = port.NewPool[claimCheck]()
 
-// claimed records a takeover. Consecutive takeovers by one group are merged into one claim.
+// claimed queues a claim after a group has taken over a partition. Consecutive takeovers by one
+// group are merged into one claim.
 func (m *Shard) claimed(e *cursor.Entry) {
 	if n := m.claims.Len(); n > 0 && m.claims.At(n-1).group == e.Group {
 		last := m.claims.At(n - 1)
@@ -69,7 +71,8 @@ func (m *Shard) CheckClaims() {
 	}
 }
 
-// Answered deletes the claim's state if its group does not exist.
+// Answered handles the coordinator's response. If the group does not exist, it deletes the group's
+// state from this shard's partitions.
 func (c *claimCheck) Answered(answer *mail.Message) {
 	m, of := c.shard, c.claim
 	*c = claimCheck{}

@@ -109,7 +109,8 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 	g.putClassic(m, old)
 	if old != nil && old.ID != m.ID && c.phase == classicStable && g.electProtocol() == c.protocol {
 		// A static member has returned, and no rebalance is needed. If it is the leader, it must
-		// not assign. Clients without SkipAssignment are told that another member leads.
+		// not compute new assignments. A client that does not support SkipAssignment is told that
+		// another member is the leader.
 		response := g.joinResponse(m)
 		if response.SkipAssignment = m.ID == c.leader; response.SkipAssignment && b.Version < 9 {
 			response.LeaderID, response.Members = old.ID, nil

@@ -29,8 +29,8 @@ func (c *Coordinator) Start() {
 	c.armSweep()
 }
 
-// Restored moves all epochs past those of a lost history, which partitions remember as owner
-// epochs.
+// Restored is called when the log may have lost committed entries. It raises all epochs above any
+// that those entries issued, because partitions may still store such epochs for their owners.
 func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
 	c.epochFloor = max(c.epochFloor, first)

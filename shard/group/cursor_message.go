@@ -14,7 +14,8 @@ import (
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
 
-// lastEpochOfQueues marks an offset that is set for a queue group, which has no last epoch.
+// lastEpochOfQueues is sent in place of the last epoch when setting a queue group's offset. Queue
+// groups have no last epoch.
 const lastEpochOfQueues = -2
 
 func appendOffset(offset int64, lastEpoch int32, metadata string) []byte {
@@ -85,9 +86,9 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 	}
 }
 
-// unchanged reports whether an entry can be skipped, because idle consumers commit the same offsets
-// every few seconds. One is still written occasionally, since a recent commit keeps the group from
-// expiring.
+// unchanged reports whether a commit repeats the stored one and need not be written. Idle consumers
+// commit the same offsets every few seconds. A repeat is still written occasionally, because a
+// recent commit keeps the group from expiring.
 func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 	m := cs.Groups
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
@@ -105,7 +106,8 @@ type offsetWrite struct {
 	requestID uint64
 }
 
-// Written responds to the coordinator. A stale entry whose epoch owns the partition is a retry.
+// Written responds to the coordinator. If the entry is stale but has the current owner's epoch, it
+// is a retry and counts as a success.
 func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 	if outcome == cursor.Done {
 		w.cursors.Groups.Counts.Commits++

@@ -156,7 +156,8 @@ func (cs *Cursors) Receive(request mail.Request) {
 	if e.Kind == cursor.Commit && known.Covers(&e) &&
 		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Durable()) {
 		m.Counts.Commits++
-		// Also a retry. If the topic was raised to sync, this path requires a durable table.
+		// This is also a retry. If the topic's durability was raised to sync, the earlier commit
+		// may not be fsynced yet, which is why the condition checks Durable.
 		cs.answer(r, c.Group, nil)
 		return
 	}
@@ -246,8 +247,9 @@ func (cs *Cursors) flush() bool {
 		// A new owner starts reading after the response, so ownership must survive a power loss.
 		sync = sync || e.Kind != cursor.Commit
 	}
-	// The journal runs one fsync at a time. Queue entries that arrive meanwhile can wait for it and
-	// still make the next fsync, in one frame instead of one per turn.
+	// The journal runs one fsync at a time. Queue entries that arrive during an fsync are held
+	// until it ends. They are still in time for the next fsync, and need one frame instead of one
+	// per turn.
 	if n == len(cs.pending) && (n > 0 || cs.queueFrames == 0) {
 		before := len(payload)
 		if cs.Queues != nil {

@@ -26,7 +26,8 @@ type deletion struct {
 	coordinator *Coordinator
 	name        string
 	request     *mail.Request // the DELETE_GROUP; nil if the group expired
-	// steady time in milliseconds; a later commit keeps the group, unless certain is set
+	// Unless the certain field is set, a commit after this time (steady milliseconds) cancels the
+	// deletion.
 	before  int64
 	certain bool
 
@@ -129,8 +130,8 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 	m.AnswerRPC(r.From, r.RequestID, answer)
 }
 
-// needsProgress reports whether forgetting a queue group would run its finished jobs again, or let
-// retention delete its unfinished ones, including those that have yet to arrive.
+// needsProgress reports whether a queue group's state must be kept. Without that state, finished
+// jobs could run again, or retention could delete unfinished jobs, including future ones.
 func (cs *Cursors) needsProgress(group string, committed int64) bool {
 	reached := committed
 	for _, w := range cs.Table.Windows(group) {

@@ -59,8 +59,8 @@ func (c *Coordinator) schedule(e *groupState) {
 	}
 }
 
-// pauseNanos is how late a deadline may be noticed and still count. A longer delay means that this
-// process was paused and could not receive heartbeats.
+// pauseNanos is how late a member's timer may fire and still remove the member. A longer delay
+// means that this process was paused and could not receive heartbeats.
 const pauseNanos = int64(time.Second)
 
 // Expire removes members that timed out.

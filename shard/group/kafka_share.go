@@ -79,8 +79,8 @@ func (q *shareGroupRPC) Expire() {
 	q.shard.Refuse(&q.request, port.ErrTimedOutRequest)
 }
 
-// ShareGroup handles mail.MessageShareGroup. A change gets its response when the request is retried
-// after the change is durable.
+// ShareGroup handles mail.MessageShareGroup. A request that changes the settings gets no response
+// until the change is durable. The sender keeps retrying, and a later retry gets the response.
 func (c *Coordinator) ShareGroup(r *mail.Message) {
 	change, member := parseShareSettings(r.Body)
 	answer := mail.Message{Owner: -1}

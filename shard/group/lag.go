@@ -11,8 +11,8 @@ import (
 )
 
 // Group metrics are computed alongside the shard's other work, so their cost is bounded. A pass
-// scans the committed offsets in steps. It reports the first groups by name individually, and sums
-// the others.
+// scans the committed offsets in steps. The groups whose names sort first are reported
+// individually, and the rest are reported as one sum.
 
 // Lag is how far a group is behind in the partitions of a shard.
 type Lag struct {
@@ -32,8 +32,8 @@ func (g *Lag) Add(o *Lag) {
 }
 
 const (
-	// reportedGroupsMax limits the groups that a snapshot reports individually. They are the first
-	// by name, so the set is stable.
+	// reportedGroupsMax limits the groups that a snapshot reports individually. The groups whose
+	// names sort first are chosen, so the set is stable.
 	reportedGroupsMax = 1_000
 
 	// readersMax limits the reported pairs of group and topic.
@@ -116,7 +116,8 @@ func (l *lagPass) step(entries int) {
 	m.Wheel.Arm(&l.timer, l, m.Now+lagStepNanos)
 }
 
-// dropped keeps the pass where it is when a partition is taken off the list.
+// dropped adjusts the pass's position after the partition at index is removed from
+// Shard.cursorPartitions.
 func (l *lagPass) dropped(index int) {
 	switch {
 	case index < l.next:

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// lagLookupsMax limits the in-memory records whose age one pass checks. lagReadBytesMax limits
-	// its disk reads, except for the last, which may open a large segment without an index.
-	// lagReadingMax limits concurrent reads.
+	// lagLookupsMax limits how many in-memory records one pass looks up to find their age.
+	// lagReadBytesMax limits the bytes that a pass reads from disk. The last read may exceed it,
+	// for example in a large segment without an index. lagReadingMax limits concurrent reads.
 	lagLookupsMax   = 1_000
 	lagReadBytesMax = 32 << 20
 	lagReadingMax   = 4
 )
 
-// lagLookups reads record timestamps from the log when a partition's marks are too imprecise: after
-// startup, and when a group lags beyond the oldest mark. Results become marks, so only new offsets
-// are looked up.
+// lagLookups reads record timestamps from the log when a partition's LagMarks are too imprecise.
+// That happens after startup, and when a group's offset is older than the oldest mark. Each result
+// is saved as a mark, so an offset is not looked up twice.
 type lagLookups struct {
 	wanted      []core.Offset // for one partition; reused
 	lookupsLeft int           // in-memory lookups left in this pass

@@ -18,8 +18,9 @@ const (
 	lagErrorDivisor = 4
 )
 
-// LagMarks bound when a partition's records were stored. Records below a mark's end were stored no
-// later than its time, and the others no earlier.
+// LagMarks is a list of marks, each an end offset and a time, for estimating when a partition's
+// records were stored. Records below a mark's end were stored no later than its time, and the
+// others no earlier.
 //
 // Invariants: ends rise strictly, times never fall, and there are at most lagMarksMax marks.
 type LagMarks []lagMark
@@ -81,7 +82,7 @@ func (l *LagMarks) thin(now int64) {
 	*l = slices.Delete(*l, index, index+1)
 }
 
-// trim drops the marks that offsets from oldest on do not need.
+// trim drops the marks that are not needed to date the records at or after the given offset.
 func (l *LagMarks) trim(oldest core.Offset) {
 	if n := l.indexAfter(oldest) - 1; n > 0 { // keep the previous mark, which bounds the error
 		*l = slices.Delete(*l, 0, n)

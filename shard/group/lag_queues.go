@@ -26,8 +26,9 @@ func (l *lagPass) addQueue(p *Cursors, group string) {
 // riskFraction is how much of a retention limit unfinished jobs may use before they are at risk.
 const riskFraction = 0.75
 
-// addRetention counts whether a queue group's unfinished jobs are at risk from retention, or are
-// delaying it. age is that of its oldest unfinished job in the partition.
+// addRetention updates two metrics of a queue group: whether retention may soon delete unfinished
+// jobs, and whether unfinished jobs are holding retention back. The age argument is the age of the
+// group's oldest unfinished job in the partition.
 func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
 	c := &p.Topic.Config
 	if p.Table.Window(g.group) == nil || c.Cleanup == core.CleanupCompact {

@@ -63,7 +63,8 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 		g.Dirty = true
 		g.unresolved = true
 		if catalog.Epoch() >= g.catalogEpoch {
-			// With an older view, keep the known topics until a newer one arrives.
+			// If the catalog is older than the last one used, the group keeps its known topics
+			// until a newer catalog arrives.
 			g.resolveTopics(catalog, now)
 		}
 		g.reassign(now)

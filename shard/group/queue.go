@@ -61,7 +61,7 @@ type queueAssignor struct {
 	marks      int
 }
 
-// mark tags the members to distinguish them from all others, until the next call.
+// mark gives the members a new tag that no other member has. The tag is valid until the next call.
 func (s *queueAssignor) mark(members []*Member) {
 	s.marks++
 	for _, m := range members {

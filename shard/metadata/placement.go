@@ -27,11 +27,10 @@ func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
 	return at
 }
 
-// withoutReplaced removes a node whose data directory is being replaced from base, the voters of
-// the last active epoch. It does so only if the quorum size stays the same, which is the case for
-// one node out of an odd number. Otherwise a new leader whose replicas may have lost data would
-// wait for that node, because it waits for the whole base. A trailing 0 takes the place of the
-// removed node.
+// withoutReplaced returns base, the voters of the last active epoch, without a node whose data
+// directory is being replaced. A new leader whose replicas may have lost data waits for every node
+// in base, and should not wait for that one. The node is removed only if the quorum size stays the
+// same, which is the case for one node out of an odd number. A trailing 0 takes its place.
 func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID {
 	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
 		n := state.Node(id)
@@ -54,8 +53,8 @@ func PartitionIDs(state *cluster.Metadata) (ids []core.PartitionID) {
 	return ids
 }
 
-// Registered reports whether state has this data directory registered for this node. An earlier
-// state applied to the directory that this one replaced.
+// Registered reports whether state lists this data directory for this node. If it does not, the
+// state may date from before the node's directory was replaced.
 func Registered(state *cluster.Metadata, options *port.Options) bool {
 	n := state.Node(options.Rules.Node)
 	return n != nil && n.DirectoryID == options.DirectoryID

@@ -63,7 +63,7 @@ type raftNode struct {
 	proposed     map[consensus.Token]*change // waiting for their outcome
 	retries      []*change                   // to be proposed when there is a leader
 	pendingReads []*pendingRead              // requests that wait for the newest state
-	// readTerm is the term in which those requests asked for confirmation.
+	// readTerm is the term in which pendingReads were submitted for a ReadIndex check.
 	readTerm core.Term
 	results  []raftResult // outcomes that the group has reported since the last turn
 

@@ -71,8 +71,8 @@ func (rn *raftNode) liveNodes() []core.NodeID {
 	})
 }
 
-// publishUnreachable tells sessions which nodes their clients should not be sent to. It waits
-// longer than the controller does to take their partitions away.
+// publishUnreachable tells sessions which nodes are down, so that clients are not sent there. Its
+// timeout is longer than the one after which the controller moves a silent node's partitions.
 func (rn *raftNode) publishUnreachable() {
 	view := rn.shard.Ports.Members.Load()
 	if view == nil {

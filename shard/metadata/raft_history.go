@@ -85,7 +85,8 @@ func (rn *raftNode) storeHistory() {
 // is due.
 func (rn *raftNode) renewToken() {
 	token := rn.history.Newest()
-	// The published view lags behind the metadata until the level is durable here.
+	// Check the feature level in the published view, which shows a level only once it is durable on
+	// this node. The metadata may show it earlier.
 	if view := rn.shard.Ports.View(); view == nil || view.Level() < core.LevelSafeguards {
 		return
 	}

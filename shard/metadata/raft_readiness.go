@@ -58,9 +58,9 @@ func (rn *raftNode) hasVoters() bool {
 	return len(members.Voters) >= max(3, metadata.DesiredVoters()) && !members.Changing()
 }
 
-// reportWaiting tells /readyz what this node waits for. A new cluster that lacks voters opens its
-// ports after a while, so that pulsectl can explain the problem, but is not ready until it has them
-// or is in use.
+// reportWaiting tells /readyz what this node is waiting for. A new cluster with too few voters
+// opens its ports after a while, so that pulsectl can explain the problem. It still reports not
+// ready until it has enough voters or has partitions.
 func (rn *raftNode) reportWaiting() {
 	if rn.bootstrapping && rn.service.ready && (rn.hasVoters() || rn.service.state.Partitions() > 0) {
 		rn.bootstrapping = false

@@ -19,7 +19,8 @@ import (
 var ErrRecovered = errors.New("the metadata was recovered from the other nodes; start the node again")
 
 const (
-	// recoveredStartGap skips the startups whose registration may still be on its way.
+	// recoveredStartGap is added to the node's registered startup count after a recovery. It skips
+	// the numbers of earlier startups whose registration may still be in flight.
 	recoveredStartGap = core.HistoryTokensMax
 
 	// recoveredToken is the value of the token that takes the place of the lost history.
@@ -36,7 +37,8 @@ type recovery struct {
 
 func (rn *raftNode) recovering() bool { return rn.recoveryToken != 0 }
 
-// recovered reports whether the node has not registered since it fetched the metadata.
+// recovered reports whether the node has fetched the metadata from other nodes and has not
+// registered since.
 func (rn *raftNode) recovered() bool {
 	if rn.history == nil {
 		return false

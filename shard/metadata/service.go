@@ -128,8 +128,8 @@ func (s *Service) append(command []byte, reserve bool) (next core.Offset, refuse
 		return 0, proto.CodeInvalidRequest.Errorf("the change is %d bytes; the limit is %d",
 			len(batch), core.RequestBytesMax)
 	}
-	// Use the heap, because the tail cache may hold the whole arena, which would stall every
-	// failover.
+	// Copy the batch to the heap. Cached log data may be using all of the shard's memory, and
+	// waiting for that memory would stall every failover.
 	log := port.Partition{Shard: s.shard, Replica: s.replica}
 	base, err := log.Append(batch, port.AppendOptions{Reserve: reserve, Heap: true})
 	if err != nil {

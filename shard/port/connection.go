@@ -19,8 +19,8 @@ type Connection struct {
 	subscriptions []Subscription // in the order of their creation
 
 	reservedBytes int64 // bytes of responses that are being read or sent
-	// Readers waiting for the connection's memory quota. It is empty while reservedBytes is 0, so
-	// there is always a pending release that will wake them.
+	// Readers that are waiting for the connection's memory quota. The queue is empty while
+	// reservedBytes is 0, so a waiting reader can count on a later release to wake it.
 	waiting core.Queue[ConnectionReader]
 }
 

@@ -49,9 +49,9 @@ func (s *Shard) memoryQuota() int64 { return max(s.Options.MemoryBytes/8, memory
 // PartitionQuota returns the memory limit for one partition's batches.
 func (s *Shard) PartitionQuota() int64 { return cmp.Or(s.Options.PartitionBytes, s.memoryQuota()) }
 
-// Admit returns an error if there is no memory for a new batch in a partition that already has
-// waiting bytes unacknowledged. Half of the shard's memory is for incoming batches, and half for
-// responses.
+// Admit returns an error if there is no memory for a new batch. The waiting argument is the size of
+// the partition's unacknowledged batches. Half of the shard's memory is for incoming batches, and
+// half for responses.
 func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 	if waiting > 0 && waiting+bytes > s.PartitionQuota() {
 		return errOverloadedPartition

@@ -10,8 +10,8 @@ import (
 
 const (
 	// rpcBackoffMin and rpcBackoffMax are the initial and maximum backoff for resending an RPC. A
-	// busy disk can take longer than that, so the receiver recognizes a retry and continues the
-	// work that it has started.
+	// request can take longer than the backoff when the disk is busy, so the receiver recognizes a
+	// retry and continues the work that it has started.
 	rpcBackoffMin = 200 * time.Millisecond
 	rpcBackoffMax = 5 * time.Second
 
@@ -34,8 +34,8 @@ type messages struct {
 	out      mail.Message             // passed by reference; a message on the stack would escape
 }
 
-// init numbers RPCs starting from the wall clock, so that a late response to the previous process
-// matches no RPC.
+// init uses the wall clock as the first RPC ID, so that a late response to an RPC from before a
+// restart matches no current RPC.
 func (m *messages) init(wall int64) {
 	m.rpcs, m.lastID = make(map[uint64]*RPC), uint64(wall)
 }

@@ -38,15 +38,16 @@ func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 	}
 }
 
-// Restored gives every window a new identity. Dead-letter topics remember the sequence numbers that
-// a window used in a lost history, and would drop its next messages as duplicates.
+// Restored is called when the log may have lost committed entries. It gives every window a new
+// producer identity for dead-lettering. Dead-letter topics remember the sequence numbers used by
+// the lost entries, and would otherwise drop the window's next messages as duplicates.
 func (t *Table) Restored(era int64) {
 	for _, w := range t.allWindows {
 		w.Restored(era)
 	}
 }
 
-// low is the offset below which every level has settled everything.
+// low returns the offset below which every job is finished, at all priority levels.
 func (p *groupEntry) low() int64 {
 	low := p.levels[0].Low()
 	for _, w := range p.levels[1:] {
@@ -96,7 +97,7 @@ func (t *Table) QueueNames() (names []string) {
 const queueBytes = 2 + 8 + 4
 
 // QueueBytes returns the maximum size of the windows' snapshot, excluding its header. It is
-// computed on demand, because claims also grow windows.
+// computed on demand, because a window also grows when its jobs are claimed for delivery.
 func (t *Table) QueueBytes() (bytes int) {
 	for p, w := range t.allWindows {
 		bytes += queueBytes + len(p.group) + w.Bytes()
