@@ -84,7 +84,8 @@ func (s *replicas) reconfirmLeaders() {
 	}
 }
 
-// needsConfirmation reports whether an unknowingly deposed leader would give a stale response to q.
+// needsConfirmation reports whether a quorum must confirm the leader before q is served. That is so
+// if a leader that had been replaced without knowing it would give a stale response.
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||

@@ -25,7 +25,7 @@ type followerScrub struct {
 	port.RPC
 	node core.NodeID
 	done bool
-	// result is nil until the follower has finished, and if it had no replica.
+	// result is nil until the follower has finished. It stays nil if the follower had no replica.
 	result *proto.FollowerScrub
 }
 

@@ -9,7 +9,8 @@ import (
 // This file creates and drops the serving copy of a replica's state.
 
 // startServing serves requests from a new copy of the committed state. The log must have no entries
-// that the committed state lacks. previous holds the parts of the copy that a rebuild replaces.
+// that the committed state lacks. In a rebuild, the previous argument holds the parts of the copy
+// that is being replaced.
 func (r *localReplica) startServing(writer replica.Replica, previous []hostedPart) *partition {
 	m, from := r.machine(), r.applied
 	p := newPartition(m, from.ID, from.Topic, from.Number)
@@ -27,7 +28,7 @@ func (r *localReplica) startServing(writer replica.Replica, previous []hostedPar
 	return p
 }
 
-// stopServing drops the serving copy, and fails its requests with why.
+// stopServing drops the serving copy, and fails its requests with the given error.
 func (r *localReplica) stopServing(why *proto.Error) {
 	p := r.serving
 	r.serving, r.applied.Stats = nil, p.Stats
@@ -38,7 +39,8 @@ func (r *localReplica) stopServing(why *proto.Error) {
 // committed state.
 func (r *localReplica) rebuild(cause error) {
 	old := r.serving
-	// Finish the durable requests first, because STORAGE_FULL means that nothing was stored.
+	// Acknowledge the requests that are already durable before failing the rest, because
+	// STORAGE_FULL tells a client that nothing was stored.
 	old.acker.releaseAcks()
 	old.Commits.Advance(&old.Replica)
 	why := port.StorageError(cause)

@@ -23,7 +23,8 @@ func newReplicas(m *Machine) *replicas {
 	return s
 }
 
-// start gives the recovered replicas their roles, once the store can persist promises.
+// start gives the recovered replicas their roles. It runs once the store can persist their promises
+// (votes for an epoch).
 func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
 	s.readLevel()
@@ -150,7 +151,8 @@ func (s *replicas) Committed(slot replica.Slot) {
 	}
 }
 
-// EpochEstablished asks the controller to activate an epoch whose first entry a quorum has stored.
+// EpochEstablished is called when a quorum has stored a new leader epoch's first entry. It asks the
+// controller to activate the epoch.
 func (s *replicas) EpochEstablished(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.appointment.Epoch {
 		r.epochEstablished = true

@@ -84,8 +84,9 @@ func (s *replicas) Discarded(slot replica.Slot) {
 	s.machine.Ports.Log.Warn(text, "topic", p.Topic.Name, "partition", int(p.Number))
 }
 
-// Outdated replaces a follower's replica with an empty one. The new replica takes its promise from
-// the metadata, so this waits until the metadata has the promised epoch.
+// Outdated replaces a follower's replica with an empty one. The new replica takes its promise (its
+// vote for an epoch) from the metadata, so nothing happens until the metadata has the epoch that
+// the old replica voted for.
 func (s *replicas) Outdated(slot replica.Slot) {
 	old := s.bySlot[slot]
 	p, a := old.applied, old.appointment

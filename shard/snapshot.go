@@ -48,7 +48,7 @@ type Snapshot struct {
 	GroupsRebalancing  int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
 	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics or new partitions that could not be added to a group because the group reached its size limit."`
 	Members            []group.Members // of the first groups by name
-	// The first groups, by name, that have committed here.
+	// The lag of groups that have committed here. Only the first groups in name order are listed.
 	Lags        []group.Lag
 	LagOthers   group.Lag          // the sum of the remaining groups
 	Queues      []group.QueueStats // the queue groups among those in Lags

@@ -81,8 +81,8 @@ func (m *Machine) runReads() {
 	m.queues.Leasable.Serve(m.MayReadMore)
 }
 
-// Busy reports whether the next turn has work that no ring and no completion
-// will announce, so that the loop must not park.
+// Busy reports whether the machine has work left for the next turn. No incoming request or disk
+// completion would wake the loop for that work, so the loop must not park.
 func (m *Machine) Busy() bool {
 	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.advanced.Len() > 0 ||
 		m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() || m.schedules.Busy() ||

@@ -27,7 +27,8 @@ type Options struct {
 	// ScheduleMemoryBytes limits the memory for sorting scheduled messages, and the memory for
 	// reading them. 0 means a quarter of MemoryBytes.
 	ScheduleMemoryBytes int64
-	// IDLoan reports the memory of message IDs to the pool. Only MemoryBytes limits them.
+	// IDLoan reports to the node's memory pool how much memory message IDs use. The only limit on
+	// that memory is MemoryBytes.
 	IDLoan core.Loan
 	// DecompressBudget limits the memory for decompression. Only workers may use it. It may be nil.
 	DecompressBudget *core.DecompressBudget
@@ -46,8 +47,8 @@ type Options struct {
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 
-	// DirectoryID identifies the data directory. Rules names the node and limits CREATE_TOPIC.
-	// Apart from the node ID, these matter only on the metadata shard.
+	// DirectoryID identifies the data directory. Rules holds the node ID and the defaults for
+	// CREATE_TOPIC. Apart from the node ID, these fields matter only on the metadata shard.
 	DirectoryID [16]byte
 	Rules       cluster.Rules
 	Metadata    cluster.Options

@@ -66,7 +66,8 @@ type RetentionHolder interface {
 // numbers. A partition's era is a number that rises when its log may have lost committed entries,
 // for example after a restore from an old copy.
 type EraCounter interface {
-	// Restored moves the counters to a new era, because the log may have lost committed frames.
+	// Restored is called when the log may have lost committed frames. It moves the counters to the
+	// new era.
 	Restored(era int64)
 }
 

@@ -18,9 +18,11 @@ type Shard struct {
 
 	Now  int64 // monotonic, of this turn
 	Wall int64 // nanoseconds since the Unix epoch, of this turn
-	// Stamp is this turn's time as written to disk, where it determines age. See Store.Stamp.
+	// Stamp is the timestamp that this turn writes to disk. The age of stored data is computed from
+	// it. See Store.Stamp.
 	Stamp int64
-	// core.SteadyClock's Schedule at monotonic time 0, in milliseconds.
+	// wallBase is the time that core.SteadyClock.Schedule gives for monotonic time 0, in
+	// milliseconds.
 	wallBase int64
 
 	Wheel    Wheel

@@ -111,7 +111,8 @@ func (w *Wheel) Wait(now, limit int64) int64 {
 	first := (w.tick + 1) & (wheelSlots - 1)
 	distance := int64(math.MaxInt64)
 	for i := int64(0); i <= wheelSlots/64; i++ {
-		// The first word is visited twice, because its low bits come last.
+		// The scan wraps around, so it visits the bitmap's first word twice: the bits below the
+		// starting slot are checked last.
 		word := (first/64 + i) % (wheelSlots / 64)
 		filled := w.filled[word]
 		if i == 0 {

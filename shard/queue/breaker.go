@@ -20,9 +20,9 @@ func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	}
 }
 
-// attemptsBelow returns the attempt count at which claims skip a record, or 0 to skip none. While
-// deliveries are failing, the least-tried records go first, so that an outage costs many records
-// one attempt instead of costing a few records all of theirs.
+// attemptsBelow returns the attempt count at which a record is left out of deliveries, or 0 to
+// leave none out. While deliveries are failing, the least-tried records go first. An outage then
+// costs many records one attempt each, instead of exhausting the retries of a few.
 func (q *queueGroup) attemptsBelow() int {
 	if !q.failing || !q.settings.HasBreaker() {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// runKind classifies records from the point of view of one level.
+// runKind says how one priority level treats a range of records.
 type runKind uint8
 
 const (

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// A level supplies the records that its dead-letter writer moves.
+// Each priority level supplies the failed records for its own dead-letter writer.
 var _ deadLetterSource = (*level)(nil)
 
 // writeDeadLetters schedules the dead-letter writer of each level that has records to dead-letter.

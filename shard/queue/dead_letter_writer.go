@@ -44,8 +44,8 @@ type deadLetterSource interface {
 	Pending(list []window.DyingRecord, number uint64, most int) []window.DyingRecord
 	// ProducerID is the ID under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
-	// Resolve submits ops that end dying records. They are applied asynchronously:
-	// deadLetterWriter.schedule is called once they are.
+	// Resolve submits the final outcomes of records that awaited dead-lettering. The ops are
+	// applied asynchronously, and deadLetterWriter.schedule is called afterward.
 	Resolve([]window.Op)
 }
 
@@ -72,8 +72,9 @@ type deadLetterWriter struct {
 	state deadLetterState
 	ended bool   // the window is gone, so results in flight are dropped
 	next  uint64 // records with lower numbers are resolved, or about to be
-	// No round starts while a record numbered below skippedBelow is still dying. Such a record has
-	// ended without a dead letter, but that is not durable yet.
+	// Records with a sequence number below skippedBelow may have been skipped instead of
+	// dead-lettered. While one of them is still in the Dying state, that decision is not durable
+	// yet, so no new round starts.
 	skippedBelow uint64
 	exact        bool // read from the first record's offset instead of the lowest
 	failures     int
@@ -220,8 +221,8 @@ func (b *deadLetterWriter) readFrom() core.Offset {
 	return max(core.Offset(low), b.partition.Replica.LogStartOffset())
 }
 
-// skipTrimmed settles the leading records that are no longer in the log. Only a crash that loses a
-// not yet durable trim can bring them back.
+// skipTrimmed settles the leading records that are no longer in the log. They can reappear only if
+// the broker crashes before the trim is durable.
 func (b *deadLetterWriter) skipTrimmed() {
 	var ops []window.Op
 	for i := 0; i < len(b.records) && b.trimmed(&b.records[i]); i++ {

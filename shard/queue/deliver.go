@@ -87,8 +87,8 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	return push.AwaitMemory
 }
 
-// claim reserves the records for the consumer's next delivery. changed reports that some records
-// were out of attempts or blocked by their key, so another try may find others.
+// claim reserves the records for the consumer's next delivery. The changed result is true if some
+// records were out of attempts or blocked by their key, so another try may find others.
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
@@ -149,8 +149,9 @@ func (p *Partition) LogAdvanced() {
 	}
 }
 
-// trim settles records that are no longer in the log. Every level covers the same offsets, and the
-// records' priorities are no longer known, so the count comes from the level that lags the most.
+// trim settles records that are no longer in the log, and counts them as removed. Their priorities
+// are no longer known, and every priority level covers the same offsets, so it uses the count of
+// the level that lags the most.
 func (q *queueGroup) trim() {
 	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
 	for _, v := range q.levels {

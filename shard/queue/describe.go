@@ -64,8 +64,8 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// describe sums up the levels. Their windows overlap, so it reports the size of the fullest and
-// counts the records after them only once.
+// describe sums up the group's priority levels. Their windows cover overlapping offsets, so it
+// reports the size of the fullest window, and counts the records beyond the windows only once.
 func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	p, g := q.partition, q.stats()
 	d := proto.QueuePartition{

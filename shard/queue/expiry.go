@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// expiredClaim ends the records of a claim that must not be delivered.
+// expiredClaim goes through the records reserved for a delivery, and ends those that must not be
+// delivered.
 type expiredClaim struct {
 	level *level
 	span  window.Span
@@ -48,7 +49,8 @@ func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	return c.ended
 }
 
-// endRecords checks each record of a batch. old means that the batch is older than the topic's TTL.
+// endRecords checks each record of a batch. The old argument is true if the batch is older than the
+// topic's TTL.
 func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
 	m, at := c.level.queue.partition.Shard, max(batch.BaseOffset(), c.span.Base)
 	it := &m.Records

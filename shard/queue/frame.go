@@ -237,7 +237,7 @@ func (q *queueGroup) discardOps() {
 	}
 }
 
-// Changed handles a cursor entry that starts a group, resets its offsets or deletes it.
+// Changed is called for a cursor entry that starts a group, resets its offsets or deletes it.
 func (p *Partition) Changed(e *cursor.Entry) {
 	w := p.Cursors.Table.Window(e.Group)
 	q := p.byName[e.Group]

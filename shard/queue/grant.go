@@ -54,7 +54,8 @@ func (g *grant) ReadDone(r *segment.Read) {
 		g.Failed(p.ReadError(r))
 		return
 	case r.Next > p.HighWatermark():
-		// The durability was raised during the read, so records that don't meet it must wait.
+		// The topic's durability setting was raised during the read. Records that are not that
+		// durable yet must wait.
 		g.drop()
 		q.enqueue()
 		return
@@ -129,7 +130,8 @@ func (g *grant) leaseBatches(r *segment.Read) {
 	r.Bytes = bytes
 }
 
-// skip settles claimed records that are in no batch.
+// skip settles the offsets that were reserved for this delivery but are in none of the batches
+// read.
 func (g *grant) skip(from, to int64) {
 	for from < to {
 		base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
@@ -225,7 +227,7 @@ func (g *grant) stored(stale bool) {
 }
 
 // startFilter submits a background job to filter the batches if that is worthwhile, and reports
-// whether it did. The delivery then continues in cutDone.
+// whether it did. The delivery then continues in filterDone.
 func (g *grant) startFilter() bool {
 	if g.batches.Bytes < filterBytesMin || g.batched < 2*int(g.leased.Records) {
 		return false

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// expirySweepMin is the fewest calls to put between two sweeps.
+// expirySweepMin is the minimum number of jobExpiries.put calls between two sweeps.
 const expirySweepMin = 64
 
 // jobExpiries holds when some of a window's pending jobs expire, in Unix milliseconds. It lives

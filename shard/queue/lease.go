@@ -113,7 +113,8 @@ func (p *Partition) Lease(r *mail.Request) {
 	p.Cursors.Write(&w.CursorWrite)
 }
 
-// queueIdentity returns a number that no earlier window of the group had in this partition.
+// queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's
+// earlier windows in this partition.
 func (p *Partition) queueIdentity(group string) uint64 {
 	const prime = 1_099_511_628_211
 	h := uint64(14_695_981_039_346_656_037)
@@ -260,8 +261,9 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// requestPermits requests permits for the groups that have none. The credit is not held for them:
-// it is requested again when the permits arrive.
+// requestPermits asks the limiter for delivery permits for each group that has none. The shard does
+// not keep the subscription's credit while it waits. It asks for credit again when the permits
+// arrive.
 func (l *leaseSubscription) requestPermits() {
 	for _, s := range l.Partitions {
 		if s.started && s.queue.permitted() == 0 && s.claimable() {
@@ -276,7 +278,8 @@ func (l *leaseSubscription) claimable() bool {
 	})
 }
 
-// announceMore tells the reactor once that there are records and no credit.
+// announceMore tells the reactor that records are waiting but the subscription has no credit. It
+// does not repeat the announcement.
 func (l *leaseSubscription) announceMore() {
 	if l.Ended() || l.announced || l.Credit > 0 {
 		return

@@ -16,9 +16,9 @@ const (
 	// up to their first records. After that, lower levels are delivered while the scan continues.
 	searchTimeout = time.Second
 
-	// A window grows for the jobs that a per-key limit holds back, so that they do not block other
-	// keys. Each needs its own slot, one for the finished jobs after it, and room for the finished
-	// jobs that collect between compactions.
+	// A window grows to fit the jobs that a per-key limit holds back, so that they do not block
+	// other keys. Each waiting job needs three slots: its own, one for the compacted run of
+	// finished jobs after it, and a spare for jobs that finish between compactions.
 	slotsPerWaitingJob = 3
 
 	// roomForOtherGroups is the number of a partition's slots that such growth leaves free.
@@ -59,8 +59,9 @@ func (q *queueGroup) loadLevels() {
 	q.beginSearch()
 }
 
-// lacksLevels reports whether claims must wait until more levels are stored. New levels start at
-// the highest offset that the existing ones have reached.
+// lacksLevels reports whether deliveries must wait until the group has stored a window for each of
+// the topic's priority levels. New levels start at the highest offset that the existing ones have
+// reached.
 func (q *queueGroup) lacksLevels() bool {
 	return q.addingLevels || len(q.levels) < q.config().Priorities
 }

@@ -48,7 +48,8 @@ func (p *Partition) AppendState(b []byte) []byte {
 // Restore loads the windows, after the cursors have been restored.
 func (p *Partition) Restore(state []byte) error { return p.Cursors.Table.RestoreQueues(state) }
 
-// Restored gives the windows identities in a new era.
+// Restored is called when the log may have lost committed frames. It gives each window a new
+// identity, derived from the era (see port.EraCounter).
 func (p *Partition) Restored(era int64) { p.Cursors.Table.Restored(era) }
 
 // RetentionHold returns the offset of the oldest job that a group has not finished.
@@ -68,7 +69,8 @@ func (p *Partition) Receive(r mail.Request) {
 	}
 }
 
-// Configured resumes work that a new dead-letter topic, a larger window or more attempts may allow.
+// Configured is called when the topic's settings change. It resumes blocked work, which a new
+// dead-letter topic, a larger window or a higher attempt limit may have unblocked.
 func (p *Partition) Configured() {
 	for _, q := range p.list {
 		for _, v := range q.levels {
@@ -113,8 +115,8 @@ func (p *Partition) Inherit(previous port.Part) {
 	}
 }
 
-// inheritHolders adds an ended consumer for each consumer that may hold leases in the group that q
-// replaces.
+// inheritHolders copies the consumers that may still hold leases from old, the group state that q
+// replaces. The copies are marked as ended.
 func (q *queueGroup) inheritHolders(old *queueGroup) {
 	q.holders = old.holders
 	for _, was := range old.stopped {

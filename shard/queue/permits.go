@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
-// permitHoldTime is how long permits are kept for a worker with credit before other partitions may
-// have them.
+// permitHoldTime is how long a partition keeps unused permits for a worker that has credit. After
+// that, other partitions may have the permits.
 const permitHoldTime = 100 * time.Millisecond
 
 // permits is a partition's side of the group-wide limits. The partition needs a permit from the

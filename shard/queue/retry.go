@@ -53,7 +53,7 @@ func (v *level) snooze(base, end int64, r *proto.SettledRange) {
 func (v *level) postpone(op window.Op, offset, wait int64) {
 	op.Base, op.Next = offset, offset+1
 	if wait = v.untilExpiry(offset, wait); wait > 0 {
-		// The rest of the current millisecond is not counted, so that no job is early.
+		// Add 1 ms because the current millisecond is partly over, and no job may run early.
 		op.Time = v.queue.shard().SteadyWall() + wait + 1
 	}
 	v.add(op)
@@ -61,7 +61,8 @@ func (v *level) postpone(op window.Op, offset, wait int64) {
 
 // endDelays retries or rejects the waiting jobs in a range, and returns how many there were.
 func (v *level) endDelays(r *proto.SettledRange) (records int64) {
-	// The op has a time, because after a restart an attempted job without one waits for its backoff.
+	// Give the op an explicit time. Without one, a job that has been attempted would wait for its
+	// backoff after a restart.
 	now := v.queue.shard().SteadyWall()
 	v.window.TakeRetrying(r.BaseOffset, r.NextOffset, v.queue.attemptsMax(),
 		func(offset int64, attempts uint16) {
@@ -104,7 +105,8 @@ func (v *level) noteExpiry(offset, expiresAt int64) {
 	}
 }
 
-// shortenBackoffs applies untilExpiry to the jobs in [from, next) whose leases were lost.
+// shortenBackoffs keeps the backoff after a lost lease from outlasting the job's TTL, for the jobs
+// in [from, next). See untilExpiry.
 func (v *level) shortenBackoffs(from, next int64) {
 	q := v.queue
 	if len(v.expiries.byOffset) == 0 && q.partition.Topic.Config.TTL() == 0 {

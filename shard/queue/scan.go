@@ -17,12 +17,14 @@ const (
 	// scanRecordsMax bounds the records in one read, unless its first batch has more.
 	scanRecordsMax = 8192
 
-	// readSpareBytes is for the records that share a batch with the first and last of a delivery.
+	// readSpareBytes is added to a delivery's read size, because its first and last batches may
+	// also contain records that are not part of the delivery.
 	readSpareBytes = 32 << 10
 )
 
-// scanner reads the log ahead of a level's deliveries, and admits records to the window's gate with
-// their keys. If the level has replaced its scanner, the old scanner's results are dropped.
+// scanner reads the log ahead of a priority level's deliveries to find each record's key. It passes
+// the records and keys to the window's gate, which enforces the per-key limits. If the level has
+// replaced its scanner, the old scanner's results are dropped.
 type scanner struct {
 	level       *level
 	read        segment.Read
@@ -60,8 +62,8 @@ func (q *queueGroup) rescan() {
 	}
 }
 
-// recoveringLocks reports whether claims must wait because a level may have a record in progress
-// whose key is not known yet.
+// recoveringLocks reports whether the per-key locks are still being rebuilt. Deliveries wait
+// meanwhile, because a priority level may have a record in progress with an unknown key.
 func (q *queueGroup) recoveringLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
 		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
@@ -80,8 +82,9 @@ func (v *level) scansWithoutConsumers() bool {
 	return v.lagsOtherLevels() || v.queue.needsSweep() && !v.scanner.unreadable
 }
 
-// lagsOtherLevels reports whether the level may be holding back the group's offset only because it
-// has not passed records that other levels have settled. Such a level scans even without workers.
+// lagsOtherLevels reports whether this priority level has yet to scan past records that other
+// levels have settled. That alone may hold back the group's committed offset, so such a level scans
+// even without workers.
 func (v *level) lagsOtherLevels() bool {
 	w := v.window
 	return w.Ready() == 0 && !v.scanner.unreadable &&
@@ -187,8 +190,9 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	s.Done()
 }
 
-// readBytes estimates how many bytes a delivery must read, because the disk is always asked for the
-// full limit. If the estimate is too low, the rest goes into the next delivery.
+// readBytes estimates how many bytes a delivery must read. A generous limit would waste I/O,
+// because the disk always reads up to the limit. If the estimate is too low, the rest goes into the
+// next delivery.
 func (s *scanner) readBytes(span window.Span) int {
 	return int(span.Next-span.Base)*s.recordBytes + readSpareBytes
 }

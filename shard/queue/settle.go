@@ -127,8 +127,9 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 			take(s.holder)
 		}
 	}
-	// Records that no worker has leased since that attempt were this member's, until its connection
-	// closed, the broker restarted or its lease expired.
+	// This member may have lost its lease because its connection closed, the broker restarted or
+	// the lease expired. The records still count as the member's if no worker has leased them since
+	// that attempt.
 	switch {
 	case records == r.NextOffset-r.BaseOffset:
 	case r.Outcome != proto.SettlementExtend:
@@ -219,8 +220,8 @@ func (m *Shard) answerSettle(r *mail.Request, results []proto.SettledResult) {
 	m.Send(r.Reactor)
 }
 
-// stored responds once the outcomes are durable. stale means that the group was reset or deleted
-// first.
+// stored sends the response once the outcomes are durable. The stale argument is true if the group
+// was reset or deleted before that.
 func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {

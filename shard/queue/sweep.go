@@ -14,8 +14,9 @@ import (
 // sweepInterval is how often a level of a group without workers is checked for expired jobs.
 const sweepInterval = 5 * time.Second
 
-// sweeper dead-letters the expired jobs at the head of a group that has no workers, so that a TTL
-// can reveal that nobody picked a job up. With workers, deliveries find the expired jobs.
+// sweeper dead-letters the expired jobs at the head of a group that has no workers. Users can then
+// rely on a TTL to detect jobs that nobody picked up. In a group with workers, deliveries find the
+// expired jobs.
 type sweeper struct {
 	queue *queueGroup
 	timer port.Timer

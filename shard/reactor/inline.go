@@ -7,7 +7,8 @@ package reactor
 // inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
 const inlineRequestsMax = 4
 
-// inlineSlack is how many nanoseconds later than the turn requires the shard may wake up.
+// inlineSlack is how late the shard's thread may wake up for a deadline set by an inline turn, in
+// nanoseconds.
 const inlineSlack = 100e3
 
 // inlineKicker replaces the shard's waker in a link.

@@ -42,7 +42,7 @@ type peerLinks struct {
 	spare  []sendBuffer
 	wake   bool // the other thread is waiting for ring space that this turn freed
 
-	// Passed by reference; on the stack they would escape.
+	// These are passed by pointer, so as local variables they would escape to the heap.
 	batch   link.Batch
 	message link.Message
 }
@@ -54,7 +54,8 @@ type connection struct {
 	credit link.Credit
 }
 
-// sendBuffer is a packet's memory. The other thread reads it until it has taken the packet.
+// sendBuffer is a packet's memory. The thread that owns the sockets may read it until that thread
+// has consumed the packet.
 type sendBuffer struct {
 	packet  uint64
 	slab    *core.Slab
@@ -67,7 +68,7 @@ func newPeerLinks(self link.Address, rings *mail.NodesLink, log *slog.Logger) *p
 		accepted: make(map[link.Address]*connection)}
 }
 
-// SendBatch stages a batch on the shard's own link.
+// SendBatch queues a batch on the link that this shard opened. It is sent at the end of the turn.
 func (l *peerLinks) SendBatch(to link.Address, entries []link.Entry, frames []byte,
 	slab *core.Slab) bool {
 	c := l.dialed[to.Node]
@@ -82,13 +83,13 @@ func (l *peerLinks) SendBatch(to link.Address, entries []link.Entry, frames []by
 	return true
 }
 
-// Send stages a message on the shard's own link.
+// Send queues a message on the link that this shard opened.
 func (l *peerLinks) Send(to link.Address, kind link.MessageKind, body []byte) bool {
 	c := l.dialed[to.Node]
 	return c != nil && l.send(c, to, kind, body)
 }
 
-// Answer stages a message on the link that the other shard opened.
+// Answer queues a message on the link that the other shard opened.
 func (l *peerLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
 	c := l.accepted[to]
 	return c == nil || l.send(c, to, kind, body)
@@ -106,7 +107,7 @@ func (l *peerLinks) send(c *connection, to link.Address, kind link.MessageKind, 
 	return true
 }
 
-// Ack stages the acknowledgement of a batch.
+// Ack queues the acknowledgement of a batch.
 func (l *peerLinks) Ack(d *replica.Delivery) {
 	l.rings.Sent.Put(mail.Packet{Kind: mail.PacketAck, Connection: d.Connection,
 		Sequence: d.Sequence, Cost: d.Cost})

@@ -183,8 +183,9 @@ func (l *Loop) reap() (found bool) {
 }
 
 // receive handles one reactor's requests in place. Each is a few cache lines written by another
-// core, so copying it first would be most of the work. polls counts the requests whose work, if
-// any, shows up later as a disk operation or as returned batches.
+// core, so copying it would cost more than handling it. The polls result counts the fetches and
+// group requests. If they cause any work, it shows up later as a disk operation or as returned
+// batches.
 func (l *Loop) receive(link *mail.Link) (count, polls int) {
 	bytes := 0
 	for count < requestsPerTurn && bytes < bytesPerTurn {

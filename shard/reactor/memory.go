@@ -38,8 +38,8 @@ func planBudget(c *core.Config) budget {
 		burst: p.Burst, links: p.Links, credit: uint32(min(p.Links/2, creditMax))}
 }
 
-// limitHeap gives a shard its budgets on the heap. Without a pool, as in a simulation, the shard
-// derives them from MemoryBytes.
+// limitHeap sets a shard's budgets for heap memory. Without a memory pool, as in a simulation, the
+// shard derives its budgets from MemoryBytes.
 func (n *Node) limitHeap(o *port.Options) {
 	if pool := n.options.Memory; pool != nil {
 		p := core.PlanMemory(n.options.Config)

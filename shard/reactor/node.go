@@ -129,8 +129,8 @@ type waker interface {
 // ones for the next call.
 func (n *Node) Snapshot(shard int) *shard.Snapshot { return n.loops[shard].Snapshot() }
 
-// SnapshotSince also returns the newest counters. If they were taken before the monotonic time
-// since, the shard's next turn takes new ones.
+// SnapshotSince is like Snapshot, but checks the counters' age. If they were taken before the given
+// monotonic time, the shard takes new ones in its next turn.
 func (n *Node) SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool) {
 	l := n.loops[shard]
 	if s = l.snapshot.Load(); s != nil && s.TakenAt >= since {

@@ -55,7 +55,8 @@ type Options struct {
 type Cluster struct {
 	// Listeners are where clients and other nodes reach this one, in ascending order of names.
 	Listeners []core.Listener
-	// Bootstrap makes a standalone broker bootstrap a cluster with its data although it has seeds.
+	// Bootstrap turns a standalone broker's data into a new cluster, even though seeds are
+	// configured.
 	Bootstrap bool
 	// Connect starts the connections to other nodes. Startup then waits for the cluster.
 	Connect func(*Node, *mail.Nodes) error

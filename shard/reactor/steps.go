@@ -16,7 +16,7 @@ type steps struct {
 	gates   [stepCount]chan struct{}
 	quit    chan struct{}
 
-	// Written before the gate to the partitions opens, only read after that.
+	// This is written before the shards start opening their partitions, and only read after that.
 	metadata *cluster.Metadata
 }
 

@@ -258,7 +258,7 @@ func (w *stepWaker) FD() int        { return -1 }
 // Close never fails.
 func (w *stepWaker) Close() error { return nil }
 
-// Kick passes on the first kick of a sleep.
+// Kick tells the caller to wake the shard, at most once each time that the shard sleeps.
 func (w *stepWaker) Kick() {
 	if w.armed {
 		w.armed = false

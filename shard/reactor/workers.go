@@ -69,7 +69,7 @@ type Workers struct {
 	spare    []core.Job
 }
 
-// Workers makes the port of the shard that the waker wakes.
+// Workers returns one shard's interface to the pool. The waker must be that shard's.
 func (p *Pool) Workers(waker core.Waker) *Workers { return &Workers{pool: p, waker: waker} }
 
 // Submit queues the job, or returns false if the queue or the shard's share of it is full.
@@ -93,7 +93,7 @@ func (w *Workers) done(job core.Job) {
 	w.waker.Kick()
 }
 
-// reap calls each for every finished job, and returns their number.
+// reap passes every finished job to the callback, and returns the number of jobs.
 func (w *Workers) reap(each func(core.Job)) int {
 	if w.inFlight == 0 {
 		return 0

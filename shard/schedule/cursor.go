@@ -10,8 +10,9 @@ import (
 // cursor iterates over a run with one block in memory. The run may be consumed or extended between
 // steps.
 type cursor struct {
-	// head is the message at location if ready is set. Otherwise its position is a lower bound for
-	// the messages from location on, so that a run is not read until it may hold the next message.
+	// If ready is set, head is the message at location. Otherwise head.Position is only a lower
+	// bound for the run's remaining messages. The bound avoids reading a run until it may hold the
+	// next message to deliver.
 	head     message
 	ready    bool
 	run      *state.Run
@@ -21,8 +22,8 @@ type cursor struct {
 	kept     int // size of the copy that backs head and rest; 0 if the reader does
 }
 
-// seek loads the first message at or after location whose block extends past a position. It returns
-// false if the block has to be read first.
+// seek loads the message at the cursor's location, after skipping the blocks that end at or before
+// the given position. It returns false if it must wait for a block to be read.
 func (c *cursor) seek(after state.Position) bool {
 	blocks := c.run.Blocks
 	i := sort.Search(len(blocks), func(i int) bool {
@@ -62,7 +63,8 @@ func (c *cursor) pop() {
 func (c *cursor) bytes() int64 { return int64(c.kept + cap(c.reader.batches)) }
 
 // shrink releases the block, keeping a copy of the next messages that fit in bytesMax. The rest are
-// read again when needed. An awaited cursor keeps its head or its pending read.
+// read again when needed. The awaited argument is true for the cursor that is next in delivery
+// order, which keeps its head or its pending read.
 func (c *cursor) shrink(bytesMax int64, awaited bool) {
 	if c.bytes() <= bytesMax || awaited && (!c.ready || c.kept == len(c.head.body)) {
 		return
@@ -130,7 +132,8 @@ func (s *cursors) lowest(before state.Position) (lowest *cursor) {
 	return lowest
 }
 
-// consume adds ops to the change that drop the messages the cursors have passed from their runs.
+// consume removes from each run the messages that its cursor has passed, by adding ops to the
+// pending change.
 func (s *cursors) consume() {
 	for _, c := range s.list {
 		if c.run.First().Before(c.location) {

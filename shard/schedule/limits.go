@@ -49,6 +49,7 @@ const (
 	recheckInterval = int64(time.Second)
 )
 
-// The table has to fit a state file: 40 bytes for a block of 128 KiB, and 200 for a producer.
+// The table must fit in a state file. It takes 40 bytes for each 128 KiB block, and each producer
+// takes 200 bytes.
 const _ = uint(core.StateOwnerBytesMax - 40*(waitingBytesMax>>17) - cancelBytesMax -
 	schedulesBytesMax - 200*core.ProducersPerPartitionMax - 1<<20)

@@ -30,7 +30,8 @@ type page struct {
 	headers            uint32      // total number of headers in its messages
 	seen               core.Offset // messages acknowledged before the request are below this offset
 	runs               cursors
-	// A copy, since a flush may move messages to where the cursors have passed.
+	// This is a copy, because a flush may move messages into a part of a run that the cursors have
+	// already passed.
 	memtable *memtable
 }
 
@@ -53,8 +54,9 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 	return nil
 }
 
-// run works on the first pending page. While the log is refusing writes, counts leave out unread
-// messages. Listings wait for them, because a backup must not miss any.
+// run works on the first pending page. While the log is refusing writes, some messages may not be
+// in the memtable yet. A request for counts leaves those messages out. A request for a listing
+// waits for them, because a backup must not miss any.
 func (l *lister) run(stalled bool) {
 	if l.pages.Len() == 0 {
 		return
@@ -97,7 +99,7 @@ func (l *lister) begin(p *page) {
 	}
 }
 
-// waiting returns the count and size of the messages that are not staged yet.
+// waiting returns the count and size of the messages that are not yet batched for delivery.
 func (l *lister) waiting() (count, size int64) {
 	count, size = l.table.InRuns()
 	return count + int64(len(l.in.memtable.heap)), size + l.in.memtable.bytes

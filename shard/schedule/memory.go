@@ -10,7 +10,7 @@ type blockAccount struct {
 }
 
 // fit recounts block memory after a step. If the shard is over budget, each cursor shrinks to an
-// equal share of it. Idle engines run a step every second, so they release memory too.
+// equal share of the budget. Idle engines run a step every second, so they release memory too.
 func (a *blockAccount) fit() {
 	a.count()
 	all := a.shared.blocks

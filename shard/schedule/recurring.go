@@ -8,7 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// firedMax bounds the recurring messages of one stage, and so the ops of its frame.
+// firedMax bounds the recurring messages in one round of delivery (see stage). That also bounds the
+// ops in the round's frame.
 const firedMax = 256
 
 // parseJob parses a cron expression on a worker goroutine, since loading its time zone may read a

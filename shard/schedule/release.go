@@ -10,13 +10,14 @@ import (
 const (
 	// outboxMax bounds the staged batches. At this limit, a stuck partition blocks the others.
 	outboxMax = 4_096
-	// Each stage waits for a lagging partition for a quarter of its lag, clamped to these bounds in
-	// milliseconds. A partition that is merely slow then gets batches no faster than it accepts
-	// them.
+	// When a partition lags, the next round of delivery (see stage) waits for a quarter of the lag,
+	// clamped to these bounds in milliseconds. A partition that is merely slow then gets batches no
+	// faster than it accepts them.
 	stageWaitMin, stageWaitMax = 50, 1_000
 )
 
-// releaser stages due messages from the memtable, the runs and the recurring schedules.
+// releaser collects due messages from the memtable, the runs and the recurring schedules, and
+// batches them for delivery (see stage).
 type releaser struct {
 	cursors
 	in        *intake
@@ -24,15 +25,15 @@ type releaser struct {
 	stage     stage
 	next      int64 // due time of the first message that was seen but not staged
 
-	// The time, offset and fullness of the last stage.
+	// The time, offset and fullness of the last round of delivery.
 	lastAt     int64
 	lastOffset core.Offset
 	lastFull   bool // waiting would not have made it larger
 }
 
-// mayStage reports whether a new stage may start. One stage can be committed while the previous one
-// is delivered. Messages that become due meanwhile make the next stage larger, so the pace adapts
-// to the disks.
+// mayStage reports whether a new round of delivery may start. One round can be committed while the
+// previous one is delivered. Messages that become due meanwhile make the next round larger, so the
+// pace adapts to the disks.
 func (r *releaser) mayStage() bool {
 	outbox := r.table.Outbox
 	switch n := len(outbox); {
@@ -74,7 +75,8 @@ func (r *releaser) run(target *core.Topic) {
 	}
 }
 
-// take stages the messages due up to a time, and returns the position of the last one.
+// take adds the messages due up to a time to the current round of delivery, and returns the
+// position of the last one.
 func (r *releaser) take(until int64) (last state.Position) {
 	last = state.Start
 	memtable := &r.in.memtable

@@ -33,11 +33,11 @@ func IsProducer(id core.ProducerID) bool {
 	return id >= producerFirst && id < producerEnd
 }
 
-// Restored moves the sequence past the numbers used in a lost history, which partitions would treat
-// as duplicates.
+// Restored is called when the log may have lost committed frames. It skips the sequence numbers
+// that those frames may have used, because partitions would treat them as duplicates.
 func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequence, era<<eraShift) }
 
-// stage gathers due messages into a batch for each partition.
+// stage is one round of delivery. It gathers due messages into a batch for each partition.
 type stage struct {
 	*writer
 	partitions uint32 // the topic's partition count
@@ -119,9 +119,9 @@ func (s *stage) close() {
 	s.round++
 }
 
-// inTransit returns the due time range of the undelivered batches, or nil if there are none. For an
-// uncommitted stage the range covers every message, since another leader could batch them
-// differently.
+// inTransit returns the due time range of the undelivered batches, or nil if there are none. If the
+// latest round is not committed yet, the range covers all of its messages, since another leader
+// could batch them differently.
 func (s *stage) inTransit() *proto.ScheduledTransit {
 	outbox, due := s.table.Outbox, s.due
 	switch n := len(outbox); {

@@ -21,7 +21,8 @@ type writer struct {
 	table  *state.Table
 	change change
 
-	// Records below this are covered by a committed frame, or never will be.
+	// committedEnd is the offset below which each record's fate is known: either a committed frame
+	// covers the record, or none ever will.
 	committedEnd   core.Offset
 	appendedBytes  int64
 	committedBytes int64 // the committed part of appendedBytes
@@ -77,8 +78,8 @@ func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
 	return w
 }
 
-// target returns the destination topic, or nil if this node's metadata lacks it or the schedule
-// topic.
+// target returns the destination topic. It returns nil if either that topic or the schedule topic
+// is missing from this node's metadata.
 func (w *writer) target() *core.Topic {
 	view := w.Shard.Ports.View()
 	if view == nil || view.TopicByID(w.Topic.ID) == nil {
@@ -110,8 +111,8 @@ func (w *writer) newRun() int64 {
 
 func (w *writer) blockBytes() int64 { return w.Shard.Options.ScheduleBytes / blocksPerMemtable }
 
-// budgetBytes returns the memory budget for a shard's memtables. Its blocks have a separate budget
-// of the same size.
+// budgetBytes returns the memory budget for a shard's memtables. The blocks that the shard has
+// loaded have a separate budget of the same size.
 func (w *writer) budgetBytes() int64 {
 	return cmp.Or(w.Shard.Options.ScheduleMemoryBytes, w.Shard.Options.MemoryBytes/4)
 }

@@ -21,7 +21,8 @@ const (
 	// bootstrapTime is how long a new cluster has to register its node.
 	bootstrapTime = 500 * time.Millisecond
 
-	// failoverWait is a little longer than a new leader waits for the outcomes of earlier leases.
+	// failoverWait slightly exceeds the time that a new leader waits for the outcomes of its
+	// predecessor's leases.
 	failoverWait = 1020 * time.Millisecond
 )
 

@@ -16,7 +16,7 @@ func (n *Node) Admin(body any) mail.Answer {
 	return n.One(mail.Request{Kind: mail.RequestAdmin, Body: body})
 }
 
-// Groups makes the groups' topic, as the first JOIN_GROUP does.
+// Groups creates the internal topic for groups, as the first JOIN_GROUP does.
 func (n *Node) Groups() {
 	n.T.Helper()
 	if a := n.One(mail.Request{Kind: mail.RequestAdmin,

@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Node is several machines of one node, with their rings.
+// Node is a test broker: one state machine for each shard, and the rings that connect them.
 type Node struct {
 	T        testing.TB
 	Clock    *Clock

@@ -4,7 +4,8 @@ package window
 // records is cheaper than another delivery.
 const gapMax = 16
 
-// gatedGapMax replaces gapMax in a gated window, where claimable records can be far apart.
+// gatedGapMax replaces gapMax in a window with per-key limits or priorities (see gate), where the
+// records that can be delivered may be far apart.
 const gatedGapMax = 1024
 
 // Range is the half-open offset range [Base, Next).
@@ -29,9 +30,9 @@ type ClaimLimits struct {
 	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
 
-	// Holder may have at most FinalAttemptsMax records on their final attempt, including those it
-	// already holds. If it disconnects they all fail permanently, even the ones it has not started.
-	// Holder 0 has no such limit.
+	// Holder identifies the consumer. It may have at most FinalAttemptsMax records on their final
+	// attempt, including those it already holds. If it disconnects they all fail permanently, even
+	// the ones it has not started. A Holder of 0 has no such limit.
 	Holder           uint32
 	FinalAttemptsMax int
 }

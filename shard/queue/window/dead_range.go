@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// deadRange is a range of dead records below low with the same failure reason and attempt count.
-// They block nothing. The range is kept until they are discarded or the log is trimmed.
+// deadRange is a range of permanently failed records before the window's start (low), all with the
+// same failure reason and attempt count. They block nothing. The range is kept until they are
+// discarded or the log is trimmed.
 type deadRange struct {
 	base, next int64
 	tag        uint32 // index of the failure reason in causes

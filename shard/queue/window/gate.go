@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// hold is the reason a gate blocks a record from being claimed, regardless of state and mark.
+// hold is the reason why the gate keeps a record from being delivered. It is independent of the
+// record's State and mark.
 type hold uint8
 
 const (
@@ -149,7 +150,8 @@ func (w *Window) setHold(i slot, h hold) {
 	w.setReady(i, s.ready && h == open)
 }
 
-// setGated is the gate's part of set. It returns whether the record was ready by state and mark.
+// setGated updates the gate for Window.set. It returns whether the record was ready before the
+// call, ignoring any hold by the gate.
 func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 	s := w.gate.at(i)
 	was, s.ready = s.ready, ready
@@ -172,7 +174,8 @@ const gatherTime = int64(25 * time.Millisecond)
 func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
 		w.readyCount > gatedGapMax/2 {
-		// Any limit that would allow an earlier record also allows a never-delivered one.
+		// Skipping ahead is safe: if the limits allow an earlier record, they also allow one that
+		// was never delivered.
 		from, to := w.slots(g.frontier, limits.End)
 		if i := w.nextReady(max(from, w.first)); i < to && w.at(i).attempts == 0 {
 			return i
@@ -181,7 +184,8 @@ func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	return w.first
 }
 
-// claimed records how far a claim reached. lowest means that it skipped no earlier records.
+// claimed notes how far a claim reached. The lowest argument is true if the claim skipped no
+// earlier records.
 func (g *gate) claimed(s Span, lowest bool, now int64) {
 	if lowest && s.Next >= g.frontier {
 		g.gatherUntil = now + gatherTime

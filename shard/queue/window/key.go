@@ -167,7 +167,8 @@ func (w *Window) ratedKey(i slot) *key {
 	return w.gate.at(i).key
 }
 
-// keyAllows reports whether an open record's key allows a claim now. If not, it blocks the record.
+// keyAllows reports whether the per-key limits let a record be delivered now. If not, it blocks the
+// record. The gate must not already be blocking the record.
 func (w *Window) keyAllows(i slot, now int64) bool {
 	k := w.ratedKey(i)
 	return w.lock(i) && (k == nil || w.takeToken(i, k, now))

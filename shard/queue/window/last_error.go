@@ -14,8 +14,8 @@ const (
 	// the offset, 3 for the length, and its share of the list's count.
 	lastErrorBytes = 16
 
-	// textReserved is the part of a partition's room for text that last errors leave free, so that
-	// they cannot crowd out the reasons of dead-lettered records.
+	// textReserved is the part of a partition's budget for error text that nack reasons may not
+	// use, so that they cannot crowd out the reasons of dead-lettered records.
 	textReserved = core.QueueTextBytesMax / 2
 )
 

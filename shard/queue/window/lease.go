@@ -11,8 +11,8 @@ import (
 // still settle them.
 const NoHolder = 0
 
-// Take marks the next run of records in [from, next) that the holder leased in the given attempt as
-// having an outcome in flight. If there is no such run, base equals next.
+// Take finds the next run of records in [from, next) that the holder leased in the given attempt,
+// and marks them as being settled. If there is no such run, base equals next.
 func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, end int64) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if w.isHeld(i, holder, attempts) {
@@ -30,7 +30,8 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 	return next, next
 }
 
-// TakeAll is Take for everything that a holder has leased. It calls each for every record.
+// TakeAll is like Take, for all records that a holder has leased. It passes every record to the
+// each callback.
 func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)) {
 	for i := w.low; i < w.high && w.byMark[leased] > 0; i++ {
 		if r := w.at(i); r.mark == leased && r.tag == holder {
@@ -175,8 +176,9 @@ func (w *Window) backOff(i slot, r *record, now, wait int64) {
 	w.leaseDue = min(w.leaseDue, r.at)
 }
 
-// ShortenBackoffs caps the backoff of lost leases in [from, next) at the time that latest returns.
-// It skips records with no attempts left, because they are waiting for their worker.
+// ShortenBackoffs caps the backoff of lost leases in [from, next). The latest callback returns the
+// cap for each record. Records with no attempts left are skipped, because they are waiting for
+// their worker to return.
 func (w *Window) ShortenBackoffs(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
 	for i, to := w.slots(from, next); i < to && w.byMark[backingOff] > 0; i++ {
 		if r := w.at(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {

@@ -27,8 +27,8 @@ const (
 	MarkDead OpKind = 6
 	// AddLevel creates the window of the next priority level. It needs core.LevelQueues.
 	AddLevel OpKind = 7
-	// Compact makes room in the window. It and the next two have no records, and need
-	// core.LevelWindows.
+	// Compact makes room in the window. Compact, OpenBreaker and CloseBreaker apply to no records,
+	// and need core.LevelWindows.
 	Compact OpKind = 8
 	// OpenBreaker notes that the group's circuit breaker has opened.
 	OpenBreaker OpKind = 9
@@ -93,8 +93,8 @@ const (
 	timeMax = 1 << 47
 )
 
-// follows reports whether op makes the same change as o to the records right after o's, so that the
-// two can be merged.
+// follows reports whether op can be merged into o: both make the same change, and op's range starts
+// where o's ends.
 func (op *Op) follows(o *Op) bool {
 	return o.Next == op.Base && o.Kind == op.Kind && o.Attempts == op.Attempts &&
 		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity &&

@@ -59,10 +59,12 @@ func (l RecordInfo) IsLive() bool { return l.State != Dead }
 // Retrying reports whether the record waits for a retry delay or a snooze to end.
 func (l RecordInfo) Retrying() bool { return l.State == Delayed }
 
-// Blocker returns the first unsettled record at or after from. Any below low are dead.
+// Blocker returns the first unsettled record at or after from. An unsettled record before the
+// window's start (Low) is always dead.
 func (w *Window) Blocker(from int64) (RecordInfo, bool) { return w.Find(from, nil) }
 
-// Find is like Blocker, but returns only a record that which accepts. A nil filter accepts all.
+// Find is like Blocker, but returns only a record that the filter accepts. A nil filter accepts
+// all.
 func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool) {
 	for i := range w.deadRanges {
 		if p := &w.deadRanges[i]; p.next > from {

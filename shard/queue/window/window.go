@@ -147,7 +147,8 @@ func (w *Window) Dying() int { return w.byState[Dying] }
 // Identity returns a number that distinguishes the window from earlier, deleted ones.
 func (w *Window) Identity() uint64 { return w.identity }
 
-// Restored derives a new identity from the era in which the partition continues after lost history.
+// Restored is called when the log may have lost committed entries. It gives the window a new
+// identity, derived from the partition's new era (see port.EraCounter).
 func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) * 0x9e3779b97f4a7c15 }
 
 func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }

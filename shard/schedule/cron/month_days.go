@@ -12,7 +12,7 @@ import (
 const (
 	// starBit is how the library marks a field that is * or ?.
 	starBit = 1 << 63
-	// lastWeek is the bit of monthDays.weeks for the last such weekday of the month.
+	// lastWeek is the bit in monthDays.weeks that selects a weekday's last occurrence in the month.
 	lastWeek = 1
 )
 

@@ -40,7 +40,7 @@ func (c *Cancels) Has(offset core.Offset, key, id []byte) bool {
 		offset < c.below[byAll][""]
 }
 
-// Below returns how many of the oldest cancellations affect no message at or after offset.
+// Below counts the oldest cancellations that apply only to messages before offset.
 func (c *Cancels) Below(offset core.Offset) int {
 	if n := slices.IndexFunc(c.list, func(x cancel) bool { return x.below > offset }); n >= 0 {
 		return n

@@ -46,10 +46,12 @@ func (o *Ops) Block(run int64, b Block) {
 // Consume drops the messages of a run before a location.
 func (o *Ops) Consume(run int64, to Location) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
 
-// Sorted records that messages are no longer needed at the offsets where they were produced.
+// Sorted notes that the messages covered by m are no longer needed at the offsets where they were
+// produced.
 func (o *Ops) Sorted(m Mark) { o.mark(opSorted, m) }
 
-// Released records that messages are no longer pending, wherever copies of them are stored.
+// Released notes that the messages covered by m are no longer pending, wherever copies of them are
+// stored.
 func (o *Ops) Released(m Mark) { o.mark(opReleased, m) }
 
 // Stage puts a batch into the outbox.
@@ -60,7 +62,7 @@ func (o *Ops) Stage(s Staged) {
 // Delivered removes a batch from the outbox.
 func (o *Ops) Delivered(offset core.Offset) { o.add(opDelivered, "", int64(offset)) }
 
-// Sequence records the total number of messages ever staged.
+// Sequence stores the total number of messages ever put into the outbox.
 func (o *Ops) Sequence(n int64) { o.add(opSequence, "", n) }
 
 // Cancel cancels the messages that match and were produced below an offset.
