@@ -19,7 +19,7 @@ type input struct {
 	message Message
 }
 
-// Receive consumes received bytes, which need not align with frames. Bytes that were read into Room
+// Receive consumes received bytes, which need not align with frames. Bytes that were read into ReadBuffer
 // are not copied.
 func (s *Session) Receive(b []byte) {
 	for len(b) > 0 && s.state != stateClosed {

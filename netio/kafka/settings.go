@@ -43,7 +43,7 @@ type Settings struct {
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
 
-	// DataDir and Described are reported to admin tools.
+	// DataDir and BrokerConfigs are reported to admin tools.
 	DataDir       string
 	BrokerConfigs []describedConfig
 
