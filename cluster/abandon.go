@@ -22,8 +22,8 @@ const (
 )
 
 // SkipAhead skips the epochs and IDs that a lost majority may have issued. The next producer ID
-// also depends on now. Two nodes that are force-recovered from the same metadata at different times
-// therefore issue different producer IDs.
+// also depends on the current time, so two nodes that are force-recovered from the same metadata at
+// different times issue different producer IDs.
 func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
 	m.partitionNext += metadataGap
@@ -32,9 +32,9 @@ func (m *Metadata) SkipAhead(now time.Time) {
 	m.view = nil
 }
 
-// planAbandon plans to give up the data directories of the given nodes, even if a partition loses
-// its majority as a result. The returned moves list those partitions. The commands must be applied
-// in order. If only some are applied, repeating the request plans the rest.
+// planAbandon plans to give up the data directories of the given nodes, even if some partitions
+// lose their majority as a result. It returns a move for each such partition. The returned commands
+// must be applied in order. If only some of them get applied, repeating the request plans the rest.
 func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, *proto.Error) {
 	lost, err := m.lostNodes(nodes, rules)
 	if err != nil {
@@ -50,8 +50,9 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	if err != nil {
 		return nil, nil, err
 	}
-	// The new epoch is marked active at once, so later leaders need only a majority of its voters.
-	// No leader has started the epoch, so the controller holds an election among those voters.
+	// The new epoch is marked active at once, so later leaders need a majority of its voters only,
+	// and not of the old voters too. No node is actually leading in the new epoch, so the
+	// controller will hold an election among its voters.
 	plan, appoint, active := &PartitionsPlan{}, &PartitionsAppoint{}, &PartitionsActive{}
 	for _, move := range p.moves {
 		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
@@ -118,8 +119,9 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 				core.Quote(move.Topic.Name))
 		}
 	default:
-		// Any survivor may have the newest log, so a majority must include every survivor. With
-		// three or more survivors, some lost nodes stay voters to make the majority that large.
+		// Any survivor may have the newest log, so the quorum must need every survivor. With three
+		// or more survivors, a majority could leave one out. Some lost nodes therefore stay voters,
+		// which raises the size of a majority to the number of survivors.
 		to := append(up, gone[:min(max(0, len(up)-2), len(gone))]...)
 		move.To = slices.Sorted(slices.Values(to[:min(len(to), core.ReplicasMax)]))
 	}

@@ -31,7 +31,8 @@ func (c *AccessAlter) decode(r *reader) {
 	var request proto.AlterAccessRequest
 	payload := r.text()
 	err := request.Decode([]byte(payload))
-	// The wire decoder skips unknown tags. Here that would apply only part of a change.
+	// The wire decoder skips unknown tags, which here would mean applying only part of a change.
+	// Encoding the changes again and comparing the bytes detects that.
 	if c.Changes = request.Changes; err != nil || c.changes() != payload {
 		r.short = true
 	}
@@ -74,8 +75,9 @@ func (m *Metadata) accessAlter(c *AccessAlter) *proto.Error {
 // Access returns the view's policy, for access.Of.
 func (v *view) Access() *access.Policy { return v.access }
 
-// otherTopic returns the text for mentioning, in an error, a topic that the request did not name.
-// Once there is an access policy, it hides the name, which the client may not be allowed to see.
+// otherTopic returns how an error message should refer to a topic that the request did not name. If
+// the cluster has an access policy, the name is hidden, because the client might not have
+// permission to see it.
 func (m *Metadata) otherTopic(name string) string {
 	if m.access != access.Empty {
 		return "another topic"

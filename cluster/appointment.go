@@ -147,8 +147,8 @@ func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 // Stable reports whether all epochs are active and no change of voters is planned.
 func (m *Metadata) Stable() bool { return m.transitions.size == 0 }
 
-// Appointments calls each for every partition until it returns false. The appointment is valid only
-// during the call.
+// Appointments calls the callback for every partition, and stops when it returns false. The
+// *Appointment is valid only during the callback.
 func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appointment) bool) {
 	var a Appointment
 	m.byName.all(func(_ string, topic *core.Topic) bool {
@@ -194,7 +194,8 @@ func (a *Appointment) eachReplica(each func(core.NodeID)) {
 	}
 }
 
-// addLoad adds a partition to the load of its nodes, or subtracts it. m.nodes must not be shared.
+// addLoad adds a partition to its nodes' replica and leader counts, or subtracts it if by is -1. It
+// modifies m.nodes in place, so that slice must not be shared.
 func (m *Metadata) addLoad(p *core.TopicPartition, by int) {
 	a := m.appointment(p)
 	a.eachReplica(func(node core.NodeID) {
@@ -216,8 +217,9 @@ func (m *Metadata) setTransition(id core.PartitionID, base, target []core.NodeID
 	}
 }
 
-// partitionsChange changes partitions of any topics. Each topic is copied once, however many of its
-// partitions change. A rule returns false to skip a change that is no longer valid.
+// partitionsChange applies a set of changes to partitions, which may belong to different topics.
+// Each topic is copied once, however many of its partitions change. The callback passed to the do
+// method returns false to skip a change that is no longer valid.
 type partitionsChange struct {
 	m      *Metadata
 	topics map[core.TopicID]*core.Topic

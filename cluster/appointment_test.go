@@ -32,7 +32,8 @@ func TestAppointments(t *testing.T) {
 			Appointment{2, 2, all, all, false, next}},
 		{&PartitionsAppoint{[]Appoint{{p, 5, 4, next}}}, true,
 			Appointment{5, 4, next, all, false, nil}},
-		// The last active epoch remains the base, however many epochs have started since.
+		// Base still lists the voters of the last active epoch, however many epochs have started
+		// since.
 		{&PartitionsAppoint{[]Appoint{{p, 6, 1, []core.NodeID{1}}}}, true,
 			Appointment{6, 1, []core.NodeID{1}, all, false, nil}},
 		{&PartitionsActive{[]Active{{p, 5}}}, false,

@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// BalanceSet starts or ends the balancing of replicas and leaders. Replicas move for balance only
-// while it is on, so an operator's placement stays until a node joins.
+// BalanceSet turns the balancing of replicas and leaders on or off. Replicas are rebalanced only
+// while it is on. An operator's manual placement therefore lasts until something turns it on, such
+// as a node joining.
 type BalanceSet struct {
 	On bool
 }
@@ -20,8 +21,9 @@ func (c *BalanceSet) decode(r *reader)       { c.On = r.bool() }
 // Balancing reports whether replicas and leaders are being balanced.
 func (m *Metadata) Balancing() bool { return m.balancing }
 
-// gain is how much more load a move's source node has than its destination, for one topic and in
-// total. Each topic is balanced first, because load varies more between topics than within one.
+// gain measures how much a move improves the balance. The topic and total fields say how much more
+// load the source node has than the destination, for one topic and for all topics. Balance within
+// each topic takes priority, because load varies more between topics than within one.
 type gain struct{ racks, topic, total int }
 
 // worthwhile reports whether a move improves the balance. No move undoes another, so balancing
@@ -91,8 +93,9 @@ func (p *planner) bestMove(has, counts []int) (source, dest int, best gain) {
 	return source, dest, best
 }
 
-// Transfers lists the leaderships to transfer: those on draining nodes and, if balance is set,
-// those that balance the leaders. Only nodes that pass fit receive any.
+// Transfers lists the leadership transfers to make. They move leaders off draining nodes and, if
+// balance is set, even out the number of leaders per node. A node receives leaders only if the fit
+// callback returns true for it.
 func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
 	p := m.planner(fit)
 	p.topics(func(t *core.Topic) { p.spreadLeaders(t, balance, false) })

@@ -36,8 +36,9 @@ const (
 	kindFactorSet         = 21
 	kindBalanceSet        = 22
 
-	// This kind encodes a FeatureFinalize above LevelFirst. Release 0.1 would accept any level in
-	// kindFeatureFinalize. It does not know this kind, so it refuses to start.
+	// This kind encodes a FeatureFinalize above LevelFirst. It is separate from kindFeatureFinalize
+	// because release 0.1 would accept any level in that kind. On finding this unknown kind
+	// instead, release 0.1 refuses to start.
 	kindFeatureFinalizeLater = 23
 
 	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards

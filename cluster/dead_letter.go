@@ -14,8 +14,9 @@ import (
 // deadLetterPathMax limits the length of a chain of dead-letter topics.
 const deadLetterPathMax = 8
 
-// deadLetterProblem returns the reason why the named topic cannot change its configuration from
-// before to after, or nil. before is zero for a new topic. Unchanged settings are not rechecked.
+// deadLetterProblem returns an error if a change to a topic's configuration would break the
+// dead-letter invariants. For a new topic, the before argument is zero. Unchanged settings are not
+// rechecked.
 func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.ConfigError {
 	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
 		m.deadLetterSourceCount(name) > 0 {

@@ -12,8 +12,8 @@ import (
 // retiredMax limits how many retired data directories are remembered. The oldest are forgotten.
 const retiredMax = 1024
 
-// NextDirectory in a NodeReplace stands for the next empty data directory to start with the node's
-// ID.
+// NextDirectory is a placeholder directory ID in a NodeReplace. It means whichever empty data
+// directory next starts up under the node's ID.
 var NextDirectory = [16]byte(bytes.Repeat([]byte{0xff}, 16))
 
 // NodeDecommission drains a node. The controller removes the node once it has no replicas.
@@ -29,8 +29,9 @@ func (c *NodeDecommission) append(b []byte) []byte {
 
 func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
 
-// nodeDecommission never lowers a topic's replica count, which is an operator's decision. Only the
-// groups topic, which cannot be altered, follows the number of nodes.
+// nodeDecommission starts decommissioning a node. It fails if a topic would be left with more
+// replicas than there are nodes, because only an operator may lower a replication factor. The
+// exception is core.GroupsTopic, which cannot be altered and shrinks with the cluster.
 func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	n, err := m.nodeChange(c.Node)
 	if err != nil || n.Decommissioning {
@@ -58,7 +59,8 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 // IsLeaving reports whether the node is being drained or replaced.
 func (n *Node) IsLeaving() bool { return n.Draining || n.Replacement != [16]byte{} }
 
-// Vacant reports whether no partition depends on the node and it awaits a new data directory.
+// Vacant reports whether the node is waiting for a new data directory. No partition depends on such
+// a node.
 func (n *Node) Vacant() bool { return n.DirectoryID == NextDirectory }
 
 // retire bars a data directory from rejoining. Its process may still be running, or be restarted.

@@ -18,7 +18,8 @@ func (c *DefaultsSet) decode(r *reader)       { c.Settings = r.settings() }
 func PlanDefaults(defaults core.TopicConfig) *DefaultsSet {
 	c := &DefaultsSet{}
 	for _, s := range defaults.List(nil) {
-		// Later keys have fixed defaults, and older nodes do not know them.
+		// Skip settings that were added after LevelCluster. Their defaults are fixed, and older
+		// nodes do not know them.
 		if core.TopicKeyLevel(s.Name) <= core.LevelCluster {
 			c.Settings = append(c.Settings, Setting{s.Name, s.Value})
 		}

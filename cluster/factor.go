@@ -53,7 +53,8 @@ func (m *Metadata) RemainingNodes() (nodes int) {
 	return nodes
 }
 
-// DesiredVoters is how many metadata voters the cluster should have with the nodes that stay.
+// DesiredVoters returns how many metadata voters the cluster should have, not counting nodes that
+// are being decommissioned.
 func (m *Metadata) DesiredVoters() int {
 	var racks []string
 	for i := range m.nodes {

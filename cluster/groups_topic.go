@@ -2,9 +2,10 @@ package cluster
 
 import "github.com/pulsemq/pulsemq/core"
 
-// dependentReplicas returns the replication factor with which core.GroupsTopic survives as many
-// node failures as any other topic. It returns 0 if the default is enough. It also returns 0 below
-// core.LevelSafeguards, because a controller of release 0.2 would remove the extra replicas again.
+// dependentReplicas returns the replication factor that core.GroupsTopic needs in order to survive
+// as many node failures as the most replicated topic. It returns 0 if the default is enough. It
+// also returns 0 below feature level core.LevelSafeguards, because a controller running release 0.2
+// would remove the extra replicas again.
 func (m *Metadata) dependentReplicas() (replicas int) {
 	if m.featureLevel < core.LevelSafeguards {
 		return 0

@@ -102,7 +102,8 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	return g
 }
 
-// CheckGuard returns an error if another admin command has overtaken the guarded one. g may be nil.
+// CheckGuard returns an error if another admin command has changed the same subject since the
+// metadata epoch that the client saw. g may be nil.
 func (m *Metadata) CheckGuard(g *Guard) *proto.Error {
 	if g == nil || g.Seen == 0 || m.guards == nil {
 		return nil

@@ -30,8 +30,9 @@ func levelOf(c Command) core.Level {
 	return core.LevelFirst
 }
 
-// Allowed rejects a command that is unreadable for older builds that may still start on this data.
-// It must be called before the command is written.
+// Allowed returns an error if a command needs a higher feature level than the finalized one. Older
+// builds may still be started on this data, and could not read such a command. Call Allowed before
+// writing the command.
 func (m *Metadata) Allowed(c Command) *proto.Error {
 	finalized := m.FeatureLevel()
 	if level := levelOf(c); level > finalized {

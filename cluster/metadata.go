@@ -135,7 +135,8 @@ const (
 	PartitionDeleted
 )
 
-// Partition finds the topic of a partition id; it is nil unless the state is PartitionLive.
+// Partition looks up a partition ID, and returns its topic, its number in that topic and its state.
+// The topic is nil unless the state is PartitionLive.
 func (m *Metadata) Partition(id core.PartitionID) (*core.Topic, core.PartitionNumber,
 	PartitionState) {
 	if id == core.MetadataPartition {
@@ -312,7 +313,8 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	return nil
 }
 
-// topicPut stores topic under its name and ID. deadLetter is its previous dead-letter topic.
+// topicPut stores a topic under its name and ID. The deadLetter argument names the dead-letter
+// topic that it had before this change.
 func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	m.deadLetterMoved(deadLetter, topic.Config.Queue.DeadLetterTopic)
 	if before, ok := m.byID.get(topic.ID); ok {
@@ -345,8 +347,8 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 	m.partitions += count
 }
 
-// rangePut adds a run of IDs, merging it with the previous run if they are contiguous. As a result,
-// every run returned by runs lies within one range.
+// rangePut adds a range of consecutive partition IDs to m.ranges, and merges it with the previous
+// range if they are contiguous. Merging ensures that an idRun never spans two ranges.
 func (m *Metadata) rangePut(first core.PartitionID, run partitionRange) {
 	if run.count == 0 {
 		return

@@ -73,7 +73,8 @@ func (p *planner) topics(each func(*core.Topic)) {
 	})
 }
 
-// at returns the index of a node that has replicas, and is therefore registered.
+// at returns a node's index in the node list. The node must have replicas, which guarantees that it
+// is registered.
 func (p *planner) at(node core.NodeID) int {
 	at, known := p.m.nodeAt(node)
 	core.Assert(known, "a node that has replicas must not be removed")
@@ -127,8 +128,8 @@ func (p *planner) feasible(a *Appointment, desired int) bool {
 		})
 }
 
-// improve chooses the best voters available now. A draining node keeps a replica that no other node
-// can accept.
+// improve chooses the best voters for a partition among the nodes available now. A draining node
+// keeps its replica if no other node can accept it.
 func (p *planner) improve(a *Appointment, desired int) []core.NodeID {
 	var stay, leave []int
 	for _, node := range a.Voters {
@@ -179,7 +180,7 @@ func without(indexes []int, at int) []int {
 	return slices.DeleteFunc(slices.Clone(indexes), func(other int) bool { return other == at })
 }
 
-// MovesWithout is Moves as if the given nodes were being drained.
+// MovesWithout is like Moves, but treats the given nodes as draining.
 func (m *Metadata) MovesWithout(nodes []core.NodeID, fit func(core.NodeID) bool) []Move {
 	if len(nodes) > 0 {
 		m = m.Clone()

@@ -65,10 +65,12 @@ type NodeRemove struct {
 	Node core.NodeID
 }
 
-// NodeReplace assigns a node ID to a new, empty data directory in two steps. The first command
-// announces the replacement, and every replica that depends on the old directory is moved away. The
-// second binds the new directory. Two steps are needed because an empty node has forgotten which
-// leaders it promised to reject, so it must not vote, in partitions or in the metadata.
+// NodeReplace gives a node a new, empty data directory. It takes two commands. The first announces
+// the replacement, and every replica that depends on the old directory is then moved away. The
+// second (Bind) registers the new directory.
+//
+// Two steps are needed because an empty node has forgotten which old leaders it promised to reject.
+// It must therefore not be a voter when it returns, either for partitions or for the metadata.
 type NodeReplace struct {
 	Node        core.NodeID
 	DirectoryID [16]byte
@@ -321,9 +323,9 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	return nil
 }
 
-// votes counts the partitions that list the node in Appointment.Voters or Appointment.Base. A node
-// in Base matters because a new leader must consult a majority of Base. The alone result counts the
-// partitions whose only voter is the node.
+// votes returns two counts. The first is how many partitions list the node in Appointment.Voters or
+// Appointment.Base. Base matters because a new leader must consult a majority of it. The second is
+// how many partitions have the node as their only voter.
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {

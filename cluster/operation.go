@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// PlanOperation validates an operator's request, and returns the commands that carry it out and the
-// expected moves. There is no command if nothing needs to change, or for a leader transfer, which
-// is a single move that the partition's leader performs.
+// PlanOperation validates an operator's request. It returns the commands that carry it out, and the
+// moves that are expected to follow. It returns no command if nothing needs to change. A leader
+// transfer has no command either: it is a single move, which the partition's leader performs.
 func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]Command, []Move,
 	*proto.Error) {
 	switch r.Action {

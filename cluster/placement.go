@@ -87,7 +87,8 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 	return placed, nil
 }
 
-// choose adds nodes to have until there are enough replicas, and returns their sorted indexes.
+// choose extends a partition's existing replicas (the have argument) with more nodes until there
+// are enough. It returns the sorted indexes of all the chosen nodes.
 func choose(nodes []Node, have []int, replicas int) []int {
 	chosen := slices.Clone(have)
 	for len(chosen) < replicas {
@@ -107,7 +108,8 @@ func choose(nodes []Node, have []int, replicas int) []int {
 	return chosen
 }
 
-// better reports whether a node is preferable to another one with a lower ID.
+// better reports whether nodes[at] is a better place for a replica than nodes[than], which has a
+// lower ID and wins ties.
 func better(nodes []Node, chosen []int, at, than int) bool {
 	mine, other := rackTaken(nodes, chosen, at), rackTaken(nodes, chosen, than)
 	if mine != other {

@@ -33,7 +33,7 @@ func (c *QueueAlter) level() core.Level {
 	return g.Config.Level()
 }
 
-// PlanQueue is PlanAlter for a queue group.
+// PlanQueue is like PlanAlter, but for the settings of a queue group.
 func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Error) {
 	if problem := core.GroupNameProblem(r.Group); problem != "" {
 		return nil, proto.CodeInvalidName.Errorf("%s", problem)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// ChangesMax bounds the changes of one Alteration.
+	// ChangesMax limits the number of changes in one Alteration.
 	ChangesMax = 1_000
 	// SecretsMax is how many passwords a user can have at once.
 	SecretsMax = 2
@@ -85,7 +85,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 }
 
 // draft is a policy being changed. It shares each entry with the previous policy until the entry is
-// copied for editing. The bytes field does not count the copied entries.
+// copied for editing. Copied entries are left out of Policy.bytes until the edits are done.
 type draft struct {
 	Policy
 	alteration *Alteration

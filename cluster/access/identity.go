@@ -13,7 +13,8 @@ type Identity struct {
 	Groups []string // a token's groups, as sorted principal names
 	Via    string   // the authentication method, for the audit log
 
-	// Expires is when the token or certificate expires, or zero for other methods.
+	// Expires is the expiry time of the token or certificate. It is zero for other authentication
+	// methods.
 	Expires time.Time
 	// StoredKey identifies the password that was used. The login stays valid only while that
 	// password is valid.
@@ -41,8 +42,8 @@ func (p *Policy) InvalidReason(id *Identity, now time.Time) string {
 	return ""
 }
 
-// Sources returns the entries whose grants apply to an identity, sorted by name: its own, its
-// groups', and the roles of both.
+// Sources returns the policy entries whose grants apply to an identity, sorted by name. These are
+// the entries for the identity itself, for its groups, and for any role assigned to either.
 func (p *Policy) Sources(id *Identity) []*Entry {
 	var sources []*Entry
 	for _, name := range append([]string{id.Name}, id.Groups...) {

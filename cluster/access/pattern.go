@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Limits on the work that one pattern can cause. Beyond them, prefixes are cut short.
+// These limit the work of extracting literal prefixes from one regular expression. When a limit is
+// reached, shorter prefixes are used.
 const (
 	prefixesMax     = 64  // more prefixes than this are not extended
 	alternativesMax = 512 // the most prefixes that one alternation can have

@@ -74,7 +74,7 @@ func (n *names) forPrefix(text string) (rights Rights) {
 	return rights
 }
 
-// On returns the permissions on a topic, a group or the cluster, whose name is empty.
+// On returns the permissions on a topic, a group or the cluster. For the cluster, name is empty.
 func (p *Permissions) On(resource proto.Resource, name string) Rights {
 	if resource == proto.ResourceTopic {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
@@ -95,8 +95,9 @@ func (p *Permissions) SeesGroup(name string) bool {
 // OnAnyTopic returns the permissions that apply to at least one topic.
 func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }
 
-// KeepsReading reports whether p still has every "consume" and "join" permission that the before
-// argument has. Only these permissions stay in use after a request has ended.
+// KeepsReading reports whether p retains every "consume" and "join" permission from an earlier set
+// of permissions. Only these two matter, because a client keeps using them after the request that
+// checked them has ended.
 func (p *Permissions) KeepsReading(before *Permissions) bool {
 	const reading = consume | join
 	for i := range p.on {

@@ -108,7 +108,8 @@ func size(e *Entry) int {
 // pageBytes is the size at which a page is full.
 const pageBytes = 256 << 10
 
-// Page returns copies of as many entries after a name as fit in one response, without their keys.
+// Page returns copies of the entries that sort after the given name, as many as fit in one
+// response. The copies omit the passwords' keys.
 func Page(entries []*Entry, after string) (page []Entry, more bool) {
 	first, found := slices.BinarySearchFunc(entries, after, compareName)
 	if found {

@@ -10,9 +10,9 @@ import (
 // Default is the name of the entry that has the default quota. Nobody can authenticate as it.
 const Default = "default"
 
-// QuotaOf returns the limits that apply to a principal with the given permissions. The default
-// quota provides each limit that the principal lacks. Administrators are exempt from the default
-// quota, so that they can always change it.
+// QuotaOf returns the limits that apply to a principal with the given permissions. Any limit that
+// the principal's own quota doesn't set comes from the default quota. Administrators are exempt
+// from the default quota, so that it can never keep them from changing it.
 func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQuota) {
 	if e := p.Entry(name); e != nil {
 		q = e.Quota

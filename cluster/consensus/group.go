@@ -37,7 +37,7 @@ const (
 type Options struct {
 	Node core.NodeID
 	// DirectoryID and Start are the data directory's ID and startup count. Together they identify
-	// this run of the node, so that no token is reused.
+	// this run of the node, so that a request's Token is never reused after a restart.
 	DirectoryID [16]byte
 	Start       uint64
 
@@ -183,8 +183,8 @@ func (g *Group) deliver(m *message) {
 	g.send(m)
 }
 
-// Flush writes and sends pending proposals and ReadIndex requests. Call it at the end of each turn.
-// It costs nothing if there are none, and all other calls flush their own work.
+// Flush writes and sends pending proposals and ReadIndex requests, and costs nothing if there are
+// none. Call it at the end of each event loop iteration. All other methods flush their own work.
 func (g *Group) Flush() {
 	if g.unflushed {
 		g.flush()
@@ -306,8 +306,9 @@ func (g *Group) Members() Members { return g.members }
 // Position returns the index and term of the last applied entry, which a snapshot must include.
 func (g *Group) Position() (core.Index, core.Term) { return g.applied.Index, g.applied.Term }
 
-// leaveJoint leaves joint consensus. raft does that by itself when entries are applied, but not
-// during a leadership transfer, and without another command no further entry would trigger it.
+// leaveJoint ends joint consensus. The raft library normally does that when it applies entries, but
+// not during a leadership transfer. If no other command is proposed after the transfer, the group
+// would stay in joint consensus.
 func (g *Group) leaveJoint() {
 	if g.members.Changing() && g.ticks%electionTicks == 0 && g.current().Ready &&
 		!g.changeProposed() {
@@ -316,9 +317,9 @@ func (g *Group) leaveJoint() {
 	}
 }
 
-// changeProposed reports whether a leader has an unapplied membership change in its log. raft would
-// turn another one into an empty entry. Changes from earlier terms are applied or truncated by the
-// time the leader is ready.
+// changeProposed reports whether the leader's log has a membership change that is not applied yet.
+// If so, raft would replace a second change with an empty entry. Only the current term is checked,
+// because changes from earlier terms are applied or truncated by the time Status.Ready is set.
 func (g *Group) changeProposed() bool {
 	return g.change.Index > g.applied.Index && g.change.Term == g.current().Term
 }
@@ -342,7 +343,8 @@ func (g *Group) transferIfLagging() {
 	if g.ticks-g.lag.since < lagTicks {
 		return
 	}
-	// Prefer a new target: the last one may have lost its vote in a change not yet applied here.
+	// Prefer a different target than last time. The previous target may have stopped being a voter,
+	// through a membership change that this node has not applied yet.
 	transferee := g.pickTransferee(slices.DeleteFunc(slices.Clone(g.members.Voters),
 		func(voter core.NodeID) bool {
 			return voter == g.lag.transferee

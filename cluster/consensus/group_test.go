@@ -138,8 +138,9 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 	})
 }
 
-// A candidate retries before the election timeout if its first attempt fails, as it does when the
-// other voter still follows the dead leader and does not campaign itself.
+// If a candidate's first attempt fails, it retries without waiting for the election timeout. A
+// first attempt fails when the other voter still follows the dead leader and does not campaign
+// itself.
 func TestCampaignIsRepeated(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
@@ -159,8 +160,9 @@ func TestCampaignIsRepeated(t *testing.T) {
 	})
 }
 
-// The only remaining voter crashes and forgets the membership change. The removed voter knows of
-// the change and has a longer log, but may not lead. A leader must still be elected.
+// One of two voters is removed. The remaining voter then crashes and forgets that the change was
+// committed. The removed voter knows of the change and has a longer log, but is no longer allowed
+// to lead. A leader must still be elected.
 func TestFormerVoterTellsOfTheChange(t *testing.T) {
 	w := newWorld(t, 1, 2, 2)
 	l := w.lead(2)

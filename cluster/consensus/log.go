@@ -6,8 +6,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// logBytesMin is how much of the applied log stays in memory for slightly lagging members. The
-// oldest entries are dropped at twice this size. A member further behind gets a snapshot.
+// logBytesMin is how much of the applied log stays in memory for slightly lagging members. When the
+// log reaches twice this size, the oldest entries are dropped. A member that needs dropped entries
+// gets a snapshot.
 const logBytesMin = 1 << 20
 
 // log is an in-memory copy of the durable tail of the metadata log. Commands are small and rare, so
@@ -30,7 +31,7 @@ func (l *log) last() core.Index { return l.before.Index + core.Index(len(l.entri
 
 func (l *log) reset(before position) { *l = log{group: l.group, before: before} }
 
-// store writes entries, replacing any from the first one's index on.
+// store adds entries to the log. They replace all existing entries at or after their first index.
 func (l *log) store(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -44,7 +45,7 @@ func (l *log) store(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		l.bytes += len(e.Data)
 	}
-	// raft may hold slices of the former entries.
+	// Force a copy, because raft may still hold slices of the old entries.
 	l.entries = append(stored[:len(stored):len(stored)], entries...)
 }
 

@@ -98,7 +98,7 @@ func fromRaftIDs(ids []uint64) []core.NodeID {
 	return nodes
 }
 
-// changes returns the steps that lead from m to to, or none if they are equal.
+// changes returns the steps that turn m into the target membership, or none if the two are equal.
 func (m *Members) changes(to *Members) []*raftpb.ConfChangeSingle {
 	var steps []*raftpb.ConfChangeSingle
 	step := func(kind raftpb.ConfChangeType, node core.NodeID) {

@@ -119,9 +119,9 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	return nil
 }
 
-// LeaderMessages counts the heartbeats, entries and snapshots that this member has received. It is
-// the only proof that a leader is still active: a learner holds no elections, so its Status names
-// the last leader even long after it stepped down.
+// LeaderMessages returns how many heartbeats, entries and snapshots this member has received. A
+// rising count is the only proof that a leader is still active. Status is not proof: a learner
+// holds no elections, so it keeps reporting the last leader long after that leader stepped down.
 func (g *Group) LeaderMessages() uint64 { return g.leaderMessages }
 
 // check rejects messages that would break raft's invariants. raft does not guard against messages

@@ -89,10 +89,10 @@ type Snapshot struct {
 	State   []byte
 }
 
-// Write is data that must be durable before other members are told of it. A crash may leave a
-// partial Write, but no field may survive without the fields declared before it. Otherwise a member
-// could have a membership change in its log, forget that the previous one was committed, and get
-// elected by an outdated set of voters.
+// Write is data that must be durable before other members are told of it. Storage must persist the
+// fields in the order in which they are declared, so that a crash can lose only the later ones.
+// Otherwise a member could have a membership change in its log, forget that the previous change was
+// committed, and get elected by an outdated set of voters.
 type Write struct {
 	HardState HardState
 	// Snapshot replaces the whole log, unless it is nil.

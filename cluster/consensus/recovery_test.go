@@ -27,7 +27,8 @@ func (w *world) askForState(leader *node, from core.NodeID) (stored Stored, ok b
 	return stored, false
 }
 
-// The leader may still count the lost acknowledgement of an entry that is not committed yet.
+// A member acknowledges an uncommitted entry and then loses its log. The leader may still count
+// that acknowledgment toward a commit, so the recovered state must include the entry.
 func TestRecoveredStateHasAllThatTheMemberAcknowledged(t *testing.T) {
 	w := newWorld(t, 1, 5, 5)
 	leader, lost := w.lead(1), w.nodes[1]
@@ -57,7 +58,8 @@ func TestRecoveredMemberDoesNotVoteTwice(t *testing.T) {
 	lost.kept, _ = w.askForState(leader, lost.id)
 	lost.down = 0
 	lost.begin()
-	// Before its log was corrupted, it may have voted for another candidate in this term.
+	// The member must not vote in this term, because it may have voted for another candidate before
+	// its log was corrupted.
 	term := uint64(leader.Status().Term) + 1
 	_ = lost.raft.Step(&message{Type: raftpb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(2)),
 		Term: new(term), LogTerm: new(term), Index: new(uint64(1 << 20))})

@@ -19,8 +19,8 @@ const (
 	// requestTimeoutTicks is the timeout after which a request's outcome is Unknown.
 	requestTimeoutTicks = 100
 
-	// resultsKept is how many results of Apply are kept for commands that are applied before the
-	// leader reports their position.
+	// resultsKept is how many recent results of Machine.Apply are kept. A forwarded command can be
+	// applied here before the leader reports its log position, so its result is looked up later.
 	resultsKept = 64
 )
 
@@ -51,13 +51,14 @@ type pending struct {
 	read     bool      // a ReadIndex request, satisfied by any entry at the index
 }
 
-// seenTokens remembers another member's latest proposals, as many as it may have in flight.
+// seenTokens holds the tokens of another member's latest proposals, to detect duplicates. It has
+// room for as many proposals as a member may have in flight.
 type seenTokens struct {
 	tokens [pendingMax]Token
 	next   int
 }
 
-// isDuplicate records a proposal and reports whether it is a duplicate.
+// isDuplicate reports whether a proposal's token was seen before, and remembers it if not.
 func (h *seenTokens) isDuplicate(token Token) bool {
 	if slices.Contains(h.tokens[:], token) {
 		return true
@@ -180,8 +181,9 @@ func (g *Group) ReadIndex() (Token, error) {
 	return token, nil
 }
 
-// queueReadIndex passes a ReadIndex request to raft once a new leader knows what earlier leaders
-// committed. raft waits for that by itself, except when the leader is the only voter.
+// queueReadIndex holds a ReadIndex request until a new leader knows what earlier leaders committed,
+// and then passes it to raft. The raft library has the same wait, but skips it when the leader is
+// the only voter.
 func (g *Group) queueReadIndex(m *message) {
 	if len(g.heldReads) < pendingMax {
 		g.heldReads = append(g.heldReads, m)
@@ -323,8 +325,8 @@ func (g *Group) completeApplied(at position, done bool, value any) {
 	}
 }
 
-// outcome returns the outcome of a command placed at a position. A different term there means that
-// the entry was replaced before it committed.
+// outcome returns the outcome of a command that the leader appended at the given log position. If
+// the applied entry has a different term, the command was overwritten before it was committed.
 func (r *result) outcome(at position) Outcome {
 	if r.at != at || !r.done {
 		return Outcome{Verdict: Rejected}

@@ -98,8 +98,8 @@ type asking struct {
 	acked   core.Index
 }
 
-// newWorld creates n nodes. The first of them, up to the given number of voters, bootstrap the
-// group.
+// newWorld creates n nodes. The voters argument says how many of them, starting with node 1,
+// bootstrap the group.
 func newWorld(t *testing.T, seed uint64, n, voters int) *world {
 	before := crand.Reader
 	t.Cleanup(func() { crand.Reader = before })
@@ -147,7 +147,9 @@ func (n *node) crash(steps int) {
 	n.down, n.Group = steps, nil
 }
 
-// store persists up to the given number of parts of w, and returns how much of that number is left.
+// store simulates a write that a crash may interrupt. The hard state, the snapshot and each entry
+// count as one part each. It persists at most the given number of parts, and returns how many of
+// them it did not use.
 func (k *Stored) store(w *Write, parts int) int {
 	take := func() bool { parts--; return parts >= 0 }
 	if !take() {
@@ -379,7 +381,8 @@ func (w *world) step() {
 	}
 }
 
-// until runs steps until holds returns true.
+// until advances the simulation until the condition is true, or fails the test after too many
+// steps.
 func (w *world) until(steps int, what string, holds func() bool) {
 	w.t.Helper()
 	for range steps {

@@ -11,8 +11,9 @@ const (
 	// nodeTimeout is how long a node may be silent before it counts as dead.
 	nodeTimeout = 1500 * time.Millisecond
 
-	// positionsTimeout is how long the voters of a leaderless partition have to report their
-	// positions. A voter with a longer log can still be appointed later, but that costs a copy.
+	// positionsTimeout is how long the voters of a leaderless partition have to report where their
+	// logs end. If the voter with the longest log misses it, another voter can still be appointed,
+	// but must then copy the entries that it lacks.
 	positionsTimeout = 300 * time.Millisecond
 
 	// activationTimeout is how long an epoch may take to become active before the controller checks
@@ -26,7 +27,7 @@ const (
 	// healthyAfter is how long a node must be up before it gets leaders again.
 	healthyAfter = time.Minute
 
-	// itemsMax bounds the partitions of one command.
+	// itemsMax limits the number of partitions in one command.
 	itemsMax = 50_000
 )
 
@@ -64,9 +65,9 @@ type Actions struct {
 	Commands []cluster.Command
 	// PositionRequests are sent to nodes, which respond with Positions.
 	PositionRequests []PositionRequest
-	// Transfers are sent to leaders. Each stops accepting writes, waits for the other voter to catch
-	// up, and reports NoteTransferReady. A leader that is shutting down does the same without a
-	// request.
+	// Transfers are sent to partition leaders. Each leader stops accepting writes, waits for its
+	// successor to catch up, and reports NoteTransferReady. A leader that is shutting down does the
+	// same without a request.
 	Transfers []Transfer
 	// Lost lists the nodes whose downtime has just reached RebuildAfter.
 	Lost []core.NodeID
@@ -159,7 +160,8 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	return o
 }
 
-// appointments collects the items of one command, at most one new epoch per partition.
+// appointments collects the items of one PartitionsAppoint command. It allows at most one new epoch
+// per partition.
 type appointments struct {
 	items   []cluster.Appoint
 	decided map[core.PartitionID]bool

@@ -115,7 +115,8 @@ func TestLeadersOfAnEndedNodeMoveAtOnce(t *testing.T) {
 	}
 }
 
-// A new leader resigns without opening its epoch if the entries that it lacks have been trimmed.
+// A new leader with an older log must copy the entries that it lacks. If those have been trimmed,
+// it resigns without ever leading, and the replica with the newest log must be appointed instead.
 func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	id := w.topic("orders", 1, 3).Partitions[0].ID
@@ -396,7 +397,8 @@ func TestVotersSpreadOverRacks(t *testing.T) {
 	}
 }
 
-// A voter whose disk is replaced is removed even if no node can take over. It rejoins as a learner.
+// A metadata voter whose disk is replaced loses its vote, even if no other node can take its place.
+// It rejoins as a learner.
 func TestReplacedVoterLearnsFirst(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()

@@ -9,14 +9,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// election finds leaders for partitions that have none. It asks their voters for their positions
-// and appoints the one with the newest log, which then need not copy entries before it leads. One
-// election runs at a time, for all partitions that lack a leader when it starts.
+// election finds leaders for partitions that have none. It asks each partition's voters where their
+// logs end, and appoints the voter with the newest log, so that the new leader has no entries to
+// copy. One election runs at a time. It covers all partitions that lack a leader when it starts.
 type election struct {
 	startedAt  int64
 	partitions []core.PartitionID
 	overdue    map[Epoch]bool // epochs with a live leader that have not become active
-	// awaiting holds, by node, the partitions that it has not yet responded for.
+	// The awaiting map holds, for each node, the partitions whose log positions it has yet to
+	// report.
 	awaiting   map[core.NodeID]map[core.PartitionID]bool
 	candidates map[core.PartitionID][]candidate
 }
@@ -26,7 +27,8 @@ type candidate struct {
 	Position
 }
 
-// answer records a node's position in a partition. p is nil if it has no replica that could lead.
+// answer records the log position that a node reported for a partition. p is nil if the node has no
+// replica that could lead.
 func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
 	if e == nil || !e.awaiting[from][id] {
 		return
@@ -136,8 +138,9 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appo
 	return resigned && epoch >= a.Epoch || c.dead(a.Leader, now)
 }
 
-// canLead reports whether a voter could lead. It must reach a majority of the base for their
-// promises, and a majority of the new voters to store its entries.
+// canLead reports whether a voter could lead. It must reach a majority of the last active epoch's
+// voters (a.Base), which have to promise to reject earlier leaders. It must also reach a majority
+// of the new voters, which store its entries.
 func (c *Controller) canLead(node core.NodeID, a *cluster.Appointment, now int64) bool {
 	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) &&
 		c.reachesMajority(node, a.Base, now)
@@ -184,7 +187,8 @@ func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 		})
 }
 
-// behind reports whether a node has responded and another responder has a newer log.
+// behind reports whether another node reported a newer log for the partition than the given node
+// did. It returns false if the given node has not responded.
 func (e *election) behind(id core.PartitionID, node core.NodeID) bool {
 	all := e.candidates[id]
 	i := slices.IndexFunc(all, func(p candidate) bool { return p.node == node })

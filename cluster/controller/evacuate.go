@@ -35,9 +35,9 @@ func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 	return c.nodes[id].Unfit || now < c.nodes[id].clockSkewedUntil
 }
 
-// evacuate asks all leaders on unfit nodes to transfer leadership at once. Only a leader knows
-// which followers are in sync, and it ignores any other target, so each round proposes the next
-// candidate.
+// evacuate asks all leaders on unfit nodes to transfer leadership at once. The controller doesn't
+// know which followers are in sync, and a leader ignores a transfer to one that isn't. Each round
+// of requests therefore proposes the next candidate.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {

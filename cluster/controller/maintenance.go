@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// copiesMax limits the replicas that a node receives concurrently, and those that it sends. The
-	// links limit the bytes. Even a tiny copy takes a second or two.
+	// copiesMax limits how many replica copies a node receives at a time, and how many it sends. It
+	// need not limit bandwidth, because the connections between nodes do that. Even a tiny copy
+	// takes a second or two.
 	copiesMax = 32
 
 	// transfersMax limits how many leaders are moved at a time for balancing or draining.
@@ -82,8 +83,8 @@ func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 	return transferee
 }
 
-// replace removes nodes that lost their data directory from all voter sets, and binds the new
-// directory once nothing depends on the old one.
+// replace handles nodes whose data directory is being replaced. It removes them from all voter
+// sets, and registers the new directory once nothing depends on the old one.
 func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointments,
 	o *Actions) {
 	for _, n := range m.Nodes() {
@@ -173,9 +174,15 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 	return len(moves) > 0
 }
 
-// balance moves leaders in three cases: a node is draining, the cluster is balancing, or an
-// election or a node's return happened a while ago (once for each). Otherwise leaders stay where an
-// operator put them. The moving argument is true while replica moves are in progress.
+// balance moves leaders in three cases:
+//
+//   - A node is draining.
+//   - Balancing is turned on.
+//   - Some time has passed since an election or since a node came back. This triggers one
+//     rebalance.
+//
+// Otherwise leaders stay where an operator put them. The moving argument is true while replica
+// moves are in progress.
 func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Actions) {
 	maps.DeleteFunc(c.transferring, func(_ core.PartitionID, since int64) bool {
 		return now-since >= transferTimeout

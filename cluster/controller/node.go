@@ -77,7 +77,8 @@ func (c *Controller) healthy(id core.NodeID, now int64) bool {
 		now-c.nodes[id].fitSince >= int64(healthyAfter)
 }
 
-// reachesMajority reports whether a node has two-way contact with a majority of others.
+// reachesMajority reports whether a node has two-way contact with a majority of the listed nodes.
+// If the node is in the list, it counts too.
 func (c *Controller) reachesMajority(id core.NodeID, others []core.NodeID, now int64) bool {
 	count := 0
 	for _, other := range others {

@@ -21,11 +21,13 @@ const (
 	NoteCaughtUp
 	// NoteTransferReady: the leader of Epoch accepts no more writes, and Node has its whole log.
 	NoteTransferReady
-	// NoteUnfit: this node is shutting down, or its disk is full or stalled. It has no partition.
+	// NoteUnfit: this node is shutting down, or its disk is full or stalled. The note is not about
+	// a particular partition.
 	NoteUnfit
-	// NotePosition answers NotePositionRequest: Epoch is the newest that the replica knows.
+	// NotePosition is the response to NotePositionRequest. Its Epoch is the newest epoch that the
+	// replica knows of.
 	NotePosition
-	// NoteAbsent answers NotePositionRequest where there is no replica that could lead.
+	// NoteAbsent is the response to NotePositionRequest if the node has no replica that could lead.
 	NoteAbsent
 	// NoteClockSkewed: this node's clock is far from the others'. It names no partition.
 	NoteClockSkewed

@@ -25,8 +25,9 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 	c.lost = lost
 }
 
-// moves lists the moves that the metadata calls for, and those that rebuild the replicas of lost
-// nodes. A partition without a majority cannot be rebuilt, so it waits for its nodes or an operator.
+// moves lists the replica moves that the metadata calls for, plus those that rebuild the replicas
+// of lost nodes. A partition without a majority cannot be rebuilt, so it waits until its nodes
+// return or an operator intervenes.
 func (c *Controller) moves(now int64, m *cluster.Metadata) []cluster.Move {
 	lost := func(id core.NodeID) bool { return slices.Contains(c.lost, id) }
 	moves := m.MovesWithout(c.lost, func(id core.NodeID) bool { return c.fit(id, now) })

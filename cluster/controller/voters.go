@@ -8,16 +8,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Members returns the desired voters and learners of the metadata group in ascending order, given
-// the current ones (voters includes outgoing voters during a change). Every node is a member,
-// except those whose data directory is being replaced: the group must forget them before they
-// return empty.
+// Members takes the current voters and learners of the metadata group and returns the desired ones,
+// in ascending order. During a membership change, the voters argument includes the outgoing voters.
+//
+// Every node is a member, unless its data directory is being replaced. The group must forget such a
+// node before it comes back with an empty log.
 func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []core.NodeID) (
 	vote, learn []core.NodeID) {
 	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
 	if m.Node(c.self) == nil {
-		// The node that bootstraps the cluster has not registered yet, although another node has.
-		// It must stay the controller, because only it knows which nodes are still expected.
+		// This node is bootstrapping the cluster, and another node has registered before it. Keep
+		// the membership as it is. This node must stay the controller, because only it knows which
+		// nodes have yet to join.
 		return voters, learners
 	}
 	vote = c.voters(now, m, voters)
@@ -29,8 +31,9 @@ func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []
 	return vote, learn
 }
 
-// voters chooses as many voters as the cluster should have. A voter keeps its vote unless it
-// leaves, stays down or shares a rack needlessly.
+// voters chooses as many metadata voters as the cluster should have. A current voter stays a voter
+// unless it is leaving, has been down for long, or shares a rack with another voter when that could
+// be avoided.
 func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeID) []core.NodeID {
 	nodes, desired := m.Nodes(), m.DesiredVoters()
 	voters := slices.Clone(present)
@@ -85,8 +88,8 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 	}
 }
 
-// surplusVoter returns the index of a surplus voter: the last one other than this node, which
-// leads.
+// surplusVoter returns the index of the voter to remove when there are too many. It picks the last
+// one in the list, but never this node, which is the leader.
 func (c *Controller) surplusVoter(voters []core.NodeID) int {
 	if last := len(voters) - 1; voters[last] != c.self {
 		return last

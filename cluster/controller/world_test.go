@@ -102,7 +102,7 @@ func (w *world) majority(id core.NodeID, others []core.NodeID) bool {
 	return 2*n > len(others)
 }
 
-// serves reports whether a partition's leader has opened its epoch.
+// serves reports whether a partition's appointed leader is up and has started leading in its epoch.
 func (w *world) serves(id core.PartitionID, a *cluster.Appointment) bool {
 	n := w.nodes[a.Leader]
 	return n.up && n.leads[id] == a.Epoch
@@ -235,7 +235,7 @@ func (n *member) end() {
 	}
 }
 
-// until runs steps until holds returns true for every partition.
+// until advances the simulation until the condition is true for every partition.
 func (w *world) until(steps int, what string,
 	holds func(*core.Topic, core.PartitionID, *cluster.Appointment) bool) {
 	w.t.Helper()

@@ -10,15 +10,15 @@ const (
 	ackBytesMin  = 8
 	releaseBytes = 10
 
-	// AcksMax bounds the batches of one ACK.
+	// AcksMax limits the number of batches that one ACK acknowledges.
 	AcksMax = 4096
 )
 
 // Ack reports how much of a shard's traffic on one connection the receiver has finished with.
 type Ack struct {
 	From core.ShardID // the sending shard
-	// Released is the total credit returned since the connection opened, in bytes. A shard that
-	// tracks its own Credit, separately from the session's, passes it to Credit.Return.
+	// Released is the total credit returned since the connection opened, in bytes. If a shard keeps
+	// its own Credit in addition to the session's, it passes this total to Credit.Return.
 	Released uint64
 	// Sequences lists the newly acknowledged batches, in any order.
 	Sequences Sequences
@@ -34,7 +34,8 @@ func AppendAck(b []byte, released uint64, sequences []uint64) []byte {
 	return finish(b, start, KindAck, 0)
 }
 
-// AppendRelease appends a RELEASE for a shard that responds on another shard's link.
+// AppendRelease appends a RELEASE frame. It returns credit to a shard that sends responses over a
+// connection that another shard dialed.
 func AppendRelease(b []byte, from core.ShardID, released uint64) []byte {
 	b, start := begin(b)
 	b = binary.BigEndian.AppendUint16(b, uint16(from))

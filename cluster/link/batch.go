@@ -19,8 +19,8 @@ const (
 
 const _ = uint(1<<16 - 1 - batchHeadBytes - EntriesMax*EntryBytes)
 
-// Entry is the head of one entry of a partition's log. With zero Bytes, it only carries the commit
-// index. The link interprets only Bytes.
+// Entry is the header sent with one entry of a partition's log. If Bytes is zero, there is no log
+// entry and the header only carries the commit index. This package interprets no field but Bytes.
 type Entry struct {
 	Partition core.PartitionID
 	Epoch     core.Term // the leader's epoch

@@ -1,8 +1,8 @@
 package link
 
-// Credit limits the bytes in flight from one node to another. Both the sender and the receiver,
-// which promised the memory, keep count. A shard that sends through another thread keeps its own
-// Credit in addition to the session's.
+// Credit limits the bytes in flight from one node to another. The receiver grants credit for memory
+// that it promises to provide, and both sides count how much is in use. If a shard sends through a
+// session on another thread, it keeps its own Credit in addition to the session's.
 //
 // Invariant: returned <= taken.
 type Credit struct {
@@ -33,7 +33,7 @@ func NewCredit(granted uint32) Credit { return Credit{granted: uint64(granted)} 
 // InFlight returns the bytes in flight: taken and not yet returned.
 func (c *Credit) InFlight() uint64 { return c.taken - c.returned }
 
-// Take takes the credit for a frame, and reports whether there was enough.
+// Take reserves the credit for a frame, and reports whether there was enough.
 func (c *Credit) Take(frameBytes int) bool { return c.take(frameBytes, 0) }
 
 // TakeBatch is like Take, but leaves a reserve for messages.

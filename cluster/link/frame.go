@@ -112,7 +112,8 @@ func begin(b []byte) ([]byte, int) {
 	return append(b, make([]byte, HeaderBytes)...), len(b)
 }
 
-// finish writes the header of the frame that begins at start and whose head ends with b.
+// finish fills in the header of the frame that begins at b[start]. The frame's head must be the
+// last thing in b.
 func finish(b []byte, start int, kind Kind, bodyBytes int) []byte {
 	frame := b[start:]
 	head := len(frame) - HeaderBytes

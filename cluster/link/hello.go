@@ -39,7 +39,8 @@ type Hello struct {
 	Start       uint64 // number of startups on this data directory
 	Levels      Levels
 	Shards      int // the node's shard count
-	// Link is the dialing node's shard that owns this link, or Control. The response repeats it.
+	// Link identifies the shard on the dialing node that owns this connection, or is Control. The
+	// other node's HELLO echoes it.
 	Link core.ShardID
 	// Credit is how many bytes of batches and messages the other side may have in flight, split
 	// equally among its sending shards.

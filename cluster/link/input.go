@@ -11,7 +11,8 @@ type input struct {
 	head   []byte // header and head received so far; reused
 	header Header // valid once head has HeaderBytes
 
-	// body is the buffer for a batch or message, including its head. It is valid up to filled.
+	// The body buffer holds a batch or message, including its head. Only body[:filled] has been
+	// received so far.
 	body    []byte
 	filled  int
 	to      core.ShardID

@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Liveness tracks which nodes this node hears directly. A node is heard while the pair's heartbeat
-// connection is open (Session.IsHeartbeat), which times out after HeartbeatTimeout. After a broken
-// connection, it counts as heard for another HeartbeatTimeout, unless its address refuses
-// connections.
+// Liveness tracks which nodes this node hears from directly. A node counts as heard while the
+// heartbeat connection to it is open (see Session.IsHeartbeat). That connection is closed after
+// HeartbeatTimeout of silence. If it breaks instead, the node counts as heard for another
+// HeartbeatTimeout, unless its address refuses connections.
 type Liveness struct {
 	own   core.NodeID
 	nodes []neighbor
@@ -42,8 +42,8 @@ func (l *Liveness) byHeartbeat(s *Session) *neighbor {
 	return nil
 }
 
-// Opened records a newly opened session. Like Pinged and Closed, it ignores sessions that are not
-// heartbeat connections.
+// Opened records a newly opened session. The Opened, Pinged and Closed methods all ignore sessions
+// that are not heartbeat connections.
 func (l *Liveness) Opened(s *Session, now int64) {
 	if !s.IsHeartbeat() {
 		return
@@ -84,8 +84,9 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 	}
 }
 
-// Refused records that a node's address refused a connection. If its heartbeat connection is gone
-// too, its process has exited. Refused reports whether the node counted as heard until now.
+// Refused records that a node's address refused a connection. If the node's heartbeat connection is
+// gone too, its process has exited. In that case the result is true, unless the node had already
+// stopped counting as heard.
 func (l *Liveness) Refused(node core.NodeID, now int64) bool {
 	i, ok := l.find(node)
 	if !ok || l.nodes[i].heartbeat != nil || l.nodes[i].until <= now {

@@ -367,8 +367,9 @@ func (w *world) hurt() {
 	}
 }
 
-// deafMax is the longest that both ends may take to detect a one-way partition: a heartbeat timeout
-// at one end, another on the connection that this closes, and network and tick delays.
+// deafMax is the longest that it may take both nodes to detect a one-way network partition. One
+// node detects it after a heartbeat timeout and closes the connection. The other needs up to a
+// second heartbeat timeout. The rest allows for network and tick delays.
 const deafMax = 2*int64(HeartbeatTimeout) + 500e6
 
 func (w *world) checkLives() {

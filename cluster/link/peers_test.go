@@ -252,8 +252,9 @@ func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 	want("when it connects again and again", 4+redialsPerTick, 1)
 }
 
-// A node with stale metadata still has a replaced node's old directory ID, and must accept the new
-// one from a peer with newer metadata. A mismatch is refused if the peer's metadata is not newer.
+// Node 1's data directory was replaced, but node 2's metadata is stale and still has the old
+// directory ID. Node 2 must accept the new ID if node 1's metadata is newer than its own, and
+// refuse it otherwise.
 func TestLaterMetadataDecideAboutAReplacedNode(t *testing.T) {
 	self := testSelf(2)
 	self.Registered = func(core.NodeID) (Registration, bool) {

@@ -22,8 +22,8 @@ const (
 	// longer by the same factor.
 	idlePingTicks = 10
 
-	// tickLateMax caps the silence that one tick can add. After this process pauses, there is time
-	// to read from peers before they time out.
+	// tickLateMax caps how much one late tick adds to a peer's measured silence. If this process
+	// was paused, it therefore has time to read pending data before its peers time out.
 	tickLateMax = HeartbeatTimeout / 5
 )
 
@@ -58,11 +58,13 @@ type Owner interface {
 	Opened(s *Session)
 	// Pinged delivers the other node's status.
 	Pinged(s *Session, p *Ping)
-	// Allocate returns one contiguous buffer for the head and body of a batch or message to a
-	// shard. Returning nil closes the connection, because the credit promised that memory. At
-	// Closed, a buffer whose frame was not delivered reverts to the owner.
+	// Allocate returns one contiguous buffer for the head and body of an incoming batch or message.
+	// Returning nil closes the connection, because granting the credit was a promise to provide
+	// that memory. If the connection closes before the frame is delivered, the owner gets the
+	// buffer back when Closed is called.
 	Allocate(s *Session, to core.ShardID, headBytes, bodyBytes int) []byte
-	// Batch and Message deliver the frame in that buffer. Pass its cost to Ack or Release.
+	// Batch and Message deliver a frame in the buffer that Allocate returned. When done with the
+	// frame, pass its Cost to Ack or Release.
 	Batch(s *Session, b *Batch)
 	Message(s *Session, m *Message)
 	// Acked reports acknowledged batches and the credit returned to a shard.
@@ -103,8 +105,8 @@ type Session struct {
 	slices   [][]byte // buffers of one write; reused
 	sequence uint64   // of the last batch sent
 
-	// Credit is kept per sending shard, so that each can count its own. On the dialing side, only
-	// one shard sends.
+	// Credit is tracked per sending shard, so that each shard can count its own usage. On the
+	// dialing side, only one shard sends.
 	credit  []Credit        // outbound
 	inbound []inboundCredit // inbound
 	acks    []uint64        // for the next ACK
@@ -201,7 +203,7 @@ func (s *Session) end(why *Refusal) {
 	s.closed(why)
 }
 
-// fail closes after an error in what was received.
+// fail closes the connection because the peer sent something unacceptable.
 func (s *Session) fail(err error) {
 	var refusal *Refusal
 	if !errors.As(err, &refusal) {

@@ -343,7 +343,8 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 		t.Errorf("%d of %d acked, %d bytes under way", len(p.owner[0].acked), batches,
 			p.session[0].credit[0].InFlight())
 	}
-	// A frame larger than the credit may follow small ones, but blocks any further sends.
+	// A frame larger than the whole credit may be sent while small frames are in flight. It then
+	// blocks any further sends.
 	p.session[0].SendMessage(0, 0, 1, frame)
 	large := make([]byte, 2*granted)
 	if !p.session[0].SendMessage(0, 0, 1, large) || p.session[0].SendMessage(0, 0, 1, nil) {

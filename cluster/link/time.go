@@ -32,8 +32,8 @@ func decodeTime(head []byte) Time {
 type Clocks interface {
 	// Time returns what this node reports now.
 	Time() Time
-	// Reported receives a peer's report. The first report precedes everything else that the peer
-	// sends on a connection.
+	// Reported is called with the time that a peer reports. On each connection, the peer's first
+	// report arrives before anything else that it sends.
 	Reported(peer *Hello, t Time)
 }
 

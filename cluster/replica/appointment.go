@@ -11,9 +11,9 @@ type Appointment struct {
 	// Base is the voters of the last active epoch, a majority of which has every committed entry.
 	// For a new partition it is the initial voters.
 	Base Voters
-	// BaseReduced is set if a node that is being replaced was left out of Base. Every majority of
-	// Base still includes a replica with all committed entries. However, that replica may be the
-	// only one that has them.
+	// BaseReduced is set if a node was left out of Base because its data directory is being
+	// replaced. Every majority of Base still includes a replica with all committed entries.
+	// However, that replica may have the only copy of some of them.
 	BaseReduced bool
 	// Active is set once a majority of Voters has the epoch's first entry. From then on they are
 	// the next epoch's Base.
@@ -28,20 +28,22 @@ func (a *Appointment) Includes(node core.NodeID) bool {
 	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
-// IsOnlyReplica reports whether a node has the partition's only replica. No other node is a voter,
-// is a planned voter, or is in a Base that must still be consulted. The node's own durable metadata
-// is recent enough to decide this, because the node sends its log only to replicas listed there.
+// IsOnlyReplica reports whether a node has the partition's only replica. That means no other node
+// is a voter or a planned voter, or is in Base while the epoch is not yet active. The node can
+// decide this from its own durable metadata, even if that is stale, because it sends its log only
+// to replicas listed there.
 func (a *Appointment) IsOnlyReplica(node core.NodeID) bool {
 	only := Voters{node}
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
 
-// Appoint accepts an appointment of this node as leader. On success, the node has promised the
-// epoch to itself. That promise must be durable before other replicas are asked for theirs.
+// Appoint accepts an appointment of this node as leader. On success, the node has made the same
+// promise that it will ask of the other replicas: to reject leaders of earlier epochs. Its own
+// promise must be durable before it asks them.
 //
 // Appoint returns false if the appointment is stale, or if this node has already promised that
-// epoch or a later one. An entry from such an epoch counts as a promise, because a crash may have
-// lost the promise itself.
+// epoch or a later one. A log entry from such an epoch counts as a promise, because a crash may
+// have lost the promise itself.
 func (s *State) Appoint(a Appointment, log LogView) bool {
 	if a.Leader != s.Node || a.Epoch <= s.Promise.Epoch || a.Epoch <= log.Last().Term ||
 		a.Epoch < s.latestEpoch {
@@ -87,9 +89,10 @@ func (s *State) HasResigned(a Appointment) bool {
 	return a.Leader == s.Node && (s.role == roleFollower || s.Promise.Epoch != a.Epoch)
 }
 
-// Leave reports whether the replica's directory may be deleted. That requires an active epoch that
-// excludes the replica, and the replica must not have promised a later epoch. The replica still
-// rejects the active epoch and all earlier ones, so leaving breaks no promise.
+// Leave reports whether this replica's directory may be deleted. That requires an active epoch that
+// excludes the replica, and the replica must not have promised a later epoch. Afterward the replica
+// keeps rejecting the leaders of the active epoch and of all earlier ones, so the deletion breaks
+// none of its promises.
 func (s *State) Leave(a Appointment) bool {
 	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.latestEpoch || a.Epoch < s.Promise.Epoch ||
 		s.role != roleFollower || a.Target.Has(s.Node) {

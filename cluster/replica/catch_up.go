@@ -16,13 +16,14 @@ const catchUpBytesMax = 8 << 20
 type ReadID struct {
 	slot Slot
 	from core.Index
-	// Set for a lagging follower.
+	// These fields are set if the read is for a lagging follower.
 	followerIndex uint32
 	stream        uint32
 	session       uint32
 	node          *peerNode
 	charged       int // bytes charged to the copy rate limit
-	// Set for a new leader that is opening its epoch.
+	// These fields are set if the read is for a new leader that needs the entries before it can
+	// lead.
 	epoch core.Term
 	peer  *peer
 }
@@ -79,8 +80,9 @@ func (n *peerNode) hasCatchUpRoom() bool {
 	return !n.paused && n.catchUpBytes+readBytesMax <= catchUpBytesMax
 }
 
-// readForFollower reads a follower's next missing entries. For a learner, the read is limited to
-// the charged argument: the bytes already deducted from the rate limit's budget.
+// readForFollower reads the next entries that a follower is missing. Copies to learners are rate
+// limited. For a learner, the charged argument is the number of bytes already deducted from the
+// rate limit's budget, and the read is limited to that size.
 func (r *Replicator) readForFollower(id followerID, n *peerNode, charged int) {
 	p := &r.partitions[id.slot]
 	f := &p.followers[id.followerIndex]
@@ -90,9 +92,9 @@ func (r *Replicator) readForFollower(id followerID, n *peerNode, charged int) {
 		followerIndex: id.followerIndex, stream: id.stream, session: n.session, node: n, charged: charged})
 }
 
-// ReadDone delivers the frames of a log read, starting at the requested index. frames is empty if
-// the log no longer has that index. The replicator takes over one reference to slab, which holds
-// them.
+// ReadDone delivers the result of a log read: the encoded entries, starting at the requested index.
+// The frames argument is empty if the log no longer has that index. It points into slab, and the
+// replicator takes over one reference to that slab.
 func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 	r.refund(id.charged, len(frames))
 	p := &r.partitions[id.slot]
@@ -109,7 +111,8 @@ func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 	case int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream:
 		id.node.catchUpBytes -= readBytesMax
 	case p.followers[id.followerIndex].next != id.from:
-		// An earlier send has since failed for lack of credit.
+		// While this read was running, an earlier send failed for lack of flow control credit. The
+		// follower now needs different entries, so read again.
 		id.node.catchUpBytes -= readBytesMax
 		r.queueCatchUp(id.slot, int(id.followerIndex), &p.followers[id.followerIndex])
 	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // the entries are gone
@@ -139,8 +142,9 @@ func (r *Replicator) ReadFailed(id ReadID) {
 	}
 }
 
-// catchUp sends a lagging follower the entries read for it, and resumes streaming if that was all.
-// Small reads join this turn's batch, so that many partitions catch up together.
+// catchUp sends a lagging follower the entries that were read for it. If that brings it up to date,
+// it receives new entries as they are written again. Small reads are added to the current outgoing
+// batch, so that many partitions catch up together.
 func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.Slab) {
 	f, k := &p.followers[id.followerIndex], &r.scratchBatch
 	together := len(frames) < core.DirectWriteBytesMin

@@ -11,8 +11,8 @@ type noSlabs struct{}
 
 func (noSlabs) Get(int) *core.Slab { return nil }
 
-// Replication must work without a free slab, because the tail cache can hold all of a shard's arena
-// for as long as nothing is appended.
+// Replication must work even if no buffer (slab) is free. The cache of recent log entries can
+// occupy all of a shard's buffers for as long as nothing is appended.
 func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]
@@ -31,8 +31,9 @@ func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	}
 }
 
-// If a learner is removed and added back within an epoch, the leader does not repeat its promise
-// request. The learner must find out the leader's address from the copy offer.
+// A learner normally gets its leader's address from the leader's promise request. If the learner is
+// removed and added back within an epoch, that request is not repeated. The learner must then take
+// the address from the leader's offer to copy the log.
 func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
 	r := newDirect(2, 1).replicators[1]
 	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),

@@ -29,7 +29,8 @@ func (s *State) AdvanceCommit(log LogView) bool {
 	return true
 }
 
-// quorumIndex returns the highest index stored by a majority of the voters, or of the base.
+// quorumIndex returns the highest index stored by a majority of the given set, which is either the
+// current voters or those of the last active epoch (the base).
 func (s *State) quorumIndex(set memberFlags, log LogView) core.Index {
 	if self := s.member(s.Node); self != nil {
 		self.acked = log.DurableIndex()

@@ -7,9 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// lastCommonIndex returns the last index that this log shares with the log described by a response,
-// or 0 if there is none within the terms it lists. Within a term, both logs hold a prefix of that
-// leader's entries, so they diverge where the shorter prefix ends in the newest term they share.
+// lastCommonIndex returns the last index at which this log matches another replica's log, as
+// described by that replica's response. It returns 0 if the logs share none of the terms that the
+// response lists.
+//
+// Within one term, each log holds a prefix of the entries that the term's leader wrote. The logs
+// therefore match up to the end of the shorter prefix in the newest term that they share.
 func lastCommonIndex(log Log, a *answer) core.Index {
 	starts, last := log.TermStarts(), log.Last().Index
 	end := a.last.Index

@@ -20,8 +20,9 @@ func (s *State) StartConfirmation() bool {
 	return true
 }
 
-// MayConfirm reports whether this replica has promised no later epoch, so that the epoch's leader
-// may report the latest state. The request is repeated on each new connection.
+// MayConfirm reports whether this replica can confirm that the leader of an epoch is still the
+// leader. It can unless it has promised a later epoch. The leader needs confirmations before it
+// reports the latest state, and repeats its request on each new connection.
 func (s *State) MayConfirm(epoch core.Term) bool { return s.Promise.Epoch <= epoch }
 
 // Confirmed counts a confirmation that another replica gave after StartConfirmation.

@@ -2,10 +2,12 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// ConfirmLeadership asks the other replicas to confirm that this one still leads, before it reports
-// the latest state or leases a record. Owner.LeadershipConfirmed is called with the round once they
-// have. All requests in a turn share one message per shard, and requests made during a round share
-// the next round.
+// ConfirmLeadership asks the other replicas to confirm that this replica is still the leader. Call
+// it before reporting the latest state or leasing a record. It returns a round number, which is
+// passed to Owner.LeadershipConfirmed once the replicas have confirmed.
+//
+// Requests made in the same event loop iteration share one message per shard. Requests made while a
+// round is in progress share the next round.
 func (r *Replicator) ConfirmLeadership(s Slot) (round uint32) {
 	p := &r.partitions[s]
 	switch p.confirmState {

@@ -6,17 +6,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A leader may be unable to read an uncommitted entry that its followers lack. A log copy does not
-// help, because it contains only committed entries, and no later entry can be committed without
-// those followers. The leader discards the entry and all after it, once it knows that no earlier
-// leader committed it either. The same applies to an entry that its followers have no room for.
+// A leader may be unable to read an uncommitted entry that its followers lack. That blocks the
+// partition, because no later entry can be committed without those followers. Sending them a copy
+// of the log does not help, because a copy contains only committed entries. The leader therefore
+// discards the entry and all later ones, once it knows that no earlier leader committed the entry.
+// It does the same with an entry that its followers have no disk space for.
 //
-// A leader can know this in two ways: enough followers report that they lack the entry, or the
-// leader wrote the entry itself in the previous epoch. The second way works while a replica is down.
+// The leader knows that the entry was never committed if enough followers report that they lack it,
+// or if it wrote the entry itself in the previous epoch. The second way works even while a replica
+// is down.
 
 // MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
-// resign: only if no majority of the base can have it. lacks reports whether a node promised this
-// epoch without the entry and cannot have lost it.
+// resign. It may only if no majority of the last active epoch's voters can have the entry.
+//
+// The lacks callback reports whether a node definitely never had the entry: the entry was missing
+// when the node promised this epoch, and the node cannot have lost it.
 func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool {
 	if s.role != roleLeader || s.commit >= min(index, s.epochStart) {
 		return false
@@ -33,15 +37,17 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 	return 2*holders <= all
 }
 
-// MayDiscardOwn is like MayDiscard for a leader that resigned from the epoch of own, and had written
-// but not committed the entries from own on. If it leads the very next epoch, no other leader has
-// had a chance to commit them.
+// MayDiscardOwn is like MayDiscard, but for entries that this leader wrote itself before it
+// resigned. The own argument is the position of the first entry to discard, which it had not
+// committed. If it now leads the very next epoch, no other leader has had a chance to commit that
+// entry or any later one.
 func (s *State) MayDiscardOwn(index core.Index, own Position) bool {
 	return s.role == roleLeader && s.commit < min(index, s.epochStart) &&
 		own.Term != 0 && own.Term+1 == s.Promise.Epoch && own.Index <= index
 }
 
-// stuckAt returns the entry that a follower cannot be sent or cannot store, or 0.
+// stuckAt returns the index of the entry at which a follower is stuck, or 0. A follower is stuck if
+// the leader cannot send it the entry, or if it has no disk space for it.
 func (f *follower) stuckAt(now int64) core.Index {
 	switch {
 	case f.state == stateNeedsCopy:
@@ -85,9 +91,11 @@ func (r *Replicator) allFollowersStuck(p *partition, index core.Index) bool {
 }
 
 // neverAcked reports whether a node is known not to have acknowledged an entry in an earlier epoch.
-// A different entry at that index is no proof, because corruption may have removed a whole term
-// from this log. A suspect may have acknowledged the entry and lost it, so its response counts only
-// on a topic without fsync, and only if this leader cannot read the entry either.
+//
+// It is not enough that the node has a different entry at that index, because corruption may have
+// removed a whole term from this leader's log. A suspect replica (see State.Suspect) may have
+// acknowledged the entry and then lost it. Its response therefore counts only on a topic without
+// fsync, and only if this leader cannot read the entry either.
 func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bool {
 	if !p.stuckBy(node, index, now) {
 		return false
@@ -104,10 +112,12 @@ func (p *partition) unreadable(index core.Index) bool {
 	})
 }
 
-// mayDiscardByResponses reports whether the followers' responses allow discarding an entry. A node
-// that was left out of the base may have helped commit the entry, so the responses of the rest prove
-// nothing. The entry is then discarded only if it is lost anyway: this leader cannot read it, and no
-// other replica of the base has it.
+// mayDiscardByResponses reports whether the followers' responses allow discarding an entry.
+//
+// The responses prove nothing if a node that is being replaced was left out of the base (see
+// Appointment.BaseReduced), because that node may have helped commit the entry. In that case the
+// entry is discarded only if it is lost anyway: this leader cannot read it, and no other replica in
+// the base has it.
 func (p *partition) mayDiscardByResponses(index core.Index, now int64) bool {
 	lacks := func(node core.NodeID) bool { return p.neverAcked(node, index, now) }
 	mayHave := func(m quorumMember) bool { return m.flags&isBase != 0 && m.node != p.Node && !lacks(m.node) }
@@ -117,7 +127,8 @@ func (p *partition) mayDiscardByResponses(index core.Index, now int64) bool {
 	return p.MayDiscard(index, lacks)
 }
 
-// discardBlocked runs in each periodic check of a leader.
+// discardBlocked discards an entry that cannot be committed because too many followers are stuck,
+// if that is safe. A leader calls it in each periodic check.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	index := r.blocked(p)
 	switch {

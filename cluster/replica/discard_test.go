@@ -36,8 +36,8 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 	}
 }
 
-// Node 5 is being replaced, and may have committed an entry together with nodes 1 and 4. Node 1 leads
-// and cannot read the entry, so node 4 may have the last copy.
+// Nodes 1, 4 and 5 may have committed an entry. Node 5's data directory is being replaced, and node
+// 1, the leader, cannot read the entry. Node 4 may therefore have the last copy.
 func TestUnreadableEntryIsKeptIfAReducedBaseMayHaveACopy(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	s.produce(1)

@@ -115,7 +115,8 @@ func opened(epoch core.Term, leader, with core.NodeID) []step {
 	}
 }
 
-// ownTail ends with node 1 resigning from epoch 1, in order to discard a record that only it has.
+// ownTail is a sequence of steps in which node 1 writes a record that no other node has, and then
+// resigns from epoch 1 in order to discard it.
 var ownTail = append(opened(1, 1, 2),
 	step{kind: "take", node: 2, epoch: 1, n: 1},
 	step{kind: "write", node: 1, n: 1},
@@ -138,8 +139,8 @@ func TestEveryState(t *testing.T) {
 			leaders: []core.NodeID{1, 2}}},
 		{"set change", bounds{nodes: 4, epochs: 2, length: 2, sets: twoSets,
 			leaders: []core.NodeID{3, 4}, leaves: true}},
-		// Two leaders each wrote entries that no majority has. The first leader's entries may reach
-		// a majority in its next epoch and still be overwritten by the second's.
+		// Two leaders each wrote entries that no majority has. When the first one leads again, its
+		// old entries may reach a majority and still be overwritten by the second leader's entries.
 		{"two tails", bounds{nodes: 3, epochs: 4, length: 3, sets: three,
 			leaders: []core.NodeID{1, 3}, after: slices.Concat(opened(1, 1, 2), opened(2, 3, 2))}},
 		{"to one", bounds{nodes: 4, epochs: 2, length: 2, sets: threeToOne,
@@ -150,8 +151,9 @@ func TestEveryState(t *testing.T) {
 				step{kind: "take", node: 3, epoch: 1, n: 1},
 				step{kind: "appoint", node: 1, epoch: 2, set: 1},
 				step{kind: "begin", node: 1, epoch: 2})}},
-		// An entry survives a crash, but the promise made with it is lost. A leader that opens the
-		// preceding epoch must not mistake that entry for an older one.
+		// A node promises an epoch and stores an entry from it. A crash loses the promise but not
+		// the entry. The leader of the preceding epoch, which is still starting up, must not
+		// mistake that entry for one from an earlier epoch.
 		{"lost promise", bounds{nodes: 4, epochs: 3, length: 2, crashes: 1, sets: twoSets,
 			leaders: []core.NodeID{3, 4}, after: slices.Concat([]step{
 				{kind: "appoint", node: 4, epoch: 1, set: 1}, {kind: "begin", node: 4, epoch: 1},
@@ -166,7 +168,8 @@ func TestEveryState(t *testing.T) {
 			leaders: []core.NodeID{1}, after: opened(1, 1, 2)}},
 		{"own tail", bounds{nodes: 3, epochs: 3, records: 1, length: 4, full: true, unaware: true,
 			sets: three, leaders: []core.NodeID{1, 3}, after: ownTail}},
-		// Another leader has committed the record that node 1 resigned to discard.
+		// Node 1 resigned in order to discard a record, but another leader has since committed that
+		// record.
 		{"own tail, taken over", bounds{nodes: 3, epochs: 4, records: 1, length: 5, full: true,
 			unaware: true, sets: three, leaders: []core.NodeID{1, 3},
 			after: slices.Concat(ownTail, []step{{kind: "take", node: 3, epoch: 1, n: 1},

@@ -40,8 +40,8 @@ func (s *State) AcceptEntry(e *Entry, log LogView) Verdict {
 	return verdict
 }
 
-// classify decides where an entry belongs. A log is truncated only where terms differ, never
-// because a late message is short.
+// classify decides where an entry belongs. The log is truncated only if it has an entry with a
+// different term at that index. A delayed message with older entries never truncates it.
 func (s *State) classify(e *Entry, log LogView) Verdict {
 	switch {
 	case !has(log, e.Prev):

@@ -15,8 +15,9 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	acked  core.Index
 	offset core.Offset // after the last record it acked in this epoch, or 0
-	// The joined field is the commit index at the time the follower started following. Its lag is
-	// measured from that time, and is meaningless until the follower reaches that index.
+	// The joined field is the commit index at the time the follower started following. The
+	// follower's lag is measured from that time, and is meaningless until its log reaches that
+	// index.
 	joined core.Index
 	// The goal field is the index that the follower must reach next: the leader's log end at time
 	// goalAt. When the follower reaches it, goalAt is copied to caughtUpAt.

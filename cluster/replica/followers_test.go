@@ -103,8 +103,8 @@ func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
 	}
 }
 
-// Once the epoch is active, nothing more is sent to the base, so no later ack would make the leader
-// recompute its commit index. Activation itself must do that.
+// Once the epoch is active, the leader stops sending to the former voters, so no further ack would
+// make it recompute its commit index. It must therefore do that when the epoch becomes active.
 func TestFirstEntryIsCommittedWhenTheEpochBecomesActive(t *testing.T) {
 	d, _ := withLearner()
 	d.logs[1][0].lost = 1

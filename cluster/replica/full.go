@@ -9,12 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A follower with a full disk refuses records, and so cannot take the control entries after them.
-// Three things keep consumers, trims and retention working:
+// A follower with a full disk refuses records. Because the log is ordered, it then cannot accept
+// the control entries that follow them either. Three things keep consumers, trims and retention
+// working:
 //
 //   - A leader rejects new records while no majority has room for them.
 //   - It discards the records that were already in flight (discard.go).
-//   - It sends its log start to a follower that is stuck, so that the follower frees space too.
+//   - It sends its log start offset to a follower that is stuck, so that the follower frees space
+//     too.
 
 // fullReportTTL is how long a report of a full disk counts. Reports are repeated well before that.
 const fullReportTTL = int64(1500 * time.Millisecond)
@@ -54,7 +56,8 @@ func (r *Replicator) reportFull(c *peer, p *partition, index core.Index) {
 	}
 }
 
-// handleDiskFull notes that a shard's disk is full. A follower that is stuck gets the log start.
+// handleDiskFull records that a remote shard's disk is full. If that shard has a follower that is
+// stuck, the leader sends it the log start offset, so that it can free space.
 func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	c.fullUntil = r.now + fullReportTTL
 	r.peersFullUntil = c.fullUntil
@@ -75,9 +78,10 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	}
 }
 
-// handleLogStart frees the records that the leader has trimmed. A log's last segment can be removed
-// only after a new entry has begun the next segment. A replica whose records are mostly trimmed is
-// therefore replaced by an empty one instead.
+// handleLogStart runs on a follower with a full disk, and frees the records that the leader has
+// trimmed. It cannot remove the log's last segment, because a new entry would first have to begin
+// the next one. If most of a replica's records are trimmed, it therefore replaces the whole replica
+// with an empty one.
 func (r *Replicator) handleLogStart(c *peer, start logStart) {
 	s, known := r.slots[start.partition]
 	if !known || !r.diskFull() {

@@ -44,8 +44,9 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	s.until("replication with free space", s.same)
 }
 
-// The follower may have acknowledged the batch in the skipped epoch before it lost power, so the
-// leader may have the only remaining copy.
+// The follower's disk is full, and a power loss may have cost it entries that it acknowledged. The
+// test skips an epoch, in which the follower may have acknowledged the batch. The leader may have
+// the only remaining copy, so it must keep the batch.
 func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	both := Voters{1, 2}
 	s := newStored(t, both)
@@ -139,8 +140,9 @@ func (s *stored) reappoint(voters Voters, step core.Term) {
 	}
 }
 
-// Node 3 is down, so it cannot report that it lacks the batch. If another leader had an epoch in
-// between, that leader may have committed the batch with node 3.
+// Node 3 is down, so it cannot report that it lacks the batch. The leader may still discard its own
+// batch if it leads the very next epoch. If an epoch was skipped, it must keep the batch, because
+// another leader may have committed it with node 3 in that epoch.
 func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 	for step, want := range map[core.Term]core.Offset{1: 2, 2: 3} {
 		all := Voters{1, 2, 3}
@@ -165,8 +167,8 @@ func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 	}
 }
 
-// Nodes 3 to 5 are full and node 2 has room. Node 2 would be elected with the entry that the leader
-// is about to discard.
+// Nodes 3 to 5 have full disks and node 2 has room. The leader must not send node 2 an entry that
+// it is about to discard, or node 2 would be elected next and bring the entry back.
 func TestNewLeaderHoldsBackOlderEntriesWhileItLacksRoom(t *testing.T) {
 	for _, full := range []int{2, 3} {
 		d := newDirect(5, 1)
