@@ -5,8 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// scheduleSettings configure a schedule topic. Its scheduler advances the log start, delays are
-// measured from the broker's time, and producers are delayed instead of rejected on overload.
+// scheduleSettings configure a schedule topic, the internal topic that holds delayed messages.
+// Retention is off, because the scheduler advances the log start itself. Timestamps come from the
+// broker, because delays are measured from them. On overload, producers are slowed down instead of
+// rejected.
 var scheduleSettings = []Setting{{"durability", "sync"}, {"message.timestamp.type", "append"},
 	{"producer.overload", "delay"}, {"retention.bytes", "unlimited"}, {"retention.ms", "unlimited"},
 	{"segment.bytes", "32MB"}}

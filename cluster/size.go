@@ -15,9 +15,9 @@ const (
 	// settingsBytesMax is higher than partitionsBytesMax. Once that limit is reached, internal
 	// topics can still be created, and an operator can still change settings and grants.
 	settingsBytesMax = 13 << 20
-	// snapshotBytesMax applies to metadata that already exceeds settingsBytesMax, which is possible
-	// because release 0.2 had no limit. It is compared with the snapshot's real size, and only when
-	// a command is planned.
+	// snapshotBytesMax is the limit for metadata that already exceeds settingsBytesMax. That can
+	// happen because release 0.2 had no limit. This limit applies to the snapshot's real size, not
+	// the estimate. It is checked only when a command is planned, not when it is applied.
 	snapshotBytesMax = core.StateOwnerBytesMax - 512<<10
 )
 
@@ -72,7 +72,7 @@ func sizeLimit(c Command) int {
 
 // Fits returns an error if a command would make the metadata too large for a snapshot.
 func (m *Metadata) Fits(c Command) *proto.Error {
-	// Finalizing can add a setting to every topic.
+	// Finalizing a feature level is checked too, because it can add a setting to every topic.
 	if _, finalizes := c.(*FeatureFinalize); !finalizes && sizeLimit(c) == 0 {
 		return nil
 	}

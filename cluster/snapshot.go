@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Versions of the layout shown in doc.go. Each is written from its feature level on.
+// These are the versions of the snapshot layout shown in doc.go. A version is written only once the
+// cluster has reached the feature level that introduced it.
 const (
 	snapshotVersion           = 1
 	snapshotVersionCluster    = 2
@@ -167,7 +168,8 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	return nil
 }
 
-// restoreCluster reads what appendCluster wrote. The topics are not shared yet.
+// restoreCluster reads what appendCluster wrote. It may modify the topics in place, because nothing
+// else refers to them yet.
 func (m *Metadata) restoreCluster(r *reader) error {
 	for i := range m.nodes {
 		n, c := &m.nodes[i], NodeStart{}

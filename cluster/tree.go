@@ -1,9 +1,9 @@
 package cluster
 
-// tree is a persistent ordered map: with and without return a new tree that
-// shares all but the path to the change, so that a View of 5,000 topics costs
-// nothing to keep while the next one is made. It is an AVL tree, because names
-// come from outside and must not be able to unbalance it.
+// tree is a persistent (immutable) ordered map. The methods "with" and "without" return a new tree,
+// which shares all nodes with the old one except those on the path to the change. An old View of
+// 5,000 topics therefore costs nothing to keep while the next one is built. It is an AVL tree,
+// because clients choose the names and must not be able to unbalance it.
 type tree[K, V any] struct {
 	compare func(a, b K) int
 	root    *branch[K, V]
@@ -139,7 +139,8 @@ func (b *branch[K, V]) depth() int {
 	return b.height
 }
 
-// balance restores the invariants of a fresh copy whose children differ by at most two.
+// balance restores the invariants of b. b must be a new copy that is not yet part of a tree, and
+// the heights of its children may differ by at most two.
 func (b *branch[K, V]) balance() *branch[K, V] {
 	switch lean := b.left.depth() - b.right.depth(); {
 	case lean > 1:
@@ -163,7 +164,8 @@ func (b *branch[K, V]) balance() *branch[K, V] {
 	return b
 }
 
-// rotateLeft lifts the right child; b is a fresh copy, the child is copied.
+// rotateLeft makes a copy of the right child the new root of the subtree. It modifies b, which must
+// be a new copy that is not yet part of a tree.
 func (b *branch[K, V]) rotateLeft() *branch[K, V] {
 	up := *b.right
 	b.right = up.left
@@ -173,7 +175,7 @@ func (b *branch[K, V]) rotateLeft() *branch[K, V] {
 	return &up
 }
 
-// rotateRight lifts the left child; b is a fresh copy, the child is copied.
+// rotateRight is the mirror image of rotateLeft: a copy of the left child becomes the new root.
 func (b *branch[K, V]) rotateRight() *branch[K, V] {
 	up := *b.left
 	b.left = up.right

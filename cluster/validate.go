@@ -40,7 +40,8 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if err := m.partitionsAllowed(r.Name, partitions, 0, nil); err != nil {
 		return nil, err
 	}
-	// Only an explicit factor is checked. A topic keeps the default even with too few brokers.
+	// Check the replication factor only if the request specifies one. Otherwise the topic gets the
+	// default factor, even if the cluster has too few brokers for it.
 	if err := m.factorAllowed(r.Name, r.Replicas); err != nil {
 		return nil, err
 	}
@@ -180,7 +181,7 @@ func (m *Metadata) checkNameUnused(name string) *proto.Error {
 	return nil
 }
 
-// topicNamed finds a topic by exactly one of its name and its id.
+// topicNamed finds a topic by name or by ID. Exactly one of the two must be given.
 func (m *Metadata) topicNamed(name string, id core.TopicID) (*core.Topic, *proto.Error) {
 	byID := id != core.TopicID{}
 	if byID == (name != "") {
@@ -233,9 +234,9 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	return nil
 }
 
-// keepsDedupWindow reports whether a topic sets its own deduplication window and the change does
-// not mention it. The default window does not count, because every topic has it, even one whose
-// messages have no deduplication IDs.
+// keepsDedupWindow reports whether a topic has its own deduplication window setting, and a settings
+// change leaves it untouched. A topic that uses the default window does not count, because every
+// topic has that window, even if its messages have no deduplication IDs.
 func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 	const key = proto.TopicConfigDedupWindowMs
 	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""

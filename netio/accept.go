@@ -61,8 +61,8 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 			}
 			continue
 		}
-		// gnet duplicates the descriptor and closes the connection if that fails. Wait for a free
-		// descriptor, so that the client is not reset.
+		// The gnet library duplicates the file descriptor, and closes the connection if that fails.
+		// Wait for a free descriptor, so that the client's connection is not reset.
 		for err := a.checkFreeDescriptors(conn); err != nil; err = a.checkFreeDescriptors(conn) {
 			if !retry(err) {
 				conn.Close()

@@ -114,8 +114,9 @@ func (c *Conn) checkLogin() {
 			c.endLogin(l.endReason)
 		}
 	} else if l.hasRead && l.readRevocations != c.Principal.readRevocations {
-		// In every protocol, subscriptions, long polls and leases end with their connection. The
-		// client's next connection is authorized again.
+		// The client has lost a permission to read, so close its connection. In every protocol,
+		// that ends its subscriptions, long polls and leases. Its permissions are checked again
+		// when it reconnects.
 		c.endLogin(reasonReadRevoked)
 	}
 	l.readRevocations = c.Principal.readRevocations

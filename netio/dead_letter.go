@@ -5,10 +5,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Replaying a dead-lettered message writes it to the topic in its mq-topic header, with the
-// permissions of the user who runs the replay. Several topics can share a dead-letter topic, so a
-// client that writes to it may put a topic in that header only if it has access to that topic. See
-// ADR 64.
+// A dead-lettered message names its original topic in the mq-topic header. A replay writes the
+// message to that topic, with the permissions of the user who runs the replay. Several topics can
+// share a dead-letter topic, so a forged header could get a message into someone else's topic. A
+// client that produces to a dead-letter topic must therefore have access to the topic that it names
+// in the header. See ADR 64.
 
 // deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
 const deadLetterBytesMax = 4 << 20

@@ -14,8 +14,8 @@ const (
 	// in the CPU cache.
 	ingestChunkBytes = 32 << 10
 
-	// recheckBytesMax is the largest batch for which rereading is cheaper than combining the
-	// checksums of its two parts.
+	// recheckBytesMax is the largest batch whose checksum is computed again in one pass. For a
+	// larger batch, it is cheaper to combine the checksums of its header and its records.
 	recheckBytesMax = 1 << 10
 
 	// directBytesMin is how much of a batch must be outstanding to justify an extra system call
@@ -71,8 +71,8 @@ type Destination struct {
 // NewIngest returns an Ingest with no batch in progress.
 func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 
-// Begin starts a batch of size bytes at the start of b. b holds the rest of the event's input,
-// which may be shorter or longer than the batch.
+// Begin starts receiving a batch of size bytes. b holds all input received so far from the batch's
+// first byte on, so it may be shorter or longer than the batch.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	in.Corrupt = false
 	if e := in.checkSize(to.Topic, size); e != nil {
@@ -241,7 +241,8 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	return nil
 }
 
-// checkRecords validates uncompressed records. With repairTime, it corrects their max timestamp.
+// checkRecords validates uncompressed records. If repairTime is set, it also corrects the max
+// timestamp in the batch header.
 func checkRecords(b proto.Batch, repairTime bool) error {
 	if repairTime {
 		return b.RepairRecords()

@@ -1,7 +1,7 @@
 package replica
 
-// The periodic check skips idle partitions. Loading thousands of them into the CPU cache every
-// second would be most of an idle node's work.
+// The periodic check, which runs about once a second, skips idle partitions. Otherwise, an idle
+// node would spend most of its CPU time loading thousands of partitions into the CPU cache.
 
 // isIdle reports whether a partition that was just checked has nothing pending.
 func (p *partition) isIdle() bool {
@@ -17,7 +17,8 @@ func (p *partition) isIdle() bool {
 	return p.role == roleFollower || p.leading() && p.active && p.confirmState == confirmNone
 }
 
-// wake returns a partition to the periodic check. Its followers were caught up until now.
+// wake ends a partition's idle state, so that the periodic check visits it again. The followers are
+// recorded as caught up at this moment, so the idle time does not count as lag.
 func (r *Replicator) wake(s Slot) {
 	if !r.idle[s] {
 		return

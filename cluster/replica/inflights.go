@@ -11,8 +11,8 @@ type inflights struct {
 }
 
 const (
-	// inflightEntriesMax and inflightBatchesMax limit the data in flight to one node, in addition
-	// to the link's credit.
+	// inflightEntriesMax and inflightBatchesMax limit the data in flight to one node. They apply in
+	// addition to the connection's own flow control.
 	inflightEntriesMax = 1 << 17
 	inflightBatchesMax = 1 << 14
 )

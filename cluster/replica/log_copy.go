@@ -11,9 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// A follower copies its leader's whole log when it needs entries that the leader no longer has, or
-// finds its own log corrupt. It requests one piece at a time and retries on timeout. Pieces contain
-// only committed entries, so they are valid in any epoch and on any link.
+// A follower copies its leader's whole log in two cases: it needs entries that the leader no longer
+// has, or its own log is corrupt. It requests the log in chunks, called pieces, one at a time, and
+// retries on timeout. Pieces contain only committed entries, so they stay valid after a leader
+// change or a reconnect.
 
 const (
 	// copiesMax limits the copies that a shard receives concurrently. Others are queued.
@@ -23,8 +24,9 @@ const (
 	pieceTimeout = int64(2 * time.Second)
 	// copyStallTimeout is how long a copy may go without a piece before a queued copy replaces it.
 	copyStallTimeout = int64(30 * time.Second)
-	// repairPauseMax limits each pause in which a replica under repair rejects new entries. The
-	// pause lets the copy catch up with the replica's log.
+	// repairPauseMax limits how long at a time a replica rejects new entries while it copies the
+	// leader's log to repair its own. The pause lets the copy catch up with the log that it is
+	// going to replace.
 	repairPauseMax = int64(time.Second)
 	// copyRetryDelay is the delay after a failed copy.
 	copyRetryDelay = int64(3 * time.Second)
@@ -46,7 +48,8 @@ type logCopy struct {
 	requestAt, progressAt, pausedUntil int64
 }
 
-// handleCopyOffer handles a leader's notice that it cannot continue from this log's reported end.
+// handleCopyOffer handles a leader's instruction to copy its whole log. The leader sends this when
+// it cannot supply the entries that follow the last one that this replica reported.
 func (r *Replicator) handleCopyOffer(c *peer, o logRange) {
 	s, known := r.slots[o.partition]
 	if !known {
@@ -72,7 +75,8 @@ func (r *Replicator) queueCopy(p *partition, source *peer, isRepair bool) {
 	}
 }
 
-// wanted reports whether the replica still follows the copy's source.
+// wanted reports whether the copy is still needed: the node that it comes from must still be this
+// replica's leader.
 func (f *logCopy) wanted() bool {
 	p := f.log.partition()
 	return p.logCopy == f && p.Promise.Leader == f.source.Node && p.leader.peer == f.source
@@ -122,9 +126,9 @@ func (r *Replicator) requestPiece(f *logCopy) {
 	p, m := f.log.partition(), &f.source.answers
 	w := pieceRequest{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
 	if p.role == roleFollower && p.savedPromise == p.Promise {
-		// The leader ignores batch acks after a rejection, so this request carries the ack. A
-		// replica that is paused for a repair waits for its last entry to commit, which may depend
-		// on that ack.
+		// Once a follower has rejected an entry, the leader ignores its batch acks. The follower
+		// therefore sends its ack in this request. The ack matters during a repair: the follower
+		// pauses until its last entry commits, and the commit may need this ack.
 		_, w.acked = p.Ack(p.log)
 	}
 	m.add(messagePieceRequest, appendPieceRequest(m.body, w))
@@ -162,8 +166,8 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 		return nil
 	}
 	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
-		// If the copy has a gap before this piece, entries from the local log can fill it, but only
-		// once they are applied.
+		// The copy may lack entries that precede this piece. The local log can supply them, but
+		// only after they have been applied, so commit and apply them now.
 		p.Commit(request.epoch, c.Node, h.Index)
 		f.log.partition().applyCommitted()
 		r.markDirty(s, p)
@@ -188,8 +192,8 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 		return
 	}
 	l.repaired()
-	// A later epoch may have been promised since the last piece arrived. The copy contains only
-	// committed entries, so the leader of that epoch has them too.
+	// This replica may have promised a later epoch since the last piece arrived. That is safe: the
+	// copy contains only committed entries, so the new leader has them too.
 	p, end := l.partition(), l.log.LastIndex()
 	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
 	p.commit = end
@@ -200,8 +204,9 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	r.markDirty(l.Slot, p)
 }
 
-// acceptsEntries reports whether a replica accepts a new entry during a copy. If the replica was
-// only lagging, the copy is no longer needed and is canceled.
+// acceptsEntries reports whether a replica accepts a new entry while it is copying the leader's
+// log. If the copy was started because of lag rather than corruption, the new entry shows that the
+// copy is no longer needed, so it is canceled.
 func (r *Replicator) acceptsEntries(f *logCopy) bool {
 	if !f.isRepair {
 		r.endCopy(f)

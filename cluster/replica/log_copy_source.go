@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// pieceBytes is the size of one piece of a copy, unless a single frame is larger.
+// pieceBytes is the size of the chunks in which a log is copied. A piece is larger only if a single
+// log entry exceeds this size.
 const pieceBytes = 2 << 20
 
 // offerCopy tells a follower that it must copy the log. Each periodic check repeats it.
@@ -21,9 +22,12 @@ func (r *Replicator) offerCopy(s Slot, p *partition, followerIndex int) {
 	r.queueFlush(f.peer)
 }
 
-// sendCommonPosition tells a follower how far its log matches this one, so that it can fill gaps in
-// a copy from its own entries. This log's end is sent first, because a suspect treats the first
-// position it receives as the leader's end. It returns false if there is no credit.
+// sendCommonPosition tells a follower how far its log matches the leader's. The follower can then
+// use its own entries to fill gaps while it copies the leader's log. The result is false if flow
+// control does not allow the send.
+//
+// The leader's log end is sent before that position. A suspect follower (one that may have lost
+// acknowledged entries) takes the first position that it receives to be the leader's log end.
 func (r *Replicator) sendCommonPosition(s Slot, p *partition, followerIndex int) bool {
 	f := &p.followers[followerIndex]
 	common := Position{p.log.TermAt(f.commonIndex), f.commonIndex}
@@ -61,7 +65,8 @@ func (r *Replicator) handlePieceRequest(c *peer, w pieceRequest) {
 	f.throttledRequest = w
 }
 
-// readPiece reads and sends a piece. For a learner it reads the charged amount.
+// readPiece reads a piece of the log and sends it. For a learner, whose copy is rate limited, the
+// charged argument is the number of bytes to read. It is 0 for other followers.
 func (r *Replicator) readPiece(c *peer, l *Replicated, w pieceRequest, charged int) {
 	c.pieceReads++
 	bytes := cmp.Or(charged, pieceBytes)

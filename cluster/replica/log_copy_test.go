@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// stored is a cluster of two replicas that run the real storage engine on in-memory disks. Node 1
-// leads.
+// The stored type is a test cluster of two replicas that run the real storage engine on in-memory
+// disks. Node 1 is the leader.
 type stored struct {
 	direct
 	t     *testing.T
@@ -217,8 +217,9 @@ func TestLearnerIsFilledByCopy(t *testing.T) {
 	}
 }
 
-// A repair must finish under load without losing acked entries. Every commit needs the follower, so
-// its log is always ahead of the leader's applied index.
+// A follower must finish repairing its log under load, without losing acked entries. With two
+// voters, no entry commits until the follower has it. The follower's log is therefore always ahead
+// of the entries that the leader has applied and can offer in a copy.
 func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader, follower := s.nodes[0].Replica(), s.nodes[1]
@@ -274,8 +275,9 @@ func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
 	s.until("the commit", func() bool { return leader.log.CommitOffset() == 1 })
 }
 
-// A follower has a record but does not know that it is committed, as after a restart. The leader
-// cannot read that record, and in the second case cannot read the next one either.
+// A follower has a record but does not know that it is committed, as happens after a restart. The
+// leader's copy of that record is corrupt. In the second test case, the leader's next record is
+// corrupt too. The follower must keep the record that it has.
 func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
 	for _, damaged := range [][]int{{2}, {2, 3}} {
 		s := newStored(t, Voters{1})

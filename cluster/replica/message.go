@@ -10,8 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The messages that shards exchange about partitions, other than entries. Except for a tail and a
-// piece, each is a list with items for any number of partitions. Integers are big-endian.
+// These are the messages that shards exchange about partitions, apart from batches of log entries.
+// messageTail and messagePiece each cover one partition. Every other message is a list, with items
+// for any number of partitions. Integers are big-endian.
 const (
 	// messagePromiseRequest asks for a promise: partition u64, epoch u32.
 	messagePromiseRequest link.MessageKind = 0x10 + iota
@@ -23,9 +24,11 @@ const (
 	messageTailRequest
 	// messageTail is the response: the fields of messageTailRequest, then the frames.
 	messageTail
-	// messageConfirm asks whether a later epoch was promised: partition u64, epoch u32, round u32.
+	// messageConfirm asks a replica whether it has promised a later epoch than the sender's:
+	// partition u64, epoch u32, round u32.
 	messageConfirm
-	// messageConfirmed responds that none was, with the same fields.
+	// messageConfirmed responds that the replica has promised no later epoch. It has the same
+	// fields.
 	messageConfirmed
 	// messageCopyOffer tells a follower whose log ends at a position to copy the leader's log. It
 	// has the fields of messageTailRequest.
@@ -37,11 +40,12 @@ const (
 	messagePiece
 	// messageCorrupt reports that a follower's log is corrupt: partition u64, offset u64.
 	messageCorrupt
-	// messageIntact responds that the leader knows of no corruption there, with the same fields.
+	// messageIntact responds that the leader's log has no known corruption at that offset. It has
+	// the same fields.
 	messageIntact
 	// messageDiskFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and
-	// the index u64 that it has no room for. Partition 0 names no entry. It needs
-	// core.LevelSafeguards.
+	// the index u64 of the entry that does not fit. With partition 0, the message is a general
+	// notice that refers to no entry. It is sent only from core.LevelSafeguards on.
 	messageDiskFull
 	// messageLogStart is the leader's response: partition u64, epoch u32, commit index u64, log
 	// start u64.
@@ -58,8 +62,8 @@ const (
 	corruptionReportBytes = 16
 	logStartBytes         = 28
 
-	// startsMax limits the term starts in one response. Logs that diverge before those terms are
-	// compared entry by entry from the beginning.
+	// startsMax limits how many terms a response lists, each with its first index. If two logs
+	// diverge before the oldest listed term, they are compared entry by entry from the beginning.
 	startsMax = 32
 
 	// messageBytes is the size at which a list continues in a new message.
@@ -93,7 +97,8 @@ const (
 	answerSuspect uint8 = 1 << iota
 	// answerFenced: the epoch is not promised to the requester.
 	answerFenced
-	// answerRetry: the replica does not exist here or has no room. The leader retries later.
+	// answerRetry: the leader must retry later, for example because the responding node does not
+	// have the replica or has no room for the entry.
 	answerRetry
 	// answerPromised: the epoch is durably promised to the requester.
 	answerPromised
@@ -275,8 +280,9 @@ func parsePosition(b []byte) Position {
 		core.Index(binary.BigEndian.Uint64(b[4:]))}
 }
 
-// parseEntry parses the frame at the start of b into h. The frame must belong to partition,
-// directly follow before, and have a term no later than epoch.
+// parseEntry parses the log entry at the start of b, and stores its header in h. The entry must
+// belong to the given partition, and must directly follow the position in the before argument. Its
+// term must not be later than epoch.
 func parseEntry(h *format.FrameHeader, b []byte, partition core.PartitionID, before Position,
 	epoch core.Term) (payload, rest []byte, err error) {
 	if *h, payload, err = format.ParseFrame(b); err != nil {

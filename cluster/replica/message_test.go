@@ -73,7 +73,7 @@ func TestMessageVectors(t *testing.T) {
 	}
 }
 
-// again decodes a message and encodes it again.
+// The again function decodes a message and re-encodes it.
 func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	switch kind {
 	case messagePromiseRequest:

@@ -16,7 +16,7 @@ type message struct {
 	end  int
 }
 
-// add queues an item. body is m.body with the item appended.
+// add queues an item. The caller appends the encoded item to m.body and passes the result as body.
 func (m *outbox) add(kind link.MessageKind, body []byte) {
 	m.body = body
 	if n := len(m.messages); n > 0 {

@@ -10,8 +10,9 @@ type Slot uint32
 type partition struct {
 	id  core.PartitionID // 0: the slot is free
 	log Log
-	// The ends of the list of received batches that wait for this log to become durable. Each is an
-	// index into Replicator.waits, plus 1.
+	// firstWait and lastWait are the head and tail of a linked list. It holds the received batches
+	// that are waiting for this log to become durable. Each field is an index into
+	// Replicator.waits, plus 1.
 	firstWait, lastWait int32
 	reportedCommit      core.Index // the commit index last reported to the owner
 	savedPromise        Promise    // durable
@@ -38,11 +39,13 @@ type partition struct {
 	stored    *Replicated // log, if it is a storage engine log; only those can be copied
 	logCopy   *logCopy    // the copy that will replace the log, or nil
 
-	// setAsideIn is the last epoch in which the leader's log contradicted this fsynced replica's
-	// committed entries, or 0 if there is no conflict. See replaceDiverged.
+	// setAsideIn is nonzero while this replica refuses to follow the leader, because the leader's
+	// log contradicts entries that the replica has committed and fsynced. It is the last epoch in
+	// which that happened. See replaceDiverged.
 	setAsideIn core.Term
 
-	// The index that was waiting to become durable at the last check, and for how many checks.
+	// awaitedIndex is the index that was waiting to become durable at the last periodic check.
+	// stalledChecks counts the checks for which it has been waiting.
 	awaitedIndex  core.Index
 	stalledChecks uint8
 
@@ -52,20 +55,21 @@ type partition struct {
 	sentCommit   core.Index
 	followers    []follower
 	confirmRound uint32 // the current or last confirmation round
-	// suspectChecks counts the periodic checks at which the epoch could have opened if promises
-	// from suspect replicas had been accepted.
+	// suspectChecks counts the periodic checks at which this new leader lacked a majority only
+	// because it ignores promises from replicas that may have lost entries (suspects).
 	suspectChecks uint32
-	// restartChecks counts the checks at which the epoch waited for the rest of the base.
+	// restartChecks counts the periodic checks at which this new leader had a majority, but waited
+	// for the remaining replicas because some had just restarted. See restart.go.
 	restartChecks uint8
-	// baseReduced is Appointment.BaseReduced of the epoch that it leads.
+	// baseReduced is a copy of Appointment.BaseReduced for the epoch that this replica leads.
 	baseReduced bool
 	// The uncommitted field is set when this leader resigns in order to discard entries. It is the
 	// position of the first entry that the leader could not commit.
 	uncommitted Position
 }
 
-// commitNoticeState tracks an unsent commit index. If no entry carries it, it is sent at the second
-// tick.
+// commitNoticeState tracks a commit index that the followers have not been sent yet. The index
+// normally travels with the next entry. If there is no entry within two ticks, it is sent alone.
 type commitNoticeState uint8
 
 const (
@@ -82,7 +86,7 @@ const (
 	confirmSent
 )
 
-// leaderRef is a follower's leader, and whether it is owed a response.
+// leaderRef identifies a follower's leader, and records whether the follower owes it a response.
 type leaderRef struct {
 	peer      *peer
 	answerDue bool
@@ -93,17 +97,18 @@ type follower struct {
 	node  core.NodeID
 	peer  *peer // its shard; nil while there is no link
 	state followerState
-	// stream identifies the current sequence of sends. Acks from an earlier stream are ignored,
-	// because the follower may have rejected those entries.
+	// The stream field numbers the current unbroken run of entries sent to the follower. Acks from
+	// an earlier run are ignored, because the follower may have rejected those entries.
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// needsCommitNotice means that the follower must be sent the commit index. It also gets the log
-	// end, which it needs if it is suspect.
+	// needsCommitNotice is set if the follower must be sent the commit index. The notice also
+	// carries the leader's log end, so that a follower that may have lost entries knows how far it
+	// has to catch up.
 	needsCommitNotice bool
-	// The follower's last response, and where its log diverged from the leader's at that time. The
-	// flags apply while an epoch is opening. commonKnown is false if the leader's log has changed
-	// since the response.
+	// These fields hold the follower's last response, and the index up to which its log matched the
+	// leader's at that time. The three booleans are used only while an epoch is opening.
+	// commonKnown is false if the leader's log has changed since the response.
 	answered, commonKnown bool
 	restarted             bool
 	answer                Answer

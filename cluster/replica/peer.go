@@ -37,8 +37,8 @@ type peer struct {
 
 	fullUntil int64 // monotonic; it has reported a full disk
 
-	// Responses and acks are sent on the link that the other shard dialed. If an entry is rejected,
-	// the rejection arrives before the ack for its batch.
+	// Responses and acks are sent on the connection that the other shard opened. If an entry is
+	// rejected, the rejection arrives before the ack for the entry's batch.
 	answers outbox
 	acks    []Delivery
 }
@@ -100,7 +100,8 @@ func (r *Replicator) flushPeer(c *peer) bool {
 	return all
 }
 
-// Connected reports that this shard's link to a node is open. Anything sent earlier may be lost.
+// Connected tells the replicator that this shard's connection to a node has opened. Anything that
+// was sent on an earlier connection may have been lost.
 func (r *Replicator) Connected(node core.NodeID, shards int) {
 	core.Assert(shards > 0, "a node must have at least one shard")
 	r.Disconnected(node)

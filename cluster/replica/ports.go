@@ -32,9 +32,9 @@ type Log interface {
 // Links are a shard's connections to the shards of other nodes. Each preserves order, and drops
 // everything in flight when it breaks.
 type Links interface {
-	// SendBatch sends entries and their frames on this shard's own link, which takes over one
-	// reference to the slab that holds the frames. If there is no credit, it returns false and
-	// takes no reference.
+	// SendBatch sends entry headers and their encoded entries (frames) on the connection that this
+	// shard opened. The connection takes over one reference to slab, the buffer that holds the
+	// frames. If flow control has no credit left, SendBatch returns false and takes no reference.
 	SendBatch(to link.Address, entries []link.Entry, frames []byte, slab *core.Slab) bool
 	// Send sends a message on this shard's own link. It returns false if there is no credit.
 	Send(to link.Address, kind link.MessageKind, body []byte) bool
@@ -54,39 +54,43 @@ type Delivery struct {
 	Cost       int
 }
 
-// Owner is the shard that owns the partitions. Its methods are called from inside the replicator's,
-// and must not add or remove replicas unless noted.
+// Owner is the shard that owns the partitions. The replicator calls these methods in the middle of
+// its own work, so they must not add or remove replicas unless their comment allows it.
 type Owner interface {
 	// LeadershipChanged reports that a replica has opened its epoch or has stopped leading.
 	LeadershipChanged(s Slot, leads bool)
-	// Resigned reports that this node has given up an epoch it was appointed to, so a later epoch
-	// needs a leader. It is repeated on each Appointed call for that epoch.
+	// Resigned reports that this node has given up leading an epoch, so the metadata must appoint a
+	// leader for a new one. Resigned is called again each time that Replicator.Appointed is called
+	// for the old epoch.
 	Resigned(s Slot, epoch core.Term)
 	// Committed reports that CommittedIndex has moved.
 	Committed(s Slot)
 	// EpochEstablished reports that a majority of the voters has an epoch's first entry, so the
 	// metadata should mark the epoch active.
 	EpochEstablished(s Slot, epoch core.Term)
-	// LeadershipConfirmed reports that this leader knew of every committed entry at the time of any
-	// ConfirmLeadership that returned this round or an earlier one.
+	// LeadershipConfirmed reports that a quorum has confirmed this leader in the given round. It
+	// answers every ConfirmLeadership call that returned this round or an earlier one: when that
+	// call was made, this leader knew of every committed entry.
 	LeadershipConfirmed(s Slot, round uint32)
 	// NeedsCopy reports that a node needs entries that this log no longer has, so it must copy the
 	// log.
 	NeedsCopy(s Slot, node core.NodeID)
 	// UncleanElection reports that an epoch is opening without replicas that may have more entries.
 	UncleanElection(s Slot)
-	// Diverged reports that this replica has committed entries that the leader's log lacks. It
-	// copies the leader's log, unless it is set aside.
+	// Diverged reports that the leader's log lacks some of this replica's committed entries. The
+	// replica either copies the leader's log, or stops following to protect those entries (see
+	// replaceDiverged).
 	Diverged(s Slot)
 	// Discarded reports that a leader has truncated an uncommitted tail, because the tail is
 	// corrupt or its followers have no room for it.
 	Discarded(s Slot)
-	// Outdated reports that a follower on a full disk should be replaced by an empty replica. The
-	// other replicas form a majority that has all of the follower's entries. The replica may be
-	// removed during the call.
+	// Outdated reports that a follower on a full disk should be replaced by an empty replica. That
+	// is safe, because the other replicas form a majority that has all of the follower's entries.
+	// The owner may remove the replica during the call.
 	Outdated(s Slot)
-	// Left reports that an active epoch excludes this replica, so its directory may be deleted.
-	// This is the last use of the replica, which may be removed during the call.
+	// Left reports that this replica is no longer part of the partition: an epoch that excludes it
+	// has become active. Its directory may be deleted. The replicator does not use the replica
+	// again, so the owner may remove it during the call.
 	Left(s Slot)
 }
 

@@ -9,7 +9,8 @@ type Promise struct {
 	Leader core.NodeID
 }
 
-// Answer is a replica's promise to a leader, with its last appended entry, durable or not.
+// Answer is a replica's response to a leader that asked for its promise. It includes the position
+// of the replica's last appended entry, durable or not.
 type Answer struct {
 	Epoch   core.Term
 	Last    Position

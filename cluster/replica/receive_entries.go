@@ -24,7 +24,8 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 	c := r.peer(d.From)
 	c.node.lastHeard = r.now
 	at := r.deliveries.get()
-	// The count starts at 1, so that the batch is not acked before all entries are handled.
+	// The count of pending entries starts at 1, so that the batch is not acked before this loop has
+	// handled all of its entries.
 	r.deliveries.items[at] = delivery{d, 1}
 	frames := b.Frames
 	for i := range b.Entries.Len() {
@@ -104,7 +105,8 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	return h.Index
 }
 
-// write carries out a verdict on an entry. It returns false if there is no room.
+// write appends an entry, replaces the log's tail with it, or skips it as a duplicate, depending on
+// the verdict. It returns false if the log has no room.
 func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool {
 	if verdict == VerdictReplace && !log.Truncate(h.Index) {
 		return false
@@ -112,8 +114,8 @@ func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool
 	return verdict == VerdictDuplicate || log.AppendReplicated(h, payload)
 }
 
-// handleCommitNotice handles an entry without a frame, which carries the leader's commit index and
-// log end.
+// handleCommitNotice handles an entry header that comes without an entry. The leader uses such a
+// header to send its commit index and log end.
 func (r *Replicator) handleCommitNotice(s Slot, p *partition, c *peer, e *link.Entry) {
 	end := Position{e.PreviousTerm, e.PreviousIndex}
 	p.SetCatchUpTarget(e.Epoch, end.Index)
@@ -161,8 +163,9 @@ func (r *Replicator) acknowledge(p *partition) {
 	}
 }
 
-// dropWaits ends all waits, because the log has lost its tail or has a new leader. The sender gets
-// a rejection before the acks.
+// dropWaits stops waiting for a partition's received entries to become durable. It is called when
+// the log has lost its tail or has a new leader. The sender gets a rejection before the acks for
+// those batches, so that it does not count the entries as stored.
 func (r *Replicator) dropWaits(p *partition) {
 	var notified *peer
 	for p.firstWait != 0 {

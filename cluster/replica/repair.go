@@ -13,8 +13,8 @@ import (
 // CorruptionReportDelay is how long a leader needs to learn of corruption on its followers.
 const CorruptionReportDelay = 3 * ticksPerCheck * TickInterval
 
-// corruptRanges returns the corrupt ranges after the log start. An empty range stands for entries
-// without records.
+// corruptRanges returns the corrupt offset ranges after the log start. A range is empty if the
+// corrupt log entries contain no records, and thus have no offsets.
 func (l *Replicated) corruptRanges() []segment.CorruptRange {
 	all := l.log.CorruptRanges()
 	for len(all) > 0 && all[0].Start < all[0].Next && all[0].Next <= l.log.StartOffset() {
@@ -53,8 +53,8 @@ func (r *Replicator) reportCorruption(p *partition) {
 	}
 }
 
-// handleCorruption responds to a follower, unless this log is known to be corrupt at that offset
-// too.
+// handleCorruption handles a follower's report that its log is corrupt at an offset. The leader
+// responds with messageIntact, unless its own log is known to be corrupt at that offset too.
 func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
 	s, known := r.slots[d.partition]
 	if !known {
@@ -74,7 +74,8 @@ func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
 	}
 }
 
-// handleIntact starts the repair, if the disk has room for a copy.
+// handleIntact handles the leader's response that it has the records that are corrupt here. It
+// starts the repair, which copies the leader's log, if the disk has room for the copy.
 func (r *Replicator) handleIntact(c *peer, d corruptionReport) {
 	if s, known := r.slots[d.partition]; known {
 		p := &r.partitions[s]

@@ -48,9 +48,9 @@ func (r *Replica) CommittedOffset(level core.Durability) core.Offset {
 	return r.log.CommitOffset()
 }
 
-// waitsForDisk reports whether the requested durability level requires fsync although the topic
-// does not. Such a topic commits an entry once a majority has written it, without fsync. The
-// request must therefore also wait for this node's fsync.
+// waitsForDisk reports whether a request asks for fsync on a topic that does not use it. Such a
+// topic commits an entry once a majority has written it, without fsync. The request must therefore
+// also wait for this node's fsync.
 func (r *Replica) waitsForDisk(level core.Durability) bool {
 	return level == core.DurabilitySync && !r.replicated.synced
 }
@@ -84,7 +84,8 @@ func (r *Replica) HighWatermark(level core.Durability) core.Offset {
 }
 
 // Append assigns a batch its offsets and epoch, and appends it to the log as described by e. On
-// success the log takes over a reference to e's slab. On error only those fields have changed.
+// success, the log takes over a reference to e's slab (its buffer). On error, nothing has changed
+// except possibly the offsets and epoch that were assigned.
 func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset, err error) {
 	if r.deposed() {
 		return 0, segment.ErrNotLeader
@@ -115,13 +116,13 @@ func (r *Replica) AppendControl(kind format.FrameKind, payload []byte,
 // Standalone is the policy for a store whose partitions have one replica each.
 type Standalone struct{}
 
-// Reopened raises the term, so that anyone who saw lost entries can tell from the epoch that their
-// offsets were reused.
+// Reopened raises the log's term, which clients see as the leader epoch. The log may have lost
+// entries. A client that read them can tell from the new epoch that their offsets were reused.
 func (Standalone) Reopened(s *segment.Store, l *segment.Log) {
 	s.SetTerm(l, l.Term()+1)
 }
 
-// Retain moves the log start as retention requests.
+// Retain advances the log start to the offset that retention has chosen.
 func (Standalone) Retain(s *segment.Store, l *segment.Log, start core.Offset) error {
 	return s.SetLogStart(l, start)
 }

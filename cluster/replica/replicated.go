@@ -74,8 +74,8 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	p := l.partition()
 	if p.synced = l.synced; !p.synced && p.setAsideIn != 0 {
 		l.replicator.setAside(p, 0)
-		// This replica withheld its response (see awaitsCopy), and the leader sends nothing until
-		// it gets one.
+		// While the replica refused to follow, it withheld its response to the leader (see
+		// awaitsCopy). The leader sends no entries until it gets that response, so send it now.
 		if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
 			p.leader.answerDue = true
 		}
@@ -83,7 +83,8 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	l.replicator.Advanced(l.Slot)
 }
 
-// LeadsOrOpens reports whether this node leads its promised epoch, or is only waiting for others.
+// LeadsOrOpens reports whether this node leads the epoch that it has durably promised, or has been
+// appointed to lead it and is only waiting for the other replicas.
 func (l *Replicated) LeadsOrOpens() bool {
 	p := l.partition()
 	return p.role != roleFollower && p.savedPromise == p.Promise
@@ -166,13 +167,16 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// OpenEpoch appends the first entry of an epoch. A forced recovery leaves a large gap in the epoch
-// numbers. After such a gap, the entry is marked as restored, which means that the log may have
-// lost committed entries. If a crash or a new leader removes the marked entry, the log has the gap
-// again, so the next epoch's first entry is marked too.
+// OpenEpoch appends the first entry of an epoch.
+//
+// A forced recovery, which abandons lost nodes, skips a large range of epoch numbers. If the new
+// epoch is that far ahead of the log's last entry, the new entry is marked as restored. The mark
+// means that the log may have lost committed entries. If a crash or a new leader removes the marked
+// entry, the gap in the epoch numbers reappears, so the next epoch's first entry is marked too.
 func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
-	// Compare with half the gap, because lost nodes may have led epochs that the surviving metadata
-	// does not know about. Their entries make the gap look smaller.
+	// The threshold is half of the range that a forced recovery skips. The lost nodes may have led
+	// epochs that the surviving metadata does not know about, and entries from those epochs make
+	// the gap look smaller.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
 	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
 	index, err := l.store.OpenEpoch(l.log, epoch, payload)
@@ -191,9 +195,9 @@ func (l *Replicated) Truncate(next core.Index) bool {
 	return done
 }
 
-// SavePromise writes a promise to disk. It skips the promise of a replica that is being removed,
-// because the promise would be deleted with the directory. In that case, this node's durable
-// metadata serves as the record of the promise.
+// SavePromise writes a promise to disk. It writes nothing for a replica that is being removed,
+// because the replica's directory is about to be deleted. The cluster metadata on this node's disk
+// then serves as the record of the promise.
 func (l *Replicated) SavePromise(p Promise) {
 	if p.Leader == 0 {
 		return

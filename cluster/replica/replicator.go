@@ -103,7 +103,8 @@ func (r *Replicator) Remove(s Slot) {
 	p := &r.partitions[s]
 	r.resetEpoch(s, p)
 	delete(r.slots, p.id)
-	// The slot may still be on work lists, so keep the flags that track that.
+	// The slot may still be listed in the replicator's work queues, so keep the flags that record
+	// which queues it is in.
 	*p = partition{followers: p.followers[:0], dirty: p.dirty,
 		commitNotice: p.commitNotice, confirmState: p.confirmState}
 	r.free = append(r.free, s)
@@ -121,21 +122,23 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	before := p.Promise
 	switch {
 	case a.Leader == r.id && !a.Active:
-		// An epoch that is already active was opened before, from a data directory that is now
-		// lost.
+		// Only an epoch that is not active yet may be opened. If it is already active, this node
+		// opened it earlier, with a data directory that has since been lost.
 		if p.Appoint(a, p.log) {
 			p.baseReduced = a.BaseReduced
 		}
 	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
-		// The leader is about to request this promise anyway. Making it now lets a replica that was
-		// removed and recreated reject the epochs from before its removal.
+		// Promise the epoch without waiting for the leader's request, which is about to come
+		// anyway. If this replica was removed and recreated, the early promise makes it reject the
+		// leaders from before its removal.
 		p.Fence(a.Epoch, a.Leader, p.log)
 	}
 	if a.Active {
 		p.Activate(a)
 		if p.IsOpening() && a.Epoch == p.Promise.Epoch {
-			// A forced recovery (cluster/abandon.go) has marked the epoch active, so the replicas
-			// of its old base will never promise it.
+			// The epoch became active before this leader could open it. That happens in a forced
+			// recovery (cluster/abandon.go). The replicas that the leader is waiting for will never
+			// respond, so it resigns.
 			p.Resign()
 			r.resetEpoch(s, p)
 		}
@@ -161,8 +164,8 @@ func (r *Replicator) promiseChanged(s Slot, p *partition, before Promise) {
 	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
 		r.resetEpoch(s, p)
 	}
-	// Notify the old leader. If it is idle and cut off from the metadata, neither it nor its
-	// waiting consumers would otherwise learn of its successor.
+	// Tell the old leader that it has been replaced. If it is idle and cut off from the metadata,
+	// it has no other way to find out, and neither do the consumers waiting on it.
 	if c := p.leader.peer; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
 		p.Promise.Leader != 0 {
 		r.reportPosition(c, p, answerFenced)

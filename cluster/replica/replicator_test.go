@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// heard returns the owner callbacks recorded since the last call.
+// The heard method returns the calls that the replicators have made to their Owner since it was
+// last called.
 func (d *direct) heard() string {
 	told := strings.Join(d.told, "; ")
 	d.told = nil
@@ -129,7 +130,8 @@ func TestPromiseIsDurableFirst(t *testing.T) {
 	}
 }
 
-// entry has node 1 write and replicate an entry that is not yet durable on any node.
+// The entry method makes node 1 append and replicate one log entry. The entry does not become
+// durable on any node yet.
 func (d *direct) entry() {
 	for _, logs := range d.logs {
 		logs[0].lost = 1
@@ -234,7 +236,8 @@ func TestOtherNodesHaveOtherShards(t *testing.T) {
 	}
 }
 
-// A replica that is in the base but not a voter is sent no entries once the epoch is active.
+// Once an epoch is active, the leader sends no entries to a replica that was a voter only in the
+// previous epoch.
 func TestRemovedReplicasAreSentNothing(t *testing.T) {
 	d := newDirect(3, 1)
 	a := Appointment{Epoch: 5, Leader: 1, Voters: Voters{2, 1}, Base: Voters{3, 1, 2}}

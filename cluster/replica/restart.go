@@ -5,25 +5,30 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A disk snapshot from just before a node stopped looks like a crash, although it lacks the entries
-// that the node acknowledged afterward. A majority that includes such a replica can lack committed
-// entries. If a new leader's majority depends on a replica that has not caught up since startup, the
-// leader therefore also waits for the rest of the base, and copies the newest log. The wait is short,
-// because a majority must be able to recover from a real crash without the others.
+// A node may be restored from a disk snapshot that was taken just before it stopped. To the node,
+// that looks like a restart after a crash, but its logs lack the entries that it acknowledged after
+// the snapshot. A majority that includes such a replica can lack committed entries.
+//
+// A new leader therefore checks whether its majority depends on a replica that has not caught up
+// since startup. If so, it also waits for the rest of the base (the voters of the last active
+// epoch), and copies the newest log. The wait is short, because after a real crash a majority must
+// be able to recover without the other replicas.
 
 // restartChecksMax is the number of periodic checks after which a leader stops waiting.
 const restartChecksMax = 2
 
-// hasCommitOf reports whether this log has reached the commit index that an entry carries. The
-// entry must come from the promised leader, and the index must belong to that leader's own epoch.
-// Only such an index covers everything that earlier leaders committed.
+// hasCommitOf reports whether this log has reached the leader's commit index, which is sent with
+// the entry e. The sender must be the leader that this replica has promised to follow. The commit
+// index must also point to an entry of that leader's own epoch, because only then does it cover
+// everything that earlier leaders committed.
 func (p *partition) hasCommitOf(e *link.Entry) bool {
 	return e.Epoch == p.Promise.Epoch && p.log.TermAt(e.Commit) == e.Epoch
 }
 
-// needsRestarted reports whether a new leader has a majority of promises only by counting restarted
-// replicas. It returns false once the whole base has responded and no log is newer than the
-// leader's. It also returns false without fsync, where replicas are suspect after a reboot anyway.
+// needsRestarted reports whether a new leader's majority of promises depends on replicas that have
+// not caught up since they restarted. It returns false once the whole base has responded and no log
+// is newer than the leader's. It also returns false for a topic without fsync, whose replicas are
+// assumed to have lost entries after any reboot.
 func (p *partition) needsRestarted() bool {
 	if !p.synced || p.all(isBase, hasAnswered) {
 		return false

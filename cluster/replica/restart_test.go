@@ -25,7 +25,8 @@ func (d *direct) electWithoutNode1() {
 	d.settle()
 }
 
-// A restarted replica may run on a snapshot that lacks the last entry. Only node 1 has that entry.
+// A restarted replica may have been restored from a disk snapshot that lacks the last entry. Here
+// only node 1 has that entry, so the new leader must wait for node 1.
 func TestElectionAfterARestartWaitsForTheNewestLog(t *testing.T) {
 	for _, restarted := range []core.NodeID{2, 3} {
 		d := newDirect(3, 1)

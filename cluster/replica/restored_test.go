@@ -32,8 +32,8 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 	}
 }
 
-// The lost nodes may come back immediately with empty directories, so their heartbeats never time
-// out.
+// After a forced recovery, a leader must stop waiting for the abandoned nodes. It cannot rely on
+// their heartbeats timing out, because they may come back immediately with empty data directories.
 func TestLeaderResignsFromAnEpochThatAbandonActivated(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader := s.nodes[0]

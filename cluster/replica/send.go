@@ -11,11 +11,12 @@ const (
 	// least core.DirectWriteBytesMin is sent alone, without copying.
 	batchSlabBytes = 256 << 10
 
-	// entryFirst marks a stream's first entry. A follower always reports rejecting it, even right
-	// after another rejection.
+	// entryFirst marks the first entry after the leader starts or restarts sending to a follower.
+	// If the follower rejects this entry, it always tells the leader, even right after another
+	// rejection.
 	entryFirst uint32 = 1
-	// entrySynced means that the leader treats the ack as proof of an fsync. A follower that does
-	// not yet know of that durability setting rejects the entry.
+	// entrySynced means that the leader treats the ack as proof of an fsync. A follower rejects the
+	// entry if it has not yet learned that the topic requires fsync.
 	entrySynced uint32 = 2
 )
 

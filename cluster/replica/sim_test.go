@@ -142,8 +142,8 @@ func (n *simNode) crash() {
 		if l == nil {
 			continue
 		}
-		// Without fsync, entries survive a power failure on only one replica at a time, and only if
-		// there is another replica.
+		// A topic without fsync tolerates a power failure on only one replica at a time, and only
+		// if it has another replica. In other cases, simulate a process crash instead.
 		word := &s.partitions[i].word
 		others := word.Voters.Count() == 1 || word.Base.Count() == 1
 		for _, o := range s.nodes {
@@ -396,8 +396,8 @@ func (p *partition) String() string {
 	return text
 }
 
-// served reports whether a partition has an active leader and all voters have committed past
-// before.
+// The served method reports whether partition i has an active leader, and every voter's commit
+// index is greater than the before argument.
 func (s *sim) served(i int, before int) bool {
 	p := s.partitions[i]
 	for _, node := range p.word.Voters {

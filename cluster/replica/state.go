@@ -22,8 +22,9 @@ type State struct {
 	// matched is the last index known to match the log of the promised epoch's leader.
 	matched core.Index
 	commit  core.Index
-	// catchUpTarget is 1 plus the leader's last index, as this suspect replica first learned it. It
-	// is 0 until the replica learns that index.
+	// catchUpTarget tells a suspect replica how far it must catch up to stop being suspect. It is 1
+	// plus the leader's last index at the time when the replica first learned that index, and 0
+	// until then.
 	catchUpTarget core.Index
 	epochStart    core.Index // the entry that opened the epoch that it leads
 	members       [2 * VotersMax]quorumMember
@@ -86,7 +87,8 @@ func (s *State) member(node core.NodeID) *quorumMember {
 	return nil
 }
 
-// majority reports whether more than half of the members in set have the flag done.
+// majority looks at the members that have the flag given as set. It reports whether more than half
+// of them also have the flag given as done.
 func (s *State) majority(set, done memberFlags) bool {
 	all, have := 0, 0
 	for i := range s.members {
@@ -100,7 +102,8 @@ func (s *State) majority(set, done memberFlags) bool {
 	return 2*have > all
 }
 
-// all reports whether set is not empty and all its members have the flag done.
+// The all method is like majority, but requires the done flag of every member of the set. It
+// returns false for an empty set.
 func (s *State) all(set, done memberFlags) bool {
 	some := false
 	for i := range s.members {

@@ -2,8 +2,8 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// SetCatchUpTarget records the leader's log end the first time that a suspect replica learns it,
-// since startup and in this epoch.
+// SetCatchUpTarget records the leader's log end as the index that a suspect replica must reach.
+// Only the first call in an epoch has an effect, or the first call after a restart.
 func (s *State) SetCatchUpTarget(epoch core.Term, end core.Index) {
 	if s.Suspect && epoch == s.Promise.Epoch && s.catchUpTarget == 0 {
 		s.catchUpTarget = end + 1
@@ -20,13 +20,14 @@ func (s *State) ClearSuspect() bool {
 	return true
 }
 
-// WaitsForSuspects reports whether a majority of the base has responded, but too many are suspect.
+// WaitsForSuspects reports whether a majority of the base has responded, but the epoch cannot open
+// because too many of those replicas may have lost entries.
 func (s *State) WaitsForSuspects() bool {
 	return s.role == roleOpening && !s.MayOpen() && s.majority(isBase, hasAnswered)
 }
 
-// CountSuspects counts suspects' promises, overriding rule 6. Entries that only absent replicas
-// have are lost.
+// CountSuspects makes the promises of suspect replicas count toward the majority, which overrides
+// rule 6 in the package comment. An entry is lost if only unreachable replicas have it.
 func (s *State) CountSuspects() {
 	for i := range s.members {
 		if p := &s.members[i]; p.flags&hasAnswered != 0 {
@@ -35,7 +36,8 @@ func (s *State) CountSuspects() {
 	}
 }
 
-// Diverges reports whether an entry would replace a committed one, which its leader has lost.
+// Diverges reports whether accepting e would overwrite a committed entry. That can happen only if
+// the leader that sent e has lost the committed entry.
 func (s *State) Diverges(e *Entry, log LogView) bool {
 	return e.At.Index <= s.commit && has(log, e.Prev) && !has(log, e.At)
 }

@@ -13,8 +13,8 @@ func (r *Replicator) copyBytesPerTick() int64 {
 // isLearner reports whether a follower is a learner, which counts toward no quorum.
 func (p *partition) isLearner(f *follower) bool { return p.member(f.node) == nil }
 
-// readThrottled reads for learners while the budget lasts. A read is charged its maximum size, and
-// the unused part is refunded when it completes.
+// readThrottled starts log reads for learners until the rate limit's budget is used up. Each read
+// deducts its maximum size from the budget, and the unused part is refunded when it completes.
 func (r *Replicator) readThrottled() {
 	for n := r.throttled.count; n > 0 && r.copyBudget >= 0; n-- {
 		id := *r.throttled.at(0)

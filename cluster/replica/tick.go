@@ -20,8 +20,9 @@ const (
 	// quorumTimeout is how long a leader keeps leading without hearing from a majority.
 	quorumTimeout = int64(time.Second)
 
-	// tickLateMax caps how much one tick adds to a node's silence. After this process was paused,
-	// there is time to read the other nodes' messages before they count as silent.
+	// tickLateMax caps how much of the time between two ticks counts toward another node's timeout.
+	// If this process was suspended, it thus has time to read the waiting messages before it
+	// considers their senders unreachable.
 	tickLateMax = int64(3 * TickInterval)
 )
 

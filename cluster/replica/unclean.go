@@ -23,7 +23,8 @@ func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 	p.suspectChecks++
 }
 
-// diverges reports whether an entry conflicts with a committed entry of a storage engine log.
+// diverges reports whether e conflicts with a committed entry. It is always false unless the log
+// belongs to the storage engine.
 func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverges(e, p.log) }
 
 // replaceDiverged makes a follower copy the log of its promised leader.
@@ -60,8 +61,9 @@ func (r *Replicator) setAside(p *partition, epoch core.Term) {
 	}
 }
 
-// awaitsCopy reports whether a follower cannot use entries. It withholds its response, so that the
-// leader sends none.
+// awaitsCopy reports whether a follower cannot accept entries because its log has diverged from the
+// leader's. Such a follower does not respond to the leader, which keeps the leader from sending
+// entries.
 func (p *partition) awaitsCopy() bool {
 	return p.logCopy != nil && p.logCopy.divergedIn == p.Promise.Epoch ||
 		p.setAsideIn != 0 && p.setAsideIn == p.Promise.Epoch

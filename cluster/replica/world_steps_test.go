@@ -241,8 +241,8 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	}
 }
 
-// discard has a leader drop an entry if the replicas that promised its epoch show that this is
-// safe.
+// discard makes a leader drop an entry, provided that the logs of the replicas that promised its
+// epoch show that the entry cannot have been committed.
 func (w *world) discard(i int, at uint8) bool {
 	n := &w.nodes[i]
 	if !n.MayDiscard(core.Index(at)+1, func(node core.NodeID) bool {
@@ -256,8 +256,9 @@ func (w *world) discard(i int, at uint8) bool {
 	return true
 }
 
-// discardOwn has a leader resign over an uncommitted entry of its epoch, and discard such an entry
-// in a later epoch. Any of the other replicas may have the entry.
+// discardOwn tries the two steps by which a leader discards an uncommitted entry that it wrote
+// itself. First it resigns, and then it drops the entry when it leads a later epoch. Any of the
+// other replicas may have the entry.
 func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	for index := n.commit + 1; index <= core.Index(n.log.end); index++ {

@@ -20,8 +20,8 @@ const (
 	epochsMax = 6 // including epoch 0
 )
 
-// entry packs an epoch, a bit that flips when the epoch rewrites an index, and a record number.
-// Record 0 is the entry that opens an epoch.
+// entry is a log entry packed into a byte. It holds an epoch, a record number, and a bit that flips
+// when the same epoch writes the same index again. Record 0 is the entry that opens an epoch.
 type entry uint8
 
 func makeEntry(epoch core.Term, mark, record uint8) entry {
@@ -64,7 +64,8 @@ type worldNode struct {
 	log     smallLog
 	answers [nodesMax]Answer // promise responses in flight to this node
 	gone    bool             // its disk was wiped, and it has not rejoined yet
-	// uncommitted is the first entry that it resigned to discard. It is kept in memory only.
+	// The uncommitted field is set when the node resigns in order to discard entries. It is the
+	// position of the first such entry, and is kept in memory only.
 	uncommitted Position
 }
 

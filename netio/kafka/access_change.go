@@ -40,7 +40,7 @@ func (s *session) policy() *access.Policy {
 	return access.Of(s.reactor.View())
 }
 
-// accessEdit is the changes that one request makes to its principals.
+// accessEdit holds the changes to users and grants that one request makes, by principal.
 type accessEdit struct {
 	principals []string // in the order of the request
 	changes    map[string][]proto.AccessChange
@@ -128,7 +128,8 @@ func revokesSecure(c proto.AccessChange) bool {
 	return c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure
 }
 
-// auditAccess writes the changes that were waiting for their outcome to the audit log.
+// auditAccess writes the pending changes to users and grants to the audit log, now that their
+// outcome is known.
 func (s *session) auditAccess(outcome string) {
 	for i := range s.unaudited {
 		c := &s.unaudited[i]

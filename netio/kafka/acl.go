@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Consoles request a client's authorized operations to decide which actions to offer.
+// Admin UIs for Kafka ask which operations the client is authorized for, to decide which actions to
+// offer.
 
 const (
 	operationsDescribe = 1<<kmsg.ACLOperationDescribe | 1<<kmsg.ACLOperationDescribeConfigs

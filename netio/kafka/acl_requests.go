@@ -25,7 +25,8 @@ func (s *session) tooManyACLs() *proto.Error {
 // no ACLs to show, whereas an authorization error can make them fail.
 var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure permission on the cluster")
 
-// allowListing is allowSecurity for DescribeAcls. It audits no denial, because consoles keep asking.
+// allowListing is like allowSecurity, for DescribeAcls. It does not write denials to the audit log,
+// because admin UIs send this request over and over.
 func (s *session) allowListing() *proto.Error {
 	if s.conn.Principal != netio.Anonymous && !s.conn.Permissions().IsAdmin() {
 		return errACLsHidden

@@ -13,7 +13,8 @@ import (
 	passwords "github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// newAdminBench returns a bench whose client is user:admin, with a direct grant of secure.
+// newAdminBench returns a test broker whose client is user:admin. That user has the "secure"
+// permission directly, not through a role.
 func newAdminBench(t *testing.T, others ...access.Entry) *bench {
 	const password = "a password that is long enough"
 	secret, err := passwords.Verifier(password, []byte("sixteen bytes..."))

@@ -33,8 +33,9 @@ func (s *session) alterResources(m *kmsg.IncrementalAlterConfigsRequest) {
 	p.answer(&kmsg.IncrementalAlterConfigsResponse{Resources: results})
 }
 
-// alterConfigs handles the older request, which resets the Kafka settings that it omits. PulseMQ's
-// own settings stay: they are described as read-only, so tools do not send them back.
+// alterConfigs handles AlterConfigs, the older, non-incremental request. It resets every Kafka
+// setting that the request omits. It does not reset PulseMQ's own settings: DescribeConfigs reports
+// them as read-only, so tools always omit them.
 func (s *session) alterConfigs(m *kmsg.AlterConfigsRequest) {
 	p := &plan{session: s}
 	results := make([]kmsg.AlterConfigsResponseResource, len(m.Resources))

@@ -81,7 +81,7 @@ func (s *session) groupPartition(group string) (*core.Topic, int32) {
 var errNoGroupsYet = &proto.Error{Code: proto.CodeNotLeader,
 	Text: "group coordination is not ready yet; try again"}
 
-// group adds a request for a group's coordinator.
+// The group method adds a request for a group's coordinator to the plan.
 func (p *plan) group(command *mail.KafkaCommand, done resultFunc) {
 	if e := p.session.allowCommand(command); e != nil {
 		done(nil, e)

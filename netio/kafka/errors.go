@@ -76,11 +76,12 @@ var codes = map[proto.Code]code{
 	proto.CodeFrameTooLarge:      codeMessageTooLarge,
 	proto.CodeHandshakeRequired:  codeInvalidRequest,
 	proto.CodeWindowExceeded:     codeInvalidRequest,
-	// Kafka has no error for an overloaded broker. This one means "not persisted", and every client
-	// retries it. The response also carries a throttle time.
+	// Kafka has no error for an overloaded broker. NOT_ENOUGH_REPLICAS means "not persisted", and
+	// every client retries it. The response also carries a throttle time.
 	proto.CodeOverloaded: codeNotEnoughReplicas,
 	proto.CodeTimedOut:   codeRequestTimedOut,
-	// Clients look for a new leader, and find either this broker or none.
+	// This code makes clients refresh their metadata, which names either this broker again or no
+	// leader.
 	proto.CodeShuttingDown:             codeNotLeader,
 	proto.CodeInvalidRequest:           codeInvalidRequest,
 	proto.CodeTooManyConnections:       codeInvalidRequest,

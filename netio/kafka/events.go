@@ -75,7 +75,8 @@ func (s *session) Tick() {
 		s.end("the client stopped sending in the middle of a request", nil)
 		return
 	case s.in.midRequest() && s.reactor.Uptime()-s.in.begun >= s.in.timeout(settings):
-		// A client that trickles bytes is never idle, but holds the same memory.
+		// A client that trickles bytes escapes the idle check above, but its unfinished request
+		// holds memory too.
 		s.end("a request arrived too slowly", nil)
 		return
 	case idle >= idleTimeout && s.exchanges.Len() == 0:

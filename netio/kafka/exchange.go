@@ -35,16 +35,19 @@ type exchange struct {
 	throttleMs uint32 // throttle time in milliseconds
 }
 
-// numberMask limits exchange numbers, because the top bits of a request ID are flags.
+// numberMask limits an exchange's sequence number to 30 bits. The number goes into the IDs of shard
+// requests, whose top bits are flags.
 const numberMask = 1<<30 - 1
 
-// numberAfter returns an exchange's position in the queue that starts at first.
+// numberAfter returns the queue position of the exchange with the given sequence number. The first
+// argument is the sequence number of the oldest exchange in the queue.
 func numberAfter(first, number uint32) int { return int((number - first) & numberMask) }
 
 // requestID returns the shard request ID for one part of an exchange.
 func requestID(number uint32, part int) uint64 { return uint64(number)<<32 | uint64(uint32(part)) }
 
-// commandOf returns the native command under which an API is counted in metrics.
+// commandOf maps a Kafka API to the command of PulseMQ's own protocol that it is counted as in
+// metrics.
 func commandOf(a api) proto.Command {
 	switch a {
 	case apiProduce:

@@ -198,7 +198,7 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 	return b
 }
 
-// Open keeps the session for the test.
+// Open creates the connection's session, and stores it in b so that the test can inspect it.
 func (b *bench) Open(c *netio.Conn) netio.Session {
 	b.session = newSession(b.reactor, c)
 	return b.session

@@ -14,7 +14,8 @@ const (
 	// readBytesMin is the minimum read size per partition in a Fetch of many partitions.
 	readBytesMin = 64 << 10
 
-	// fetchPartsKeep is the largest partition capacity that is kept for the next Fetch.
+	// fetchPartsKeep limits the slices that are reused for the next Fetch. They are freed if they
+	// have grown to hold more partitions than this.
 	fetchPartsKeep = 1024
 )
 
@@ -71,7 +72,8 @@ const (
 	partReading
 	partEmpty
 	partWatched
-	// partDone means that the part has records or an error, so the response need not wait.
+	// partDone means that the partition has returned records or an error, so the response need not
+	// wait.
 	partDone
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// splice is the position in a response at which a part's records are inserted.
+// splice is the position in a response at which one partition's records are inserted.
 type splice struct{ at, part int }
 
 // finish sends the response. If a read is still in flight, its batches are handed back to the shard

@@ -13,8 +13,9 @@ import (
 // do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader.
 
 const (
-	// redirectCooldown is how long the leader serves a consumer itself after redirecting it.
-	// Without the pause, a follower that rejects the consumer would keep it from reading anything.
+	// redirectCooldown is the minimum time between two redirects of a consumer to a follower. If
+	// the consumer comes back sooner, the leader serves it. Otherwise, a follower that rejects the
+	// consumer would send it back and forth forever, and it would read nothing.
 	redirectCooldown = int64(30 * time.Second)
 
 	// redirectsMax bounds the redirects that a connection remembers. Beyond it, the leader serves the

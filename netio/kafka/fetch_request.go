@@ -33,7 +33,8 @@ func (f *fetch) parse(x *exchange) bool {
 	}
 	rest := r // accept a truncated tail, for backward compatibility
 	rack := f.parseRack(&rest)
-	// Partitions known to be empty leave their share of the response to the others.
+	// Divide the response's byte limit among the partitions, except those known to have no new
+	// records.
 	unread := 0
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -7,10 +7,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A partition accepts any first sequence number from an unknown Kafka producer, because it may have
-// expired that producer's state. But if a new producer's first batch is rejected, the batches that
-// follow it in the pipeline must be rejected too, or they would overtake its retry. So a session
-// remembers each partition to which it has sent sequence 0, until that partition stores a batch.
+// A partition accepts any first sequence number from an unknown Kafka producer, because the
+// partition may have expired that producer's state. That is a problem if a new producer's first
+// batch is rejected: the batches pipelined after it would be stored before its retry. They must be
+// rejected too. A session therefore remembers each partition to which it has sent sequence 0, until
+// that partition stores a batch.
 
 const (
 	// firstBatchesMax limits the partitions remembered. Further partitions accept any first
@@ -27,8 +28,9 @@ type topicPartition struct {
 	number int32
 }
 
-// awaitsFirstBatch reports whether a partition must reject a batch from an unknown producer, unless
-// the batch has sequence 0.
+// awaitsFirstBatch reports whether this session recently sent sequence 0 to a partition and has not
+// seen a batch stored since. If so, the partition must accept only sequence 0 from an unknown
+// producer.
 func (s *session) awaitsFirstBatch(p topicPartition) bool {
 	sent, found := s.firstBatches[p]
 	return found && s.reactor.Uptime()-sent < firstBatchWait

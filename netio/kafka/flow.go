@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// Reading pauses when a connection exceeds exchangesWindow requests in flight, or
-	// heldBytesWindow bytes in those requests, not counting batches.
+	// The broker stops reading from a connection that has more than exchangesWindow requests in
+	// flight, or whose requests take more than heldBytesWindow bytes. Record batches do not count
+	// toward those bytes.
 	exchangesWindow = 1024
 	heldBytesWindow = 256 << 10
 
-	// Settings.Input limits those bytes per reactor. Each connection can always use heldBytesFree, so
-	// that large requests do not block other clients' heartbeats.
+	// Settings.Input limits the bytes of pending requests on a whole reactor. Each connection can
+	// still use heldBytesFree bytes when that limit is reached, so that large requests do not block
+	// other clients' heartbeats.
 	heldBytesFree = 4 << 10
 	// heldCopies is a multiplier on the bytes of pending requests. It allows for the spare capacity
 	// of their buffers.
@@ -24,11 +26,13 @@ const (
 	entryBytes = 64
 )
 
-// applyBackpressure provides the flow control that Kafka's protocol lacks. librdkafka sends
-// everything it has, and without idempotence, a batch rejected for overload would be overtaken by
-// the next.
+// applyBackpressure stops reading from a client that is too far ahead, because Kafka's protocol has
+// no flow control. librdkafka, for example, sends everything it has. Rejecting a batch for overload
+// instead would reorder messages: without idempotence, the next batch would be stored before the
+// retry.
 //
-// A connection is paused only while it has a complete request in flight, whose response resumes it.
+// A connection is paused only while it has a complete request in flight. The response to that
+// request resumes reading.
 func (s *session) applyBackpressure() {
 	settings := &s.reactor.settings
 	ahead := s.exchanges.Len() > exchangesWindow || s.unacked > settings.WindowBytes ||
@@ -64,9 +68,10 @@ func (r *reactor) canHold(bytes int) bool {
 	return heldCopies*(r.held+bytes) <= min(r.settings.Input.Max, r.heldLoan.Limit())
 }
 
-// shedHeld makes room for bytes by closing connections of principals that hold more than this
-// session's principal would. It starts with the principal that holds the most, and with its largest
-// connection. If that doesn't make enough room, it closes this connection.
+// shedHeld frees memory for another pending request of the given size, by closing connections. It
+// closes only connections of principals that hold more memory than this session's principal would
+// with that request. It starts with the largest connection of the principal that holds the most. If
+// that doesn't free enough, it closes this connection.
 func (s *session) shedHeld(bytes int) {
 	const why = "the broker has too many pending requests"
 	r, own := s.reactor, s.conn.Principal

@@ -16,7 +16,8 @@ func TestProducersThatAreAheadAreNotRead(t *testing.T) {
 	for _, acks := range []int16{acksAll, acksNone} {
 		b := newBench(t)
 		batch := request(1, produce(9, acks, testBatch(t, string(make([]byte, 600<<10))), 0))
-		// The second batch fills the connection's window, the fourth the reactor's.
+		// The second batch exceeds the connection's limit on bytes in flight. The third and fourth
+		// use new connections, and the fourth exceeds the reactor's limit.
 		for i, want := range []bool{false, true, false, true} {
 			if i >= 2 {
 				b.open()
@@ -31,7 +32,8 @@ func TestProducersThatAreAheadAreNotRead(t *testing.T) {
 	}
 }
 
-// largeRequests have about 200 KB, all of which the broker has to keep.
+// largeRequests returns two requests of about 200 KB each. The broker has to keep all of those
+// bytes in memory until it responds.
 func largeRequests() (metadata, unknownTopics []byte) {
 	m, p := &kmsg.MetadataRequest{Version: 9}, &kmsg.ProduceRequest{Version: 9, Acks: acksAll}
 	name := strings.Repeat("x", 2000)

@@ -10,7 +10,8 @@ import (
 // Name is the listener's name.
 const Name = "kafka"
 
-// NewListener returns the listener for Kafka clients. unreachable becomes Settings.Unreachable.
+// NewListener returns the listener for Kafka clients. For the unreachable argument, see
+// Settings.Unreachable.
 func NewListener(c *core.Config, unreachable func(core.NodeID) bool, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c)
 	settings.Unreachable = unreachable

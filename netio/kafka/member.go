@@ -12,7 +12,8 @@ import (
 
 // Requests from group members are forwarded unchanged to the coordinator, in package shard/group.
 
-// forward sends a request to the coordinator. refused builds the response if that fails.
+// forward sends a request to the group's coordinator. If that fails, it calls the refused function
+// to build the error response.
 func (s *session) forward(command *mail.KafkaCommand, refused func(*proto.Error) kmsg.Response) {
 	var response kmsg.Response
 	p := &plan{session: s}

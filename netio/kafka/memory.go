@@ -86,8 +86,8 @@ func itemsCost(v reflect.Value) (bytes int) {
 	return bytes
 }
 
-// listsState reports whether a small request can have a response as large as the broker's state,
-// and keeps that response in memory while it waits for shards.
+// listsState reports whether m lists broker state, such as all groups. Such a request is small, but
+// its response can be as large as that state, and stays in memory until the shards respond.
 func listsState(m kmsg.Request) bool {
 	if m, ok := m.(*kmsg.OffsetFetchRequest); ok {
 		return m.Version >= 2 && m.Version < 8 && m.Topics == nil || slices.ContainsFunc(m.Groups,
@@ -102,10 +102,10 @@ func listsState(m kmsg.Request) bool {
 // canDecode reports whether the memory budget has room to decode the connection's oldest request.
 // If not, the request is retried when there is room.
 //
-// It reserves nothing, because the reactor does no other work until it has decoded the request and
-// counted its items. It requires at most half of a principal's share of the budget to be free.
-// Requiring more would serve large requests one at a time. Any further memory for decoding comes
-// from the garbage collector's headroom.
+// canDecode reserves nothing, because the reactor does no other work until it has decoded the
+// request and counted its items. However large the request is, half of the principal's share of the
+// budget is enough to pass this check. With a stricter check, large requests would be served only
+// one at a time. If decoding needs more memory, it uses the garbage collector's headroom.
 func (s *session) canDecode(x *exchange) bool {
 	return len(x.body) <= freeDecodeBytesMax || !s.conn.LoggedIn() ||
 		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
@@ -121,8 +121,9 @@ func (s *session) checkMemory(x *exchange, cost int) bool {
 	return true
 }
 
-// reserve returns true if the oldest exchange has the memory to be served now. Otherwise it is
-// served again when there is room, or the connection is closed if there never will be.
+// reserve reserves memory for the oldest request, and reports whether it can be served now. If not,
+// the request is retried when there is room. If the request can never fit, the connection is
+// closed.
 func (s *session) reserve(x *exchange, cost int) bool {
 	switch limit := s.reactor.ReservationMax(); {
 	case cost <= freeBytesMax:

@@ -13,8 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// worstCases has a request of each type. The test fills each of its lists, nested ones included, up
-// to the size limit. Set the fields that the request needs to get past its first checks.
+// worstCases has a request of each type. The test fills every list in a request, including nested
+// lists, up to the size limit. When you add a request, set the fields that it needs to pass
+// validation.
 var worstCases = []kmsg.Request{
 	&kmsg.ProduceRequest{Acks: acksAll, Topics: []kmsg.ProduceRequestTopic{{Topic: "orders"}}},
 	&kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: core.TopicID{1}}}},
@@ -103,7 +104,8 @@ func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
 				if each == 0 {
 					continue // this version does not have the list
 				}
-				// The longest list that is read, and the longest that is also served.
+				// Test two list lengths: the longest that fits the request size limit, and the
+				// longest that also fits the memory budget and is therefore served.
 				read := testRequestBytes / each
 				served := sort.Search(read, func(n int) bool {
 					list.Fill(n + 1)
@@ -135,7 +137,8 @@ func checkMemory(t *testing.T, b *bench, name string, request []byte) {
 	if used.Allocated > testMemoryLimit/3 {
 		t.Errorf("%s: %v, want at most a third of the memory limit", name, used)
 	}
-	// Produce and Fetch count an estimate toward their own limit.
+	// Produce and Fetch reserve nothing. Their estimated memory counts toward the separate limit on
+	// pending requests (reactor.held).
 	counted := b.reactor.Reserved() + 3*b.reactor.held + 2*freeBytesMax
 	if used.Retained > counted {
 		t.Errorf("%s: %v, but only %d KiB are counted", name, used, counted>>10)
@@ -318,7 +321,8 @@ func TestOneTurnBuildsLimitedResponses(t *testing.T) {
 	}
 }
 
-// The responses would all fit in the send buffer, which is meant for record batches.
+// Metadata responses that the client does not read must not pile up. The send buffer would hold all
+// of them, because it is sized for record batches.
 func TestUnreadResponsesDoNotFillTheSendBuffer(t *testing.T) {
 	const count = 40
 	for _, stuck := range []bool{true, false} {

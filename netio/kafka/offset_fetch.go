@@ -127,8 +127,9 @@ func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
 		})
 }
 
-// fetchedCodeOf fails the whole group if any partition failed. Clients retry only group errors, and
-// reporting "no offset" would make them reset their position.
+// fetchedCodeOf returns the error code for a group in an OffsetFetch response. If any partition
+// failed, the whole group fails, because clients retry only group errors. Reporting "no offset" for
+// the partition would make them reset their position.
 func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 	for i := range offsets.Offsets {
 		if c := offsets.Offsets[i].Code; c != proto.CodeNone && c != proto.CodeUnknownTopic {

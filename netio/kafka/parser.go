@@ -102,7 +102,7 @@ func (in *parser) drop(r *reactor) {
 // Receive handles incoming bytes.
 func (s *session) Receive(b []byte) {
 	in := &s.in
-	// Continue with empty input if the request can be completed without more bytes.
+	// The loop also runs with no input left if the current request needs no more bytes to complete.
 	for !s.ended && (len(b) > 0 || in.phase != phaseHeader && in.left == 0) {
 		switch in.phase {
 		case phaseBody:

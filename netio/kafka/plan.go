@@ -42,7 +42,8 @@ func (p *plan) admin(body any, done resultFunc) {
 		Partition: core.MetadataPartition, LeaderEpoch: -1, Body: body}, done})
 }
 
-// answer sends the requests, and sends response once their callbacks have filled it in.
+// answer sends the plan's requests to the shards. Their callbacks fill in the given response, which
+// is then sent to the client.
 func (p *plan) answer(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
 
 // then sends the requests, and builds the response after the last result.

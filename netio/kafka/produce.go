@@ -182,7 +182,8 @@ func (s *session) parseBatch(b []byte) []byte {
 		if e != nil {
 			s.refuseBatch(e)
 			if in.batch.Corrupt && !s.ended {
-				// Clients retry this code, unlike the one for a malformed batch.
+				// The checksum failed, so return CORRUPT_MESSAGE. Clients retry that code, unlike
+				// the one for a malformed batch.
 				in.exchange.parts[len(in.exchange.parts)-1].code = codeCorruptMessage
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Small batches share a slab and large ones get their own. Both are repaired.
+// The broker corrects a wrong max timestamp in a batch header. The test covers both code paths:
+// small batches share a buffer (slab), and large ones get their own.
 func TestMaxTimestampIsRepaired(t *testing.T) {
 	for _, size := range []int{1, 100 << 10} {
 		want := proto.Batch(testBatch(t, string(make([]byte, size))))
@@ -46,7 +47,8 @@ func TestSecondBatchCannotOvertakeRejectedFirst(t *testing.T) {
 		t.Error("after a batch was stored, a producer that the partition forgets cannot continue")
 	}
 
-	// The first batch goes to another leader, and much later this node leads the partition.
+	// This node rejects the first batch, so the producer retries it on another leader. Much later,
+	// this node becomes the leader, and must accept a later sequence number.
 	b.failing = proto.CodeNotLeader.Errorf("not the leader")
 	send(0)
 	b.failing = nil

@@ -74,7 +74,8 @@ func (r *reactor) putExchange(x *exchange) {
 	r.exchanges = append(r.exchanges, x)
 }
 
-// topic returns a name as a string, and its topic or nil.
+// The topic method looks up a topic by name, and returns nil if there is none. It also returns the
+// name as a string, which is cached to avoid an allocation.
 func (r *reactor) topic(name []byte) (string, *core.Topic) {
 	known, ok := r.names[string(name)]
 	if !ok {

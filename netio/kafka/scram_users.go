@@ -113,7 +113,8 @@ func (u *userChange) upsert(m *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 	}
 }
 
-// removesAll reports whether the change leaves a user with these verifiers without a password.
+// removesAll reports whether the change deletes all of a user's current SCRAM verifiers, which
+// would leave the user without a password.
 func (u *userChange) removesAll(current []proto.AccessVerifier) bool {
 	return len(u.verifiers) == len(current) && !slices.ContainsFunc(u.verifiers,
 		func(v proto.AccessVerifier) bool { return len(v.Salt) > 0 })

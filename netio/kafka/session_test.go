@@ -384,7 +384,8 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-// The metadata accepts a limited number of concurrent changes, and Kafka clients do not retry them.
+// The metadata shard accepts a limited number of concurrent changes, and Kafka clients do not retry
+// a rejected change. A request for many topics must therefore create only a few at a time.
 func TestManyTopicsAreCreatedInTurn(t *testing.T) {
 	b, m := newBench(t), &kmsg.CreateTopicsRequest{Version: 7}
 	for _, name := range "abcdefghij" {

@@ -19,8 +19,8 @@ type Settings struct {
 	RequestTimeout int64
 
 	// Reading pauses when the batch bytes in flight exceed WindowBytes on one connection, or
-	// ReactorWindowBytes on one reactor. Both stay within the limit for a single partition, even if
-	// each batch occupies a buffer (slab) of twice its size.
+	// ReactorWindowBytes on one reactor. Both values are low enough that those batches fit in a
+	// single partition's memory limit, even if each occupies a buffer (slab) of twice its size.
 	WindowBytes, ReactorWindowBytes int
 
 	// AutoCreate lets Metadata requests create missing topics.

@@ -52,7 +52,8 @@ func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 	})
 }
 
-// acknowledge adds the outcomes for a partition to a plan.
+// acknowledge adds a shard request to the plan that applies a client's acknowledgments for one
+// partition.
 func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	batches []acknowledgement, failed func(*proto.Error)) {
 	if len(batches) == 0 {
@@ -91,7 +92,8 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	}
 }
 
-// outcomes converts one request's acknowledgments to ranges, each with one outcome and attempt.
+// outcomes converts one request's acknowledgments to offset ranges. All records in a range have the
+// same outcome, such as accept or release, and the same delivery attempt number.
 func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto.SettledRange,
 	*proto.Error) {
 	if p.acknowledged == request {

@@ -15,10 +15,10 @@ import (
 // shareFetchRecordsMax limits the records in one response.
 const shareFetchRecordsMax = 10_000
 
-// shareFetch is the ShareFetch request being served. It applies acknowledgments, adds partitions,
-// and then offers its credit (the number of records it can accept) to each shard in turn until one
-// has records. It responds only when all credit is spent or returned, so nothing is leased to a
-// client that is not fetching.
+// shareFetch is the ShareFetch request being served. It applies the client's acknowledgments and
+// adds new partitions to the session. It then offers its credit (the number of records that it can
+// accept) to each shard in turn, until one has records. It responds only when the shards have used
+// or returned all credit, so no record is leased to a client that is not fetching.
 type shareFetch struct {
 	*shareSession
 	request  *kmsg.ShareFetchRequest
@@ -90,8 +90,9 @@ func (f *shareFetch) fetches() bool {
 		f.request.MaxRecords > 0 && f.request.MaxBytes > 0
 }
 
-// handleMembership leases the partitions if the client is a group member. Other clients get no
-// records until a heartbeat has made them members.
+// handleMembership handles the coordinator's response on whether the client is a group member. If
+// it is, the session subscribes to the requested partitions. Other clients get no records until a
+// heartbeat has made them members.
 func (f *shareFetch) handleMembership(a *mail.Answer, e *proto.Error) {
 	if e != nil {
 		return
@@ -115,7 +116,7 @@ func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
 	return f.results[index]
 }
 
-// lend gives the credit to the next shard that may have records.
+// lend allows the next shard that may have records to deliver as many as the request can accept.
 func (f *shareFetch) lend() {
 	for f.wants != 0 && f.lent == 0 {
 		f.creditShard = core.ShardID((int(f.creditShard) + 1) % f.session.reactor.Shards())

@@ -10,8 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// This file handles the members and settings of share groups. Coordinators respond with the types
-// of the consumer protocol, of which these requests are a subset.
+// This file handles the members and settings of share groups. Share group requests are a subset of
+// Kafka's consumer group protocol, so the coordinator responds with that protocol's types, and the
+// handlers here convert them.
 
 func (s *session) shareHeartbeat(m *kmsg.ShareGroupHeartbeatRequest) {
 	p, response := &plan{session: s}, &kmsg.ShareGroupHeartbeatResponse{}

@@ -104,8 +104,8 @@ func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 	}).answer(response)
 }
 
-// writeShareOffsets returns the plan for altering or deleting offsets. If several partitions share
-// one result field, the first error wins.
+// writeShareOffsets returns the plan for altering or deleting offsets. If the response has one
+// error code for several partitions, it reports the first error.
 func (s *session) writeShareOffsets(group string, w *offsetWrites,
 	refused func(*proto.Error)) *plan {
 	p := &plan{session: s}

@@ -49,7 +49,8 @@ var numberMinimums = map[string]int64{
 	"segment.ms":                          1,
 }
 
-// onlyDefaults are settings that ask for a feature or a limit that PulseMQ does not have.
+// onlyDefaults lists the Kafka settings for which PulseMQ accepts only the default value, because
+// any other value asks for a feature or a limit that PulseMQ does not have.
 var onlyDefaults = map[string]string{
 	"errors.deadletterqueue.group.enable": "false",
 	"max.decompressed.message.bytes":      "2147483639",
@@ -218,8 +219,9 @@ func reportedValue(name, native string) string {
 	return native
 }
 
-// originalValue returns the original spelling of a setting, unless a native client has changed the
-// setting or the number of replicas since.
+// originalValue returns a setting's value as the Kafka client wrote it. It returns false if that
+// value no longer applies, because a native client has since changed the setting or the number of
+// replicas.
 func originalValue(t *core.Topic, name string, replicas int) (string, bool) {
 	given, ok := t.Overrides[core.KafkaSettingPrefix+name]
 	if !ok || name == minInSyncKey && checkMinInSync(given, replicas) != nil {

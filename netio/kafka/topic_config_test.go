@@ -104,7 +104,8 @@ func TestMinInSyncWithOneReplica(t *testing.T) {
 	}
 }
 
-// Tools copy all settings of a topic, to PulseMQ or, except for the read-only ones, to Kafka.
+// Tools copy the settings that DescribeConfigs returns to another topic. PulseMQ must accept all of
+// them. Those that Kafka lacks must be read-only, so that tools do not copy them to Kafka.
 func TestDescribedSettingsCanBeCopied(t *testing.T) {
 	for _, c := range topicConfigs(topicWith(t, "durability", "batch"), 3) {
 		if got := described(t, topicWith(t, c.Name, *c.Value), 3, c.Name); *got.Value != *c.Value {
@@ -128,7 +129,8 @@ func TestGivenValuesYieldToLaterChanges(t *testing.T) {
 	}
 }
 
-// Until the upgrade is finalized, what release 0.2 accepted must not store anything new.
+// Release 0.2 accepted some Kafka settings without storing them. Until the upgrade is finalized,
+// those settings must still be accepted and not stored.
 func TestSettingsBeforeSafeguards(t *testing.T) {
 	for setting, want := range map[string]int{"max.message.bytes=1048588": 0,
 		"min.compaction.lag.ms=0": 0, "max.compaction.lag.ms=" + maxInt64: 0,

@@ -33,8 +33,8 @@ type watch struct {
 	highWatermark, logStartOffset core.Offset
 }
 
-// covers reports whether a long poll is already waiting at this partition and offset, which means
-// that there are no records to read. If so, it marks the part as watched.
+// covers reports whether a long poll is already waiting at p's partition and offset, which means
+// that there are no records to read. If so, it marks p as watched.
 func (w *watches) covers(p *fetchPart) bool {
 	known, ok := w.byPartition[p.partition.ID]
 	if !ok || known.offset != p.offset {
