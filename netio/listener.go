@@ -24,7 +24,8 @@ type Listener struct {
 	// Host is an IP address or host name; empty means all addresses. Port 0 picks a free port.
 	Host string
 	Port int
-	// Settings and Flag name the settings and flag for Host and Port, for use in errors.
+	// Settings and Flag appear in error messages. They name the configuration settings and the
+	// command-line flag that set Host and Port.
 	Settings, Flag string
 
 	// Advertised is the address that clients are told to use. Unset fields default to the address
@@ -62,8 +63,9 @@ func (l *Listener) listen(log *slog.Logger) ([]*net.TCPListener, error) {
 	return l.listenAll(hosts, log)
 }
 
-// listenAll listens on every host that is an address of this machine, and needs at least one. A
-// name can resolve to unavailable addresses: localhost includes ::1 even if IPv6 is disabled.
+// listenAll listens on each of the given IP addresses that this machine has, and fails if it has
+// none. A host name can resolve to addresses that the machine lacks: localhost includes ::1 even if
+// IPv6 is disabled.
 func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListener, error) {
 	port := l.Port
 	var open []*net.TCPListener

@@ -17,13 +17,14 @@ const (
 	// authenticating, since they could read and write the directory anyway.
 	SocketName = "admin.sock"
 
-	// localPrefix and a Unix user ID form the principal name of a client of that socket.
+	// localPrefix starts the principal name of a client of the Unix socket. The client's Unix user
+	// ID follows it.
 	localPrefix = "local:"
 
 	// socketPathBytesMax is the longest Unix socket path that works on every system.
 	socketPathBytesMax = 103
-	// localConnectionsMax is separate from the other limits, so the owner can connect during a
-	// flood.
+	// localConnectionsMax limits the connections to the Unix socket. It is separate from the other
+	// limits, so that the broker's owner can still connect during a flood of network connections.
 	localConnectionsMax = 64
 )
 
@@ -68,7 +69,8 @@ func (s *Server) acceptLocal(l *net.UnixListener) {
 			time.Sleep(acceptBackoffMax)
 			continue
 		}
-		// The mode is set only after the socket exists, and not every file system honors it.
+		// Check the client's user ID instead of relying on the socket file's permissions. They are
+		// set only after the socket exists, and not every file system honors them.
 		uid, ok := peerUID(conn)
 		if !ok || uid != 0 && int(uid) != os.Geteuid() || limits.acquire(limitKey{}) != nil {
 			conn.Close()

@@ -56,9 +56,9 @@ func (c *Conn) Mechanisms() []string {
 }
 
 // OfferLogin is like Mechanisms, but for a protocol whose clients always authenticate if they are
-// configured with credentials. If users exist but authentication is not required yet, OfferLogin
-// still returns the mechanisms. Login then checks the credentials, but the connection stays
-// anonymous.
+// configured with credentials. It also returns the mechanisms when users exist but authentication
+// is not required yet. In that case, the Login method checks the client's credentials, but the
+// connection stays anonymous.
 func (c *Conn) OfferLogin() []string {
 	if g := &c.reactor.auth; !g.required && g.policy != nil && g.policy.HadUser() {
 		c.login.optional = true

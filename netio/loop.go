@@ -39,8 +39,9 @@ const (
 	// such an event costs more than processing it.
 	smallEventBytes = 2 << 10
 
-	// spinRoundMax is the number of events per round above which the loop does not spin, because
-	// other threads need the CPU more.
+	// spinRoundMax limits busy-polling to light loads. If the loop has handled more socket events
+	// than this since the last Reactor.Turn, it does not busy-poll, because other threads need the
+	// CPU more.
 	spinRoundMax = 2
 
 	// spinAfterResponse is how long the loop normally busy-polls: the time that a nearby client
@@ -61,8 +62,9 @@ func (l *loop) spin() time.Duration {
 	return spinAfterResponse
 }
 
-// received finishes a socket event. It wakes the shards for the first event in a round of events,
-// but not for the small events that follow. Those wait for the Reactor.Turn that ends every round.
+// received finishes handling a socket event. A round is a series of socket events that ends with a
+// Reactor.Turn. The first event of a round wakes the shards immediately. Small events later in the
+// round leave that to the Reactor.Turn.
 func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
@@ -105,7 +107,7 @@ func (l *loop) tick(since int64) {
 	l.scheduleTurn(l.reactor.Tick())
 }
 
-// scheduleTurn schedules a turn in wait nanoseconds, if wait is positive.
+// scheduleTurn schedules a Reactor.Turn after the given number of nanoseconds, if it is positive.
 func (l *loop) scheduleTurn(wait int64) {
 	if wait > 0 {
 		l.timer.Reset(time.Duration(wait))

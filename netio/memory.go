@@ -9,12 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A reactor has budgets for memory on the heap, which both protocols share: for requests until they
-// are answered, and for responses that clients have not read. core.MemoryPlan sets their sizes.
+// A reactor has heap memory budgets for requests that have not been answered yet, and for responses
+// that clients have not read yet. The native and Kafka protocols share these budgets, and
+// core.MemoryPlan sets their sizes.
 
 const (
-	// unsentStallMax is how long a client may read nothing while unread responses use more than half
-	// of their budget.
+	// unsentStallMax is how long a client may go without reading before it can be disconnected. It
+	// applies while unread responses use more than half of their memory budget.
 	unsentStallMax = int64(5 * time.Second)
 
 	// queuedResponseBytesMax is the size of a connection's queued responses, excluding record
@@ -37,7 +38,8 @@ type requestBudget struct {
 	loan      core.Loan
 }
 
-// budgetOf returns a reservation's budget, and how much of it a principal uses.
+// budgetOf returns the budget for small or for large requests, and a pointer to the number of bytes
+// that the principal has reserved from it.
 func (r *Reactor) budgetOf(small bool, p *Principal) (b *requestBudget, byPrincipal *int) {
 	if small {
 		return &r.small, &p.reservedSmall
@@ -64,10 +66,12 @@ func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 // CanReserveSmall is CanReserve for the budget for small requests.
 func (c *Conn) CanReserveSmall(bytes int) bool { return c.canReserve(true, bytes) }
 
-// canReserve reports whether the connection may reserve bytes. An authenticated principal may use a
-// quarter of the budget even if others have emptied the broker's memory pool. The pool is then
-// overcommitted, and limitUnsent frees memory if unread responses are holding it. An administrator
-// gets its quarter even if others have filled the budget itself.
+// canReserve reports whether the connection may reserve the given number of bytes.
+//
+// An authenticated principal can always use up to a quarter of the budget if the budget has room,
+// even when the broker's memory pool, from which the budget borrows, is empty. That overcommits the
+// pool. If unread responses are holding the pool's memory, limitUnsent then frees it. An
+// administrator gets its quarter even if the budget itself is full.
 func (c *Conn) canReserve(small bool, bytes int) bool {
 	p := c.Principal
 	b, byPrincipal := c.reactor.budgetOf(small, p)
@@ -110,9 +114,9 @@ func (r *Reactor) resize(v *Reservation, bytes int) {
 // unsentLimit returns the memory that unread responses can use now.
 func (r *Reactor) unsentLimit() int { return min(r.settings.Unsent.Max, r.unsentLoan.Limit()) }
 
-// FlushDue reports whether a session should wait for the next turn before it builds a response. One
-// turn can build responses for thousands of connections, and these count toward the budget for
-// unread responses only when the turn ends.
+// FlushDue reports whether a session should wait for the next Reactor.Turn before it builds a
+// response. One turn can build responses for thousands of connections, but the memory budget for
+// unread responses counts them only when the turn ends. Waiting limits that uncounted memory.
 func (r *Reactor) FlushDue() bool { return r.unflushed > r.unsentLimit()/8 }
 
 // AwaitDrain reports whether a session should wait for the socket to accept its queued responses

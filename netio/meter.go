@@ -20,7 +20,8 @@ type meter struct {
 	produce, fetch bucket
 	connections    int // under meters.mu
 
-	// pendingEvictions is how many of the connections must close to make room for other principals.
+	// pendingEvictions is how many of this principal's connections must close to make room for
+	// other principals.
 	pendingEvictions atomic.Int64
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A topic is reported once clients have asked for it for at least missingSpanMin. This excludes
-	// a client that only checks whether it exists.
+	// missingSpanMin is how long clients must keep asking for a missing topic before it is
+	// reported. The delay avoids a report when a client only checks whether a topic exists.
 	missingSpanMin = int64(5 * time.Second)
 	// missingTTL is a little longer than the time between a Kafka client's metadata refreshes.
 	missingTTL = int64(6 * time.Minute)
@@ -50,7 +50,7 @@ func (m missingTopics) prune(view core.View, now int64) {
 	})
 }
 
-// awaited returns the names that clients keep asking for, in ascending order.
+// awaited returns the sorted names of the missing topics that clients keep asking for.
 func (m missingTopics) awaited(view core.View, now int64) (names []string) {
 	m.prune(view, now)
 	for name, span := range m {

@@ -23,8 +23,9 @@ type network struct {
 	client *gnet.Client // nil before start
 }
 
-// start starts the gnet loops and binds each to its reactor. The wake-up descriptors are enrolled
-// as the first connections, so gnet gives one to each loop.
+// start starts the gnet loops and binds each to its reactor. Each loop needs a descriptor through
+// which other threads wake it. These are registered with gnet before any client connection, so gnet
+// gives one to each loop.
 func (n *network) start(loops []*loop) error {
 	client, err := gnet.NewClient(n,
 		gnet.WithNumEventLoop(len(loops)),

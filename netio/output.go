@@ -19,7 +19,8 @@ type Records struct {
 	Shard   core.ShardID
 	Batches *mail.Batches // nil if there is only a head
 
-	// Request is the ID that Withdraw matches. Push marks records that respond to no request.
+	// Request is the ID of the request that this frame responds to; Conn.Withdraw looks for it. The
+	// Push field is set if the frame is not a response to any request.
 	Request uint64
 	Push    bool
 
@@ -37,12 +38,13 @@ func (r *Records) bytes() int {
 
 // output is a connection's pending output.
 //
-// Frames without records (control) go before frames with records. Control is written at the end of
-// each event. Records are written one chunk at a time, each after the socket has accepted the
-// previous one, so a connection buffers about one chunk in addition to its responses.
+// Frames without records are called control frames. They are written at the end of each event,
+// ahead of frames with records. Records are written one chunk at a time, each after the socket has
+// accepted the previous one, so a connection buffers about one chunk in addition to its responses.
 //
-// Invariants: recordBytes is the total size of records; heads holds the heads of records in order;
-// control and heads are nil or borrowed from the reactor.
+// Invariants: recordBytes is the total size of the queued records. The heads buffer holds the head
+// of each queued frame (the bytes before its batches), in order. The control and heads buffers are
+// nil or borrowed from the reactor.
 type output struct {
 	control     []byte
 	records     core.Queue[Records]
@@ -59,8 +61,8 @@ type output struct {
 	stuckSince int64
 }
 
-// headBytes returns the size of the queued heads. These include whole responses if the protocol
-// sends everything through SendRecords.
+// headBytes returns the size of the queued frames without their record batches. If the protocol
+// sends everything through SendRecords, this includes the responses that have no records.
 func (o *output) headBytes() int { return len(o.heads) - o.headsSent }
 
 func (o *output) empty() bool { return len(o.control) == 0 && o.records.Len() == 0 }

@@ -15,14 +15,15 @@ const (
 	packBytesMax = 64 << 10
 )
 
-// packs holds one slab per shard for the small batches of an event. With a slab each, batches would
-// all start on a page boundary, map to the same cache sets, and cause cache misses in both the
-// reactor and the shard.
+// packs holds one buffer (slab) per shard, which the small batches of one socket event share. If
+// each batch had its own slab, all would start on a page boundary, map to the same CPU cache sets,
+// and cause cache misses in both the reactor and the shard.
 //
-// A slab has one reference per batch. The reactor counts references only until it publishes the
-// first of the batches, and after that only the shard does. A pack therefore ends with its event.
+// A slab's reference count has one reference per batch. The reactor may change the count only until
+// it hands the first of these batches to the shard. After that, only the shard may. The next event
+// therefore needs a new slab.
 //
-// Only complete, uncompressed batches are packed, because the shard copies and releases those in
+// Only complete, uncompressed batches share a slab, because the shard copies and releases those in
 // the turn that receives them. A batch that arrives slowly or needs decompression gets its own
 // slab, so it cannot pin a shared one.
 type packs []pack
@@ -38,8 +39,8 @@ func packable(b []byte) bool {
 		proto.Batch(b).Codec() == proto.CodecNone
 }
 
-// allocate returns a slab and offset for a batch of size bytes, given that left bytes remain in the
-// event. It returns nil if there is no memory.
+// allocate returns a slab and an offset in it for a batch of the given size, or nil if there is no
+// memory. The left argument is the number of bytes that remain in the socket event.
 func (l packs) allocate(arena mail.Arena, shard core.ShardID, size, left int) (*core.Slab, int) {
 	p := &l[shard]
 	if p.slab != nil && p.used+size <= len(p.slab.Bytes) {
@@ -59,5 +60,5 @@ func (l packs) allocate(arena mail.Arena, shard core.ShardID, size, left int) (*
 	return p.slab, start
 }
 
-// end forgets the current event's packs.
+// end forgets the shared slabs of the current socket event, so that the next event gets new ones.
 func (l packs) end() { clear(l) }

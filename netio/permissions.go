@@ -44,8 +44,8 @@ func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *p
 	return nil
 }
 
-// AllowTopic is a fast Allow for every batch and fetch. Repeated calls do not allocate or read the
-// topic's name.
+// AllowTopic is like Allow, but fast enough to call for every batch and fetch. Repeated calls
+// neither allocate nor read the topic's name.
 func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
 	p := c.Principal
 	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(right) {
@@ -74,7 +74,7 @@ func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *p
 	return nil, c.reactor.UnlessStale(UnknownTopicID(id))
 }
 
-// AllowPartition is Reactor.Partition with a permission check on the topic.
+// AllowPartition is like Reactor.Partition, but also checks a permission on the topic.
 func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right) (*core.Topic,
 	*core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, right)

@@ -37,7 +37,7 @@ type Reactor struct {
 	// backlogs holds, per shard, the requests that found the ring full. To preserve order, new
 	// requests join the backlog while it is not empty.
 	backlogs []core.Queue[mail.Request]
-	// unpublished marks links with requests that are not yet visible to the shard.
+	// unpublished is true for each shard that has been sent requests that it cannot see yet.
 	unpublished []bool
 	request     mail.Request // scratch request for nextRequest; zero when unused
 	packs       packs

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// testParts can send as many parts as it has capacity. Part 1 fails before it is sent.
+// testParts is a fake Parts whose capacity field limits how many parts it can send. Part 1 fails
+// before it is sent.
 type testParts struct {
 	capacity int
 	inFlight []int

@@ -59,7 +59,7 @@ type Server struct {
 type ServerOptions struct {
 	Config    *core.Config
 	Listeners []Listener
-	// Links by reactor and shard. NewServer sets Link.Reactor of each.
+	// Links is indexed by reactor and then by shard. NewServer sets each link's Reactor field.
 	Links [][]*mail.Link
 	Views *mail.Views
 	Clock core.Clock
@@ -226,7 +226,7 @@ func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
 	}
 }
 
-// sendLast writes last and then closes the connection, in the background.
+// sendLast writes the given final bytes and then closes the connection, in the background.
 func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 	if !s.limits.beginRefusal() {
 		conn.Close()

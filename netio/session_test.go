@@ -71,8 +71,8 @@ func TestSlowClientsEnd(t *testing.T) {
 	}
 }
 
-// Time during which the process was suspended does not count as a stall, even in events before the
-// tick that detects the suspension.
+// A client is not treated as slow for the time that the broker process was suspended. That is true
+// even if a socket event is handled before the tick that detects the suspension.
 func TestPausesEndNoSlowClient(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	s := &testSocket{stuck: true}
@@ -120,7 +120,8 @@ func TestWithdraw(t *testing.T) {
 	}
 }
 
-// Each head is written just before its own records, in any order of queuing and flushing.
+// A frame's head (the bytes before its record batches) is written immediately before those batches,
+// however queuing and flushing are interleaved.
 func TestHeadsStayWithTheirRecords(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{}
@@ -150,7 +151,8 @@ func TestHeadsStayWithTheirRecords(t *testing.T) {
 	}
 }
 
-// Sent heads are freed even if the connection's queue is never empty.
+// The memory for frame heads (the bytes before the record batches) is freed once they are sent,
+// even if the connection's output queue is never empty.
 func TestHeadsOfABusyConnection(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{forgets: true}

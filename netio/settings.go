@@ -19,7 +19,8 @@ type Settings struct {
 	// network.max-connections.
 	OverflowMax int
 
-	// The reactor's budgets from core.MemoryPlan. A Max of 0 is unlimited.
+	// These are the reactor's memory budgets, from core.MemoryPlan. A budget whose Max is 0 is
+	// unlimited.
 	Requests, SmallRequests, Unsent core.MemoryBudget
 }
 

@@ -16,8 +16,8 @@ func (g *guardedRig) publish(entries ...access.Entry) {
 	g.views.Publish(policyView{policy: policy})
 }
 
-// connectAs opens a connection that counts toward the limits, as an overflow connection if they are
-// reached.
+// connectAs opens a connection as the named principal, and counts it toward the connection limits.
+// If the limit has been reached, it is opened as an overflow connection (see overflow.go).
 func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSession {
 	c, session, _ := g.connect(false)
 	c.rawSocket = &socket{limits: limits}

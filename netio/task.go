@@ -15,7 +15,8 @@ func (r *Reactor) Post(task func()) bool {
 	}
 }
 
-// runTasks runs the tasks posted before this turn. With no tasks, it costs one load.
+// runTasks runs the tasks that were posted before this turn. If there are none, it costs only one
+// memory read.
 func (r *Reactor) runTasks() {
 	for range len(r.tasks) {
 		(<-r.tasks)()

@@ -5,8 +5,8 @@ import (
 )
 
 // advance moves the log's written and durable offsets forward, and notifies the owner if either
-// moved. An offset passes a frame only once that frame and all earlier ones are written or durable,
-// respectively (the prefix rule; see Log).
+// moved. The written offset moves past a frame (a log entry) only once that frame and all earlier
+// ones are written. The same rule applies to the durable offset (the prefix rule; see Log).
 func (s *logLists) advance(l *Log) {
 	r := &l.pending
 	moved := false

@@ -129,8 +129,8 @@ func (b *bench) turn() {
 	b.r.workers.jobs = b.r.workers.jobs[:0]
 }
 
-// Nothing allocates per append and flush once the pools are warm: small batches
-// through the journal with recycling, and large ones directly.
+// Appending and flushing do not allocate once the pools are warm. This covers small batches, which
+// go through the journal and its recycled files, and large batches, which are written directly.
 func TestAppendFlushAllocates(t *testing.T) {
 	for _, c := range []struct {
 		name                                   string
@@ -192,7 +192,8 @@ func benchmarkAppend(b *testing.B, partitions, records, size, each int) {
 	b.ReportMetric(float64(done)*float64(records)/b.Elapsed().Seconds(), "records/s")
 }
 
-// relay is the owner of a replicated log that hands its frames to a follower on the same store.
+// relay is the owner of a replicated log. It passes the log's entries to a follower in the same
+// store.
 type relay struct {
 	quietOwner
 	bench    *bench

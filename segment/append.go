@@ -38,8 +38,9 @@ func (s *Store) Append(l *Log, e *Entry) error {
 	return nil
 }
 
-// AppendControl appends a frame without records, such as a log start, a state frame or a no-op. If
-// reserve is set, the frame may use the journal's reserve and is accepted on a full disk.
+// AppendControl appends a log entry (frame) without records, such as a new log start offset, a
+// state frame or a no-op. If the reserve argument is true, the entry may use the journal's reserved
+// space, and is accepted even on a full disk.
 func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	reserve bool) error {
 	if err := s.checkAppend(l); err != nil && !(reserve && err == core.ErrDiskFull) {
@@ -118,8 +119,9 @@ func (s *Store) needsBurst(l *Log) bool {
 		k.burst.total() > 0 && s.diskLagging(l) && k.budgeted() > s.options.CacheBytes/4*5
 }
 
-// lowOnMemory reports whether an entry must wait for the log's writes because the memory that would
-// hold it is running low. The remaining memory is kept for incoming batches.
+// lowOnMemory reports whether an append must wait until the log's buffered data is written, because
+// the memory that would hold the entry is running low. The remaining memory is kept for incoming
+// batches.
 func (s *Store) lowOnMemory(l *Log, e *Entry) bool {
 	slab := l.tail.slab
 	if int(e.Bytes) >= core.DirectWriteBytesMin {
@@ -167,8 +169,9 @@ func (s *Store) SetTerm(l *Log, term core.Term) {
 	l.opening, l.openNeeded, l.recordNeeded = 0, true, false
 }
 
-// openTerm writes the log's generation record and a no-op before the first frame of a term. Both go
-// through the journal and are fsynced at every durability level.
+// openTerm writes two things before the first log entry of a term: a generation record, which makes
+// recovery discard older entries from this index on, and a no-op. Both go through the journal and
+// are fsynced at every durability level.
 func (s *Store) openTerm(l *Log) error {
 	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c) // later frames must not be written together with earlier ones
@@ -236,8 +239,8 @@ func (l *Log) updateEpochs(base core.Offset) {
 	}
 }
 
-// appendTail copies a small batch to the partition's tail, into the frame that collects this turn's
-// batches.
+// appendTail copies a small batch to the partition's tail, its in-memory write buffer. The small
+// batches of one turn of the shard's loop are collected in one log entry (frame).
 func (s *Store) appendTail(l *Log, e *Entry) error {
 	batch := e.batch()
 	c := l.chunks.last()

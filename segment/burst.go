@@ -11,9 +11,9 @@ const (
 	burstCreditMax = 8 << 20
 )
 
-// burst tracks data that topics with durability none buffer outside the cache budget because it
-// arrived faster than the disk writes. A clean shutdown must write it all, so it is bounded by disk
-// speed and free space as well as by memory.
+// burst tracks data that arrived faster than the disk could write it, for topics whose durability
+// is "none". This data is buffered outside the cache's memory budget. A clean shutdown must write
+// all of it, so its size is limited by disk speed and free space as well as by memory.
 type burst struct {
 	bytes      int64 // not yet submitted to the disk
 	issued     int64 // submitted to the disk, not yet fsynced
@@ -57,7 +57,8 @@ func (m *throughputMeter) speed(s *environment) float64 {
 	return float64(s.stats.SegmentBytes-m.written) / float64(max(s.mono-m.since, 1))
 }
 
-// diskLagging reports whether the disk lags behind a log whose producers do not wait for writes.
+// diskLagging reports whether a log's data is arriving faster than the disk writes it. It applies
+// only to logs whose producers do not wait for writes.
 func (s *environment) diskLagging(l *Log) bool {
 	return l.options.Durability == core.DurabilityNone && l.replica == nil &&
 		l.dirtyBytes > s.options.FlushBytes && s.options.BurstNanos > 0
@@ -98,7 +99,7 @@ func (b *burst) refill(s *environment, limit int64) {
 	b.credit = int64(min(float64(b.credit)+paced, burstCreditMax))
 }
 
-// add counts a chunk that was closed.
+// add counts a chunk toward the burst once the chunk is closed to further appends.
 func (b *burst) add(c *chunk) {
 	c.burst = burstWaiting
 	b.bytes += c.charged

@@ -16,11 +16,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// issuerName has no colon, so that one issuer's prefix never begins with another's.
+// issuerName matches a valid name for an issuer. The name and a colon form a prefix for the
+// issuer's principals. Names contain no colon, so one issuer's prefix never begins with another's.
 var issuerName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
 
-// AddIssuer accepts the tokens of an issuer in addition to oidc.issuer, which must be set. Its
-// principals are token:NAME:... and group:NAME:... Call it before the authenticator is used.
+// AddIssuer makes the authenticator accept tokens from another issuer besides oidc.issuer, which
+// must be set. The added issuer's principals are named "token:NAME:..." and "group:NAME:...". Call
+// AddIssuer before the authenticator is used.
 func (a *Authenticator) AddIssuer(name string, c core.OIDCConfig, issuerCAs *x509.CertPool,
 	log *slog.Logger) error {
 	if !issuerName.MatchString(name) {
@@ -43,7 +45,7 @@ func (a *Authenticator) issuer(iss any) *tokenVerifier {
 	return nil
 }
 
-// verifyToken checks a token with the keys and rules of the issuer that it names, and no other's.
+// verifyToken checks a token using only the keys and rules of the issuer in the token's iss claim.
 func (a *Authenticator) verifyToken(text string) (id *access.Identity, name string, err error) {
 	token, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {

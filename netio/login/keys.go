@@ -36,8 +36,8 @@ const (
 	// keysTTL is how long they stay valid while the issuer is down.
 	keysRefreshInterval = 10 * time.Minute
 	keysTTL             = 24 * time.Hour
-	// refreshWait is how long a token waits for a fetch that it doesn't need, or that is likely to
-	// fail.
+	// refreshWait limits how long a token check waits for the keys to be refetched in two cases: a
+	// cached key already verifies the token, or the previous fetch failed.
 	refreshWait = time.Second
 )
 
@@ -78,8 +78,9 @@ func newKeyCache(c core.OIDCConfig, roots *x509.CertPool, log *slog.Logger) *key
 }
 
 // check returns nil if one of the issuer's keys has signed a token. The id argument is the token's
-// key ID, if it has one. Before check rejects a key as unknown, it needs a key set whose download
-// began after the token arrived. Until it has one, it returns ErrUnavailable.
+// key ID, if it has one. The issuer may have just added that key, so check rejects it as unknown
+// only if it is missing from a download that began after the token arrived. Until there is such a
+// download, check returns ErrUnavailable.
 func (k *keyCache) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bool) error {
 	found, fresh := k.cached(id, now)
 	signed := slices.ContainsFunc(found, signedBy)

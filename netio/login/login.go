@@ -40,7 +40,8 @@ type Authenticator struct {
 	mode       core.LoginMode
 	mechanisms []string
 	issuers    []*tokenVerifier // oidc.issuer comes first
-	// deriving is held while a key is derived from a password, which limits guessing to one CPU.
+	// deriving is a lock that is held while a key is derived from a password. Password guessing can
+	// therefore use at most one CPU.
 	deriving chan struct{}
 
 	// Tests replace these.

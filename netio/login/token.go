@@ -34,8 +34,9 @@ type tokenVerifier struct {
 	oidc core.OIDCConfig
 	keys *keyCache
 
-	// prefix is prepended to the names of this issuer's principals. It is empty for oidc.issuer,
-	// whose names must not start with another issuer's prefix. reserved lists those prefixes.
+	// prefix is prepended to the names of this issuer's principals. The main issuer (oidc.issuer)
+	// has no prefix. Its reserved field lists the other issuers' prefixes, and its principals'
+	// names must not start with any of them.
 	prefix   string
 	reserved []string
 }
@@ -106,7 +107,8 @@ func (t *tokenVerifier) checkRequired(claims map[string]any) error {
 	return nil
 }
 
-// checkReserved keeps oidc.issuer from naming another issuer's principals.
+// checkReserved rejects a claim that starts with another issuer's prefix. Otherwise, a token from
+// the main issuer (oidc.issuer) could impersonate that issuer's principals.
 func (t *tokenVerifier) checkReserved(claimName, value string) error {
 	for _, prefix := range t.reserved {
 		if strings.HasPrefix(value, prefix) {

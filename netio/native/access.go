@@ -41,8 +41,9 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		[]any{"changes", accessChanges(m.Changes)}})
 }
 
-// locksOut reports whether a change would leave nobody who can manage users. It guards against a
-// mistake, and is not a rule of the metadata: two concurrent changes can still have that effect.
+// locksOut reports whether a change would leave nobody who can manage users. This check only guards
+// against a mistake. It is not repeated when the change is applied to the metadata, so two
+// concurrent changes can still lock everyone out.
 func (s *session) locksOut(a *access.Alteration) bool {
 	if s.conn.Permissions() == access.Everything { // the admin socket always works
 		return false

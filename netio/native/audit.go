@@ -12,7 +12,8 @@ import (
 // accessChanges is the log attribute for a change of users and grants.
 type accessChanges []proto.AccessChange
 
-// LogValue keeps verifiers out of the broker's log, which gets the number of changes.
+// LogValue returns only the number of changes, so that password verifiers stay out of the broker's
+// log.
 func (c accessChanges) LogValue() slog.Value { return slog.IntValue(len(c)) }
 
 // audit writes a change to the audit log. Its first attribute identifies the changed object.

@@ -4,9 +4,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// growWindow enlarges the flow control window if the client needs more than half of it. This
-// includes every client that is blocked on its window: either its requests in flight or its next
-// request must be larger than half of the window.
+// growWindow enlarges the flow control window if the client needs more than half of it. A client
+// that is blocked by its window always meets that condition: its requests in flight and its next
+// request don't fit together, so one of the two exceeds half of the window.
 func (s *session) growWindow(needed int64) {
 	w := &s.window
 	if needed <= w.granted/2 || w.barrier != 0 {
@@ -35,8 +35,8 @@ func (s *session) growWindowForPoll() {
 	}
 }
 
-// balanceWindow shrinks the window while the budget is scarce: to the minimum for an idle
-// connection, and to the fair share for a busy one.
+// balanceWindow shrinks the connection's flow control window when the reactor's budget for all
+// windows is running low. An idle connection gets the minimum, and a busy one its fair share.
 func (s *session) balanceWindow() {
 	r, w := s.reactor, &s.window
 	if w.barrier != 0 {

@@ -12,13 +12,16 @@ import (
 // ahead of the client's credit.
 const lendBytesMax = core.AnswerChunkBytesMax
 
-// byteCredit is the credit of SUBSCRIBE, in bytes.
+// byteCredit is the flow control credit of a SUBSCRIBE subscription: the number of bytes that the
+// client allows the broker to push.
 //
 // The same credit is lent to every shard. If it were split, an idle shard would hold credit that a
-// busy one needs, and a small credit would stall delivery. Pushes beyond the credit are held back,
-// so the client never gets more than the protocol allows: the last push may overdraw by one batch.
+// busy one needs, and a small credit would stall delivery. Together, the shards can therefore push
+// more than the credit. The excess waits in the held queue, so the client never gets more than the
+// protocol allows, which is the credit plus at most one batch.
 //
-// Invariants: held is empty or bytes <= 0; held has at most one loan plus one batch per shard.
+// Invariants: the held queue is empty or bytes <= 0. For each shard, the queue contains at most the
+// credit lent to that shard plus one batch.
 type byteCredit struct {
 	sub   *subscription
 	bytes int64
@@ -117,7 +120,8 @@ func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedP
 	c.sub.send(m, shard, a.Batches)
 }
 
-// removed drops a partition's held pushes.
+// removed is called when the client removes a partition. It drops the partition's pushes that are
+// waiting for credit.
 func (c *byteCredit) removed(id core.PartitionID) {
 	for range c.held.Len() {
 		if push := c.held.Pop(); push.answer.Partition == id {
@@ -128,7 +132,8 @@ func (c *byteCredit) removed(id core.PartitionID) {
 	}
 }
 
-// idle ends the subscription on a shard, so that its unused credit is not lent a second time.
+// idle is called when a shard has no partitions left in the subscription. It ends the subscription
+// on that shard, so that the shard's unused credit is not lent a second time.
 func (c *byteCredit) idle(shard core.ShardID) {
 	c.lent[shard] = 0
 	c.sub.unsubscribe(shard, 0)

@@ -135,8 +135,8 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 // missingTopicsMax is how many topics a warning names.
 const missingTopicsMax = 5
 
-// warnIfTopicsMissing logs a member that subscribes to topics that do not exist. The usual cause is
-// a typo, and the member would otherwise wait silently forever.
+// warnIfTopicsMissing logs a warning if a group member subscribes to topics that do not exist. The
+// usual cause is a typo, and the member would otherwise wait silently forever.
 func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
 	var missing []string
 	for _, name := range m.Topics {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeTopic handles DESCRIBE_TOPIC, with one part per partition.
+// describeTopic handles DESCRIBE_TOPIC. It sends one shard request per partition.
 func (s *session) describeTopic(id uint64, p []byte) {
 	var m proto.DescribeTopicRequest
 	if err := m.Decode(p); err != nil {

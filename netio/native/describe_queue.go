@@ -8,7 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeQueue handles DESCRIBE_QUEUE, with one part per item, or per shard if All is set.
+// describeQueue handles DESCRIBE_QUEUE. It sends one shard request per requested partition, or one
+// per shard if the request's All field is set.
 func (s *session) describeQueue(id uint64, p []byte) {
 	var m proto.DescribeQueueRequest
 	if err := m.Decode(p); err != nil {
@@ -93,7 +94,7 @@ func boundBlockers(p *proto.QueuePartition, partitions int) {
 	}
 }
 
-// fitting returns the start of a list that fits in remaining bytes.
+// fitting returns the longest prefix of the list that fits in the remaining bytes.
 func fitting(list []proto.QueueBlocker, remaining int) []proto.QueueBlocker {
 	for i := range list {
 		if remaining -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); remaining < 0 {
@@ -103,7 +104,7 @@ func fitting(list []proto.QueueBlocker, remaining int) []proto.QueueBlocker {
 	return list
 }
 
-// blockerBytes is slightly more than a blocker's encoded size without its strings.
+// blockerBytes is slightly more than the encoded size of a proto.QueueBlocker without its strings.
 const blockerBytes = 64
 
 // allQueueParts collects a queue group's state from every shard.

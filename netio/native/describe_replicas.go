@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeReplicas handles DESCRIBE_REPLICAS, with one part per partition that this node leads.
+// describeReplicas handles DESCRIBE_REPLICAS. It sends one shard request per partition that this
+// node leads.
 func (s *session) describeReplicas(id uint64, p []byte) {
 	var m proto.DescribeReplicasRequest
 	if err := m.Decode(p); err != nil {
@@ -58,7 +59,7 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 	return d.reactor.Shard(q.Partition), nil
 }
 
-// failed does nothing, so the partition is reported as if this node did not lead it.
+// failed ignores a shard's error, so the partition is reported as if this node did not lead it.
 func (d *replicaParts) failed(int, *proto.Error) {}
 
 func (d *replicaParts) answered(i int, a *mail.Answer) {

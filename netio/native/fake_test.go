@@ -418,7 +418,8 @@ func (f *fakeShard) push() {
 	}
 }
 
-// from returns whole batches from an offset on, at least one if there is any.
+// from is the fake log's read method. It returns whole batches starting at an offset, up to
+// bytesMax. The first batch is returned even if it is larger.
 func (l *fakeLog) from(offset core.Offset, bytesMax int) [][]byte {
 	var list [][]byte
 	total := 0
@@ -571,7 +572,8 @@ func (b *bench) run() {
 	}
 }
 
-// ask sends a request, runs, and returns what was sent back.
+// ask sends a request, steps the shards and the reactor until they are idle, and returns the frames
+// that were sent to the client.
 func (b *bench) ask(s *session, c *testConn, id uint64, m proto.Message) []frame {
 	b.t.Helper()
 	c.sent = nil
@@ -616,7 +618,7 @@ func decode[M proto.Message](t tb, got []frame, m M) M {
 	return m
 }
 
-// testBatch has n records of valueBytes.
+// testBatch returns a batch of n records, each with a value of valueBytes bytes.
 func testBatch(t tb, n, valueBytes int) []byte {
 	t.Helper()
 	var builder proto.BatchBuilder
@@ -654,7 +656,8 @@ type tb interface {
 	Fatalf(format string, args ...any)
 }
 
-// reusingArena reuses its slabs. One thread gets them, and another releases them.
+// reusingArena is an allocator that reuses its buffers (slabs). One thread allocates them, and
+// another releases them.
 type reusingArena struct{ home *ring.SPSC[*core.Slab] }
 
 func newReusingArena() *reusingArena {

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// fetchUnderWay returns a session with a fetch in flight. One chunk is queued for a blocked socket.
+// fetchUnderWay returns a session with a FETCH in flight. The first chunk of the response is
+// queued, because the socket accepts no more bytes.
 func fetchUnderWay(t *testing.T) (*bench, *session, *testConn) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ping checks that the connection still serves.
+// ping checks that the connection still responds to requests.
 func (b *bench) ping(s *session, c *testConn) {
 	b.t.Helper()
 	if got := decode(b.t, b.ask(s, c, 99, &proto.PingRequest{Opaque: 4711}),
@@ -66,7 +66,8 @@ func TestBrokenFramingEndsWithOneError(t *testing.T) {
 	}
 }
 
-// Only a batch goes into a slab. Any other payload is buffered on the heap, so its size is limited.
+// Only record batches are read into pooled buffers (slabs). Any other payload is buffered on the
+// heap, so its size is limited.
 func TestLargePayloadWithoutABatch(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

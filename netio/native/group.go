@@ -17,7 +17,8 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		return
 	}
 	if list, ok := m.(*proto.ListGroupsRequest); ok {
-		// The cursor aliases the frame, which is invalid after this event.
+		// Copy the cursor. It points into the input buffer, which is invalid after this socket
+		// event.
 		list.Cursor = append([]byte(nil), list.Cursor...)
 		s.listGroups(id, list)
 		return
@@ -42,8 +43,9 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	case topic != nil:
 		s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 			uint32(len(topic.Partitions)))])
-	// A heartbeat implies that the group exists, so the groups topic may be missing only because
-	// this node's metadata is behind. Trying to create the topic shows whether it exists.
+	// A heartbeat implies that the group exists. In a cluster, the groups topic may therefore exist
+	// too, and just be missing from this node's outdated metadata. Try to create the topic to find
+	// out.
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
 		s.createGroupsTopic(id, m)
 	default:

@@ -66,8 +66,8 @@ func (s *session) hello(id uint64, p []byte) {
 	}))
 }
 
-// endHello rejects a HELLO. A bad first HELLO or a malformed one closes the connection. Otherwise,
-// it fails like any other request.
+// endHello rejects a HELLO. It closes the connection if the HELLO is the connection's first or is
+// malformed. Any other rejected HELLO gets an error, and the connection stays open.
 func (s *session) endHello(id uint64, e *proto.Error) {
 	if s.state == stateHandshake || e.Code == proto.CodeMalformedRequest {
 		s.end(id, e)

@@ -85,7 +85,8 @@ func TestLease(t *testing.T) {
 	if len(seen) != 7 || records(leases(t, got)) != 14 {
 		t.Fatalf("leased of %v", seen)
 	}
-	// Later records are pushed too, unless their own partition has been removed.
+	// Records that are produced later are pushed too, unless their partition has been removed from
+	// the subscription.
 	decode(t, unpushed(b.ask(s, c, 51,
 		&proto.LeaseRequest{Subscription: 50,
 			Remove: []proto.TopicPartition{{TopicID: topicA,
@@ -213,8 +214,8 @@ func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
 	}
 }
 
-// The member keeps records that were leased before their partition was removed. An error removes
-// the partition.
+// When a member removes a partition from its subscription, it still gets the records that were
+// already leased to it. An error from a partition's shard also removes that partition.
 func TestLeasePushesUnderWay(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listOffsets handles LIST_OFFSETS, with one part per item.
+// listOffsets handles LIST_OFFSETS. It sends one shard request per item in the client's request.
 func (s *session) listOffsets(id uint64, p []byte) {
 	parts := &offsetParts{scope: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {

@@ -12,8 +12,9 @@ import (
 const (
 	// smallPayloadBytesMax is the size up to which a request is small.
 	smallPayloadBytesMax = 4 << 10
-	// freeItemsMax is how many items of small requests a connection can have in flight without a
-	// reservation, so that heartbeats and most fetches always pass.
+	// freeItemsMax is how many items (list elements) a connection's small requests can have in
+	// flight without reserving memory. Heartbeats and most fetches are therefore never refused for
+	// memory.
 	freeItemsMax = 32
 	// frequentItemBytes is the minimum encoded size of an item in a frequent request, such as FETCH
 	// or HEARTBEAT. smallItems uses it to estimate the number of items.
@@ -27,7 +28,8 @@ const (
 	itemBytes = 512
 )
 
-// reservePayload returns false if it has refused the request.
+// reservePayload reserves memory for a large request's payload. If there is none, it refuses the
+// request and returns false.
 func (s *session) reservePayload(h *proto.FrameHeader) bool {
 	size := h.PayloadBytes()
 	// Unauthenticated clients have their own small limit, and must not use up the budget.
@@ -95,7 +97,8 @@ func (s *session) serve(p []byte) {
 	s.reserved[h.RequestID], in.memory = new(in.memory), netio.Reservation{}
 }
 
-// reserveSmall returns false if it has refused the request.
+// reserveSmall reserves memory for a small request's items. If there is none, it refuses the
+// request and returns false.
 func (s *session) reserveSmall(p []byte) bool {
 	h := &s.in.header
 	entry := s.inFlight.find(h.RequestID)
@@ -116,8 +119,8 @@ func (s *session) reserveSmall(p []byte) bool {
 	return true
 }
 
-// smallItems returns the number of items in a small request, which counts as an item itself. For
-// frequent requests it is an estimate, because counting allocates.
+// smallItems returns the number of list elements in a small request, plus one for the request
+// itself. For frequent requests it estimates the number from the size, because counting allocates.
 func smallItems(command proto.Command, p []byte) int {
 	switch command {
 	case proto.CommandFetch, proto.CommandSettle, proto.CommandLease, proto.CommandHeartbeat,

@@ -78,7 +78,8 @@ func TestEveryCommandStaysWithinItsMemory(t *testing.T) {
 			one := m.Size()
 			list.Fill(101)
 			each := (m.Size()-one)/100 + 2 // later elements have longer names
-			// The longest list that is read, and about the longest that is also served.
+			// Test three list lengths: the longest that the broker reads, about the longest that it
+			// also has the memory to serve, and the longest that fits in a small request.
 			read := testRequestBytes / each
 			served := (testRequestMemory/4*3 - 4<<10) / (itemBytes + payloadCopies*each)
 			small := (smallPayloadBytesMax - one) / each

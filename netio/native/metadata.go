@@ -147,8 +147,9 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 			} else if t := view.TopicByName(m.Names[i]); t != nil {
 				page.add(t)
 			} else if target, ok := proto.ScheduledFor(m.Names[i]); ok {
-				// This schedule topic does not exist yet. If the client is allowed to create it,
-				// another request must already be creating it, so return a retriable error.
+				// The name is that of a topic for scheduled messages, which does not exist yet. If
+				// this client is allowed to create it, another request must already be creating it,
+				// so return a retriable error.
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
 					Error: *cmp.Or(s.checkScheduleTopic(target), netio.ErrOverloaded)})
 			} else {

@@ -222,7 +222,8 @@ func TestScatterIsBounded(t *testing.T) {
 	}
 }
 
-// When a shard's ring and backlog are full, a scattered request waits instead of being rejected.
+// When a shard's ring buffer and the backlog for it are both full, a request that covers many
+// partitions waits instead of being rejected.
 func TestScatterWaitsForRoom(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowRequests = 60_000 }})
 	s, c := b.connect()

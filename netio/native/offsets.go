@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// commitOffset handles COMMIT_OFFSET, with one part per item.
+// commitOffset handles COMMIT_OFFSET. It sends one shard request per item in the client's request.
 func (s *session) commitOffset(id uint64, p []byte) {
 	parts := new(commitParts)
 	if err := parts.request.Decode(p); err != nil {
@@ -93,7 +93,8 @@ func (c *commitParts) answered(i int, a *mail.Answer) {
 
 func (c *commitParts) finish() proto.Message { return &c.response }
 
-// fetchOffsets handles FETCH_OFFSETS, with one part per item, or per shard if All is set.
+// fetchOffsets handles FETCH_OFFSETS. It sends one shard request per requested partition, or one
+// per shard if the request's All field is set.
 func (s *session) fetchOffsets(id uint64, p []byte) {
 	var m proto.FetchOffsetsRequest
 	if err := m.Decode(p); err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// packedEvent returns the frames of one event: a batch of each size, with IDs from 1000.
+// packedEvent returns the input for one socket event, and the batches in it. The input has one
+// PRODUCE frame for each size, with request IDs starting at 1000.
 func packedEvent(t tb, sizes ...int) (event []byte, batches [][]byte) {
 	for i, size := range sizes {
 		batch := testBatch(t, 1+i%3, size)
@@ -29,8 +30,8 @@ func (b *bench) requests(shard int) (list []mail.Request) {
 	return list
 }
 
-// An event's small batches share slabs without overlapping. A slab is freed when its last batch is
-// released, in any order.
+// Small batches that arrive in one socket event share a buffer (slab) without overlapping. The
+// batches can be released in any order, and the slab is freed after the last one.
 func TestSmallBatchesOfAnEventShareASlab(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
@@ -76,8 +77,8 @@ func TestSmallBatchesOfAnEventShareASlab(t *testing.T) {
 	}
 }
 
-// A shard may release all of an event's batches before the next event, so the next event must use
-// another slab.
+// Batches from different socket events must not share a slab. The shard may have released all of
+// one event's batches, and so freed their slab, before the next event.
 func TestPackEndsWithItsEvent(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()

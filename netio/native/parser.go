@@ -21,7 +21,8 @@ const (
 	phaseSkip
 )
 
-// lengthMax bounds the length field of a frame: the header's 10 counted bytes and the payload.
+// lengthMax is the largest allowed value of a frame's length field. The length covers the payload
+// and 10 bytes of the header.
 const lengthMax = core.FrameBytesMax
 
 // parser extracts frames from input that arrives in pieces of any size. Its behavior depends only

@@ -29,8 +29,8 @@ type pendingTable struct {
 // pendingSlotsMin is the size of the first table.
 const pendingSlotsMin = 8
 
-// home returns an ID's preferred slot. IDs are usually consecutive, so the multiplication only
-// needs to keep sequences with a fixed stride from colliding.
+// home is the hash function: it returns an ID's preferred slot. IDs are usually consecutive, so one
+// multiplication is enough. It keeps IDs that increase by a fixed step from colliding.
 func (p *pendingTable) home(id uint64) int {
 	return int(id * 0x9e3779b97f4a7c15 >> (64 - bits.TrailingZeros(uint(len(p.slots)))))
 }
@@ -101,7 +101,7 @@ func (p *pendingTable) remove(id uint64) (pending, bool) {
 		gap = (gap + 1) & mask
 	}
 	for i := (gap + 1) & mask; p.slots[i].used; i = (i + 1) & mask {
-		// The entry at i may fill the gap unless its home is after the gap.
+		// The entry at i may move into the gap unless its preferred slot is after the gap.
 		if (i-p.home(p.slots[i].id))&mask >= (i-gap)&mask {
 			p.slots[gap] = p.slots[i]
 			gap = i

@@ -8,7 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// produceHeadBytesMax bounds the fields before the batch with their tags.
+// produceHeadBytesMax limits the size of the PRODUCE fields that precede the batch, including any
+// tagged fields.
 const produceHeadBytesMax = 1 << 10
 
 // produceHeadBytesMin is the size of those fields without any tag.
@@ -81,8 +82,8 @@ func (s *session) beginBatch(head *proto.ProduceRequest, b []byte) []byte {
 	return b[n:]
 }
 
-// destination authorizes a batch and fills in its destination. Returning the struct instead would
-// copy memory that was just written, which is slow on CPUs.
+// destination authorizes a batch and fills in its destination. It writes through a pointer because
+// returning the struct would copy it, and CPUs are slow to copy memory that they have just written.
 func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest) *proto.Error {
 	if !head.Acks.Valid() {
 		return proto.CodeInvalidRequest.Errorf("invalid acks %d: must be 0 (none) or 1 (durable)",

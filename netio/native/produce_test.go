@@ -136,7 +136,8 @@ func TestProduceWithoutSlab(t *testing.T) {
 	decode(t, b.ask(s, c, 6, produce(0, testBatch(t, 1, 10))), &proto.ProduceResponse{})
 }
 
-// A batch in a slab is preceded by the space that a direct write needs.
+// The reactor leaves room before a batch in its buffer (slab). The shard needs that room for
+// headers when it writes the batch to disk without copying it.
 func TestProduceLeavesRoom(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.shards[0].keep = true
@@ -224,7 +225,8 @@ func TestProduceWithoutAcks(t *testing.T) {
 	if s.window.bytes != 0 || s.inFlight.count != 0 {
 		t.Fatal("it still counts as unanswered")
 	}
-	// The shard rejects the batch long after the reactor has forgotten the request.
+	// With acks none, the reactor has already forgotten the request. If the shard rejects the batch
+	// much later, the client still gets the error.
 	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerError, Conn: s.conn.Ref(), ID: 5,
 		Err: proto.CodeStorageFull.Errorf("full")})
 	c.sent = nil
@@ -232,7 +234,8 @@ func TestProduceWithoutAcks(t *testing.T) {
 	wantError(t, frames(t, c.sent), 5, proto.CodeStorageFull)
 }
 
-// When the ring is full, requests wait in order. When the backlog is full too, they are rejected.
+// When the ring buffer to a shard is full, requests wait in order in a backlog. When the backlog is
+// full too, they are rejected.
 func TestFullRing(t *testing.T) {
 	b := newBench(t, benchOptions{ring: 256,
 		settings: func(s *Settings) { s.WindowRequests = 60_000 }})

@@ -5,7 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// describeQueueConfig responds from the View.
+// describeQueueConfig handles DESCRIBE_QUEUE_CONFIG. It responds from this node's copy of the
+// metadata.
 func (s *session) describeQueueConfig(id uint64, p []byte) {
 	var m proto.DescribeQueueConfigRequest
 	if err := m.Decode(p); err != nil {

@@ -132,7 +132,7 @@ func (c *recordCredit) needsCredit(shard int) bool {
 	return loan.wants && c.sub.perShard[shard] > 0 && loan.lent == 0
 }
 
-// recallOthers recalls unused credit from all shards except wanting.
+// recallOthers recalls unused credit from all shards except the given one.
 func (c *recordCredit) recallOthers(wanting int) {
 	for i := range c.shards {
 		if i != wanting {
@@ -141,7 +141,7 @@ func (c *recordCredit) recallOthers(wanting int) {
 	}
 }
 
-// idle recalls a shard's unused credit.
+// idle is called when a shard should no longer hold credit. It recalls the shard's unused credit.
 func (c *recordCredit) idle(shard core.ShardID) {
 	loan := &c.shards[shard]
 	if loan.lent > 0 && !loan.recalled {
@@ -150,7 +150,8 @@ func (c *recordCredit) idle(shard core.ShardID) {
 	}
 }
 
-// removed does nothing, because the member keeps its leases in a removed partition.
+// removed is called when the member removes a partition. It does nothing, because the member keeps
+// its leases in that partition.
 func (c *recordCredit) removed(core.PartitionID) {}
 
 // drop has nothing to release, because leased records are sent immediately.

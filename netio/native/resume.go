@@ -1,6 +1,7 @@
 package native
 
-// Resume resumes blocked scatters, delayed fetches and subscriptions.
+// Resume continues the work that had to wait: requests that cover many partitions, delayed fetches,
+// and subscriptions.
 func (s *session) Resume() {
 	blocked := s.blocked
 	s.blocked = nil

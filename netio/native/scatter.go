@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// scatterPartsMax limits the parts of one request to the maximum partitions of a topic.
+	// scatterPartsMax is the most shard requests (parts) that one client request can be split into.
+	// It equals the maximum number of partitions in a topic.
 	scatterPartsMax = core.PartitionsPerTopicMax
 
 	// scatterResultsMax limits the results that one reactor collects at a time, because a request
@@ -16,7 +17,8 @@ const (
 	scatterResultsMax = 16 * scatterPartsMax
 )
 
-// scatterIDBit marks the request IDs of scattered parts. Client request IDs never have it set.
+// scatterIDBit is set in the ID of a shard request that is one part of a split client request.
+// Client request IDs never have it set.
 const scatterIDBit = proto.ServerIDBit
 
 // parts is a request that is split into several shard requests, usually one per partition.
@@ -24,7 +26,7 @@ type parts interface {
 	// build fills in a part's shard request, or returns an error. It is called again if the backlog
 	// was full.
 	build(i int, q *mail.Request) (core.ShardID, *proto.Error)
-	// failed and answered store a part's result.
+	// The failed method stores a part's error, and the answered method stores a part's response.
 	failed(i int, e *proto.Error)
 	answered(i int, a *mail.Answer)
 	// finish returns the response once all parts have finished.
@@ -80,7 +82,8 @@ func (s *session) dropScatters() {
 	s.scatters = nil
 }
 
-// partID returns a part's shard request ID, made of scatterIDBit, the token and the part number.
+// partID returns the ID of the shard request for part i. It combines scatterIDBit, sc.token (which
+// identifies the client's request in this session) and i.
 func (sc *scatter) partID(i int) uint64 {
 	return scatterIDBit | uint64(sc.token)<<32 | uint64(uint32(i))
 }

@@ -23,7 +23,8 @@ func (b *bench) fill(count, valueBytes int) (total int) {
 	return total
 }
 
-// A connection's responses from one turn are sent in one write, those without records first.
+// The responses that one Reactor.Turn produces for a connection are sent in a single write.
+// Responses without records come before those with records.
 func TestOneWritePerTurn(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -214,7 +215,7 @@ func TestSlowReaderRecovers(t *testing.T) {
 	}
 }
 
-// The connection is closed when unread responses reach twice the limit.
+// The connection is closed when its unread responses reach twice SendBufferMax.
 func TestAnswersPileUp(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.SendBufferMax = 100 << 10 }})
 	s, c := b.connect()
@@ -327,7 +328,8 @@ func TestKeepalive(t *testing.T) {
 	b.wantEnd(s, c, 0, proto.CodeConnectionIdle)
 }
 
-// A stalled request holds a slab, so it times out before the idle timeout.
+// A request that stops arriving midway holds on to a buffer (slab), so its connection is closed
+// sooner than an idle one.
 func TestStandstillInsideAFrame(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

@@ -370,7 +370,7 @@ func TestServerClosesSlowReaders(t *testing.T) {
 			t.Fatal("the slow reader is still there")
 		}
 	}
-	// If it reads after all, it gets the error after the data that was already sent.
+	// If the slow client finally reads, it gets the data that was already sent, and then the error.
 	got := slow.wantClosed()
 	wantError(t, got[len(got)-1:], 0, proto.CodeSlowConsumer)
 	if n := len(pushes(t, got)); n == count {

@@ -64,7 +64,7 @@ type session struct {
 	subscriptions []*subscription // in creation order
 	lastKey       uint64          // last subscription.key assigned
 	delayed       core.Queue[delayedFetch]
-	// refused holds long polls that a shutdown rejected before their shard responded.
+	// refused is the set of long polls that were rejected at shutdown before their shard responded.
 	refused map[uint64]struct{}
 
 	serverID uint64 // last request ID that the broker used on this connection
@@ -159,8 +159,9 @@ func (s *session) fail(id uint64, e *proto.Error) {
 	s.push(id, e)
 }
 
-// failAnswer sends an error and withdraws the request's unsent chunks. Errors overtake records, so
-// those chunks would arrive for a request that the client considers finished.
+// failAnswer sends an error and drops the unsent chunks of the request's response. Errors are sent
+// ahead of queued records, so those chunks would otherwise arrive after the client considers the
+// request finished.
 func (s *session) failAnswer(id uint64, e *proto.Error) {
 	s.conn.Withdraw(id)
 	s.fail(id, e)

@@ -129,14 +129,15 @@ func TestSubscribeErrors(t *testing.T) {
 	}
 }
 
-// A seek drops unsent pushes with the old cookie, and later pushes have the new cookie.
+// A client seeks by adding a partition again with a new cookie, a number that every push echoes.
+// Unsent pushes with the old cookie are dropped, and later pushes have the new cookie.
 func TestSubscribeSeek(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	b.fill(5, 100)
 	b.ask(s, c, 50, &proto.SubscribeRequest{Add: []proto.SubscribePartition{subscribe(0, 3, 1)}})
 	c.sent = nil
-	// The shard has pushed two batches that the reactor has not seen when the seek comes.
+	// Let the shard push two batches, and seek before the reactor has seen them.
 	b.receive(s, proto.AppendFrame(nil, 51, &proto.CreditRequest{Subscription: 50, Bytes: 1 << 20}))
 	b.shards[0].step()
 	if b.links[0].Answers.Len() == 0 {
@@ -183,7 +184,8 @@ func TestSubscribeLittleCredit(t *testing.T) {
 	}
 	size := len(pushes(t, got)[0].Batches)
 	for round := 0; total < 16; round++ {
-		// One batch overdrew the credit, so grant its size plus one byte.
+		// The last batch overdrew the credit. Granting one batch's size brings the credit back to
+		// one byte, which is enough for exactly one more batch.
 		got := b.ask(s, c, 60, &proto.CreditRequest{Subscription: 50, Bytes: uint64(size)})
 		n := len(pushes(t, got))
 		if n != 1 {
@@ -326,7 +328,8 @@ func TestSubscribeModel(t *testing.T) {
 			if rapid.Bool().Draw(t, "run") {
 				b.run()
 			}
-			// Otherwise, the shard runs later, with older pushes in flight.
+			// If the shards did not run, they handle this request later, while older pushes are
+			// still in flight.
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"produce": func(t *rapid.T) {
@@ -397,8 +400,8 @@ func (b *bench) flood() {
 	}
 }
 
-// A shard with a subscription is notified when the connection closes, or it would keep the
-// subscription forever.
+// When a connection closes, a shard that has its subscription must be notified. Otherwise, the
+// shard would keep the subscription forever.
 func TestLostSubscriptionThatFoundNoRoom(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()

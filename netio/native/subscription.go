@@ -17,7 +17,8 @@ const (
 
 // subscription is a set of partitions whose records are pushed to the client, up to its credit.
 // SUBSCRIBE creates one that pushes all records, and LEASE one that pushes the records leased to a
-// queue group member. The two differ in their credit and in how they add partitions (additions).
+// queue group member. The two kinds have different implementations of the credit and additions
+// interfaces.
 type subscription struct {
 	session *session
 	leases  bool
@@ -42,8 +43,8 @@ type credit interface {
 	add(n uint64)
 	// lend gives credit to the shards that need it, unless the client is not reading.
 	lend()
-	// answer handles a push or a credit message from a shard. at is nil if the partition is not in
-	// the subscription, or is still being added.
+	// answer handles a push or a credit message from a shard. The at argument is nil if the
+	// partition is not in the subscription, or is still being added.
 	answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition)
 	// removed is called when the client removes a partition.
 	removed(id core.PartitionID)
@@ -110,7 +111,8 @@ func (sub *subscription) forget(id core.PartitionID, at *subscribedPartition) {
 	}
 }
 
-// submit sends a shard a request for the subscription that cannot be rejected.
+// submit sends a shard a request about this subscription. The request is never rejected, even if
+// the shard's backlog is full.
 func (sub *subscription) submit(shard core.ShardID, request mail.Request) {
 	request.ID = sub.key
 	sub.session.conn.Submit(shard, &request)

@@ -7,7 +7,8 @@ import (
 )
 
 // subscriptionChange is one SUBSCRIBE or LEASE request, which creates, changes or closes a
-// subscription. A subscription's changes are applied one at a time. Each added partition is a part.
+// subscription. A subscription's changes are applied one at a time. Each added partition takes one
+// shard request.
 type subscriptionChange struct {
 	sub    *subscription
 	id     uint64
@@ -27,7 +28,8 @@ type subscriptionChange struct {
 // additions are the partitions that a change adds.
 type additions interface {
 	count() int
-	// partition returns the i-th partition and its cookie.
+	// partition returns the i-th partition and its cookie, a number that the client chose and that
+	// the partition's pushes echo. LEASE has no cookies, so it always uses 0.
 	partition(i int) (topic [16]byte, number, cookie uint32)
 	// build fills in the shard request, or returns a validation error.
 	build(sub *subscription, i int, q *mail.Request) *proto.Error

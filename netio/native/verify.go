@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// verifyTopic handles VERIFY_TOPIC, with one part per partition.
+// verifyTopic handles VERIFY_TOPIC. It sends one shard request per partition.
 func (s *session) verifyTopic(id uint64, p []byte) {
 	var m proto.VerifyTopicRequest
 	if err := m.Decode(p); err != nil {

@@ -1,10 +1,10 @@
 package native
 
 const (
-	// windowBytesMin is the window that every connection is guaranteed from HELLO on. It is outside
-	// the budget, so network.max-connections connections fit however much the others use. A request
-	// may exceed the window if nothing else is in flight, and is then limited only by the shard's
-	// free memory.
+	// windowBytesMin is the flow control window that every connection is guaranteed after its
+	// HELLO. It does not count toward the budget for windows, so there is always room for as many
+	// connections as network.max-connections allows. A request may exceed the window if nothing
+	// else is in flight, and is then limited only by the shard's free memory.
 	windowBytesMin = 16 << 10
 
 	// windowGrowth is the factor by which a window grows when it is more than half used. A
@@ -28,8 +28,9 @@ const (
 // sessionWindow limits the client's bytes in flight. It starts small and grows with use, because
 // most connections need little and new ones must find room.
 //
-// A smaller window is enforced only once the client has read the CREDIT that announces it. A PING
-// follows the CREDIT, and its response lowers enforced.
+// A smaller window is enforced only once the client has read the CREDIT frame that announces it. To
+// find out when that is, the broker sends a PING after the CREDIT. It lowers the enforced field
+// when the client responds.
 type sessionWindow struct {
 	bytes    int64 // payload bytes in flight
 	granted  int64 // as last announced to the client
@@ -80,8 +81,8 @@ func (b *windowBudget) change(from, to int64) {
 	}
 }
 
-// larger returns the new window, at most want, for a connection that needs needed bytes. It returns
-// the current window if there is no room to grow.
+// larger returns a larger window for a connection that needs the given number of bytes. The result
+// never exceeds the want argument. It is the current window if there is no room to grow.
 func (b *windowBudget) larger(window, needed, want int64) int64 {
 	limit := min(want, b.total/windowShare, window+(b.total-b.granted)/2)
 	if b.scarce() {

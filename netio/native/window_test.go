@@ -20,7 +20,7 @@ func TestWindowOfBytes(t *testing.T) {
 	if len(c.sent) > 0 {
 		t.Fatal("within the window something was answered")
 	}
-	// PING and CREDIT do not count.
+	// PING and CREDIT do not count toward the window.
 	b.ping(s, c)
 	c.sent = nil
 	b.receive(s, proto.AppendFrame(nil, 20, produce(0, batch)))
@@ -323,7 +323,8 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 	})
 }
 
-// A member always has a heartbeat in flight, so its batch is never the only request.
+// A group member always has a heartbeat in flight. Its batches must therefore fit in its window,
+// because a request may exceed the window only if nothing else is in flight.
 func TestLargestBatchFitsBesideAHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes, s.WindowBudgetBytes, s.BatchBytesMax = 8<<20, 16<<20, 1<<20

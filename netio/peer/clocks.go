@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// clockMonitor compares this node's wall clock with its peers', and gives the shards' clock the
-// time that the cluster agrees on. Times are stored as offsets from the local monotonic clock, so a
-// reading stays valid while its node is down.
+// clockMonitor compares this node's wall clock with those of its peers. It sets the clock that the
+// shards read to the time that the cluster agrees on. Times are stored as offsets from the local
+// monotonic clock, so a peer's last reading stays valid while that peer is down.
 type clockMonitor struct {
 	clock   *core.ClusterClock
 	log     *slog.Logger
@@ -58,16 +58,20 @@ func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 	c.chooseTime()
 }
 
-// chooseTime selects the time that this node uses. In order of preference, that is the median of
-// the clocks if a majority of the members is close to it, the last time that this node saw a
-// majority agree on, and the agreed time that a peer reports.
+// chooseTime selects the time that this node uses. It takes the first of these that is available:
+//
+//   - the median of the clocks, if a majority of the members is close to it;
+//   - the most recent time that this node saw a majority agree on;
+//   - the agreed time that a peer reports.
 //
 // Without any of those, the node trusts its own clock, because a peer's may have been reset.
 // Retention is still safe, because core.SteadyClock checks the clock against the data directory.
-// There are two exceptions. A node with an empty data directory has no such check, so it uses the
-// lower median, which expires nothing early. A node whose clock has jumped back uses the earliest
-// peer clock that has not. With its own clock, it would reject producers, or give messages
-// timestamps so old that the next leader would delete them.
+//
+// There are two exceptions to trusting its own clock. A node with an empty data directory has
+// nothing to check against, so it uses the lower median of the clocks, which expires nothing early.
+// A node whose clock has jumped back uses the earliest peer clock that has not jumped back. If it
+// used its own, it would reject producers, or give messages timestamps so old that the next leader
+// would delete them.
 func (c *clockMonitor) chooseTime() {
 	own := c.clock.Machine.Now() - c.clock.Monotonic()
 	c.sorted = append(c.sorted[:0], own)

@@ -48,7 +48,8 @@ func TestClocksFollowTheMajority(t *testing.T) {
 	}
 }
 
-// Two nodes of three are up, their clocks disagree, and neither has seen an agreement.
+// Two nodes of three are up and their clocks disagree. Neither has ever seen a majority agree on
+// the time.
 func TestClocksWithoutAMajority(t *testing.T) {
 	members := viewOf("a", "one", "two", "three")
 	for name, c := range map[string]struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// delivery tracks a message in a shard's ring. Its credit is released once the shard has consumed
-// it.
+// delivery tracks a message in a shard's ring buffer. Once the shard has consumed the message, the
+// sender gets back the flow control credit that it used.
 type delivery struct {
 	session *link.Session // nil for a local message
 	from    core.ShardID

@@ -31,8 +31,8 @@ type Options struct {
 	Listen string
 	// TLS holds this node's certificate and the cluster's CA. nil disables TLS.
 	TLS *secure.Store
-	// The loop's thread calls these with each tick, after a Kick, and at the end of every event.
-	// They may be nil.
+	// The loop's thread calls OnTick on each tick, OnKick after a call to Loop.Kick, and Flush at
+	// the end of every event. Each may be nil.
 	OnTick, OnKick, Flush func()
 }
 
@@ -183,8 +183,8 @@ func (l *Loop) kicked() {
 	l.flush()
 }
 
-// idleEventsMax is the number of recent events up to which the loop counts as idle. It is more than
-// pings and heartbeats cause in two ticks.
+// idleEventsMax is how many events a loop can have handled recently and still count as idle. Pings
+// and heartbeats alone cause fewer events than this in two ticks.
 const idleEventsMax = 32
 
 // wait blocks until the next event. A sleep lasts at most until the next tick.

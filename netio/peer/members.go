@@ -27,8 +27,9 @@ func (r *Router) syncLinks() {
 	joined := id != r.cluster
 	r.cluster, self.Hello.Cluster = id, id
 	for _, c := range slices.Clone(r.open) {
-		// This node had no cluster when it sent its HELLO to the peer, which is still looking for
-		// one. Close the connection, so that the peer reconnects and learns of the cluster.
+		// This node has joined a cluster since it sent its HELLO to the peer, and the peer is still
+		// looking for a cluster. Close the connection, so that the peer reconnects and learns of
+		// it.
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})

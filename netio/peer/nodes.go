@@ -24,8 +24,8 @@ type NodesOptions struct {
 	Log         *slog.Logger
 }
 
-// Nodes is a Router on sockets. It connects to every node in the metadata. It dials the seeds while
-// it knows no node, or cannot reach one.
+// Nodes runs a Router over real sockets. It connects to every node in the metadata. It also dials
+// the seed addresses while it knows of no nodes, or while a known node is unreachable.
 type Nodes struct{ loop *Loop }
 
 // ConnectNodes starts listening and dialing.
@@ -43,5 +43,5 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 // Busy returns the time that the replication thread has spent working.
 func (n *Nodes) Busy() time.Duration { return n.loop.Busy() }
 
-// Stop sends the shards' staged messages and closes every connection.
+// Stop sends the messages that the shards have queued, and closes every connection.
 func (n *Nodes) Stop() error { return n.loop.Stop() }

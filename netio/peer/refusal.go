@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// admissionTicks is how long to wait after the first refusal for other nodes to admit this one.
+	// admissionTicks is how long this node waits for another member to admit it after a peer first
+	// refuses its data directory. See mayBeReplacement.
 	admissionTicks = 30
 
 	// warnTicks is how often the same refusal is logged. The peers redial every second.

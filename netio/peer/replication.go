@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// backlogMax limits the packets queued for a stalled shard. Credit counts bytes, so it alone would
-// allow far more small packets.
+// backlogMax limits the packets queued for a stalled shard. Flow control credit limits only their
+// bytes, so by itself it would allow far more packets if they are small.
 const backlogMax = 1 << 15
 
 // packet returns a new packet for the connection.
@@ -30,8 +30,8 @@ func (r *Router) announce(c *connection, kind mail.PacketKind) {
 	}
 }
 
-// sendPackets sends a shard's staged packets, at most one ring's worth. The shard kicks again when
-// it stages more.
+// sendPackets sends the packets that a shard has queued, at most one full ring buffer. The shard
+// wakes the loop again when it queues more.
 func (r *Router) sendPackets(from core.ShardID) {
 	shard := &r.shards[from]
 	for range shard.Sent.Len() {

@@ -101,7 +101,8 @@ func (r *Router) Tick() {
 	r.releaseCredit()
 }
 
-// Send sends the shards' staged messages and packets. Call it when a shard kicks.
+// Send sends the messages and packets that the shards have queued. Call it when a shard wakes the
+// router's thread.
 func (r *Router) Send() {
 	r.syncLinks()
 	for i := range r.shards {
@@ -115,7 +116,8 @@ func (r *Router) Send() {
 	r.acked = r.acked[:0]
 }
 
-// Flush publishes received packets to the shards, with one kick each. Call it after every event.
+// Flush makes the received packets visible to the shards, and wakes each receiving shard once. Call
+// it after every event.
 func (r *Router) Flush() {
 	for i := range r.shards {
 		if s := &r.shards[i]; s.Received.Flush() {

@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// bootstrapAloneTicks is how long an empty node without other seeds waits before it bootstraps
-	// a cluster. If it replaces a member of an existing cluster, that cluster dials it by then.
+	// bootstrapAloneTicks is how long a node with no data and no seeds but itself waits before it
+	// bootstraps a cluster. The node may be the replacement for a member of an existing cluster,
+	// and the wait gives that cluster time to dial it.
 	bootstrapAloneTicks = 30
 
 	// searchTicks is how long a member must be unreachable before this node tries the seeds.
 	searchTicks = 20
 
-	// unknownNodeRetryTicks is the pause before a seed that led to an empty, unknown node is dialed
-	// again.
+	// unknownNodeRetryTicks is how long to wait before redialing a seed address at which an unknown
+	// node with no data responded.
 	unknownNodeRetryTicks = 100
 )
 
@@ -39,7 +40,8 @@ func (s *seed) session() *link.Session {
 	return s.link.Session()
 }
 
-// dialSeed keeps the seed dialed, unless it turns out to be this node's own address.
+// dialSeed creates a link that keeps dialing the seed address. It removes the link if the address
+// turns out to be this node's own.
 func (r *Router) dialSeed(s *seed) {
 	switch {
 	case s.self:

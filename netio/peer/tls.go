@@ -42,7 +42,8 @@ type connTLS struct {
 	trust  *secure.Set // the set that last verified chains
 }
 
-// AnyNode is the node of a certificate that all nodes share, as the pods of a StatefulSet must.
+// AnyNode is the node ID that stands for a certificate shared by all nodes. The pods of a
+// Kubernetes StatefulSet have to share one.
 const AnyNode core.NodeID = 0
 
 // NodeOf returns the node that a certificate is for. Its common name is node-ID, or node-* for

@@ -5,10 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// announcedToken is the newest core.StartToken that a member has announced. The token lets the
+// announcedToken is the newest core.StartToken that a member has announced. Start tokens let the
 // cluster detect a node that restarts from an old copy of its data directory. A node renews its
-// token after writing data, so this one is newer than the token in the metadata. It is kept in
-// memory only.
+// token after writing data, so the announced token is newer than the one in the metadata. It is
+// kept in memory only.
 type announcedToken struct {
 	incarnation link.DirectoryID
 	token       core.StartToken
@@ -28,8 +28,9 @@ func (r *Router) recordToken(peer *link.Hello, body []byte) {
 // isStaleCopy reports whether a peer's data directory lacks a token that the peer once announced.
 func (r *Router) isStaleCopy(peer *link.Hello) bool {
 	w := r.tokens[peer.Node]
-	// The peer may have renewed its token after sending the HELLO on this connection. Its history
-	// then lacks the announced token even though the directory is not an old copy.
+	// The HELLO lists the peer's tokens as of when it connected. If the peer has renewed its token
+	// since, that list lacks the announced token even though the directory is not an old copy. A
+	// renewed token keeps its Value, so compare that too.
 	return w.incarnation == peer.DirectoryID && !peer.Recovering &&
 		peer.History.Newest().Value != w.token.Value && !peer.History.Includes(w.token)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// The metadata has no token here, so only the announcement can expose the snapshot.
+// A node that restarts from an old snapshot of its disk is expelled. The metadata has no start
+// token for the node here, so its peer can detect this only from the token that it announced.
 func TestPeersRememberAnAnnouncedToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		renewals   uint64 // on the disk from which node 2 starts again

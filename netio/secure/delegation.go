@@ -14,12 +14,12 @@ import (
 const DelegationProtocol = "pulsemq-delegation/1"
 
 // Delegation lets the admin API act for a caller that authenticated with a certificate, without
-// having the caller's key. It performs the handshake with a key that only brokers have, and sends:
+// having the caller's key. The admin API performs the TLS handshake with a key that only brokers
+// have. It sends its own certificate, then the caller's certificate, then the intermediates of
+// both.
 //
-//	its own certificate, the caller's, the intermediates of both
-//
-// The connection then acts as the caller, and ends when the caller's certificate expires or is
-// revoked.
+// The connection then has the caller's identity, and ends when the caller's certificate expires or
+// is revoked.
 type Delegation struct {
 	clients *Store
 	nodes   *Store // nil without TLS between nodes
@@ -27,7 +27,8 @@ type Delegation struct {
 	local   tls.Certificate // known only to this process
 }
 
-// NewDelegation returns a Delegation that trusts this process and the nodes that member accepts.
+// NewDelegation returns a Delegation that trusts this process, and any node whose certificate the
+// member function accepts.
 func NewDelegation(clients, nodes *Store, member func(*x509.Certificate) bool) (*Delegation,
 	error) {
 	public, key, err := ed25519.GenerateKey(nil)

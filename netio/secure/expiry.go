@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Chain returns the set's own certificate, followed by the intermediates that it sends. It leaves
-// out any that Go cannot parse, which clients in other languages may still accept.
+// Chain returns the certificate that is presented to peers, followed by the intermediates that are
+// sent with it. It skips intermediates that Go cannot parse. Clients in other languages may still
+// accept those.
 func (s *Set) Chain() []*x509.Certificate {
 	chain := []*x509.Certificate{s.Own.Leaf}
 	for _, der := range s.Own.Certificate[1:] {

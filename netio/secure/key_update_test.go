@@ -21,7 +21,8 @@ func expandLabel(secret []byte, label string, length byte) []byte {
 	return key
 }
 
-// firstRecord encrypts a short content, which ends with its type, as the first record of a secret.
+// firstRecord returns the first TLS record to be encrypted with a traffic secret. The content must
+// be short, and its last byte must be the TLS content type.
 func firstRecord(secret []byte, content string) []byte {
 	block, _ := aes.NewCipher(expandLabel(secret, "key", 16))
 	gcm, _ := cipher.NewGCM(block)

@@ -93,7 +93,8 @@ func (c *Conn) seal(p []byte, writeFrom int) error {
 	c.wire.out = c.buffers.sealed
 	_, err := c.tls.Write(p)
 	sealed := c.wire.out
-	// Empty the shared buffer before writing, because a failed write flushes other connections.
+	// Empty the shared buffer before writing. A failed write causes other connections to be
+	// flushed, and they use the same buffer.
 	c.wire.out, c.buffers.sealed = nil, sealed[:0]
 	switch {
 	case err != nil:

@@ -90,7 +90,8 @@ func TestFilesFromOtherTools(t *testing.T) {
 		t.Errorf("a byte order mark is rejected: %v", err)
 	}
 
-	// A version 1 list starts with its signature algorithm instead of a version number.
+	// A version 1 certificate revocation list starts with its signature algorithm instead of a
+	// version number.
 	type sequence struct{ First struct{ First struct{} } }
 	der, _ := asn1.Marshal(sequence{})
 	err := set.readRevocations(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))

@@ -54,8 +54,9 @@ func New() (*Waker, error) {
 	return &Waker{file: file, peer: peer}, nil
 }
 
-// Enroll registers the other end with the client's next loop, as a connection with that context.
-// It fails if it cannot find that loop's epoll descriptor.
+// Enroll registers the read end of the socket pair with the gnet client, as a connection with the
+// given context. gnet assigns it to its next event loop. Enroll fails if it cannot find that loop's
+// epoll descriptor.
 func (w *Waker) Enroll(client *gnet.Client, context any) error {
 	conn, err := client.EnrollContext(w.peer, context)
 	if err != nil {
