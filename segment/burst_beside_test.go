@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// burstRig returns a rig with two logs, one of which has durability none and is as far ahead of the
-// disk as the burst limit allows.
+// burstRig returns a rig with two logs. One has durability none and has buffered as much unwritten
+// data as the burst limit allows.
 func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead, other *rigOwner) {
 	r = newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityNone
@@ -26,7 +26,8 @@ func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead,
 	return r, owners[0], owners[1]
 }
 
-// A burst that has reached its limit does not monopolize the cache or the journal.
+// A log that has buffered as much unwritten data as the burst limit allows does not keep other logs
+// out of the cache or the journal.
 func TestSyncBatchPassesBurst(t *testing.T) {
 	r, _, other := burstRig(t, 10<<10, nil)
 	for range 4 {
@@ -50,8 +51,8 @@ func TestEvictionLooksBehindBurst(t *testing.T) {
 	}
 }
 
-// Shutdown completes even though the journal stays full until a slow disk has flushed its contents
-// to the segment.
+// Shutdown completes even when the journal is full and can free space only after a slow disk has
+// written the journaled data to the segment.
 func TestStopWritesBurstToSlowDisk(t *testing.T) {
 	r, ahead, _ := burstRig(t, 10<<10, func(o *rigOptions) {
 		o.driver.LatencyMin, o.driver.LatencyMax = 2, 2

@@ -14,8 +14,8 @@ func (s scarceSlabs) Get(n int) *core.Slab {
 }
 func (scarceSlabs) Scarce() bool { return true }
 
-// A topic with durability none runs ahead of a stalled disk until it hits one of its limits. It
-// does not starve other topics, and shutdown writes all of its data.
+// A topic with durability none keeps accepting data while the disk is stalled, until it hits one of
+// the burst limits. It does not starve other topics, and shutdown writes all of its data.
 func TestBurstIsBounded(t *testing.T) {
 	const cache, burst, batch = 2 << 20, 40 << 20, 250 << 10
 	for name, c := range map[string]struct {
@@ -75,8 +75,9 @@ type burstRun struct {
 	steps int
 }
 
-// run simulates a number of milliseconds and lets the disk make progress at the given interval, or
-// never. It returns the longest time during which no batch was accepted.
+// run simulates the producer for millis milliseconds. The disk makes progress every turnEvery
+// milliseconds, or never if turnEvery is 0. It returns the longest time during which no batch was
+// accepted.
 func (b *burstRun) run(millis, turnEvery int) (longest int) {
 	r, waited := b.rig, 0
 	for range millis {
@@ -93,8 +94,8 @@ func (b *burstRun) run(millis, turnEvery int) (longest int) {
 	return longest
 }
 
-// The burst limit tracks the disk's throughput. When it drops, producers slow down but do not
-// stall.
+// The burst limit tracks the disk's throughput. When the throughput drops, producers slow down but
+// do not stall.
 func TestBurstSlowsProducersEvenly(t *testing.T) {
 	long(t)
 	const burstMillis, fast, slow = 500, 12, 60
@@ -192,7 +193,8 @@ func TestIdleNoneLogIsSyncedAndRests(t *testing.T) {
 	}
 }
 
-// Constant cache pressure during a burst does not cause an fsync after every chain of writes.
+// A burst keeps the cache under constant pressure. That pressure must not cause an fsync after
+// every chain (a sequence of writes submitted to the disk together).
 func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability, o.log.FlushBytes, o.log.SegmentBytes = core.DurabilityNone, 8<<20, 1<<30
@@ -213,8 +215,8 @@ func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 	}
 }
 
-// A burst's writes in flight to a slow disk must not fill a small cache and block all other logs.
-// After an fsync, it takes a few turns to evict the chunks that it sealed.
+// During a burst, writes in flight to a slow disk must not fill a small cache and block all other
+// logs. Even after an fsync, evicting the synced chunks takes a few event loop iterations.
 func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 	long(t)
 	const turns, diskEvery = 400, 30

@@ -1,8 +1,8 @@
 package segment
 
-// cache enforces the memory budget for closed chunks, in FIFO order across all of the shard's
-// partitions. Chunks that are durable in a segment stay for readers until the memory is needed.
-// Other chunks are flushed before they are evicted.
+// cache enforces the memory budget for closed chunks, which accept no more frames. It evicts them
+// in FIFO order across all of the shard's partitions. Chunks that are durable in a segment stay for
+// readers until the memory is needed. Other chunks are flushed before they are evicted.
 type cache struct {
 	oldest, newest *chunk
 	bytes          int64 // in closed chunks and open tails
@@ -18,15 +18,17 @@ const (
 	// evictScanMax limits the chunks that one eviction examines.
 	evictScanMax = 64
 
-	// evictTailsMax limits the open tails that one eviction flushes to their segments.
+	// evictTailsMax limits how many open tails (buffers that are still collecting small batches)
+	// one eviction flushes to their segments.
 	evictTailsMax = 8
 
 	// openTailBytesMin is the memory that open tails may always use, however small the budget is.
 	openTailBytesMin = 8 << 20
 
-	// idleCacheBytes is the cache size while there are no readers: enough for a consumer that
-	// starts at the newest records. Using more would touch memory for nothing, and where the kernel
-	// or a hypervisor must allocate and zero each page, that is the largest cost of producing.
+	// idleCacheBytes is the cache size while there are no readers. It is enough for a consumer that
+	// starts at the newest records. A larger cache would touch new memory pages for nothing. Where
+	// the kernel or a hypervisor must allocate and zero each page, touching new pages is the
+	// largest cost of producing.
 	idleCacheBytes = 64 << 20
 
 	// idleCacheNanos is how long after the last read the cache assumes that there are no readers.
@@ -36,14 +38,15 @@ const (
 	// idleCacheBytes.
 	idleCacheScanMax = 8
 
-	// evictBatchBytes is how much one EvictCache call evicts. It spans several blocks of memory,
-	// because a block can be reused for another size class only after all of its slabs are
-	// returned.
+	// evictBatchBytes is how much one EvictCache call evicts. The amount covers several of the
+	// allocator's memory blocks, because a block can be reused for buffers of another size only
+	// after all of its buffers (slabs) are freed.
 	evictBatchBytes = 16 << 20
 )
 
-// add inserts a closed chunk. Open chunks are not listed: those of rarely written partitions would
-// pile up at the old end, and evict, which examines only a few, would never get past them.
+// add inserts a closed chunk into the eviction list. Open chunks are left out, because those of
+// rarely written partitions would pile up at the list's old end. The evict method examines only a
+// few chunks, so it would never get past them.
 func (k *cache) add(c *chunk, bytes int64) {
 	c.charged = bytes
 	k.bytes += bytes
@@ -83,15 +86,16 @@ func (k *cache) remove(c *chunk) {
 // budgeted returns the bytes that count against the budget.
 func (k *cache) budgeted() int64 { return k.bytes - k.burst.total() }
 
-// overLimit reports whether chunks that cannot be evicted yet, or open tails, exceed twice the
-// budget. A few open tails are always allowed, because every append needs one.
+// overLimit reports whether either of two amounts exceeds twice the budget: the memory in closed
+// chunks that cannot be evicted yet, or the memory in open tails. A few open tails are always
+// allowed, because every append needs one.
 func (k *cache) overLimit(budget int64) bool {
 	limit := 2 * budget
 	return k.budgeted()-k.tailBytes > limit || k.tailBytes > max(limit, openTailBytesMin)
 }
 
-// chargeTail accounts for the memory of a log's open tail, which dominates when there are thousands
-// of quiet partitions.
+// chargeTail accounts for the memory of a log's open tail, the buffer that collects its small
+// batches. With thousands of quiet partitions, these buffers use most of the cache.
 func (k *cache) chargeTail(l *Log, bytes int64) {
 	l.tail.charged += bytes
 	k.tailBytes += bytes

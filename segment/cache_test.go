@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// The open tails of quiet partitions cannot be evicted and are older than a busy partition's data.
-// The cache stays within its budget no matter how many there are.
+// Each quiet partition has an open tail, a partly filled append buffer. These buffers cannot be
+// evicted, and they are older than a busy partition's data. The cache stays within its budget no
+// matter how many quiet partitions there are.
 func TestCacheSeesPastQuietPartitions(t *testing.T) {
 	const quiet, budget = 3 * evictScanMax, 16 << 20
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
@@ -129,7 +130,7 @@ func TestCacheBoundsOpenTails(t *testing.T) {
 	if got := r.store.Stats().CacheBytes; got > budget {
 		t.Errorf("%d bytes are counted, the budget is %d", got, budget)
 	}
-	// Journal groups have their own slabs.
+	// The journal's write buffers don't count against the cache budget, so subtract them.
 	if held := slabs.bytes - slabs.journal(r); held > budget+budget/4 {
 		t.Errorf("%d bytes are held, the budget is %d", held, budget)
 	}

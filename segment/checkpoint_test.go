@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// recycleAll drives the journal with another log until every file that is in use now
-// has been recycled.
+// recycleAll appends to the driver's log until every journal file that is in use now has been
+// recycled.
 func (r *rig) recycleAll(driver *rigOwner) {
 	r.t.Helper()
 	want := r.store.stats.JournalRecycles + uint64(len(r.store.journal.live))
@@ -23,8 +23,8 @@ func (r *rig) recycleAll(driver *rigOwner) {
 	r.settle()
 }
 
-// staleRig returns a log whose failed segment still contains frames after its durable point, with
-// higher indexes than any frame of the next generation.
+// staleRig returns a log that was rolled back after a failed fsync. Its segment still contains the
+// discarded entries, and their indexes are higher than that of any entry appended since.
 func staleRig(t *testing.T) (r *rig, o, driver *rigOwner) {
 	r = newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -63,23 +63,25 @@ func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 	got.check(0)
 }
 
-// A generation record discards all older frames from the index where the new generation begins,
-// including those that no new frame replaces.
+// A rollback starts a new generation, and records in the journal the index where it begins.
+// Recovery discards all older entries from that index on, even those whose index was never reused.
 func TestGenerationRecordDiscardsWhatNoFrameReplaces(t *testing.T) {
 	r, o, _ := staleRig(t)
 	staysDiscarded(t, r, o)
 }
 
-// The checkpoint carries a partition's generation and its first index, so discarded frames stay
-// discarded after the journal file with the generation record is recycled.
+// A checkpoint repeats a partition's generation and the index where that generation begins. Entries
+// discarded by a rollback therefore stay discarded after the journal file that first recorded the
+// generation is recycled.
 func TestCheckpointRepeatsTheGeneration(t *testing.T) {
 	r, o, driver := staleRig(t)
 	r.recycleAll(driver)
 	staysDiscarded(t, r, o)
 }
 
-// The checkpoint carries the durable point. If a segment's last frames are corrupted after their
-// journal files were recycled, recovery reports corruption, not a torn tail.
+// A checkpoint records how far the log is durable. Recovery therefore knows that bad bytes in a
+// segment's last entries are corruption, not a torn write, even after the journal files with those
+// entries were recycled.
 func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)

@@ -68,7 +68,7 @@ func (c *chunk) relocate() {
 	c.slab = slab
 }
 
-// batches copies the record batches of a chunk.
+// batches returns a copy of the chunk's record batches.
 func (c *chunk) batches() []byte {
 	b := make([]byte, 0, c.used-c.start)
 	for at := c.start + format.FrameHeaderBytes; at < c.used; {

@@ -7,17 +7,18 @@ import (
 
 // Limits on a replicated log's unapplied entries. Beyond them, appends return ErrStoreBusy.
 const (
-	// unappliedFramesMax is part of the format, because impliedCommit relies on it: no release may
-	// let a leader run further ahead.
+	// unappliedFramesMax is how many entries a leader may append beyond its applied index. It is
+	// part of the format, because impliedCommit relies on it: no release may allow more.
 	unappliedFramesMax       = 8192
 	unappliedExcerptBytesMax = 8 << 20
 	uncommittedBytesMax      = 64 << 20
 )
 
-// impliedCommit returns an index that must be committed if a frame exists at the given index. A
-// leader accepts a frame only within unappliedFramesMax of its applied index, so anything further
-// back is committed. This bounds what followers and recovery buffer while they know no commit
-// index. An epoch's first entry is always accepted, so it implies nothing.
+// impliedCommit returns an index that must be committed if a log entry exists at the given index. A
+// leader accepts an entry only within unappliedFramesMax of its applied index, so anything further
+// back is committed. Followers and recovery use this to limit how much they buffer before they
+// learn the commit index. The first entry of an epoch is exempt from the leader's limit, so it
+// implies nothing.
 func impliedCommit(kind format.FrameKind, index core.Index) core.Index {
 	if kind == format.FrameMembership || index <= unappliedFramesMax {
 		return 0
@@ -39,7 +40,8 @@ func (s *Store) Commit(l *Log, index core.Index) {
 }
 
 // CommitIndex returns the last index of a replicated log that is known to be committed. It
-// decreases only with the log's end, when a failed write loses entries that other replicas have.
+// decreases only when a failed write shortens the local log, losing entries that other replicas
+// still have.
 func (l *Log) CommitIndex() core.Index { return l.replica.commit }
 
 // CommitOffset returns the offset after the entry at CommitIndex.
@@ -92,9 +94,9 @@ func (s *logLists) apply(l *Log) bool {
 }
 
 // overApplyLimit reports whether a leader must wait until more of its log is applied. One limit is
-// on excerpts, the parts of unapplied frames that are kept for Replay. At half of that limit, it
-// requests an fsync: frames are applied only once they are durable, and a low-durability topic
-// might not be fsynced for a long time.
+// on the size of excerpts, the parts of unapplied entries that are kept for Replay. When they reach
+// half of that limit, overApplyLimit requests an fsync. Entries are applied only once they are
+// durable, and a low-durability topic might otherwise not be fsynced for a long time.
 func (s *logLists) overApplyLimit(l *Log) bool {
 	u := &l.replica.unapplied
 	excerpts := len(u.excerpts) - u.excerptAt
@@ -158,8 +160,8 @@ func (u *unappliedFrames) compact() {
 	u.head, u.excerptAt = 0, 0
 }
 
-// lastBefore returns the last unapplied index below next, or else the applied index, and the offset
-// after that entry.
+// lastBefore returns the index of the last unapplied entry below next, and the offset after that
+// entry. If there is no such entry, it returns the same two values for the last applied entry.
 func (r *logApplier) lastBefore(next core.Index) (core.Index, core.Offset) {
 	u := &r.unapplied
 	for i := len(u.frames) - 1; i >= u.head; i-- {

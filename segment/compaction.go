@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// compactDirtyPercent is the share of a log's sealed bytes that must be uncompacted before a
-	// pass is worth rewriting the rest.
+	// compactDirtyPercent is the percentage of a log's fsynced segment data that must be
+	// uncompacted to start a pass. A pass also rewrites the compacted part, which is not worthwhile
+	// for less.
 	compactDirtyPercent = 50
 	// compactMapBytes bounds the memory for the keys of a pass; a shard runs one at a time.
 	compactMapBytes = 32 << 20
@@ -133,8 +134,9 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	return true
 }
 
-// withoutRecent cuts off the segments that are known to be within the minimum compaction lag, so
-// that they do not cause passes with nothing to do. The pass itself checks every frame.
+// withoutRecent returns the segments before the first one that is known to be newer than the
+// minimum compaction lag. Such recent segments would cause passes with nothing to do. The pass
+// itself still checks the age of every frame.
 func (c *compactor) withoutRecent(l *Log, segments []compact.Segment) []compact.Segment {
 	lag := l.options.CompactLagMinNanos
 	for i, g := range l.segments[:len(segments)] {
@@ -145,8 +147,9 @@ func (c *compactor) withoutRecent(l *Log, segments []compact.Segment) []compact.
 	return segments
 }
 
-// overdue reports whether the segments hold uncompacted records, those at or after offset clean,
-// that are close to the compaction deadline. Records of unknown age count as overdue.
+// overdue reports whether the segments hold uncompacted records that are close to the compaction
+// deadline. The clean argument is the offset of the first uncompacted record. Records of unknown
+// age count as overdue.
 func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool {
 	o := &l.options
 	return o.hasCompactionDeadline() && slices.ContainsFunc(segments, func(g *segment) bool {
@@ -254,8 +257,9 @@ func (j *swapJob) Done() {
 	l := c.target
 	run := l.replacedBy(o)
 	if j.err != nil || l.state == logDropped || run == nil {
-		// If the directory fsync failed, the rename may or may not survive. Recovery resolves that
-		// from the headers, and this process continues with the segments it knows.
+		// If the directory fsync failed, the rename may or may not survive a crash. Recovery uses
+		// the segment headers to decide which files are valid. Until then, this process keeps using
+		// the old segments.
 		if j.err != nil {
 			s.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				j.err)

@@ -23,7 +23,7 @@ func compactedRig(t *testing.T, options LogOptions) (*rig, *rigOwner) {
 	return r, r.serve(16)[0]
 }
 
-// pass advances the clock one minute at a time.
+// pass lets the duration d elapse, one minute at a time.
 func (r *rig) pass(d time.Duration) {
 	for range d / time.Minute {
 		r.tick(int64(time.Minute))
@@ -154,8 +154,9 @@ func TestUnlimitedSegmentTimeNeverRolls(t *testing.T) {
 	}
 }
 
-// A batch header can claim a later timestamp than any of its records has. The lookup then continues
-// with the following segments, even though a compacted segment has a higher number than they do.
+// A batch header can claim a later timestamp than any of its records has, so a lookup by timestamp
+// may find no match in a compacted segment. It must then continue with the following segments, even
+// though their segment numbers are lower.
 func TestLookupContinuesAfterCompactedSegment(t *testing.T) {
 	r, o := compactedRig(t, LogOptions{CompactLagMinNanos: int64(time.Minute)})
 	o.appendTimed("early", []byte("value"), 1, 100)

@@ -37,7 +37,8 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	case err != nil:
 		return nil, err
 	case r.copy != nil || r.unsyncedCheckpoints > 0:
-		// Wait, because the journal may still record the previous copy as finished.
+		// The caller must retry later, because the journal may still record the previous copy as
+		// finished.
 		return nil, ErrStoreBusy
 	case s.full:
 		return nil, core.ErrDiskFull
@@ -71,7 +72,8 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 		c.write()
 		return
 	}
-	// The local log may have frames that the source lost to corruption.
+	// The piece has a gap, where the source lost entries to corruption. The local log may still
+	// have them.
 	p.State = nil
 	r := c.log.replica
 	early := r.applied < min(r.commit, at.Index+p.Gap(at)-1)

@@ -12,7 +12,8 @@ import (
 // pieceTriesMax is how many times a disk read must fail before a copy skips that data.
 const pieceTriesMax = 3
 
-// pieceRead reads one piece of a copy. It tries each segment until one has a frame, then memory.
+// pieceRead reads one piece of a log for a replica that is copying it. It tries each segment until
+// one has an entry to return. If none does, it reads from memory.
 type pieceRead struct {
 	store    *Store
 	log      *Log

@@ -12,7 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// copyFrom replaces the log by a copy; between is called after every turn.
+// copyFrom replaces the log with a copy of the source's log. While a write is in progress, it calls
+// the between function once per event loop iteration.
 func (r *rigReplica) copyFrom(source *rigReplica, between func()) error {
 	r.t.Helper()
 	r.settle()
@@ -72,7 +73,7 @@ func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
 }
 
 // Installing a copy is atomic: after a power failure at any point, the replica has either the old
-// log or the copy, and keeps its promise.
+// log or the copy. It also remembers the epoch that it promised to follow.
 func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 	leader, r := behindTheStart(t)
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}

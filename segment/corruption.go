@@ -20,8 +20,9 @@ const (
 	msgCorruptState   = "a state file is damaged; an older one and the log stand in for it"
 )
 
-// harmlessCorruptionsMax limits how many corruptions without record loss a log remembers in order
-// to report each only once. Beyond that, the oldest are reported again.
+// harmlessCorruptionsMax limits how many harmless corruptions (those that lost no records) a log
+// remembers. It remembers them so that it reports each only once. Beyond the limit, the oldest are
+// forgotten and may be reported again.
 const harmlessCorruptionsMax = 64
 
 // CorruptRanges returns the ranges below the durable point that recovery, a read or the scrubber
@@ -140,9 +141,9 @@ func (l *Log) logAttrs() []any {
 		l.id.Partition}
 }
 
-// recordMissing records a range of offsets that no frame contains. Frames are contiguous even after
-// compaction, so such a gap is corruption that an earlier recovery skipped. Later recoveries don't
-// rediscover the gap if they start scanning after it.
+// recordMissing records a range of offsets that no frame contains as corrupt. Frames are contiguous
+// even after compaction, so such a gap is corruption that an earlier recovery skipped. The last
+// recovery did not see the gap if its scan started at a later position.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
 	next = max(next, start+1)
 	s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)

@@ -50,7 +50,8 @@ func newDataFolder(t testing.TB) *dataFolder {
 	second.Bytes = append(second.Bytes, make([]byte, 2*core.DiskAlignment)...)
 	d.logs = []*formattest.SegmentWriter{first, second}
 
-	// The journal: the second segment's frames again, one more, and a checkpoint.
+	// The journal holds entries that are also in the second segment, one newer entry, and a
+	// checkpoint.
 	one := formattest.NewJournalWriter(formattest.JournalHeader(1), 8)
 	one.Header.Layout, one.Header.Shard, one.Header.FileNumber = 1, 0, 1
 	one.Header.Put(one.Bytes)

@@ -95,7 +95,8 @@ func TestDumpWithoutHeader(t *testing.T) {
 	}
 }
 
-// Bad bytes that no write mark covers as durable are reported as a torn tail, not as corruption.
+// Bad bytes are reported as a torn tail, not as corruption, unless the header of a later write (its
+// write mark) shows that they had been fsynced.
 func TestDumpTornTail(t *testing.T) {
 	d := newDataFolder(t)
 	name := d.stem(1) + format.LogExtension

@@ -106,8 +106,9 @@ func TestFailedWriteKeepsJournaledFrames(t *testing.T) {
 	o.check(0)
 }
 
-// A state file is written only once the segment is durable up to the state's point. Until then the
-// frames exist only in the journal, and recovery from that state would miss them.
+// A state file is a snapshot of a partition's state at some log position. It is written only once
+// the segment is durable up to that position. Until then the entries exist only in the journal, and
+// a recovery that started from the snapshot would miss them.
 func TestStateWaitsForItsFrames(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 4 << 10 })
 	o := r.serve(16)[0]
@@ -163,8 +164,8 @@ func TestStateWaitsForItsFrames(t *testing.T) {
 	}
 }
 
-// Retention keeps a segment of unknown age. Startup does not read the frames before the newest
-// state, and only a verified frame can establish an age.
+// Retention keeps a segment of unknown age. A segment's age can come only from an entry whose
+// checksum was verified, and startup does not read the entries before the newest state file.
 func TestUnknownAgeKeepsASegment(t *testing.T) {
 	r, _ := stateRig(t)
 	r.kill(1)

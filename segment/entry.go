@@ -23,14 +23,15 @@ type Entry struct {
 	Level      core.Durability
 	AppendTime int64 // wall clock, nanoseconds since the Unix epoch
 
-	// Reserve allows the entry on a full disk, because it helps to free space.
+	// Reserve lets the entry be appended even when the disk is full. It is for entries that help to
+	// free space.
 	Reserve bool
 }
 
 func (e *Entry) batch() []byte { return e.Slab.Bytes[e.Start : e.Start+e.Bytes] }
 
-// crc returns the checksum of the whole batch, by combining that of the 61 patched header bytes
-// with RecordsCRC.
+// crc returns the checksum of the whole batch. The broker has modified the 61-byte header, so crc
+// computes the header's checksum and combines it with RecordsCRC.
 func (e *Entry) crc(batch []byte) uint32 {
 	if len(batch) < core.CombineBytesMin {
 		return proto.CRC(batch)

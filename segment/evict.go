@@ -71,9 +71,10 @@ func (s *tails) evict(n int64) {
 	}
 }
 
-// evictOpen closes and flushes open tails so that they can be evicted next. It goes round-robin
-// over the logs, a few at a time, because each flush may have to create a segment. Busy partitions
-// are skipped, since they would open a new tail immediately.
+// evictOpen closes and flushes open tails (buffers that are still collecting small batches), so
+// that a later eviction can free them. It goes round-robin over the logs, a few at a time, because
+// each flush may have to create a segment. Busy partitions are skipped, since they would open a new
+// tail immediately.
 func (s *tails) evictOpen(n int64) {
 	k := &s.cache
 	evicted := 0

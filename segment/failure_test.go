@@ -13,8 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A direct frame whose fsync failed is rolled back, not acked. The segment is closed, and later
-// frames have a higher term and generation. Journaled frames survive.
+// An entry that bypassed the journal is rolled back, not acked, if its segment's fsync fails. The
+// segment is closed, and later entries have a higher term and generation. Entries in the journal
+// survive.
 func TestFailedSegmentSyncRollsBack(t *testing.T) {
 	testFailedSegment(t, core.DiskSync)
 }
@@ -205,8 +206,8 @@ func TestReadErrorIsItsRange(t *testing.T) {
 	o.check(0)
 }
 
-// A failed segment write also discards the pending state that depends on it. A new state is taken
-// later, and a clean shutdown does not wait for the lost one.
+// A failed segment write also discards the pending state snapshot that depends on it. A new
+// snapshot is taken later, and a clean shutdown does not wait for the discarded one.
 func TestFailureTakesTheStateWithIt(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 1 << 10 })
 	o := r.serve(1)[0]

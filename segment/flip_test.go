@@ -152,7 +152,7 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 				t.Errorf("%s at %d: wrong bytes at offset %d", name, at, b.base)
 			}
 		}
-		// One flipped byte corrupts at most one write, or one journal group.
+		// One flipped byte corrupts at most one write to a segment or to the journal.
 		if damaged > 2 {
 			t.Errorf("%s at %d: %d batches of partition %d are damaged", name, at, damaged, id)
 		}

@@ -155,8 +155,8 @@ func TestOverlappingSegmentsAreRefusedByName(t *testing.T) {
 	}
 }
 
-// A foreign journal file fails startup with an error that names it, because there is no way to know
-// whose votes and records it contains.
+// Startup fails on a journal file that belongs elsewhere, because there is no way to know whose
+// votes and records it contains. The error names the file.
 func TestForeignJournalIsRefusedByName(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
@@ -306,7 +306,7 @@ func TestUnknownFrameStopsItsPartition(t *testing.T) {
 		if other.log.EndOffset() != 2 {
 			t.Errorf("%s: the other partition ends at %d", c.name, other.log.EndOffset())
 		}
-		// The frame is set aside for a build that understands it.
+		// The unknown frame is saved outside the journal, for a release that can read it.
 		if err := f.hold(); err != nil {
 			t.Fatal(err)
 		}

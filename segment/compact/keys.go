@@ -40,8 +40,8 @@ func newKeyTable(bytesMax int64) *keyTable {
 	return &keyTable{max: slots}
 }
 
-// add records a key's offset, or returns false if the table is full. If grow is set, the table
-// exceeds its budget instead.
+// add stores a key's offset. If the table is full, it returns false, unless grow is set, in which
+// case the table grows beyond its budget.
 func (t *keyTable) add(h keyHash, offset core.Offset, grow bool) bool {
 	if 4*(t.used+1) > 3*len(t.hashes) {
 		slots := max(2*len(t.hashes), keySlotsMin)

@@ -25,7 +25,7 @@ func (o *Output) Segment() Segment {
 	return Segment{Header: o.Header, End: o.End}
 }
 
-// Path is the segment's file once it is swapped in.
+// Path returns the path that the output's file has after Swap.
 func (o *Output) Path() string {
 	return path.Join(o.Dir, format.SegmentName(o.Header.BaseOffset,
 		o.Header.Segment)+format.LogExtension)
@@ -126,8 +126,8 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}
-		// An output must end at the same index as the segments that it replaces, so keep their last
-		// frame as an empty one.
+		// An output must end at the same index as the segments that it replaces. This is their last
+		// frame, so keep it as an empty frame instead of dropping it.
 		last := *h
 		last.Kind = format.FrameData
 		return w.mergeEmpty(&last)
@@ -213,7 +213,7 @@ func (w *outputWriter) flush() error {
 }
 
 // finish makes the output durable. It writes the header last, because the header records when the
-// compaction happened, and that time must not be earlier than the work itself.
+// compaction happened, and that time must not be earlier than the writing of the data.
 func (w *outputWriter) finish(clean format.CleanPoints) error {
 	if err := w.flushEmpty(); err != nil {
 		return err

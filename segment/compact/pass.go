@@ -58,7 +58,7 @@ type Pass struct {
 	Salt uint64
 	// LogStart is the offset below which records are already deleted.
 	LogStart core.Offset
-	// SegmentBytes bounds the segments that are merged into one.
+	// SegmentBytes limits the total size of the segments that are merged into one output.
 	SegmentBytes int64
 	// MapBytes bounds the memory for keys.
 	MapBytes int64
@@ -140,7 +140,8 @@ func CleanPoints(segments []Segment) format.CleanPoints {
 	return best
 }
 
-// onlyState reports whether a segment has never held a record and has not been compacted.
+// onlyState reports whether a segment holds only state changes, such as offset commits: it has
+// never held a record and has not been compacted.
 func (s *Segment) onlyState() bool {
 	return s.Header.ReplacesNext == 0 && s.End.NextOffset == s.Header.BaseOffset &&
 		s.End.Index >= s.Header.BaseIndex
@@ -297,8 +298,8 @@ func (c *Pass) inspect(s *Segment) error {
 	return nil
 }
 
-// limitProducers forgets the producers that were last seen longest ago, when
-// there are twice as many as a partition remembers.
+// limitProducers bounds the number of producers that the pass tracks. When there are twice as many
+// as a partition remembers, it forgets the least recently seen ones.
 func (c *Pass) limitProducers() {
 	if len(c.producers) < 2*core.ProducersPerPartitionMax {
 		return
@@ -328,8 +329,8 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 			if c.TooRecent != nil && c.TooRecent(h.AppendTime) {
 				return errStopWalk
 			}
-			// A frame that does not fit is left for the next pass. The first frame must fit, or no
-			// pass would ever make progress.
+			// If a frame's keys do not fit in the table, the frame is left for the next pass. The
+			// first frame is added even if it exceeds the budget, or no pass would make progress.
 			first := c.CleanNext <= start
 			if h.Kind == format.FrameData && !c.addKeys(payload, first) {
 				return errStopWalk

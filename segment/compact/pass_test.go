@@ -48,7 +48,7 @@ func newKeyedLog(t testing.TB) *keyedLog {
 		sequences: map[int64]int32{}, producers: map[int64]int32{}}
 }
 
-// segment seals one more segment made by run.
+// segment adds a finished segment to the log. The run function writes its contents.
 func (l *keyedLog) segment(run func(w *formattest.SegmentWriter)) {
 	h := formattest.SegmentHeader(l.next, l.offset, l.index)
 	l.next++
@@ -105,7 +105,8 @@ func (l *keyedLog) pass(mapBytes, segmentBytes int64, retention int64) *Pass {
 	return c
 }
 
-// swap installs a pass's outputs as the engine does, and stops before the n-th mutating operation.
+// swap installs a pass's outputs as the engine does. It simulates a power failure after n file
+// system changes.
 func (l *keyedLog) swap(c *Pass, n int) {
 	l.files.Steps, l.files.FailAt = 0, n+1
 	defer func() { l.files.FailAt = 0 }()
@@ -128,7 +129,7 @@ func (l *keyedLog) swap(c *Pass, n int) {
 	}
 }
 
-// reopen applies the recovery rule to the files in the directory.
+// reopen chooses the valid segments among the directory's files, as recovery would.
 func (l *keyedLog) reopen() {
 	l.t.Helper()
 	entries, err := l.files.List(formattest.PartitionDir)
@@ -420,7 +421,7 @@ func TestCompactionSmallMap(t *testing.T) {
 	if dirty, all := DirtyBytes(l.segments, false); dirty != 0 || all > 1<<20 {
 		t.Fatal(dirty, all)
 	}
-	// Nothing is left to do.
+	// Another pass finds nothing to compact.
 	if c := l.pass(1<<20, 1<<30, 1000); c.Err != nil || len(c.Outputs) != 0 {
 		t.Fatal(c.Err, len(c.Outputs))
 	}

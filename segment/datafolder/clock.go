@@ -11,9 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// meta/clock lets the steady time of core.SteadyClock continue across restarts. One shard writes
-// the file, and builds that don't know it ignore it. If it is missing, the first wall clock reading
-// is trusted.
+// The file meta/clock saves the state of core.SteadyClock, so that its time continues across
+// restarts. One shard writes the file, and builds that don't know the file ignore it. If it is
+// missing, the first wall clock reading is trusted.
 //
 // Its body is:
 //
@@ -113,6 +113,6 @@ func (d *Dir) SaveClock(past *core.ClockState) error {
 	return err
 }
 
-// ClockAhead returns how far the wall clock was ahead of steady time in the last era on disk. It is
-// safe for concurrent use.
+// ClockAhead returns how far the wall clock was ahead of the steady clock (core.SteadyClock),
+// according to the latest state saved on disk. It is safe for concurrent use.
 func (d *Dir) ClockAhead() int64 { return d.clock.ahead.Load() }

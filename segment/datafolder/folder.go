@@ -169,8 +169,9 @@ func (o *Options) applyDefaults() error {
 	return nil
 }
 
-// checkUnused prevents a directory that lost its meta/ from being mistaken for a new one. The
-// layout is written last, and topics/ is created after it.
+// checkUnused prevents a data directory that lost files in meta/ from being mistaken for a new one.
+// Initialization writes the layout file last, and topics/ is created after that. If either exists,
+// the directory is not new.
 func (d *Dir) checkUnused(identity, layout bool) error {
 	if layout {
 		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",

@@ -10,10 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The journal overwrites blocks that it already owns, so it keeps working on a full disk:
-// checkpoints, log starts and state frames always fit. A copy-on-write file system needs free space
-// to overwrite a block, either always or when a copy shares the block. A write that finds no space
-// terminates the process.
+// The journal overwrites disk blocks that its files already have, so it keeps working on a full
+// disk: there is always room for checkpoints, log start changes and state changes. On a
+// copy-on-write file system, however, an overwrite needs free space. Some need it always, others
+// only when a copy of the file shares the block. A journal write that finds no space terminates the
+// process.
 
 // blockOwner is a file system that can give a file blocks of its own.
 type blockOwner interface {

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Each file in meta/ has a copy, which is written before the file itself. Every startup reconciles
-// the two before using them. If a copy differs from its file, a change was therefore interrupted:
-// the copy is the newer one, and everything it refers to is already durable.
+// Each file in meta/ has a copy, which is written before the file itself. Every startup makes the
+// two identical before using them, so they can differ only if the last change was interrupted. In
+// that case the copy is the newer one, and everything it refers to is already durable.
 
 // saveMeta replaces a file of meta/ and its copy.
 func (d *Dir) saveMeta(name string, layout uint32, body []byte) error {

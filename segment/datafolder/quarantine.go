@@ -20,9 +20,10 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 	return path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d.frames", id, sequence))
 }
 
-// QuarantineDirs moves the directories of unknown partitions from topics/ into quarantine. known
-// gets the topic and number from the path, and the ID from a segment header (0 if there is none).
-// It is called once per data directory, after metadata replay.
+// QuarantineDirs moves the directories of unknown partitions from topics/ into quarantine. The
+// known function decides which partitions exist. It gets the topic and number from the path, and
+// the ID from a segment header (0 if there is none). QuarantineDirs is called once per data
+// directory, after metadata replay.
 func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
 	folders, err := d.partitionDirs()

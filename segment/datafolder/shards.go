@@ -10,14 +10,15 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// changeShards moves the journals to a layout with a different number of shards. It copies the old
-// journals, group by group, to the journals of the partitions' new shards. Frames keep their
-// generation, so the copies are identical. The new layout is complete and synced before the layout
-// file is replaced, and only then is the old layout removed. A crash at any point leaves one layout
-// intact, and the remaining steps are repeated.
+// changeShards moves the journals to a layout with a different number of shards. It copies each
+// journal write (group) from the old journals to the journals of the partitions' new shards. Frames
+// are copied unchanged, including their generation. The new layout is complete and synced before
+// the layout file is replaced, and only then is the old layout removed. A crash at any point leaves
+// one layout intact, and the remaining steps are repeated.
 //
-// Frames are not written to segments here. They identify partitions, not topics, and the mapping to
-// topics is in the metadata log, which is itself in one of these journals.
+// The frames can't be written to segments instead, because a segment's path needs the topic, and a
+// frame identifies only its partition. The mapping from partitions to topics is in the metadata
+// log, which is itself in one of these journals.
 func (d *Dir) changeShards(o *Options) error {
 	var sources []*replay.Journal
 	needed := make([]int64, o.Shards)
@@ -241,8 +242,8 @@ func (c *journalCopy) close() error {
 	return err
 }
 
-// finish ends the copy with a separate group that records all earlier groups as synced. That group
-// has the clean mark if all the old journals had one.
+// finish ends the copy with one more journal write, which records that all earlier writes are
+// synced. That write is marked as a clean shutdown if all the old journals were.
 func (c *journalCopy) finish() error {
 	if len(c.body) > 0 {
 		if err := c.write(0); err != nil {

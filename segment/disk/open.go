@@ -69,8 +69,8 @@ func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
 func (f *Dir) FS() core.FS { return f.posix.FS() }
 
 // Driver creates a driver for the calling thread. That thread must be locked to its goroutine
-// (runtime.LockOSThread) and must make all later calls to the driver. Before it sleeps, the thread
-// must announce that on the given waker.
+// (runtime.LockOSThread) and must make all later calls to the driver. It must call
+// waker.PrepareToPark before it sleeps in Park.
 func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, error) {
 	bounds = bounds.withDefaults()
 	choice := f.choice

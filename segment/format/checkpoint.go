@@ -23,9 +23,9 @@ type SealedPoint struct {
 	NextOffset core.Offset        // after that frame
 }
 
-// CheckpointJournal is the partition ID of the journal's own entry. Its Commit is the first group
-// that is still needed. Earlier groups were freed by recycling, and their remains must not be
-// replayed.
+// CheckpointJournal is the partition ID of the checkpoint entry that describes the journal itself.
+// That entry's Commit field identifies the first journal write (group) that is still needed.
+// Earlier groups were freed by recycling, and must not be replayed even if they are still on disk.
 const CheckpointJournal core.PartitionID = 0
 
 // JournalCheckpoint returns the checkpoint entry that describes the journal itself. Its Durable

@@ -2,10 +2,12 @@ package format
 
 import "github.com/pulsemq/pulsemq/core"
 
-// CleanPoint records that at Time (steady time, in nanoseconds) a durable compaction had left at
-// most one record per key below Next. A reader that started later never saw the removed records. A
-// tombstone below Next may therefore be dropped once the tombstone retention has passed since Time:
-// no reader that kept reading can have missed it.
+// CleanPoint records the result of a durable compaction: at Time, the log had at most one record
+// per key below offset Next. Time is in nanoseconds on core.SteadyClock.
+//
+// A reader that started after Time never saw the removed records. A reader that started earlier and
+// kept reading has seen every tombstone below Next by the time the tombstone retention has passed
+// since Time. Those tombstones may then be dropped.
 //
 // Retention counts from the compaction, not from the tombstone's own timestamp, because a reader
 // can see the old value until it is compacted away.
@@ -47,8 +49,8 @@ func (c *CleanPoints) Droppable(now, retention int64) core.Offset {
 
 // Add returns the history with one more compaction. Within the tombstone retention period, points
 // are kept at least a sixth of that period apart. If the new point is too close to the
-// second-to-last one, it replaces the last one. A tombstone may therefore be kept up to a sixth
-// longer, but is never dropped early.
+// second-to-last point, the new point replaces the last one. A tombstone may therefore be kept up
+// to a sixth of the period longer, but is never dropped early.
 func (c CleanPoints) Add(next core.Offset, now, retention int64) CleanPoints {
 	n := c.used()
 	if n > 0 {

@@ -13,8 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// Each fuzz test covers one decoder. Anything that decodes must encode to the same bytes, or
-// recovery would lose a partly understood field when it copies or rewrites the structure.
+// Each fuzz test covers one decoder. Anything that decodes must encode to the same bytes. Otherwise
+// the decoder has dropped part of a field, and recovery would lose that part when it copies or
+// rewrites the structure.
 
 // FuzzFileHeader decodes an arbitrary 4 KiB block with a valid checksum.
 func FuzzFileHeader(f *testing.F) {

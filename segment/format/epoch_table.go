@@ -17,8 +17,8 @@ type EpochStart struct {
 }
 
 // EpochTableMax limits the table's size. Each unclean startup adds an epoch, so this covers years
-// of crashes. When the table is full, the two oldest epochs are merged, which makes a reader of the
-// very oldest records reset instead of continuing.
+// of crashes. When the table is full, the two oldest epochs are merged. A reader of the very oldest
+// records then has to reset its position instead of continuing.
 const EpochTableMax = 4096
 
 const EpochStartBytes = 20

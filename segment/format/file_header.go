@@ -160,10 +160,10 @@ func (k FileKind) String() string {
 }
 
 // SegmentsOverlap reports whether two segments conflict in a way that the broker never produces.
-// The segments must be neighbors in order of base index, with a before b. Normally segment numbers
-// increase in that order, and only a segment written by compaction has a higher number than its
-// successor. Any other file with a higher number would cut off the previous segment's frames and
-// substitute its own.
+// The segments must be neighbors in order of base index, with segment a before segment b. Normally
+// segment numbers increase in that order. Only a segment written by compaction may have a higher
+// number than its successor. Any other file with such a number would cut off the entries of the
+// segment before it and replace them with its own.
 func SegmentsOverlap(a, b *FileHeader) bool {
 	return a.Segment == b.Segment || a.BaseOffset > b.BaseOffset ||
 		a.Segment > b.Segment && a.ReplacesNext == 0

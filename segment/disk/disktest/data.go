@@ -152,7 +152,8 @@ func testChainStopsAtWrite(f *fixture) {
 	}
 }
 
-// Reading past the end is not a failure, even in a chain, where io_uring would break the link.
+// Reading past the end of a file is not a failure. Operations chained after the read still run,
+// although io_uring by itself would cancel them.
 func testShortReadInChain(f *fixture) {
 	file := f.create("a")
 	short, after := read(file, 0, page), write(file, 0, filled(page, 5))

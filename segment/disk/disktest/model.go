@@ -14,7 +14,8 @@ import (
 // modelFile is a file of the model: its content, and the ids it is open under.
 type modelFile struct{ data []byte }
 
-// testModel runs random operations, in random chains, against a map.
+// testModel runs random chains of random operations, and compares the results with an in-memory
+// model of the files.
 func testModel(f *fixture) {
 	round := 0
 	rapid.Check(f.T, func(t *rapid.T) {

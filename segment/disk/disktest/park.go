@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A kick from another thread ends a park that has no timeout.
+// A Park call without a timeout returns when another thread calls Waker.Kick.
 func testWaker(f *fixture) {
 	for range 20 {
 		kicked := make(chan struct{})
@@ -46,7 +46,7 @@ func testParkTimeout(f *fixture) {
 	f.Waker.Unpark()
 }
 
-// A park with no timeout and no kick ends when an operation completes.
+// A Park call without a timeout returns when an operation completes, even without Waker.Kick.
 func testParkCompletion(f *fixture) {
 	file := f.create("a")
 	for i := range 20 {

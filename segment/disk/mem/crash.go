@@ -27,8 +27,8 @@ type CrashOptions struct {
 	Data Fate
 	// Entries is the fate of creates, renames and unlinks without a SyncDir.
 	Entries Fate
-	// InFlight is the fate of operations that were submitted but not reaped. A kept operation takes
-	// effect without reporting its completion.
+	// InFlight is the fate of operations that were submitted but not yet returned by Reap. If such
+	// an operation is kept, it takes effect, but its completion is never reported.
 	InFlight Fate
 	// SectorBytes is the disk's atomic write size, 512 or 4096. Zero means 512.
 	SectorBytes int
@@ -72,8 +72,8 @@ func (s *FS) Kill(seed uint64) *FS {
 }
 
 // chooser randomly decides what survives a crash. The probability of survival is itself chosen at
-// random, once per crash. With a fixed 50% for every sector, no crash would ever lose or keep
-// almost everything.
+// random, once per crash. With a fixed 50% for every sector, the extreme outcomes, where almost
+// everything is lost or almost everything is kept, would never occur.
 type chooser struct {
 	random *rand.Rand
 	odds   float64
@@ -231,7 +231,8 @@ func (c *clonedFS) loseEntries(chooser *chooser, fate Fate) {
 	c.eachNode(func(n *node) { n.linked = true })
 }
 
-// recount recomputes used from the files that have a name. The others are no longer open.
+// recount recomputes the used space from the files that have a name. Unlinked files don't count,
+// because nothing holds them open after a crash.
 func (c *clonedFS) recount() {
 	c.used = 0
 	c.eachNode(func(n *node) {

@@ -294,7 +294,8 @@ func TestCrashWithOperationsInFlight(t *testing.T) {
 	if len(seen) != 3 || !seen["1 1"] || !seen["2 1"] || !seen["2 3"] {
 		t.Errorf("outcomes %v, want none, the first, or both writes", seen)
 	}
-	// The Data option drops the chain's unsynced writes; a chain that reached its fsync is safe.
+	// With Data set to FateDrop, the chain's writes are all lost, unless the chain got as far as
+	// its fsync. Then they all survive.
 	seen = map[string]bool{}
 	for seed := range uint64(200) {
 		got := content(t, s.Crash(seed, CrashOptions{Data: FateDrop}), "a")

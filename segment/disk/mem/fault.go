@@ -66,7 +66,7 @@ func (s *FS) ClearFaults() {
 	s.faults = nil
 }
 
-// Injected is how many operations the present rules have hit, by kind of action.
+// Injected returns how many operations the current fault rules have hit, indexed by FaultAction.
 func (s *FS) Injected() (counts [FaultSkipSync + 1]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -100,7 +100,7 @@ func (f *fileData) readAt(p []byte, offset int64) int {
 	return len(p)
 }
 
-// pagesNew is how many pages a write or an allocation of the range would take.
+// pagesNew returns how many additional pages a write or an allocation of the range would use.
 func (f *fileData) pagesNew(offset, length int64) int64 {
 	var count int64
 	for number := offset / pageBytes; number*pageBytes < offset+length; number++ {

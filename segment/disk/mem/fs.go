@@ -12,11 +12,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// FS is the file system and its blocking view.
+// FS is the in-memory file system. Its methods are the blocking API; Driver is the asynchronous
+// one.
 //
-// Its methods take a lock, because a broker under test may run worker jobs concurrently with the
-// shard. A simulation uses it from one goroutine, so it stays deterministic and the lock is never
-// contended.
+// The methods take a lock, because a broker under test may run worker jobs concurrently with the
+// shard. A simulation uses the FS from one goroutine, so it stays deterministic and the lock is
+// never contended.
 type FS struct {
 	mu        sync.Mutex
 	root      *node
@@ -190,7 +191,7 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 
 func namesOf(entries map[string]*node) []string { return slices.Sorted(maps.Keys(entries)) }
 
-// translateError converts an error to an error of the disk port.
+// translateError wraps an out-of-space error in core.ErrDiskFull, and returns others unchanged.
 func translateError(err error) error {
 	if isFull(err) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)

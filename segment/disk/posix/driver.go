@@ -38,9 +38,9 @@ type Driver struct {
 	done    chan completion
 	workers sync.WaitGroup
 
-	// ready counts the operations in done. It is a separate atomic because Park checks it after
-	// announcing its sleep: len(done) could be read before the announcement is visible, and a
-	// wakeup would be lost.
+	// ready counts the operations in the done channel. Park checks it after the thread has called
+	// PrepareToPark. It is a separate atomic because len(done) could be read before workers can see
+	// that call, and a wakeup would be lost.
 	ready atomic.Int32
 }
 
@@ -52,8 +52,8 @@ type completion struct {
 
 var _ core.DiskDriver = (*Driver)(nil)
 
-// NewDriver starts the workers. Before it sleeps, the loop that calls Park must announce that on
-// the given waker.
+// NewDriver starts the workers. The loop that uses the driver must call waker.PrepareToPark before
+// it sleeps in Park.
 func NewDriver(folder *Dir, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")

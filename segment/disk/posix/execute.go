@@ -92,7 +92,8 @@ func read(pread ioFunc, fd int, buf []byte, offset int64) (int, error) {
 		}
 		done, tries = done+n, 0
 		if n%core.DiskAlignment != 0 {
-			// An unaligned remainder is the end of the file, and O_DIRECT can't read on from there.
+			// A read of an unaligned length has reached the end of the file. With O_DIRECT, another
+			// read from this position would fail.
 			return done, nil
 		}
 	}

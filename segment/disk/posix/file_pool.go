@@ -5,8 +5,9 @@ import "sync"
 const (
 	// filePoolMax bounds how many closed Files are kept.
 	filePoolMax = 64
-	// filePoolReuseDelay is how many Files must be closed after a File before it is reused. Code
-	// that uses a File just after closing it then gets an error instead of accessing another file.
+	// filePoolReuseDelay keeps a closed File from being reused until this many others have been
+	// closed. Code that uses a File just after closing it then gets an error instead of accessing
+	// another file.
 	filePoolReuseDelay = 32
 )
 

@@ -81,7 +81,8 @@ func (r *reclaimer) enqueue(file *File) bool {
 
 // reclaimTimeFor returns the time allowed for freeing a backlog of removed files. That is
 // reclaimTime, or less if the backlog exceeds the free space. Retention removes data as fast as it
-// is written, so the backlog always holds that period's writes, which could fill a small disk.
+// is written, so the backlog is as large as everything written during the allowed time. With the
+// full reclaimTime, that could fill a small disk.
 func reclaimTimeFor(bytes, free int64) time.Duration {
 	if free >= bytes {
 		return reclaimTime
@@ -101,7 +102,8 @@ func (r *reclaimer) run() {
 			began := time.Now()
 			size -= step
 			if err = file.truncate(size); err == nil {
-				// Otherwise the file system would batch the steps and free them all at once.
+				// Without an fsync after each truncation, the file system would batch the
+				// truncations and free all of the space at once.
 				err = file.Sync()
 			}
 			r.recordFreed(step)

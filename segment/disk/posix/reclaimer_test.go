@@ -56,8 +56,8 @@ func until(t *testing.T, file *os.File, want int64) {
 	t.Fatalf("it has %d bytes; %d should be left", size, want)
 }
 
-// However a large file is unlinked, its space is reclaimed in steps. The last step is left to the
-// final close.
+// A large file's space is reclaimed in steps, no matter which call removed the file. The last part
+// is freed when the file is closed.
 func TestLargeFilesGoInSteps(t *testing.T) {
 	for name, remove := range map[string]func(*Dir, string) error{
 		"operation": func(f *Dir, path string) error {

@@ -62,8 +62,7 @@ type Driver struct {
 var _ core.DiskDriver = (*Driver)(nil)
 
 // New creates a driver for the calling thread. That thread must be locked to its goroutine and must
-// make all later calls to the driver. Before it sleeps, the thread must announce that on the given
-// waker.
+// make all later calls to the driver. It must call waker.PrepareToPark before it sleeps in Park.
 func New(folder *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")

@@ -112,8 +112,8 @@ func (k *kernel) mapQueues(params *iouring.IOURingParams) error {
 	k.cqHead, k.cqTail = word(cq.Head), word(cq.Tail)
 	k.sqes = unsafe.Slice((*submission)(unsafe.Pointer(&k.entries[0])), params.SQEntries)
 	k.cqes = unsafe.Slice((*completion)(unsafe.Pointer(&k.rings[cq.Cqes])), params.CQEntries)
-	// Entries are always used in their order, so the array that could reorder them
-	// is filled once.
+	// The submission queue has an index array that allows entries to be reordered. They are always
+	// submitted in order here, so the array is filled only once.
 	for i, array := uint32(0), unsafe.Slice(word(sq.Array),
 		params.SQEntries); i < params.SQEntries; i++ {
 		array[i] = i

@@ -63,7 +63,8 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 				}
 			}
 		}
-		// answer has the kernel model execute the first operation of a run.
+		// The answer action makes the kernel model execute the first of a sequence of linked
+		// operations.
 		answer := func(t *rapid.T) {
 			if len(running) == 0 {
 				t.Skip()

@@ -30,7 +30,7 @@ func aligned(value byte, length int) []byte {
 	return buf
 }
 
-// bench is a driver with one open file.
+// bench is a test fixture: a driver with one open file.
 type bench struct {
 	testing.TB
 	*Driver

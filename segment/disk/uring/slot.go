@@ -35,10 +35,10 @@ type slot struct {
 	tries     int32 // times that it was started
 }
 
-// chain is a submitted chain.
+// chain is a sequence of operations that were submitted together and execute in order.
 //
-// Invariants: first is its oldest operation that has not ended; the running
-// operations are of one run, from first on.
+// Invariants: the first field is the chain's oldest unfinished operation. The operations in
+// progress start at that one, and all belong to one run (see the package comment).
 type chain struct {
 	first   int32
 	running int32 // completions outstanding

@@ -50,7 +50,8 @@ func (d *Driver) coalesce(at int32) []iovec {
 	return vector
 }
 
-// vectorAddress is where the kernel reads a vector, which is a part of Driver.vectors.
+// vectorAddress returns the address from which the kernel reads v. The slice must be part of
+// Driver.vectors.
 func vectorAddress(v []iovec) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(v)))) }
 
 // distributeWritten distributes the bytes written among a combined write's operations, in order.

@@ -19,9 +19,9 @@ type workerPool struct {
 	done    chan workerResult
 	workers sync.WaitGroup
 
-	// doneCount counts the operations in done. It is a separate atomic because the shard checks it
-	// between announcing its sleep and sleeping: len(done) could be read before the announcement is
-	// visible, and a wakeup would be lost.
+	// doneCount counts the operations in the done channel. The shard checks it after calling
+	// PrepareToPark and before sleeping. It is a separate atomic because len(done) could be read
+	// before workers can see that call, and a wakeup would be lost.
 	doneCount atomic.Int32
 }
 
