@@ -31,8 +31,9 @@ func gapRig(t *testing.T) (*rig, *rigOwner) {
 	return r, o
 }
 
-// Above the durable point, recovery truncates a log at its first gap, dropping any valid frames
-// after it. This is counted, but is not corruption.
+// If the first gap in a log comes after the last index known to be durable, recovery truncates the
+// log there and drops any valid frames that follow. The truncation is counted in the stats, but is
+// not reported as corruption.
 func TestFramesBeyondAGapAreCut(t *testing.T) {
 	r, o := gapRig(t)
 	if o.log.EndOffset() != 1 {

@@ -77,8 +77,8 @@ func (s *Store) listHeld() error {
 	return nil
 }
 
-// loadHeld prepends the data that earlier startups set aside for a partition to its journal data.
-// It may be retried after a failure.
+// loadHeld reads a partition's files in held/, where earlier startups saved its journal data. It
+// puts their contents before the data in the current journal. It may be retried after a failure.
 func (s *Store) loadHeld(identity *LogIdentity, p *replay.Partition) error {
 	for _, f := range slices.Backward(s.replay.held[identity.Partition]) {
 		// Newest first, because each file is prepended.
@@ -307,8 +307,9 @@ func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) 
 	return w.finish()
 }
 
-// flushHeld flushes the log's set-aside frames to its segment, because no journal protects them. On
-// a full disk the files stay, and the next startup reads them again.
+// flushHeld writes the frames that were restored from held/ to the log's segment, because they are
+// no longer in the journal. If the disk is full, the files stay in held/ and the next startup reads
+// them again.
 func (r *recovery) flushHeld() error {
 	if len(r.store.replay.held[r.log.id.Partition]) == 0 {
 		return nil

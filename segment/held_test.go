@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// heldRig returns a store that is no longer running, in which partition 17 has a trim, a second
-// term, and acked records that exist only in the journal.
+// heldRig returns a store that is no longer running. Its partition 17 has been trimmed, is in its
+// second term, and has acked records that exist only in the journal.
 func heldRig(t *testing.T) (r *rig, want []rigBatch) {
 	r = newRig(t, nil)
 	for _, o := range r.serve(16, 17) {

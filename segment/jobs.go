@@ -15,8 +15,9 @@ type jobQueue struct {
 }
 
 // submit passes a job to the workers, or queues it for a later Tick. Jobs are never dropped,
-// because something waits for each. The callers bound the queue: one state file and one deletion
-// per log, one save and one removal per segment, and one lookup per request.
+// because something waits for each. The queue is still bounded, because callers limit their jobs.
+// Each log has at most one state file write and one deletion, each segment one save and one
+// removal, and each request one lookup.
 func (s *jobQueue) submit(j core.Job) {
 	if len(s.waiting) == 0 && s.ports.Workers.Submit(j) {
 		return

@@ -19,7 +19,8 @@ const (
 	// journal's head. Otherwise they are flushed to the segment.
 	copyForwardBytesMax = 64 << 10
 
-	// lingerBytesMax is how much pending data triggers a write without lingering.
+	// lingerBytesMax is the amount of pending data at which a group is written without waiting for
+	// more frames.
 	lingerBytesMax = 256 << 10
 )
 
@@ -40,13 +41,14 @@ type journalFile struct {
 // logUsage summarizes one log's data in a journal file.
 type logUsage struct {
 	log *Log
-	// last is the log's highest frame index in the file, or 0 if it has only local records.
+	// last is the log's highest frame index in the file. It is 0 if the file has no log entries for
+	// this log, only generation records or checkpoints.
 	last  core.Index
 	bytes int64 // total size of the log's frames
 }
 
-// groupPart is the range of a log's frames in a group. If first > last, the group has only records
-// that are local to the replica.
+// groupPart is the range of a log's frames in a group. If first > last, the group has no log
+// entries for this log, only generation records or checkpoints.
 type groupPart struct {
 	log         *Log
 	first, last core.Index
@@ -133,11 +135,13 @@ func (j *journal) frameBytesMax() int {
 		format.FrameHeaderBytes
 }
 
-// reserveBytes returns how much of the last free space ordinary frames may not use, so that
-// checkpoints (which hold promises), log starts and state frames always fit.
+// reserveBytes returns how much space is reserved at the end of the journal when it is nearly full.
+// Ordinary frames cannot use this space, so there is always room for checkpoints (which store
+// election promises), changes of the log start and state frames.
 func (j *journal) reserveBytes() int64 { return j.current.bytes / 4 &^ (core.DiskAlignment - 1) }
 
-// flush advances recycling and writes this turn's frames.
+// flush continues recycling old journal files, and writes the frames that were appended in this
+// iteration of the shard's event loop.
 func (j *journal) flush() {
 	j.recycleStep()
 	j.issueDue()
@@ -202,9 +206,9 @@ func (j *journal) needsSync() bool {
 	return false
 }
 
-// buildGroup fills a group with data from the journal file being recycled, queued checkpoints and
-// each log's new frames (those after Log.placed). It returns nil if there is nothing to write or no
-// room for it.
+// buildGroup fills the next group from three sources: the journal file being recycled, the queued
+// checkpoints, and each log's new frames (those after Log.placed). It returns nil if there is
+// nothing to write or no room for it.
 func (j *journal) buildGroup() *journalGroup {
 	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
 		len(j.logs.checkpoints) == 0 {
@@ -359,7 +363,7 @@ func (j *journal) addLog(g *journalGroup, l *Log) bool {
 	return true
 }
 
-// recordFrames records that a group contains a log's frames [first, placed].
+// recordFrames notes that the group contains the log's frames from first to l.placed, inclusive.
 func (j *journal) recordFrames(g *journalGroup, l *Log, first core.Index) {
 	if l.placed < first {
 		return

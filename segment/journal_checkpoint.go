@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// checkpointWrite is a queued checkpoint of a replicated log, for a promise, a new generation or a
-// drop. It captures the log's state at the time it is added to a group.
+// checkpointWrite is a queued checkpoint of a replicated log. One is queued when the replica makes
+// an election promise, starts a new generation or is dropped. The checkpoint captures the log's
+// state at the time it is added to a journal group.
 type checkpointWrite struct {
 	log   *Log
 	flags format.CheckpointFlags
@@ -85,8 +86,9 @@ func (j *journal) addCheckpoints(g *journalGroup) {
 	if len(entries) == 0 {
 		return
 	}
-	// Record the new boot ID only when no checkpoints remain queued. Those that mark logs as
-	// possibly missing entries after the reboot must reach the journal before it.
+	// Record the new boot ID only when no checkpoints remain queued. After a reboot, some of them
+	// mark logs as possibly missing entries, and those must reach the journal before the new boot
+	// ID does.
 	if boot := bootNumber(j.options.BootID); len(kept) == 0 && j.boot != boot {
 		j.boot = boot
 		entries = format.AppendCheckpoint(entries, format.JournalCheckpoint(0, boot))

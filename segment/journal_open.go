@@ -14,8 +14,9 @@ import (
 // been in flight, so that no sequence is ever reused.
 const restartSequences = 16
 
-// openJournal makes the replayed groups durable, then writes and fsyncs this run's first group.
-// That group names the last accepted one, so that groups discarded now are never replayed later.
+// openJournal makes the replayed groups durable, then writes and fsyncs the first group since
+// startup. That group records the sequence number of the last group that recovery accepted, so that
+// the groups discarded now are never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
 	j.recycler.journal, j.preparer.journal = j, j
@@ -112,8 +113,8 @@ func (j *journal) writeHeader(open core.File, f *journalFile) error {
 	return err
 }
 
-// startFile switches to a free file at startup. If repeatedly interrupted startups have used them
-// all, it adds a file.
+// startFile switches to a free journal file at startup. A series of interrupted startups can use up
+// all free files, in which case it adds one.
 func (j *journal) startFile() error {
 	if len(j.free) == 0 {
 		listed, err := j.dataDir.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
@@ -185,7 +186,7 @@ func (j *journal) writeRestart(last uint64) error {
 	return nil
 }
 
-// start opens the files for the serving store and begins to prepare those that
+// start opens the journal files for normal operation, and begins to prepare the free files that
 // were never written.
 func (j *journal) start() {
 	for _, f := range j.live {

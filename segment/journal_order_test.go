@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// batchRig is a log whose frames are not synced unless one asks for it.
+// batchRig returns a store whose logs are fsynced only when the test requests it.
 func batchRig(t *testing.T, ids ...core.PartitionID) (*rig, []*rigOwner) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
@@ -51,8 +51,9 @@ func TestSyncGroupsWaitForUnsyncedOnes(t *testing.T) {
 	r.until("the ack", func() bool { return o.log.DurableOffset() == o.log.EndOffset() })
 }
 
-// While an fsync is in flight, the next group keeps accumulating, even if it needs no fsync.
-// Otherwise, a header written before that group could record it as synced.
+// While an fsync is in flight, the next group keeps accumulating frames and is not written, even if
+// it needs no fsync itself. If it were written, it could be recorded as synced although that fsync
+// did not cover it.
 func TestNothingIsIssuedBesideASync(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	o, j := owners[0], r.store.journal

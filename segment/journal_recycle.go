@@ -76,8 +76,8 @@ func (j *journal) recycleStep() {
 	k.ready = k.next == len(k.file.usages) && len(k.waiting) == 0
 }
 
-// unsealedBytes returns the size of the frames up to an index that are not durable in the segment.
-// whole is false if some of them are not in the journal.
+// unsealedBytes returns the size of the frames up to index last that are not yet durable in a
+// segment. The second result is false if some of those frames bypassed the journal.
 func (l *Log) unsealedBytes(last core.Index) (bytes int64, whole bool) {
 	for i := l.chunks.findIndex(l.sealed.Index + 1); i < l.chunks.len(); i++ {
 		c := l.chunks.at(i)
@@ -118,9 +118,9 @@ func (j *journal) addRecycled(g *journalGroup) {
 		if t.last > t.log.sealed.Index {
 			var whole bool
 			if bytes, whole = t.log.unsealedBytes(t.last); !whole {
-				// After recycleStep chose to copy these frames, the segment writer took their
-				// chunk. Until the segment write is durable, the journal file being recycled has
-				// their only durable copy.
+				// recycleStep chose to copy these frames forward, but the segment writer has since
+				// started writing them to the segment. Until that write is durable, the journal
+				// file being recycled has their only durable copy.
 				flush()
 				j.logs.requestFlush(t.log, t.last)
 				k.waiting = append(k.waiting, t)
@@ -155,8 +155,9 @@ func (j *journal) addRecycled(g *journalGroup) {
 	k.next = len(k.file.usages)
 }
 
-// copyForward copies the unsealed frames of a log up to an index. They keep their
-// generation: copies of one frame are the same frame.
+// copyForward copies a log's frames that are not yet durable in a segment, up to index last, into a
+// new journal group. The copies keep their generation, so recovery treats a copy and its original
+// as the same frame.
 func (j *journal) copyForward(g *journalGroup, l *Log, last core.Index) {
 	first := l.sealed.Index + 1
 	bytes := int64(0)

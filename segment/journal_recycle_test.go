@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// The group with a file's last checkpoint entry is slow to reach the disk. The turns in between
-// must not collect the entries again, because their source is gone once the file is recycled.
+// Recycling a journal file writes a checkpoint entry for each log in it. Here the group with the
+// last of those entries is slow to reach the disk. While it is in flight, the recycler must not
+// collect the entries again, because their source is gone once the file is recycled.
 func TestRecyclingWithASlowDisk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.driver.LatencyMin, o.driver.LatencyMax = 1, 6 })
 	owners := r.serve(1, 2, 3)
@@ -23,8 +24,9 @@ func TestRecyclingWithASlowDisk(t *testing.T) {
 	r.settle()
 }
 
-// A chunk that was due to be copied to the journal's head may already be in flight to the segment
-// when the head is written. Its journal file is not freed until the segment has the chunk.
+// Recycling plans to copy some frames to the newest journal file, but by the time it writes there,
+// they are already being written to their segment. The old journal file must not be freed until the
+// segment has those frames.
 func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 20,
@@ -47,7 +49,8 @@ func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 		t.Fatalf("durable %d, sealed %d: the frame is not to be copied", o.log.DurableOffset(),
 			o.log.sealed.Index)
 	}
-	// The next batches flush the journaled one to the segment, whose disk is slow.
+	// The next two appends cause the batch that is in the journal to be flushed to the segment.
+	// Segment I/O is slow.
 	slow := r.fs.Inject(&mem.Fault{Path: "topics/*", Action: mem.FaultDelay, Delay: 1000,
 		Count: -1})
 	o.append(1, 100)

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// Intact groups may follow a torn one. The recovery that truncates there voids them, and the next
-// recovery must not treat them as evidence of lost data.
+// Intact groups may follow a torn one. Recovery ends the journal at the torn group and discards
+// them. They stay in the file, and the next recovery must not treat them as evidence of lost data.
 func TestVoidGroupsAreNoDamage(t *testing.T) {
 	beyond := 0
 	for seed := range uint64(40) {

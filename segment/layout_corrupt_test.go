@@ -9,9 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// Changing the shard count preserves a journal's corruption: it is still reported, acked records
-// after it keep their offsets, and startup succeeds. The new journal is well formed whatever frames
-// it holds, which must not be taken as proof that nothing was lost.
+// Changing the shard count must not hide corruption in a journal. The corruption is still reported,
+// acked records after it keep their offsets, and startup succeeds. The change writes a new journal
+// that is well formed even if frames were lost, so recovery must not conclude from it that nothing
+// is missing.
 func TestShardChangeKeepsDamage(t *testing.T) {
 	// Corrupt a frame's payload and its header, by too many bits for the checksum to repair.
 	for _, at := range []int64{format.FrameHeaderBytes + 200, 40} {

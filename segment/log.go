@@ -89,25 +89,29 @@ type Log struct {
 	corruptRanges       []CorruptRange
 	harmlessCorruptions []harmlessCorruption // file corruption that lost no records
 
-	// These fields track the start of a new term. If openNeeded is set, the next append is preceded
-	// by a generation record and a no-op frame. recordNeeded stays set until that record is in a
-	// journal group. The opening field is the no-op's index until the no-op is durable, and then 0.
-	// Until then, frames from that index on are not written to the segment. In a replicated log,
-	// they wait for a checkpoint instead of the no-op.
+	// These fields track the start of a new term:
+	//
+	// If openNeeded is set, the next append first adds a generation record and a no-op frame.
+	// recordNeeded stays set until that generation record is in a journal group.
+	//
+	// The opening field holds the no-op's index until the no-op is durable, and is 0 afterward.
+	// While it is set, frames from that index on are not written to the segment. In a replicated
+	// log, those frames wait for a checkpoint to become durable instead of the no-op.
 	openNeeded   bool
 	recordNeeded bool
 	opening      core.Index
 
 	pending pendingRing // frames appended and not yet durable
 
-	// chunks are the frames in memory, oldest first: sealed ones kept for readers, then those
-	// written but not fsynced, then those that the segment does not have yet.
+	// chunks holds the frames in memory, oldest first. The frames that are durable in the segment
+	// and kept for readers come first, then those written but not fsynced, then those not yet
+	// written to the segment.
 	chunks    chunkDeque
 	issued    int        // how many of chunks have been handed to the writer
 	placed    core.Index // frames up to here are in a journal group or will bypass the journal
 	placeSync bool       // a frame after placed needs an fsync
-	// reserveIndex is the last frame that may use the journal's reserve. Earlier frames may use it
-	// too, because a log's frames are written in order.
+	// reserveIndex is the index of the last frame that may use the journal's reserved space (see
+	// reserveBytes). Earlier frames may use it too, because a log's frames are written in order.
 	reserveIndex core.Index
 	largeBytes   int   // size of the frames after placed that are in direct chunks
 	dirtyBytes   int64 // size of closed chunks not yet handed to the writer

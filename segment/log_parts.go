@@ -40,12 +40,12 @@ type logStates struct {
 // logRetention tracks retention's progress on a log.
 type logRetention struct {
 	at int64 // monotonic time of the next check by age and size
-	// The swept flag is set if nothing has changed since retention last removed data before the log
-	// start.
+	// The swept flag is set when retention has removed the data before the log start. It is cleared
+	// by any change that may let retention remove more.
 	swept  bool
 	expiry expiryPoint
-	// forcedRolls counts the segment rolls that the compaction deadline has forced since the log's
-	// end offset reached forcedEnd.
+	// forcedRolls counts the segment rolls that were forced to meet the compaction deadline while
+	// the log's end offset stayed at forcedEnd.
 	forcedRolls int
 	forcedEnd   core.Offset
 }

@@ -41,8 +41,9 @@ func (l *Log) segmentByNumber(n core.SegmentNumber) *segment {
 	return nil
 }
 
-// restorable reports whether the log could be recovered without its first n+1 segments. That needs
-// a state file in a later segment that was fsynced and read back, or validated at startup.
+// restorable reports whether the log could be recovered without its first n+1 segments. That
+// requires a verified state file in a later segment. A state file is verified once it has been
+// fsynced and read back, or validated at startup.
 func (l *Log) restorable(n int) bool {
 	for _, g := range l.segments[n+1:] {
 		if g.statePoint != 0 && g.stateVerified {
@@ -84,18 +85,20 @@ func (l *Log) active() *segment {
 }
 
 // segmentReady reports whether the active segment has room for all pending data, so that no write
-// has to wait for a new segment and its directory fsyncs. It also returns true if the last attempt
-// to create a segment failed. That makes large batches wait for the next attempt, instead of
-// filling the journal that all partitions share.
+// has to wait for a new segment and its directory fsyncs.
+//
+// It also returns true if the last attempt to create a segment failed. Large batches then wait for
+// the next attempt. If it returned false, they would go to the journal, which all partitions share,
+// and fill it.
 func (l *Log) segmentReady() bool {
 	g := l.active()
 	return l.writing.createFailed || g != nil && !g.ended && !l.writing.rollWanted &&
 		(g.empty() || g.position+l.dirtyBytes <= l.options.SegmentBytes)
 }
 
-// indexLimit returns the first index that is not valid in the segment. A partly rolled back write
-// leaves intact but stale frames in the last block, and a block with durable bytes is never
-// rewritten.
+// indexLimit returns the first log index that readers must ignore in the segment. When part of a
+// write is rolled back, its frames may remain intact in the segment's last block. They cannot be
+// erased, because a block with durable bytes is never rewritten.
 func (g *segment) indexLimit() core.Index {
 	for _, after := range g.log.segments {
 		if after.header.BaseIndex > g.header.BaseIndex {

@@ -2,13 +2,13 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// trim is a move of the log start that has not taken effect yet.
+// trim is a change of the log start offset that has not taken effect yet.
 type trim struct {
 	index core.Index // index of its control frame
 	start core.Offset
 }
 
-// trimsMax bounds the moves of the log start in flight.
+// trimsMax limits how many changes of the log start offset can be pending at a time.
 const trimsMax = 16
 
 // applyTrims applies the trims that are now durable and committed, and reports whether there were

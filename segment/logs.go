@@ -29,9 +29,9 @@ type logLists struct {
 }
 
 // requestSyncAll requests that all of the log's frames become durable, including those not yet
-// written or placed. Frames that went through the journal then cost a second fsync when they reach
-// the segment. Use it only in rare cases, such as a frame with durability sync after frames with a
-// lower level.
+// written or assigned to a journal group or segment. This is expensive: frames that go through the
+// journal are fsynced a second time when they reach the segment. Use it only in rare cases, such as
+// when a frame with durability sync follows frames with a weaker durability.
 func (s *logLists) requestSyncAll(l *Log) {
 	s.requestSync(l)
 	l.writing.syncIndex = l.index

@@ -11,9 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// An update of the journal list is interrupted between writing the backup copy and the primary
-// file. An intact primary wins, and the copy is brought in line before the list is used. The two
-// never diverge, so the copy can replace a primary that is corrupted later.
+// A crash interrupts an update of the list of journal files, after the backup copy is written but
+// before the primary file is. Startup uses the primary if it is intact, and first rewrites the copy
+// to match. The two therefore never diverge, and the copy can replace a primary that is corrupted
+// later.
 func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)

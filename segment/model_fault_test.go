@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestModelFaults injects failures of segment files between random work and
-// crashes: whatever was acked as durable stays, in order, with one content.
+// TestModelFaults runs a random workload with crashes, and injects I/O errors on segment files.
+// Every batch that was acked as durable must survive, unchanged and in order.
 func TestModelFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) { runFaultModel(t) })
 }
@@ -106,8 +106,8 @@ func runFaultModel(t *rapid.T) {
 			r.crash(rapid.Uint64().Draw(t, "crash"), mem.CrashOptions{})
 			for _, id := range ids {
 				o := r.open(id)
-				// Batches covered by the state are not replayed, so take them from the earlier
-				// history.
+				// Recovery does not replay the batches that the state file covers, so take those
+				// from the history recorded before the restart.
 				skipped := o.batches - len(o.history)
 				if skipped > len(before[id]) {
 					t.Fatalf("partition %d: the state stands for %d batches, there were %d", id,

@@ -23,7 +23,8 @@ type model struct {
 // reaching part of the engine.
 var modelStats Stats
 
-// TestModel runs random work, crashes and restarts against lists of batches.
+// TestModel runs a random workload with crashes and restarts, and compares each log with a list of
+// the batches that it should contain.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		runModel(t)
@@ -142,7 +143,8 @@ func runModel(t *rapid.T) {
 			for _, id := range ids {
 				models[id].batches = append([]rigBatch(nil), r.owners[id].history...)
 				if l := r.owners[id].log; !l.openNeeded && l.opening == 0 {
-					// Until then, nothing in this term was acked or visible.
+					// A term counts only once its first entry is durable. Before that, nothing in
+					// it is acked or visible.
 					models[id].epoch = l.Term()
 				}
 			}

@@ -9,8 +9,8 @@ import (
 )
 
 // Recovery rewrites the frames after a hole to a new segment, then crashes before the segment's
-// directory entry is durable. Once a later startup finds and seals that segment, it must survive a
-// power failure.
+// directory entry is durable. A later startup finds that segment and treats its frames as durable.
+// From then on, the segment must survive a power failure.
 func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityBatch

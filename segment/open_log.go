@@ -46,9 +46,9 @@ func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, err
 	return q[0].Log, q[0].Err
 }
 
-// OpenLogWithoutFiles moves the files of a log that OpenLog has refused into quarantine, and opens
-// the log from the journal alone. The journal knows how far the log was durable, so this startup and
-// all later ones report the missing entries as corrupt.
+// OpenLogWithoutFiles is for a log that OpenLog has refused. It moves the log's files into
+// quarantine and opens the log from the journal alone. The journal records up to which index the
+// log was durable, so this startup and all later ones report the missing entries as corrupt.
 func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
 	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
 	if err != nil {
@@ -101,7 +101,8 @@ func (s *Store) beginOpen(q *LogRequest) {
 		unsynced: make(map[string]bool)}
 }
 
-// reconcileOpen recovers a scanned log up to the point where the accepted frames must be fsynced.
+// reconcileOpen runs the recovery steps that come after scanning a log's files and before fsyncing
+// the accepted frames.
 func (s *Store) reconcileOpen(q *LogRequest) {
 	for {
 		err := q.recovery.reconcile()

@@ -25,9 +25,10 @@ type Ports struct {
 // the log start and raising the term. The store only proposes and reports. It calls Replicas from
 // its own methods, on the shard's thread or from OpenLog.
 type Replicas interface {
-	// Reopened is called when a log resumes from its durable point: it is new, the last shutdown
-	// was unclean, or a write failed. Indexes after that point may be reused. The callee sets the
-	// term with Store.SetTerm. Reopened is not called for replicated logs.
+	// Reopened is called when a log resumes from its last durable entry. That happens when the log
+	// is new, after an unclean shutdown, and after a failed write. Indexes after that entry may be
+	// reused, so the implementation sets the term with Store.SetTerm. Reopened is not called for
+	// replicated logs.
 	Reopened(s *Store, l *Log)
 	// Retain proposes a new log start, or repeats the current one. The callee carries it out with
 	// Store.SetLogStart.
@@ -187,8 +188,9 @@ const (
 	// segmentNanosMax stands in for "unlimited", which would overflow when added to a time.
 	segmentNanosMax = 1 << 62
 
-	// deadlineRolls is how many times a log rolls within its compaction deadline. A segment can be
-	// compacted after two rolls, and a follower may roll later than its leader.
+	// deadlineRolls is how many times a log rolls its segment within the compaction deadline. A
+	// segment needs two rolls before it can be compacted. The other rolls leave a margin for
+	// followers, which may roll later than their leader.
 	deadlineRolls = 4
 
 	// SegmentBytesMin is the smallest allowed segment size.

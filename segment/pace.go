@@ -2,9 +2,10 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Flushing journaled data to segments competes for the disk with the writes that acks wait for.
-// Evenly loaded logs all become due at once, and a journal group queued after all their writes
-// would wait about 100 ms. So background writes take turns, unless they fall too far behind.
+// Flushing data from the journal to segments happens in the background, but it competes for the
+// disk with the writes that producers are waiting for. Evenly loaded logs all need a flush at the
+// same time, and a journal write queued after all those flushes would wait about 100 ms. Logs
+// therefore take turns with their background writes, unless they fall too far behind.
 
 const (
 	// pacedMax is how many logs may do background writes at a time.

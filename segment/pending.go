@@ -2,9 +2,9 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// pendingFramesMax limits a partition's non-durable frames. Beyond it, appends return ErrStoreBusy.
-// An fsync is requested at half of the limit at every durability level, because small frames reach
-// it long before flush.bytes.
+// pendingFramesMax limits how many frames of a partition may be waiting to become durable. Beyond
+// it, appends return ErrStoreBusy. Small frames reach this limit long before they reach
+// flush.bytes, so an fsync is requested at half the limit, whatever the durability setting.
 const pendingFramesMax = 4096
 
 const (

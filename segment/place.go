@@ -2,19 +2,20 @@ package segment
 
 const (
 	// directFilesMax is how many partitions may write large batches directly to their segments in
-	// one turn. Beyond that, one journal fsync is cheaper than one per file, and the batches reach
-	// their segments later without their own fsync.
+	// one iteration of the shard's event loop. With more partitions, the batches go to the journal
+	// instead, because one journal fsync is cheaper than one per segment file. They are copied to
+	// their segments later, without an fsync for each batch.
 	directFilesMax = 8
 
-	// directBytesMin is a threshold on the bytes that one partition appends in one turn. At or
-	// above it, batches go directly to the segment regardless of directFilesMax. Writing them to
-	// the journal as well would cost more than the extra fsync, and the fsyncs of different files
-	// run in parallel.
+	// directBytesMin is a threshold on the bytes that one partition appends in one iteration of the
+	// shard's event loop. At or above it, batches go directly to the segment regardless of
+	// directFilesMax. Writing them to the journal as well would cost more than the extra fsync, and
+	// the fsyncs of different files run in parallel.
 	directBytesMin = 192 << 10
 )
 
-// placeDirect sends this turn's large batches to either the journal or their segments, depending on
-// how many files direct writes would have to fsync.
+// placeDirect decides whether the pending large batches go to the journal or directly to their
+// segments. The choice depends on how many segment files the direct writes would have to fsync.
 func (s *Store) placeDirect() {
 	large, files := 0, 0
 	for _, l := range s.logs.placing {

@@ -53,8 +53,8 @@ func TestReadingOnNeedsNoIndex(t *testing.T) {
 	}
 }
 
-// Corruption found without an index gets the same range as with one, so later records stay
-// readable.
+// A read reports the same corrupt range whether or not it starts from the index, so the records
+// after that range stay readable.
 func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 	for _, header := range []bool{true, false} {
 		ranges := make([]CorruptError, 0, 2)

@@ -14,8 +14,9 @@ type Promise struct {
 // Promise returns the latest promise requested or, after a restart, the latest durable one.
 func (l *Log) Promise() Promise { return l.replica.promise }
 
-// Promise writes a replicated log's promise in the next journal group, and calls done once it is
-// durable. The epoch must not decrease. The log then refuses local appends until OpenEpoch.
+// Promise writes a replicated log's promise in the next journal group, and calls the done callback
+// once the promise is durable. The epoch must not decrease. After a promise, the log refuses local
+// appends until OpenEpoch is called.
 func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	core.Assert(p.Leader != 0 && p.Epoch >= max(l.replica.promise.Epoch, 1) &&
 		p.Epoch <= core.TermMax, "a promised epoch must never decrease")

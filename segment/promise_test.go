@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A promise is reported only once it is durable.
+// Store.Promise calls its callback only once the promise is durable.
 func TestPromiseIsDurableWhenTold(t *testing.T) {
 	r := newReplica(t, nil)
 	r.settle()

@@ -14,8 +14,8 @@ const (
 	// readDepth is how many reads of one request are in flight at a time.
 	readDepth    = 4
 	readBytesMin = 64 << 10
-	// followUpReadBytes is the size of a follow-up read when the first did not reveal the frame's
-	// size.
+	// followUpReadBytes is how much to read next when the previous disk read did not reveal the
+	// size of the requested frame.
 	followUpReadBytes = 2 << 20
 	readsMax          = 1024
 )
@@ -141,7 +141,8 @@ func (d *diskRead) seekByIndex() {
 // indexLoaded resumes the read once the segment's index is loaded.
 func (d *diskRead) indexLoaded(err error) {
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		// Retrying would not help, so report corruption to let the reader skip ahead.
+		// The segment is unreadable and retrying would not help. Report it as corrupt, so that the
+		// reader can skip ahead.
 		d.reads.log.Error("a segment's index could not be built", "file", d.segment.path, "error",
 			err)
 		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err})
@@ -175,9 +176,9 @@ func (d *diskRead) fetch(n int) {
 	}
 }
 
-// slab returns memory for a read, or nil. It tries the pool that reads share with appends and the
-// cache before it uses the reserve for reads. That saves the reserve for times when a producer
-// takes all memory as soon as it becomes free.
+// slab returns a buffer for a read, or nil. It first tries the pool that reads share with appends
+// and the cache, and only then the pool reserved for reads. This keeps the reserved pool available
+// for times when a producer takes all shared memory as soon as it becomes free.
 func (s *reads) slab(n int) *core.Slab {
 	if slab := s.ports.Slabs.Get(n); slab != nil {
 		return slab
@@ -345,9 +346,9 @@ func (d *diskRead) handleCorruptFrame(w *frameWalk, h *format.FrameHeader, cause
 	return true
 }
 
-// finishAtGap ends a read at a gap that extends to next. Records before the gap are returned, and
-// the next read hits the gap. A read that starts in the gap gets an error with the missing range,
-// after checking the index.
+// finishAtGap ends a read that has hit missing offsets, which extend up to next. If the read has
+// collected records, it returns them, and the following read starts in the gap. A read that starts
+// in the gap fails with the missing range, once the index has confirmed that range.
 func (d *diskRead) finishAtGap(next core.Offset) {
 	if d.read.Next > d.read.Offset {
 		d.finish(nil)
@@ -382,7 +383,8 @@ func (d *diskRead) collectFrame(w *frameWalk, h *format.FrameHeader, payload []b
 	return more
 }
 
-// continueAt continues at a frame that is larger than the buffer or starts after it.
+// continueAt issues another disk read, starting at a frame that did not fit in the current buffer
+// or lies beyond it.
 func (d *diskRead) continueAt(frame int64, wanted int) {
 	g, r := d.segment, d.read
 	if frame >= g.position {

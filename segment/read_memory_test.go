@@ -8,8 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 )
 
-// Producers' tails consume all memory that becomes free. Reads from disk still make progress,
-// because they have their own reserve, which each read returns for the next.
+// Data buffered for producers can take all shared memory as soon as it becomes free. Reads from
+// disk still make progress, because they have a reserved pool. Each read returns its memory to that
+// pool for the next one.
 func TestReadsHaveMemoryOfTheirOwn(t *testing.T) {
 	shared, err := arena.NewLocal(32 << 20)
 	if err != nil {
@@ -32,7 +33,7 @@ func TestReadsHaveMemoryOfTheirOwn(t *testing.T) {
 	o.history = history
 	r.store.Start()
 	r.settle()
-	// Simulate tails that pin part of every block, so that no block is free for a read.
+	// Use up the shared pool, as buffered appends would, so that it has no memory for a read.
 	var held []*core.Slab
 	for slab := shared.Get(core.SlabBytesMin); slab != nil; slab = shared.Get(core.SlabBytesMin) {
 		held = append(held, slab)

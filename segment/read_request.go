@@ -9,8 +9,8 @@ import (
 const (
 	// readSlicesMax bounds the slices of one read.
 	readSlicesMax = core.AnswerSlicesMax
-	// readCopyBytesMax is the size below which a run of batches is copied together with others
-	// instead of getting its own slice.
+	// readCopyBytesMax is the size below which consecutive batches are copied into a shared buffer,
+	// instead of being returned as a separate slice.
 	readCopyBytesMax = 2 << 10
 	readCopySlabMax  = 256 << 10
 	// frameTimeAt is the position of the append time in a frame header.
@@ -27,7 +27,7 @@ type ReadOwner interface {
 type Read struct {
 	Log    *Log
 	Offset core.Offset
-	// Limit is the offset before which all batches must end: the visible end.
+	// Limit is the end of the offsets that the reader may see. No returned batch extends past it.
 	Limit core.Offset
 	// BytesMax and RecordsMax limit the result, but the first batch is returned even if it exceeds
 	// them. A RecordsMax of 0 means no limit.
@@ -46,15 +46,16 @@ type Read struct {
 	Records int
 	// Next is the offset after the last batch, or Offset if there is none.
 	Next core.Offset
-	// Term is the term of the last frame before Next, or 0 if there was none. After a rollback the
-	// log may have a different term there.
+	// Term is the term of the last frame before Next, or 0 if there was none. If the log is rolled
+	// back after the read, that offset may get a different term.
 	Term core.Term
 	// FirstAppendTime is the first batch's append time in Unix nanoseconds, or 0 if there is no
 	// batch.
 	FirstAppendTime int64
 	// Expired is the offset below which every batch of the result is older than the log's TTL.
 	Expired core.Offset
-	// Filtered is how many of Records the owner has filtered out.
+	// Filtered counts the records that the read's owner removed from the result. Records still
+	// includes them.
 	Filtered int
 	Err      error
 
@@ -149,8 +150,9 @@ func (r *Read) collect(f *frameFields, payload []byte, limit core.Offset) (run [
 	return payload[from:], r.Next < limit && len(r.Slices) < readSlicesMax-1
 }
 
-// copySmall copies a short run after the previous one, so that many small frames become one slice
-// instead of hundreds. It returns false if the run is too long or memory has run out.
+// copySmall copies a few small consecutive batches (run) into the read's shared buffer, so that
+// many small frames become one slice instead of hundreds. It returns false if run is too large or
+// memory has run out.
 func (s *environment) copySmall(r *Read, run []byte) bool {
 	if len(run) >= readCopyBytesMax {
 		return false

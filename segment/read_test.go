@@ -32,8 +32,9 @@ func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 	}
 }
 
-// A read says when its first batch was appended, from memory and from the disk, and ReadCost says
-// which it will be. One that is the broker's own look counts as no consumer's.
+// A read returns the append time of its first batch, whether it is served from memory or from disk.
+// ReadCost predicts which of the two it will be. The broker's internal reads are not counted as
+// consumer reads.
 func TestReadSaysWhenItWasStored(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
@@ -85,7 +86,8 @@ func TestReadSaysWhenItWasStored(t *testing.T) {
 }
 
 // Segments deleted externally are treated as corruption, in whatever order readers find them. Each
-// range is reported once, with its time, and ranges stay sorted and disjoint.
+// missing range is reported once, with the time when it was found, and the list of ranges stays
+// sorted and disjoint.
 func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 	var out bytes.Buffer
 	r, o := stateRig(t)
@@ -108,7 +110,7 @@ func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 	r.store.Start()
 	for range 2 {
 		for at := o.log.EndOffset() - 1; at >= 0; at-- {
-			// Readers reach the end of each missing range first.
+			// Read backward, so that the end of each missing range is found before its start.
 			_, err := o.read(at, at+1, 1<<20)
 			var corrupt *CorruptError
 			gone := slices.ContainsFunc(want, func(w [2]core.Offset) bool {

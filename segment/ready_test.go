@@ -61,8 +61,9 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 	}
 }
 
-// While a partition's segment cannot be created, its large batches stay out of the shared journal,
-// which could not be recycled until they reached a segment.
+// While a partition's segment cannot be created, its large batches stay out of the journal that all
+// partitions share. Otherwise they would block the recycling of the journal until they reached a
+// segment.
 func TestFileThatCannotBeMadePinsNoJournal(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

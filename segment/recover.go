@@ -50,9 +50,12 @@ const (
 // recovery restores one log from the data that is durable on disk.
 //
 // The durable point D is the highest index that write marks, checkpoints or the state file record
-// as durable. A frame counts as corrupt if it is missing at or below D, or was in an fsynced
-// journal group. Above D the log ends at the first gap: a later frame in an fsynced group proves
-// nothing about an earlier one, whose direct write to the segment may have been in flight.
+// as durable. A missing frame counts as corruption if its index is at or below D, or if it was in
+// an fsynced journal group.
+//
+// Above D, the log ends at the first gap, even if a later frame is in an fsynced journal group.
+// That does not prove that the missing frame was durable: it may have been written directly to the
+// segment, and that write may still have been in flight.
 type recovery struct {
 	store   *Store
 	log     *Log
@@ -122,8 +125,8 @@ func (r *recovery) listSegments() error {
 	}
 	if !s.replay.Clean && len(l.segments) > 0 {
 		// The process may have crashed between renaming a segment file and fsyncing the directory.
-		// A power loss could then undo the rename. That would also lose the data that is fsynced to
-		// the file from now on, because the other copies of that data get freed.
+		// A power loss could then undo the rename. Any data fsynced to that file from now on would
+		// be lost too, because the store frees its other copies once the data is in a segment.
 		if err := s.ports.FS.SyncDir(dir); err != nil {
 			return err
 		}

@@ -19,9 +19,9 @@ type segmentEnds struct {
 	hole     int        // position in recovery.accepted, or -1; see findHole
 }
 
-// endSegments sets the end of each segment. Nothing that a later recovery could mistake for a frame
-// may remain after the last segment's end. Corruption at or below the durable point is reported,
-// however, and never truncated.
+// endSegments sets the end of each segment. After the last segment's end, it leaves no bytes that a
+// later recovery could mistake for a frame. The exception is corruption in data that was known to
+// be durable, which is reported and never truncated.
 func (r *recovery) endSegments() error {
 	e := r.findEnds()
 	if e.hole >= 0 {
@@ -155,8 +155,9 @@ func (r *recovery) truncateActive(g *segment, end int64) error {
 	return err
 }
 
-// sealSegments schedules an fsync of the accepted frames. Unless they were known to be sealed, they
-// may still be only in a cache, and count as sealed and durable only after that fsync.
+// sealSegments schedules an fsync of the accepted frames. Frames that neither a checkpoint nor a
+// state file records as fsynced in their segment may still be only in a cache. They count as
+// durable only after this fsync.
 func (r *recovery) sealSegments(e *segmentEnds) error {
 	l := r.log
 	known := r.journal.Checkpoint.Sealed.Index
@@ -285,8 +286,9 @@ func (r *recovery) syncHeader(g *segment) error {
 	return rewriteRange(f, 0, format.FileHeaderBytes)
 }
 
-// requestFirstState makes a state file due if the log has lost its files and its first entries. Its
-// next segment will not begin at index 1, so no later startup can open it without a state file.
+// requestFirstState schedules a state file write if the log has lost its files and its first
+// entries. The log's next segment will not begin at index 1, so no later startup can open the log
+// without a state file.
 func (r *recovery) requestFirstState() error {
 	l := r.log
 	if len(l.segments) == 0 && l.index > 0 && (len(r.accepted) == 0 || r.accepted[0].Index > 1) {

@@ -10,12 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// recoverWriteBytes is how much rewrite buffers for one write.
+// recoverWriteBytes is how many bytes recovery.rewrite buffers before each write.
 const recoverWriteBytes = 256 << 10
 
-// flushNow writes a log's chunks to its segment with blocking calls. Startup uses it when the
-// journal has more of a partition than its tail may keep in memory. As in normal operation, a
-// failed write ends the segment and the chunk goes to the next one.
+// flushNow writes a log's in-memory chunks to its segment with blocking calls. Startup uses it when
+// the journal has more data for a partition than the partition may keep in memory. As in normal
+// operation, a failed write ends the segment, and the chunk is written to a new segment.
 func (s *Store) flushNow(l *Log) error {
 	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c)
@@ -160,10 +160,10 @@ func (s *Store) writeChunkNow(l *Log, f core.File, g *segment, c *chunk) error {
 	return nil
 }
 
-// rewrite copies the frames from a hole in the last segment onward to a new segment. The new file
-// is renamed into place once it is complete and fsynced. Until then, the old segment and the
-// journal together have every frame. Afterward, the old segment's frames from the hole on are
-// ignored.
+// rewrite repairs a hole in the last segment by copying all frames from the hole onward to a new
+// segment. The new file is renamed into place once it is complete and fsynced. Until then, the old
+// segment and the journal together have every frame. Afterward, the old segment's frames from the
+// hole on are ignored.
 func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	s, l := r.store, r.log
 	old := l.active()

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// tailRig returns a killed store with no open logs. Its log has one segment, followed by more
-// journal-only data than the next startup can keep in memory.
+// tailRig returns a store that was killed and has not reopened its log. The log has one segment.
+// Its newer data exists only in the journal, and is more than the next startup can keep in memory.
 func tailRig(t *testing.T) (r *rig, want []rigBatch) {
 	r = newRig(t, func(o *rigOptions) { o.store.FlushBytes = 4 << 20 })
 	o := r.serve(16)[0]

@@ -12,8 +12,9 @@ import (
 // This file decides which of the frames found belong to the log, and distinguishes corruption from
 // a torn tail.
 
-// merge selects the log's frames in order, starting at the state's point. It accepts contiguous
-// frames, reports missing durable ones as corrupt, and discards the rest.
+// merge selects the log's frames in order, starting after the last frame that the state file
+// covers. It accepts contiguous frames, reports missing durable ones as corrupt, and discards the
+// rest.
 func (r *recovery) merge() error {
 	r.orderFrames()
 	if err := r.checkRanges(); err != nil {

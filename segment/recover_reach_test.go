@@ -44,9 +44,9 @@ func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// Startup reads only the frames after the newest state. It reads just the headers of earlier
-// segments, and skips from the header to the state's point in the state's own segment. A bad index
-// does not change this: it is rebuilt on demand, for that segment only.
+// Startup reads only the frames after the newest state file. Of earlier segments, it reads just the
+// headers. In the segment where the state was taken, it skips from the header to the state's
+// position. This holds even if an index file is bad: that one index is rebuilt later, on demand.
 func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.SegmentBytes = 4 << 20
@@ -128,7 +128,7 @@ func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
 	}
 }
 
-// latestPosition returns the position of the newest state's point in its segment.
+// latestPosition returns the position in the segment file at which the newest state was taken.
 func latestPosition(r *rig, dir string, o *rigOwner) (int64, error) {
 	state, _, err := format.LatestValidState(r.fs, dir, &o.log.segments[0].header,
 		func(*format.State) bool {

@@ -23,16 +23,17 @@ func (r *recovery) finishDirChange() error {
 	return nil
 }
 
-// keepsLostEnd reports whether durable entries that are missing from the log's end are kept as a
-// corrupt range, so that their offsets are not reused. This has two conditions: no other replica
-// can restore the entries, and an intact entry precedes them. That entry supplies their term.
+// keepsLostEnd reports whether recovery marks durable entries that are missing from the log's end
+// as a corrupt range, so that their offsets are not reused. It does so only if no other replica can
+// restore the entries and an intact entry precedes them. The lost entries take their term from that
+// entry.
 func (r *recovery) keepsLostEnd() bool {
 	return r.log.options.OnlyReplica && (r.log.index > 0 || len(r.accepted) > 0)
 }
 
-// truncateLostEnd ends a replicated log after its last intact frame. Lost durable entries are not
-// kept as a corrupt range, because the replica would then claim entries that it cannot serve and
-// never refetch them.
+// truncateLostEnd ends a replicated log after its last intact frame. It does not mark the lost
+// durable entries as a corrupt range. If it did, the replica would report having entries that it
+// cannot serve, and would never fetch them again.
 func (r *recovery) truncateLostEnd(expected core.Index) (core.Index, core.Offset) {
 	l := r.log
 	last, end := l.index, l.end

@@ -9,8 +9,8 @@ import (
 
 // This file loads a recovered log's journal-only frames and sets its final offsets and indexes.
 
-// loadTail loads the frames that only the journal has into memory. Like any tail, they are copied
-// to the segment later, or immediately if they exceed Options.FlushBytes.
+// loadTail reads the frames that exist only in the journal into memory. Like newly appended frames,
+// they are written to the segment later, or immediately if they exceed Options.FlushBytes.
 func (r *recovery) loadTail() error {
 	s, l := r.store, r.log
 	source := &s.replay.source

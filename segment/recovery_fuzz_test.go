@@ -243,8 +243,8 @@ func (w *loss) spares(file string, from, to int64) bool {
 	return from >= 0 && (to <= w.first || from >= w.last)
 }
 
-// known returns the minimum end of the recovered log: the point that the intact files record as
-// durable, plus any frames that follow it without a gap.
+// known returns the index and offset that the recovered log must reach at least. It starts at the
+// point that the intact files record as durable, and adds the frames that follow without a gap.
 func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 	index, next := core.Index(0), core.Offset(0)
 	for _, p := range l.points {
@@ -367,7 +367,8 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 			if core.ShardOf(id, shards) != r.options.shard {
 				continue
 			}
-			// If retention kept only one state, there is none to fall back to.
+			// Retention may have left only one state file. If that one is corrupt, there is no
+			// older state to fall back to.
 			base := path.Ext(name) == format.StateExtension && errors.Is(err, ErrStateMissing)
 			if !w.journal && !(own && (path.Ext(name) == format.LogExtension || base || w.sealed)) {
 				about("partition %d refuses: %v", id, err)
@@ -464,8 +465,8 @@ func (h *dirFixture) readAny(r *rig, l *Log) {
 	}
 }
 
-// check reads a log from start to end and compares it with the fixture, up to the offset from which
-// the log continues with different records.
+// check reads a log from start to end and compares it with the fixture. The comparison stops at the
+// end argument, because records from that offset on differ from the fixture's.
 func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 	about func(string, ...any)) (outcome string) {
 	index, known := want.known(w)
@@ -615,8 +616,8 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// Puts valid checksums on contents that no broker would write. A partition may fail to open, but
-// startup must not panic.
+// Writes contents that no broker would write, but with valid checksums. A partition may fail to
+// open, but startup must not panic.
 func TestRecoveryOfSealedNonsense(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}

@@ -53,7 +53,8 @@ func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 	}
 }
 
-// The same applies to the files that select the current layout: they are synced before use.
+// A killed process can also leave unsynced the files in meta/ that select the current shard layout.
+// The next process syncs them before it relies on them.
 func TestLayoutOfAKilledProcessBecomesDurable(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(3, 100)

@@ -80,7 +80,8 @@ func TestDurablePointTornJournalTail(t *testing.T) {
 	}
 }
 
-// A direct frame at the end of its segment, not known durable, torn at any byte.
+// The last frame of a segment was written there directly, bypassing the journal, and is not known
+// to be durable. If it is torn at any byte, recovery truncates it.
 func TestDurablePointTornSegmentTail(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -124,8 +125,8 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 	}
 }
 
-// The same bad bytes below the durable point are corruption. They are never truncated, their
-// offsets are never reused, and the records around them stay readable.
+// Bad bytes in data that is known to be durable are corruption, not a torn write. They are never
+// truncated, their offsets are never reused, and the records around them stay readable.
 func TestDurablePointDamageIsNeverCut(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -340,8 +341,8 @@ func TestStateFallback(t *testing.T) {
 	}
 }
 
-// Retention removes old segments by size and by age, never the active one, and
-// only when a later state can start the log.
+// Retention removes old segments by size and by age. It never removes the active segment, and
+// removes others only if a later state file lets the log recover without them.
 func TestRetention(t *testing.T) {
 	r, o := stateRig(t)
 	dir := rigIdentity(16).dir()

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A partly rolled back write leaves an intact frame in the same block as the last valid one. That
-// block is durable and is never rewritten, so a segment scan must stop before the stale frame,
-// whose index and offset were reused in a later generation.
+// When part of a write is rolled back, a stale but intact frame can remain in the same disk block
+// as the last valid frame. That block is durable and is never rewritten. A segment scan must stop
+// before the stale frame, because a newer frame has reused its index and offset.
 func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
@@ -22,7 +22,7 @@ func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	o.append(1, 100) // goes to the journal
 	r.settle()
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*.log"}) // the write succeeds
-	// goes to the segment with the large one
+	// This small batch is written directly to the segment, together with the large one after it.
 	o.append(1, 100)
 	o.append(1, 130<<10)
 	r.until("the roll back", func() bool { return len(o.rolled) == 1 })

@@ -90,8 +90,9 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 	}
 }
 
-// A group whose frames cannot be identified may have held the end of any log. The term is therefore
-// bumped, even after a clean shutdown, in case offsets are reused.
+// If a journal group is so corrupt that its frames cannot be identified, it may have held the last
+// entries of any log, and their offsets may be reused. Recovery therefore raises the term, even
+// after a clean shutdown.
 func TestJournalDamageRaisesTheTerm(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

@@ -17,20 +17,24 @@ const (
 	FrameData FrameKind = 1
 	// FrameNoop is the empty entry with which a leader opens its term.
 	FrameNoop FrameKind = 2
-	// FrameMembership opens a leader's epoch in a replicated log. See AppendOpening.
+	// FrameMembership is the first entry of a leader's epoch in a replicated log, and lists the
+	// voters. See AppendOpening.
 	FrameMembership FrameKind = 3
 	// FrameState changes a partition's derived state. The kind of partition determines the payload:
 	// offsets and leases, groups, or scheduled messages.
 	FrameState FrameKind = 4
 	// FrameControl changes the log itself. The only such change is ControlLogStart.
 	FrameControl FrameKind = 5
-	// FrameGeneration records the index at which a generation begins. It is local to the replica.
+	// FrameGeneration records the log index at which a new generation begins. The generation is a
+	// counter that rises when indexes may be reused, for example after a truncation. This frame is
+	// not replicated.
 	FrameGeneration FrameKind = 6
-	// FrameWriteMark opens every segment write. Its index is the highest index of
-	// the partition known durable when the write was issued. Local to the replica.
+	// FrameWriteMark is the first frame of every write to a segment. Its index is the partition's
+	// highest log index that was known to be durable when the write was issued. It is not
+	// replicated.
 	FrameWriteMark FrameKind = 7
-	// FrameCheckpoint holds checkpoint entries of many partitions. Local to the replica, journal
-	// only.
+	// FrameCheckpoint holds checkpoint entries for many partitions. It appears only in the journal
+	// and is not replicated.
 	FrameCheckpoint FrameKind = 8
 
 	// 16..19 are reserved for scheduled data, transaction markers, tiered ranges and encryption.

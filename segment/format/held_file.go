@@ -20,7 +20,8 @@ func HeldPath(id core.PartitionID, number uint64) string {
 	return path.Join(HeldDir, fmt.Sprintf("partition-%d-%d%s", id, number, HeldExtension))
 }
 
-// HeldWholeBytesMax is the largest held file that the offline tools inspect. They read it at once.
+// HeldWholeBytesMax is the size of the largest file in HeldDir that the offline tools inspect. They
+// read the whole file into memory.
 const HeldWholeBytesMax = 1 << 30
 
 // HeldFrames verifies a complete held file and returns its frames.

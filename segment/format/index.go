@@ -20,7 +20,7 @@ type IndexEntry struct {
 	Term         core.Term
 }
 
-// TimestampNone is the running maximum before any record.
+// TimestampNone is the value of MaxTimestamp when there are no records yet.
 const TimestampNone int64 = math.MinInt64
 
 // Index is the in-memory sparse index of one segment. It is a cache: it can be derived entirely
@@ -59,8 +59,8 @@ const (
 	// indexEntriesMin is the initial capacity of an index.
 	indexEntriesMin = 16
 	// indexEntriesSteep is the capacity up to which a full index grows fourfold. Beyond it, the
-	// index doubles. Partitions that fill evenly grow at the same time, and with append's growth
-	// each would reallocate every few requests.
+	// index doubles. The built-in append grows too slowly here: evenly loaded partitions all
+	// outgrow their indexes at the same time, and each would reallocate every few requests.
 	indexEntriesSteep = 1024
 )
 
@@ -88,9 +88,9 @@ func (x *Index) Reset(base core.Offset, index core.Index) {
 	}
 }
 
-// Add records a frame at a position. maxTimestamp is the greatest timestamp of its records, or
-// TimestampNone if it has none. Frames that are local to the file (marks and generations) only
-// advance End. Frames must be added in order of position.
+// Add updates the index for a frame at the given file position. maxTimestamp is the greatest
+// timestamp of the frame's records, or TimestampNone if it has none. Frames that are not log
+// entries, such as write marks, only advance End. Frames must be added in order of position.
 func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 	core.Assert(position >= x.End, "frames are indexed in the order of their positions")
 	x.End = position + FrameHeaderBytes + int64(h.Bytes)
@@ -149,16 +149,19 @@ func (x *Index) FindTime(t int64) (IndexEntry, bool) {
 	if len(x.Entries) == 0 || x.MaxTimestamp < t || x.MaxTimestamp == TimestampNone {
 		return IndexEntry{}, false
 	}
-	// A matching record precedes the first entry whose running maximum reaches t, so start at the
-	// previous entry.
+	// An entry's MaxTimestamp covers the records before that entry. The first matching record
+	// therefore comes before the first entry whose MaxTimestamp reaches t, so start one entry
+	// earlier.
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].MaxTimestamp >= t })
 	return x.Entries[max(i-1, 0)], true
 }
 
-// Cut drops everything at and after p, when a failed write has ended the segment there.
-// MaxTimestamp remains as an upper bound, so a search may start here needlessly and continue in the
-// next segment, but misses nothing. CursorBytes also remains, capped by the segment's size, so
-// retention may keep slightly more.
+// Cut removes the entries at and after p. It is used when a failed write has ended the segment
+// there.
+//
+// MaxTimestamp is kept and may now be too high. A search by time may then scan this segment
+// needlessly before it moves on to the next, but it misses nothing. CursorBytes is also kept,
+// capped at the segment's size, so retention may keep slightly more data.
 func (x *Index) Cut(p SealedPoint) {
 	i := sort.Search(len(x.Entries), func(i int) bool {
 		return x.Entries[i].Position >= p.Position
@@ -211,5 +214,6 @@ func (x *Index) Prepend(before *Index) {
 	}
 }
 
-// IndexFileBytesMax bounds an index file: a segment of 64 GiB at one entry per 64 KiB, with room.
+// IndexFileBytesMax limits the size of an index file. It is more than enough for a 64 GiB segment
+// with one entry per 64 KiB.
 const IndexFileBytesMax = 64 << 20

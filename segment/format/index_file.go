@@ -35,8 +35,8 @@ const (
 // ErrIndexFile reports an index file that is truncated, corrupt or inconsistent.
 var ErrIndexFile = errors.New("index file: corrupt")
 
-// AppendIndexFile appends the file of a segment's index to b. segment is the
-// header of the segment's own file.
+// AppendIndexFile encodes x as an index file and appends it to b. The segment argument is the
+// header of the segment file that x describes.
 func AppendIndexFile(b []byte, segment *FileHeader, x *Index) []byte {
 	start := len(b)
 	b = slices.Grow(b,
@@ -145,7 +145,8 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 	if h.Salt != segment.Salt || h.BaseOffset != segment.BaseOffset {
 		return nil, fmt.Errorf("%w: it was built for a different segment file with the same name", ErrIndexStale)
 	}
-	// The file may continue with frames that were truncated from the log.
+	// The segment file may be longer than the index says, because it can still contain frames that
+	// were truncated from the log.
 	if AlignUp(x.End) > AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||
 		x.NextOffset != sealed.NextOffset {
 		return nil, fmt.Errorf("%w: it ends at position %d, index %d, offset %d, but the segment ends at position %d, index %d, offset %d",
@@ -155,9 +156,10 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 	return x, nil
 }
 
-// OpenIndex loads the index of a sealed segment, or rebuilds and saves it and sets rebuilt. If the
-// segment was scanned, its corrupt ranges are in scanner.Holes. If saving fails, OpenIndex returns
-// the error along with a valid index, and the next call rebuilds it again.
+// OpenIndex loads the index of a sealed segment from its file. If that fails, it rebuilds the index
+// by scanning the segment, saves it, and returns rebuilt as true. After a scan, scanner.Holes lists
+// the segment's corrupt ranges. If saving fails, OpenIndex returns the error along with a valid
+// index, and the next call rebuilds it again.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
 	scanner *Scanner) (x *Index, rebuilt bool, err error) {
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {

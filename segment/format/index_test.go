@@ -72,8 +72,8 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 				}
 			}
 		}
-		// By time: the first record with that timestamp or a later one is not before the
-		// entry, and nothing is missed.
+		// A lookup by time must not miss a record: the entry that it returns is at or before the
+		// first record with that timestamp or a later one.
 		at := int64(rapid.IntRange(0, 35).Draw(t, "time"))
 		e, ok = x.FindTime(at)
 		first := int64(-1)
@@ -95,7 +95,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 				t.Fatalf("index %d: %v %v", f.header.Index, e, ok)
 			}
 		}
-		// The earliest frame with the greatest timestamp.
+		// MaxTimestampOffset must point to the earliest frame with the greatest timestamp.
 		most, where := format.TimestampNone, core.Offset(0)
 		for _, f := range frames {
 			if f.timestamp > most {
@@ -106,7 +106,8 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 			t.Fatalf("max timestamp %d at %d, want %d at %d", x.MaxTimestamp, x.MaxTimestampOffset,
 				most, where)
 		}
-		// Cursor bytes are measured from the preceding frame; the first frame has none.
+		// CursorBytes counts each state frame and the padding between it and the previous frame.
+		// The segment's first frame has no previous frame, so it counts without padding.
 		cursors := int64(0)
 		for i, f := range frames {
 			if f.header.Kind == format.FrameState {

@@ -31,9 +31,10 @@ var (
 type GroupFlags uint8
 
 const (
-	// GroupRestart marks the first group after startup. Its Synced field is the last group that
-	// recovery accepted, and its own sequence may be any higher value. Groups with a sequence
-	// between those two were discarded and must never be replayed.
+	// GroupRestart marks the first group written after startup. Its Synced field is the sequence
+	// number of the last group that recovery accepted. Its own sequence number may be any higher
+	// value. Recovery discarded the groups between those two numbers, and they must never be
+	// replayed.
 	GroupRestart GroupFlags = 1 << iota
 	// GroupClean marks the last group of a clean shutdown. All earlier groups are synced.
 	GroupClean

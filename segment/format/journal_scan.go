@@ -11,7 +11,7 @@ import (
 var (
 	// ErrGroupStale reports a group from an earlier use of a recycled file, or from another file.
 	ErrGroupStale = errors.New("journal write: left over from an earlier use of the file")
-	// ErrGroupSequence reports a valid group whose sequence does not follow.
+	// ErrGroupSequence reports a valid group that does not have the next expected sequence number.
 	ErrGroupSequence = errors.New("journal write: unexpected sequence number")
 )
 
@@ -119,7 +119,8 @@ func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bo
 	return found
 }
 
-// Expect sets the sequence at which this file should continue from the previous file.
+// Expect sets the sequence number that this file's first group should have, based on where the
+// previous file ended.
 func (s *JournalScanner) Expect(sequence uint64) {
 	core.Assert(s.Position == 0, "the first sequence number must be set before the first journal write is read")
 	s.Expected, s.started = sequence, true
@@ -161,9 +162,8 @@ func (s *JournalScanner) Next() bool {
 	return true
 }
 
-// restarts reports whether h is the first group after a restart, and that restart's recovery
-// accepted nothing beyond the last group scanned so far. Groups that the recovery did not accept
-// are invalid.
+// restarts reports whether h is the first group after a restart whose recovery accepted none of the
+// groups after the scan's current point. Any groups between that point and h are then invalid.
 func (s *JournalScanner) restarts(h *GroupHeader) bool {
 	return h.Flags&GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
@@ -217,8 +217,8 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 		if foundAt < 0 {
 			found, foundAt = h, at
 		}
-		// If the file's first sequence is unknown, at least the group before the first one found is
-		// missing.
+		// If the file's first sequence number is unknown, so is the number of missing groups. At
+		// least one is missing: the predecessor of the first valid group found.
 		missing := max(found.Sequence-1, 1)
 		if s.started {
 			missing = s.Expected
@@ -255,11 +255,13 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 	return 0, found, cause
 }
 
-// EachFrame calls each for every frame in a group's body, in order, with its position in the body.
-// A frame unknown to this build is passed with ErrFrameUnknown and no payload, and stops only its
-// own partition. A frame with a corrupt payload is passed with ErrFramePayload and no payload: a
-// group written by a change of the shard count is valid even if it contains frames that were
-// already corrupt.
+// EachFrame calls the given function for every frame in a group's body, in order, and passes the
+// frame's position in the body.
+//
+// A frame unknown to this build is passed with ErrFrameUnknown and no payload. It stops the
+// recovery of its own partition only. A frame with a corrupt payload is passed with ErrFramePayload
+// and no payload. A valid group can contain such a frame, because changing the shard count copies
+// frames into new groups even if they are corrupt.
 func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []byte,
 	err error) error) error {
 	for position := 0; position < len(body); {

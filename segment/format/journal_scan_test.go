@@ -58,7 +58,7 @@ func smallJournal() *formattest.JournalWriter {
 	return w
 }
 
-// olderLife is what the file held before it was recycled.
+// olderLife returns the contents that a journal file had before it was recycled.
 func olderLife() []byte {
 	old := formattest.NewJournalWriter(formattest.JournalHeader(1), 3)
 	for i := range 9 {
@@ -85,8 +85,8 @@ func TestJournalScanWalksGroupsAndIgnoresStaleOnes(t *testing.T) {
 	}
 }
 
-// A flip in a group that a later group records as synced is corruption; in the last group it is a
-// torn write. The other groups are returned intact.
+// A flipped bit counts as corruption if a later group records the affected group as synced. In the
+// last group, it counts as a torn write. The other groups are returned intact.
 func TestJournalScanEveryFlippedByte(t *testing.T) {
 	w := smallJournal()
 	b := w.Over(olderLife())
@@ -155,7 +155,7 @@ func TestJournalScanTornBeforeUnsyncedGroup(t *testing.T) {
 		got.s.Expected != 2 {
 		t.Fatalf("%d groups, %+v", len(got.groups), got.s)
 	}
-	// The same with zeros in the first's place.
+	// The result is the same if the first of the two groups is all zeros.
 	clear(w.Bytes[w.Places[1].Position:w.Places[2].Position])
 	got = scanJournal(t, w.Bytes, 1)
 	if len(got.groups) != 1 || !got.s.Torn || got.s.Beyond != 1 {
@@ -163,8 +163,8 @@ func TestJournalScanTornBeforeUnsyncedGroup(t *testing.T) {
 	}
 }
 
-// Recovery truncated a torn group and an intact one after it, then continued after them with a
-// higher sequence number.
+// An earlier recovery discarded a torn group and the intact group after it. The broker then wrote
+// new groups after those two, with higher sequence numbers. The scan skips the discarded groups.
 func TestJournalScanRestart(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
@@ -181,7 +181,7 @@ func TestJournalScanRestart(t *testing.T) {
 		got.s.Cut != 1 || got.s.Expected != 12 {
 		t.Fatalf("%v %+v", err, got.s)
 	}
-	// If a later group had recorded the truncated one as synced, it would be corruption.
+	// The same bad group counts as corruption if a later group records it as synced.
 	w = formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
 	w.Group(1, 2)
@@ -196,7 +196,8 @@ func TestJournalScanRestart(t *testing.T) {
 	}
 }
 
-// A bad group that a restart recorded as accepted is corruption.
+// A bad group counts as corruption if the first group after a restart says that recovery accepted
+// it.
 func TestJournalScanRestartAfterDamage(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)

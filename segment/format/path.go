@@ -35,7 +35,8 @@ func PartitionDir(topic core.TopicID, number core.PartitionNumber) string {
 	return path.Join(TopicsDir, topic.String(), strconv.FormatUint(uint64(number), 10))
 }
 
-// CopiesDir holds copies of other replicas that have not yet replaced the local logs.
+// CopiesDir holds logs that were copied from other replicas and have not yet replaced the local
+// logs.
 const CopiesDir = "copies"
 
 // CopyDir returns the directory for a partition's copy.
@@ -43,7 +44,7 @@ func CopyDir(id core.PartitionID) string {
 	return path.Join(CopiesDir, strconv.FormatUint(uint64(id), 10))
 }
 
-// SegmentName is the stem of a segment's files.
+// SegmentName returns the name of a segment's files, without the extension.
 func SegmentName(base core.Offset, segment core.SegmentNumber) string {
 	var room [20 + 1 + 10]byte
 	return string(AppendSegmentName(room[:0], base, segment))

@@ -16,7 +16,8 @@ const (
 	// ScanWindowBytes is how much a scanner reads at a time.
 	ScanWindowBytes = 1 << 20
 
-	// FramePayloadBytesMax limits a frame's payload, because a frame is written from one slab.
+	// FramePayloadBytesMax limits a frame's payload, because a frame is written from a single
+	// memory buffer (a slab).
 	FramePayloadBytesMax = core.SlabBytesMax
 
 	// ScanUnreadableMax is the number of unreadable blocks after which a scan gives up. Each may
@@ -45,9 +46,10 @@ type Hole struct {
 	Start, End int64 // positions in the file, [Start, End)
 	Cause      error // why the hole's first bytes were rejected
 
-	// [IndexFirst, IndexNext) and [OffsetFirst, OffsetNext) are the lost frames and offsets,
-	// inferred from the surrounding frames. Both are empty if only a mark or padding is corrupt. In
-	// a Tail, IndexNext and OffsetNext are lower bounds from the hole's readable headers.
+	// [IndexFirst, IndexNext) and [OffsetFirst, OffsetNext) are the lost log indexes and offsets,
+	// inferred from the surrounding frames. Both ranges are empty if only a write mark or padding
+	// is corrupt. No valid frame follows the hole in Scanner.Tail, so there IndexNext and
+	// OffsetNext are only lower bounds, taken from the frame headers that are still readable.
 	IndexFirst, IndexNext   core.Index
 	OffsetFirst, OffsetNext core.Offset
 }
@@ -144,8 +146,8 @@ func (s *Scanner) begin(h *FileHeader) {
 	}
 }
 
-// Seek continues the scan at a sealed point of this segment, or at another
-// place where a frame or a write is known to begin.
+// Seek moves the scan to p, which must be a position in this segment where a frame or a write is
+// known to begin.
 func (s *Scanner) Seek(p SealedPoint) {
 	core.Assert(p.Position >= FileHeaderBytes, "a scan must start after the file header")
 	s.At = p.Position
@@ -163,7 +165,7 @@ func (s *Scanner) SeekMark(position int64) {
 	s.HoleOpen = false
 }
 
-// NextIndexed finds the next valid frame of the log.
+// NextIndexed is like Next, but skips frames that are not log entries, such as write marks.
 func (s *Scanner) NextIndexed() bool {
 	for s.Next() {
 		if FrameIndexed(s.Frame.Kind) {
@@ -275,8 +277,8 @@ func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 	return h, payload, nil
 }
 
-// markLost reports whether only the mark at a boundary is corrupt, meaning that the frame after it
-// is valid and is the expected one.
+// markLost reports whether the corruption at a block boundary is limited to the write mark there.
+// That is the case if the frame after the mark is valid and has the next log index.
 func (s *Scanner) markLost() bool {
 	if s.At%core.DiskAlignment != 0 || !s.indexed {
 		return false
@@ -323,9 +325,9 @@ func (s *Scanner) open(cause error, end int64) {
 	s.hole.IndexNext, s.hole.OffsetNext = s.hole.IndexFirst, s.hole.OffsetFirst
 }
 
-// resync searches past invalid data for this file's next write mark. It tries every position,
-// because long writes may contain marks too. A frame at an anchor also works. If it finds neither,
-// the scan ends.
+// resync skips invalid data by searching for this file's next write mark. It tries every byte
+// position, because a long write may have marks between its frames. The scan can also resume at a
+// frame listed in s.Anchors. If resync finds neither, the scan ends.
 func (s *Scanner) resync(cause error, from int64) {
 	dirty := cause != ErrWriteMissing
 	anchor := s.anchor(from)
@@ -371,8 +373,8 @@ func (s *Scanner) resync(cause error, from int64) {
 	}
 }
 
-// anchor returns the first anchor after a position whose frame follows the frames read so far, or
-// -1 if there is none.
+// anchor returns the first position in s.Anchors that is after from and holds a frame with a higher
+// log index than those read so far. It returns -1 if there is none.
 func (s *Scanner) anchor(from int64) int64 {
 	i, _ := slices.BinarySearch(s.Anchors, from+1)
 	for ; i < len(s.Anchors); i++ {

@@ -227,7 +227,8 @@ func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 		inner.Records(formattest.Record(1, "forged", "forged"))
 	})
 	w := formattest.NewSegmentWriter(t, header)
-	// The value begins somewhere in the second block; shift the copy to a boundary.
+	// The record's value begins somewhere in the second block. Place the embedded segment so that
+	// it starts at a block boundary.
 	w.Write(0, func() {
 		value := bytes.Repeat([]byte{7}, 3*core.DiskAlignment)
 		w.Records(proto.Record{Timestamp: 1, Value: value})
@@ -243,8 +244,9 @@ func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 	}
 }
 
-// The scan rejects another partition's frame, in its own write or within one of the log's, even if
-// its position, index, offset and checksums are all valid.
+// The scan rejects a frame that belongs to another partition, even if its position, index, offset
+// and checksums are all valid. The frame may be in a separate write or share one with the log's own
+// frames.
 func TestScanTakesNoFrameOfAnotherPartition(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		header := formattest.SegmentHeader(4, 0, 1)

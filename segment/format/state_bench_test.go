@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// BenchmarkStateWrite measures writing a state file to a real directory, which a partition does
-// once per Options.StateBytes of frames. Its allocations, divided by the requests that add up to
-// that many bytes, are what pulsebench's "objects" row counts for large batches.
+// BenchmarkStateWrite measures writing a state file to a real directory. A partition writes one
+// each time it has appended Options.StateBytes of frames. With large batches, these allocations are
+// the ones that show up, averaged per request, in pulsebench's "objects" row.
 func BenchmarkStateWrite(b *testing.B) {
 	folder, err := posix.OpenDir(b.TempDir(), posix.DirOptions{})
 	if err != nil {

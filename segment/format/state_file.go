@@ -53,14 +53,14 @@ type State struct {
 	Owner      []byte // the result of LogOwner.Snapshot: producers, cursors, queues and so on
 }
 
-// Sealed returns the state's point as a position to scan from.
+// Sealed returns the point in the log at which the state was taken. A scan can start there.
 func (s *State) Sealed() SealedPoint {
 	return SealedPoint{Segment: s.Segment, Position: s.Position, Index: s.Index,
 		NextOffset: s.NextOffset}
 }
 
-// AppendStateFile appends the whole file of a state. segment is the header of
-// the segment file in which the state's point lies.
+// AppendStateFile encodes s as a state file and appends it to b. The segment argument is the header
+// of the segment file that contains the point at which s was taken.
 func AppendStateFile(b []byte, segment *FileHeader, s *State) []byte {
 	core.Assert(segment.Segment == s.Segment, "a state file must belong to the segment that it refers to")
 	core.Assert(len(s.Owner) <= core.StateOwnerBytesMax, "the owner's state must be within its size limit")
@@ -167,8 +167,8 @@ func stateFileBytes(s *State) int {
 		len(s.Owner) + 4
 }
 
-// writeVerified writes and syncs a file, then reads it back and compares. The room argument is the
-// buffer for reading back, and has the file's length.
+// writeVerified writes b to a file and syncs it, then reads the file back and compares it with b.
+// It reads into the room buffer, which must be as long as b.
 func writeVerified(files core.FS, name string, b, room []byte) error {
 	if err := WriteFile(files, name, b, true); err != nil {
 		return err

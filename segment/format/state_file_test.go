@@ -118,7 +118,7 @@ func TestLatestValidStateFallsBack(t *testing.T) {
 	if err != nil || got.Segment != 5 {
 		t.Fatal(got, err)
 	}
-	// A state whose base is gone is skipped, but not reported as corrupt.
+	// A state file whose segment is gone is skipped, but not reported as corrupt.
 	got, bad, err := format.LatestValidState(files, formattest.PartitionDir, &first,
 		func(s *format.State) bool {
 			return s.Segment != 5

@@ -25,7 +25,7 @@ type WriteMark struct {
 	// Next is the offset after the frame at Durable. In a segment written by compaction or a log
 	// copy, it is the base offset of the frame after the mark.
 	Next core.Offset
-	// Term and Generation are those in force when the write was issued.
+	// Term and Generation are the log's term and generation at the time the write was issued.
 	Term       core.Term
 	Generation core.Generation
 	// Salt comes from the segment's file header. Position is the mark's position in the file.

@@ -158,7 +158,8 @@ type BatchLine struct {
 	Records    int32  `json:"records"`
 	Codec      string `json:"codec"`
 	Bytes      int    `json:"bytes"`
-	// The timestamp's source: the broker's clock at append, or else the producer's.
+	// AppendTime is true if the timestamps come from the broker's clock at append time, and false
+	// if the producer set them.
 	AppendTime    bool   `json:"append_time"`
 	BaseTimestamp int64  `json:"base_timestamp"`
 	MaxTimestamp  int64  `json:"max_timestamp"`
@@ -310,8 +311,9 @@ func (l *StateLine) text() string {
 	return b.String()
 }
 
-// CorruptionLine describes a range that does not contain the data stored there. Torn means that the
-// data was never known to be durable: a crash interrupted the write, and recovery truncates it.
+// CorruptionLine describes a range of a file that no longer contains the data written there. If
+// Torn is set, the data was never known to be durable: a crash interrupted the write, and recovery
+// truncates it.
 type CorruptionLine struct {
 	Line string `json:"line"` // "damage"
 	File string `json:"file"`

@@ -122,9 +122,9 @@ func (j *journalState) recordGeneration(g core.Generation, at core.Index) {
 	}
 }
 
-// validUpTo takes an index that a write mark declared durable in the given generation, and returns
-// the index up to which that still applies. The result is lower if a replicated log has been
-// truncated since.
+// validUpTo returns the index up to which a write mark's claim of durability still holds. The mark
+// was written in the given generation and declared the log durable up to index. The result is lower
+// than index if a replicated log has been truncated since.
 func (j *journalState) validUpTo(index core.Index, generation core.Generation) core.Index {
 	if j.flags&format.CheckpointReplicated != 0 {
 		for g, at := range j.starts {

@@ -273,7 +273,8 @@ func stateName(log string) string {
 	return log[:len(log)-len(format.LogExtension)] + format.StateExtension
 }
 
-// checkState compares a state with the frames before its point.
+// checkState checks that a state file has the log index and next offset that the segment has at the
+// state's position.
 func (p *partitionVerifier) checkState(v *verifiedSegment, s *format.State, index core.Index,
 	next core.Offset) {
 	if s.Index != index || s.NextOffset != next {
@@ -353,14 +354,15 @@ func (p *partitionVerifier) checkIndex(v *verifiedSegment) {
 }
 
 // checkHoles decides whether each hole is corruption or a torn write. A hole is a torn write if its
-// data was never recorded as durable, or if the journal still has the data: segments are synced
-// later than the journal, and recovery rewrites them from it. Below the sealed point, the segment
-// itself was synced.
+// data was never recorded as durable. It is also a torn write if the journal still has the data,
+// because segments are synced later than the journal and recovery rewrites them from it. That
+// second rule does not apply below the sealed point, where the segment itself is known to be
+// synced.
 func (p *partitionVerifier) checkHoles() {
 	for i := range p.segments {
 		v := &p.segments[i]
-		// Ignore everything from the next segment's base onward. Recovery ends a segment if a
-		// truncated frame left data in its last block.
+		// A hole at or after the next segment's first index is not corruption. Recovery starts a
+		// new segment if a truncated frame left data in the last block of the old one.
 		left := func(h *format.Hole) bool {
 			return i+1 < len(p.segments) && h.IndexFirst >= p.segments[i+1].header.BaseIndex
 		}
@@ -479,8 +481,8 @@ func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Off
 			}
 		}
 	}
-	// If the journal lost a synced group and a frame written after that group survived, the entries
-	// missing before the frame had been durable too.
+	// Missing entries also count as lost if the journal lost a synced group and a frame written
+	// after that group survived. The entries before that frame must have been durable.
 	lost := p.corruptJournal[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,

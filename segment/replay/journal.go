@@ -98,7 +98,8 @@ type File struct {
 	Unreadable error
 }
 
-// Group is a group found in a file. Only its header may be intact.
+// Group is a group found in a journal file. Its body may be corrupt even though its header is
+// valid.
 type Group struct {
 	format.GroupHeader
 	file     *File
@@ -268,8 +269,8 @@ func (r *Journal) checkReadable() error {
 	return nil
 }
 
-// findFloor sets floor to the highest value in any checkpoint. Recycling has freed the groups below
-// it.
+// findFloor sets r.floor to the sequence number of the first group that is still needed, which is
+// the highest such number in any checkpoint. Recycling has freed the groups before it.
 func (r *Journal) findFloor(all []Group) error {
 	for i := range all {
 		g := &all[i]
@@ -284,7 +285,8 @@ func (r *Journal) findFloor(all []Group) error {
 	return nil
 }
 
-// floorOf returns the newest recycling floor recorded in a group.
+// floorOf returns the sequence number of the first journal group that is still needed, according to
+// the checkpoints in the given group body.
 func floorOf(body []byte) (floor uint64, err error) {
 	err = format.EachFrame(body, func(_ int, h *format.FrameHeader, payload []byte,
 		err error) error {
@@ -330,8 +332,9 @@ func (r *Journal) eachGroup(d *Location, groups []Group,
 			repairBody(body, g.BodyCRC)
 		}
 		if g.Intact && w.Unreadable > 0 && proto.CRC(body) != g.BodyCRC {
-			// The group was readable a moment ago. Without its frames, partitions would appear to
-			// end or be corrupt here, and data that is not replayed gets recycled.
+			// The group was readable a moment ago, so fail instead of skipping it. Without its
+			// frames, partitions would appear to end or be corrupt here, and recycling would later
+			// overwrite the data that was not replayed.
 			return fmt.Errorf("%s: %w: %w", g.file.Path, format.ErrUnreadable, w.Err)
 		}
 		if err := each(g, body); err != nil {
@@ -341,9 +344,10 @@ func (r *Journal) eachGroup(d *Location, groups []Group,
 	return nil
 }
 
-// VoidGroups marks as void the groups between a restart and the last group that its recovery
-// accepted. Groups after a torn one may still be intact in the file. A restart that a later restart
-// did not accept is itself void.
+// VoidGroups sets Void on the groups that an earlier recovery discarded, which may still be intact
+// in the file. Each startup writes a restart group that names the last group it accepted. All
+// groups between those two are void. A restart group is itself void if a later startup did not
+// accept it.
 func VoidGroups(all []Group) {
 	known := uint64(math.MaxUint64)
 	for i := len(all) - 1; i >= 0; i-- {
@@ -357,9 +361,10 @@ func VoidGroups(all []Group) {
 	}
 }
 
-// acceptGroups decides which groups to accept. A group is accepted if it follows the last accepted
-// group, or begins a restart that refers to that group. A missing or invalid group is corruption if
-// it is recorded as synced anywhere. Otherwise it marks the end of the journal.
+// acceptGroups decides which groups to replay. A group is accepted if it directly follows the last
+// accepted group, or if it is a restart group that names that group as its predecessor. A missing
+// or invalid group is corruption if it is recorded as synced anywhere. Otherwise it marks the end
+// of the journal.
 func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error {
 	r.Last = r.floor - 1
 	var accepted []Group
@@ -493,8 +498,8 @@ func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at i
 	case errors.Is(err, format.ErrFrameUnknown):
 		p.Unknown = fmt.Errorf("%s at byte %d: %w (version or kind %d, flags %#x, index %d)", g.file.Path,
 			at, format.ErrFrameUnknown, h.Kind, h.Flags, h.Index)
-		// An unknown frame stops the partition. It is set aside with the other frames for a build
-		// that understands it.
+		// A frame unknown to this build keeps its partition from opening. It is saved in held/ with
+		// the partition's other frames, for a build that understands it.
 		p.Frames = append(p.Frames, Frame{Index: h.Index, Bytes: h.Bytes, Kind: h.Kind,
 			Bad: true, File: g.file.Listed.Number, Position: at})
 	case h.Kind == format.FrameGeneration:
@@ -522,11 +527,12 @@ func (p *Partition) Discarded(index core.Index, generation core.Generation) bool
 	return false
 }
 
-// ValidUpTo returns how much of a durability mark is still valid. The mark declared everything up
-// to index durable in the given generation. A later generation that begins at or below index
-// truncated the log there, and the mark does not cover the frames that reuse those indexes.
+// ValidUpTo returns the index up to which an earlier claim of durability still holds. The claim was
+// made in the given generation and covered the log up to index. If a later generation begins at or
+// below index, the log was truncated there, and the claim does not cover the frames that reuse
+// those indexes.
 //
-// Only replicated logs truncate durable frames. The marks of other logs remain valid.
+// Only replicated logs truncate durable frames, so for other logs the result is always index.
 func (p *Partition) ValidUpTo(index core.Index, generation core.Generation) core.Index {
 	if p.Checkpoint.Flags&format.CheckpointReplicated == 0 || generation == 0 {
 		return index
@@ -546,8 +552,8 @@ func (p *Partition) recordFile(file uint32) {
 	}
 }
 
-// Merge keeps the newest of each checkpoint value. Entries arrive in journal order, and each is
-// self-contained.
+// Merge applies a checkpoint entry to the partition, keeping the newest value of each field.
+// Entries arrive in journal order, and each is self-contained.
 func (p *Partition) Merge(c *format.Checkpoint) {
 	if c.Flags&format.CheckpointDropped != 0 {
 		*p = Partition{Journaled: p.Journaled, Dropped: true}
@@ -567,9 +573,10 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 	p.Checkpoint.Durable = max(p.ValidUpTo(old.Durable, old.Generation), c.Durable)
 }
 
-// KeepSynced raises the checkpoint's durable index to cover the frames that a corrupt journal had
-// fsynced. Those frames are moving to an intact journal. Without the checkpoint, a gap before them
-// would look like an unfinished write instead of lost data, and the log would be truncated there.
+// KeepSynced raises the checkpoint's durable index to cover the partition's fsynced frames. It is
+// used when those frames move from a corrupt journal to a new journal or to a file in held/. The
+// new file shows no corruption, so without this checkpoint a gap before the frames would look like
+// an unfinished write instead of lost data, and the log would be truncated there.
 func (p *Partition) KeepSynced(id core.PartitionID) {
 	p.Checkpoint.Durable = p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation)
 	for i := range p.Frames {

@@ -42,7 +42,7 @@ func NewDir() *Dir {
 		Dirs: map[string]bool{}}
 }
 
-// Cut returns the state that survives a power failure.
+// Cut simulates a power failure. It returns a new Dir with only the files and data that survive.
 func (f *Dir) Cut() *Dir {
 	c := NewDir()
 	maps.Copy(c.Dirs, f.Dirs)

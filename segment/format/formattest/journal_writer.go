@@ -33,7 +33,7 @@ func NewJournalWriter(h format.FileHeader, first uint64) *JournalWriter {
 	return w
 }
 
-// Group appends a group of n control frames.
+// Group appends a journal group (one write to the journal) that contains n control frames.
 func (w *JournalWriter) Group(synced uint64, n int) {
 	var body []byte
 	for i := range n {
@@ -45,7 +45,7 @@ func (w *JournalWriter) Group(synced uint64, n int) {
 	w.Frames(synced, body)
 }
 
-// Frames appends a group with the given body.
+// Frames appends a journal group whose body is the given encoded frames.
 func (w *JournalWriter) Frames(synced uint64, body []byte) {
 	h := format.GroupHeader{Flags: w.Flags, Shard: w.Header.Shard, Layout: w.Header.Layout,
 		FileGeneration: w.Header.FileGeneration,
@@ -61,7 +61,8 @@ func (w *JournalWriter) Frames(synced uint64, body []byte) {
 	w.Sequence++
 }
 
-// Over overlays this file on an older one, as recycling does.
+// Over returns the contents of a recycled journal file: this writer's bytes, followed by the part
+// of the old file that they did not overwrite.
 func (w *JournalWriter) Over(old []byte) []byte {
 	b := append([]byte(nil), w.Bytes...)
 	if len(old) > len(b) {

@@ -47,7 +47,8 @@ func NewSegmentWriter(t testing.TB, h format.FileHeader) *SegmentWriter {
 	return w
 }
 
-// Write begins a segment write; frames appended inside run belong to it.
+// Write appends one segment write: a write mark, the frames that the run callback appends, and
+// padding.
 func (w *SegmentWriter) Write(durable core.Index, run func()) {
 	w.Mark(durable)
 	run()
@@ -105,7 +106,7 @@ func (w *SegmentWriter) Batch(base core.Offset, codec proto.Codec,
 	return b
 }
 
-// Records appends one data frame of one batch.
+// Records appends a data frame with one batch that contains the given records.
 func (w *SegmentWriter) Records(records ...proto.Record) {
 	w.Frame(format.FrameData, uint32(len(records)), w.Batch(w.Next, proto.CodecNone, records...))
 }
