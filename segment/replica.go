@@ -9,9 +9,10 @@ import (
 // durable, and Snapshot returns the state that Restore and Replay have built.
 type ReplicaOwner interface {
 	LogOwner
-	// FrameClosed is called from Store.Flush, in order, for each frame appended in the epoch that
-	// the log leads. The frame points into the slab. Retaining the slab keeps a frame of at least
-	// core.DirectWriteBytesMin intact.
+	// FrameClosed is called from Store.Flush, in order, for each log entry that this replica
+	// appends as the leader of the current epoch. The frame argument points into slab. If the entry
+	// has at least core.DirectWriteBytesMin bytes, it stays intact as long as the owner retains
+	// slab.
 	FrameClosed(term core.Term, index core.Index, frame []byte, slab *core.Slab)
 }
 
@@ -41,8 +42,8 @@ type logReplica struct {
 	setAside     bool
 	pendingStart core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none
 
-	// queuedCheckpoints counts the checkpoints that wait for a group, and unsyncedCheckpoints those
-	// that are not durable yet.
+	// queuedCheckpoints counts the checkpoints that are waiting for a journal write.
+	// unsyncedCheckpoints counts the checkpoints that are not durable yet.
 	queuedCheckpoints, unsyncedCheckpoints int
 	predecessor                            *Log // a dropped log of this partition whose directory still exists
 	paused                                 bool // accepts no frames while its files are being changed

@@ -40,8 +40,8 @@ type replicaModel struct {
 	nodes  []*rigReplica
 	leader *rigReplica
 	epoch  core.Term
-	// written is the log of each epoch's leader. Every replica's log is a prefix of the one for its
-	// last term.
+	// written maps each epoch to its leader's log. A replica's log must be a prefix of written[t],
+	// where t is the term of the replica's last entry.
 	written   map[core.Term][]modelEntry
 	committed []modelEntry
 }
@@ -152,7 +152,8 @@ func (m *replicaModel) elect(n *rigReplica) {
 	_, _ = n.store.OpenEpoch(n.log, m.epoch, []byte{1}) // else the next step elects again
 }
 
-// produce appends random batches, state frames and trims to the leader, ignoring rejections.
+// produce appends a random mix of batches, state entries and trim requests to the leader's log. It
+// ignores rejections.
 func (m *replicaModel) produce() {
 	n := m.leader
 	for range 1 + m.dice.IntN(6) {
@@ -207,7 +208,8 @@ func (m *replicaModel) replicate(n *rigReplica) {
 	}
 }
 
-// copyTo hands a follower some pieces of a copy, and does not wait for the last one.
+// copyTo sends a follower the next few pieces of a full copy of the leader's log. It does not wait
+// for the last of them to be written.
 func (m *replicaModel) copyTo(n *rigReplica) {
 	c := n.log.replica.copy
 	if c == nil {

@@ -45,7 +45,7 @@ func (r *rigReplica) createLog() {
 	r.log = r.store.CreateLog(rigIdentity(replicaID), r.logOptions(), r)
 }
 
-// reopen opens the logs of a store that has just been opened, and starts it.
+// reopen opens the logs in a newly opened store, and then starts the store.
 func (r *rigReplica) reopen() {
 	r.t.Helper()
 	var err error

@@ -20,9 +20,9 @@ func (r *rigReplica) fork(seed uint64) *rigReplica {
 	return f
 }
 
-// Truncates entries that write marks and checkpoints have recorded as durable. After a power
-// failure at any point, the log is either the old or the new one, and is neither corrupt nor
-// suspect.
+// The test truncates entries that segments and journal checkpoints already record as durable. After
+// a power failure at any point, the log is either the old or the new one. It is neither corrupt nor
+// flagged as possibly missing acked entries (Log.Suspect).
 func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 	for next := core.Index(3); next <= 10; next++ {
 		r := newReplica(t, smallSegments)

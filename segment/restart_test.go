@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// putGroup writes a group with frames of partition 16 to a journal file and returns the position
-// for the next group.
+// putGroup writes a group (one journal write) with entries for partition 16 to a journal file. It
+// returns the file position for the next group.
 func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.GroupHeader,
 	frames ...format.FrameHeader) int64 {
 	t.Helper()
@@ -38,9 +38,9 @@ func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.Group
 	return at + int64(len(b))
 }
 
-// Recovery truncates groups that it cannot read, and its first new group records the last one it
-// accepted. If those groups become readable at a later startup, they stay void, because newer
-// frames have reused their indexes.
+// Recovery discards the groups (journal writes) that it cannot read. The first group that it writes
+// afterward records the last group that it kept. If the discarded groups become readable at a later
+// startup, they are still ignored, because newer entries have reused their indexes.
 func TestRestartVoidsWhatWasCut(t *testing.T) {
 	fs := mem.New()
 	if _, err := datafolder.Open(fs, smallFolder(1)); err != nil {
@@ -50,7 +50,7 @@ func TestRestartVoidsWhatWasCut(t *testing.T) {
 		format.FrameHeader{Index: 1, Term: 1, Generation: 1})
 	putGroup(t, fs, 1, at, format.GroupHeader{Sequence: 2, Synced: 1},
 		format.FrameHeader{Index: 2, Term: 1, Generation: 1})
-	// These two were on a file that could not be read.
+	// The next two groups are in a file that an earlier recovery could not read.
 	at = putGroup(t, fs, 2, format.FileHeaderBytes, format.GroupHeader{Sequence: 3, Synced: 1},
 		format.FrameHeader{Index: 3, Term: 1, Generation: 1})
 	putGroup(t, fs, 2, at, format.GroupHeader{Sequence: 4, Synced: 1},
@@ -131,8 +131,8 @@ func TestDurablePointMissingEnd(t *testing.T) {
 	}
 }
 
-// Changing the shard count preserves whether the last shutdown was clean. After an unclean one,
-// terms are bumped as usual.
+// Changing the shard count preserves whether the last shutdown was clean. After an unclean
+// shutdown, each log still reopens with a higher term.
 func TestShardCountChangeKeepsUncleanness(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		r := newRig(t, nil)

@@ -25,8 +25,9 @@ type retention struct {
 // segment that exceeds the limit on its own.
 
 // targetStart returns the offset at which the log should start. The size limit counts only records,
-// so that groups that commit often do not push out their own data. Once the log reaches twice the
-// limit, state frames count too, to keep disk usage bounded.
+// so that frequent offset commits do not push out the records that a group is reading. Once the log
+// reaches twice the limit, the entries that store those commits (state frames) count too, to keep
+// disk usage bounded.
 func (s *retention) targetStart(l *Log) core.Offset {
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
 	size := int64(0) // size of the segments from g on; cursors is the part in state frames
@@ -58,7 +59,8 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		size, cursors = size-g.bytes(), cursors-g.cursorSize()
 	}
 	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit {
-		// The segment was written before the log had this limit.
+		// The segment is far larger than the limit, because it was written before the limit was
+		// set.
 		return s.startWithinSegment(l, start, first, format.FileHeaderBytes+size-limit)
 	}
 	if hold = max(hold, start); max(start, l.retention.expiry.offset) >= hold {
@@ -67,8 +69,9 @@ func (s *retention) targetStart(l *Log) core.Offset {
 	return min(s.startWithinSegment(l, start, first, 0), hold)
 }
 
-// cursorBytes sums the size of the state frames in segments. If an index is missing, it starts
-// loading it and returns known = false.
+// cursorBytes returns how many bytes of the segments are state frames, the entries that store
+// offset commits. If a segment's index is not loaded, it starts loading the index and returns known
+// = false.
 func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 	known = true
 	for _, g := range segments {
@@ -123,8 +126,9 @@ func (s *retention) removeTrimmed(l *Log) {
 // replicated log.
 const emptyPrefixEntriesMax = 64
 
-// worthRemoving reports whether the first n segments have records or many entries. Removing them
-// forces a new replica to take a full copy, which is not worthwhile for a few epoch entries.
+// worthRemoving reports whether the first n segments have records or many entries. Once they are
+// removed, a new replica has to take a full copy of the log. That is not worthwhile if they hold
+// only a few entries that start leader epochs.
 func (l *Log) worthRemoving(n int) bool {
 	return l.start > 0 || l.segments[n].header.BaseIndex > emptyPrefixEntriesMax
 }

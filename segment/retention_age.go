@@ -13,9 +13,9 @@ import (
 const expiryScansMax = 4
 
 // startWithinSegment refines the log start inside a segment. It returns the offset of the first
-// unexpired frame. A nonzero before argument is a file position in l.segments[first], and frames
-// that start earlier are skipped too. Frames on disk are searched by a worker, and a later call
-// uses the result.
+// unexpired entry. If the before argument is not 0, entries that start before that file position in
+// l.segments[first] are skipped too. If the entries are on disk, a worker searches them, and a
+// later call uses the result.
 func (s *retention) startWithinSegment(l *Log, start core.Offset, first int, before int64) core.Offset {
 	ageMax, a := l.options.RetentionNanos, &l.retention.expiry
 	if ageMax < 0 && before == 0 || start >= l.end {
@@ -84,8 +84,9 @@ func (s *retention) findExpiryInMemory(l *Log, i int) expiryPoint {
 	return expiryPoint{offset: c.base, time: c.appendTime(c.start + format.FrameHeaderBytes)}
 }
 
-// rollByAge schedules the active segment's roll by age, and flushes old frames from the journal to
-// it. A quiet log might never write enough to trigger either.
+// rollByAge sets the time at which the active segment rolls because of its age. It also flushes old
+// entries from the journal to that segment. A quiet log might never write enough to trigger a roll
+// or a flush by size.
 func (s *retention) rollByAge(l *Log) {
 	if g := l.active(); g != nil && !g.empty() && g.rollAt == 0 {
 		if g.appendFirst != 0 {
@@ -102,9 +103,10 @@ func (s *retention) rollByAge(l *Log) {
 	}
 }
 
-// expiryScan is a worker job that finds how many of a segment's frames may be removed: those that
-// have expired or start before a file position. It needs no index, because frames are ordered by
-// age and every write starts with a mark that can be found from any position.
+// expiryScan is a worker job that finds how many of a segment's entries may be removed: those that
+// have expired or start before a given file position. It can do a binary search without an index.
+// Entries are ordered by age, and every write starts with a marker that a scan can find from any
+// position.
 type expiryScan struct {
 	retention *retention
 	segment   *segment
@@ -115,8 +117,8 @@ type expiryScan struct {
 	from      int64 // frames before this position are known to be removable
 	before    int64
 	hold      core.Offset // frames past this offset are not removed by age
-	// Records below this offset are known to be removable. If it is -1, the scan only finds the
-	// segment's age.
+	// Records below this offset are known to be removable. If the offset is -1, the scan only finds
+	// the segment's age.
 	start core.Offset
 	clock core.SteadyClock
 	mono  int64
@@ -240,8 +242,9 @@ func (j *expiryScan) Done() {
 	s.logs.activate(l)
 }
 
-// corruptEndExpired reports whether the corrupt frames at the end of a segment have expired,
-// judging by the earliest known later append time.
+// corruptEndExpired reports whether the corrupt entries at the end of a segment have expired. Their
+// own append times are unreadable, so it uses the earliest known append time that is not before
+// them.
 func (s *retention) corruptEndExpired(g *segment) bool {
 	l, at := g.log, g.appendLast
 	for _, later := range l.segments[slices.Index(l.segments, g)+1:] {

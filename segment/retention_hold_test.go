@@ -14,8 +14,9 @@ type holdingOwner struct {
 
 func (o holdingOwner) RetentionHold() core.Offset { return o.hold }
 
-// When the size limit falls inside an oversized segment, held records are removed only to meet that
-// limit, even if an earlier lookup found that all of them have expired.
+// A segment exceeds the size limit on its own, and the log's owner still needs its records
+// (RetentionHold). Retention removes only enough of them to meet the size limit, even if it found
+// earlier that all of them have expired.
 func TestSizeLimitKeepsHeldRecordsThatFit(t *testing.T) {
 	const records, hold = 300, 5
 	for _, restart := range []bool{false, true} {

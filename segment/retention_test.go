@@ -442,8 +442,9 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 	}
 }
 
-// The age of a corrupt frame is unknown, wherever it is. It is kept while it may be unexpired,
-// since other replicas have it, and does not block retention after that.
+// The age of a corrupt entry is unknown, wherever in the segment it is. Retention keeps the entry
+// until it has certainly expired, because other replicas have an intact copy. After that, the entry
+// does not block retention.
 func TestDamagedFramesStayForTheirTime(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos, o.log.SegmentBytes = 60*second, 32<<10

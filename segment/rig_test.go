@@ -17,7 +17,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// rig is a store on an in-memory disk, driven one turn at a time.
+// rig is the test fixture: a store on an in-memory disk. The test drives it one turn (event loop
+// iteration) at a time.
 type rig struct {
 	t       rigT
 	fs      *mem.FS
@@ -336,7 +337,7 @@ func (o *rigOwner) Restore(state []byte) error {
 	return nil
 }
 
-// Excerpt keeps the frame's whole payload.
+// Excerpt implements LogOwner. It keeps the entry's whole payload for Replay.
 func (o *rigOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
@@ -529,7 +530,7 @@ func valueBatch(value []byte) proto.Batch {
 	return slices.Clone(batch)
 }
 
-// rigReplicas makes the decisions of a partition's only replica.
+// rigReplicas stands in for the replication layer. It acts as if each partition had one replica.
 type rigReplicas struct{}
 
 func (rigReplicas) Reopened(s *Store, l *Log) {

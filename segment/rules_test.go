@@ -28,8 +28,9 @@ func (r *rig) reopen(ids ...core.PartitionID) []*rigOwner {
 	return owners
 }
 
-// The prefix rule: a frame that is durable in the journal is not acked until every earlier direct
-// frame is durable too.
+// The prefix rule: an entry is not acked until every earlier entry is durable too. Here a small
+// entry is durable in the journal while an earlier large one is still being written directly to the
+// segment.
 func TestPrefixRule(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -251,8 +252,8 @@ func TestDurableBytesAreNeverRewritten(t *testing.T) {
 	}
 }
 
-// A group that needs an fsync is the only one in flight, and the next group is issued after that
-// fsync, as its header records.
+// A group (one journal write) that needs an fsync is the only group in flight. The next group is
+// issued after that fsync, and its header records that the previous group was synced.
 func TestSyncGroupsFollowEachOther(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -330,8 +331,8 @@ func TestSegmentFolderIsSyncedBeforeAck(t *testing.T) {
 	o.check(0)
 }
 
-// Generations ensure that rolled back frames stay dropped even though they are synced in the
-// journal, and that their offsets hold the later records.
+// Entries that were rolled back stay dropped, even though they are synced in the journal. Their
+// offsets hold the records appended after the rollback, which belong to a newer generation.
 func TestGenerationDiscardsDroppedFrames(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
@@ -364,8 +365,9 @@ func TestGenerationDiscardsDroppedFrames(t *testing.T) {
 	}
 }
 
-// Journal files are recycled under load; nothing acked is lost at any moment, and
-// small partitions are copied forward instead of being flushed.
+// Journal files are recycled under load, and nothing acked is lost at any moment. If a partition
+// has little data in a recycled file, that data is copied to the journal's head instead of being
+// flushed to a segment.
 func TestRecycling(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17, 18, 19)

@@ -360,8 +360,9 @@ func TestSettingsWakeALogAtRest(t *testing.T) {
 	}
 }
 
-// A flipped frame header loses only the data up to the next known frame boundary. The scrubber
-// marks no more as corrupt than a read would, even though write marks are far apart.
+// A bit flip in an entry's header loses only the data up to the next known entry boundary. The
+// scrubber reports no more data as corrupt than a reader would, even if writes are large and the
+// marks at their starts are therefore far apart.
 func TestScrubLosesNoMoreThanReads(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 1 << 20}

@@ -180,8 +180,9 @@ func (c *scrubber) selectNext() bool {
 	return false
 }
 
-// selectSegment selects a log's next segment after a cursor. A segment that compaction swaps in
-// meanwhile has the base index of the first segment that it replaces.
+// selectSegment selects a log's next segment after the given position. The position stays valid
+// across compaction, because a compacted segment has the base index of the first segment that it
+// replaces.
 func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 	if at.began == 0 {
 		at.began = c.wall
@@ -226,7 +227,8 @@ func (c *scrubber) scrubNextRange() {
 	c.running = c.ports.Workers.Submit(j)
 }
 
-// add includes a log in the passes. Replicas arrive on a node in any order, and may return.
+// add includes a log in the scrubber's passes. IDs may be added in any order, and more than once if
+// a replica leaves this node and comes back.
 func (c *scrubber) add(id core.PartitionID) {
 	if i, known := slices.BinarySearch(c.ids, id); !known {
 		c.ids = slices.Insert(c.ids, i, id)

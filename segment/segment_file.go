@@ -32,8 +32,8 @@ type segment struct {
 	index *format.Index // nil while it is not loaded
 	// indexFrom is the position in the active segment below which the index has not been built.
 	indexFrom int64
-	// indexMerged marks an index joined from parts. It is correct, but its entries differ from
-	// those of a single scan.
+	// indexMerged is set if the index was assembled from several partial indexes. It is correct,
+	// but its entries differ from those that a single scan of the segment would produce.
 	indexMerged bool
 	indexJob    *indexJob
 	indexUsed   int64 // monotonic

@@ -47,8 +47,8 @@ func (s *snapshots) writeIfSealed(l *Log) {
 	}
 }
 
-// write submits the job that writes a chunk's snapshot to a .state file. If the snapshot still
-// waits for its index to be applied, stateJobs.applied submits the job instead.
+// write submits the job that writes a chunk's snapshot to a .state file. If the owner has not yet
+// applied the log up to the snapshot's index, stateJobs.applied submits the job later instead.
 func (s *snapshots) write(l *Log, c *chunk) {
 	j, g := c.snapshot, c.segment
 	c.snapshot = nil

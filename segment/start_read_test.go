@@ -48,8 +48,8 @@ func (r *rig) countReads(ids []core.PartitionID, end func()) (perPartition int64
 	return (count.bytes - before) / int64(len(ids))
 }
 
-// The amount that startup reads depends on a partition's data after its state, not on its
-// preallocated space, so thousands of idle partitions start quickly.
+// The amount that startup reads from a partition depends on how much was written since its last
+// state file, not on its preallocated space. Thousands of idle partitions therefore start quickly.
 func TestStartReadsNoReservedExtents(t *testing.T) {
 	const partitions = 60
 	for _, c := range []struct {
@@ -101,8 +101,8 @@ func TestStartReadsNoReservedExtents(t *testing.T) {
 	}
 }
 
-// Data appended while a worker releases an idle log's preallocated space is not truncated with it,
-// and that log's next extent is small.
+// A worker releases an idle log's preallocated space by truncating the file. Data that is appended
+// at the same time is not lost, and the log's next preallocation is small.
 func TestExtentReturnedUnderAppends(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

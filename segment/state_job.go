@@ -70,7 +70,8 @@ func (s *stateJobs) drop(c *chunk) {
 	}
 }
 
-// applied takes the snapshot that was waiting for its index to be applied.
+// applied is called once the owner has applied the log up to the index of the pending snapshot. It
+// takes that snapshot.
 func (s *stateJobs) applied(l *Log) {
 	j := l.applier.pendingSnapshot
 	l.applier.pendingSnapshot = nil

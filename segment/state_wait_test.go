@@ -20,8 +20,8 @@ func (o *eagerOwner) Advanced(l *Log) {
 	}
 }
 
-// An append from the owner's durability callback may evict the chunk that just became durable. The
-// state attached to that chunk is still written.
+// An append from the owner's durability callback may evict the chunk that just became durable. A
+// state snapshot that was waiting for that chunk is still written to its file.
 func TestStateOfAnEvictedChunk(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes, o.store.StateBytes = 256<<10, 1<<10 })
 	r.serve()

@@ -23,8 +23,9 @@ type clockMonitor struct {
 	saveAt               int64 // monotonic time of the next write
 }
 
-// start initializes the store's steady time, which is used to compute the age of data. It logs a
-// warning if the wall clock moved while the broker was down and ages will not include that time.
+// start initializes the store's steady time, which is used to compute the age of data. If the wall
+// clock moved while the broker was down, that time may not count toward the age of data. In that
+// case start logs a warning.
 func (s *clockMonitor) start() {
 	var gap, counted int64
 	s.steady, gap, counted = s.dataDir.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
@@ -95,8 +96,8 @@ func (j *saveClockJob) Run() {
 	j.err = j.clock.dataDir.SaveClock(&j.past)
 }
 
-// Done leaves a failed write for the next save. On a full disk the old file is still mostly
-// accurate.
+// Done does not retry a failed write, because the next save writes the file again. A full disk is
+// not logged, because the old file is still mostly accurate.
 func (j *saveClockJob) Done() {
 	j.clock.saving = false
 	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) {

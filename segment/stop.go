@@ -122,7 +122,8 @@ func (s *Store) stopLog(l *Log) bool {
 		s.logs.requestSync(l)
 		return false
 	}
-	// A tail stays in the journal unless it would slow down the next startup.
+	// Data that is only in the journal stays there, unless there is enough to slow down the next
+	// startup.
 	if l.dirtyBytes >= copyForwardBytesMax && l.writing.retryAt <= s.mono && !s.full {
 		s.logs.requestFlush(l, l.index)
 		return false

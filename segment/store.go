@@ -50,7 +50,8 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// reopened resumes a log under its new generation.
+// reopened lets a log accept entries under a new generation, for example after the log is created
+// or rolled back.
 func (s *Store) reopened(l *Log) {
 	if l.replica != nil {
 		s.logs.checkpointFirst(l, nil)
@@ -83,14 +84,15 @@ func (s *Store) Stats() Stats {
 // SteadyClock returns the clock that all expiry uses to compute ages.
 func (s *Store) SteadyClock() *core.SteadyClock { return &s.steady }
 
-// Stamp returns the timestamp for data stored at the given clock readings, chosen so that its age
-// can always be computed. It is the wall clock, unless that was just changed.
+// Stamp returns the timestamp for data stored at the given clock readings. This is normally the
+// wall clock time. Just after the wall clock was changed, it is the time that the clock would have
+// shown without the change, so that the data's age can always be computed.
 func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
 
 // Full reports whether appends are refused because the disk is full.
 func (s *Store) Full() bool { return s.full }
 
-// EvictCache evicts cached frames, oldest first, and flushes some others so that they can be
-// evicted next. It is called when memory for batches runs out, which can happen within the cache
-// budget.
+// EvictCache evicts cached entries, oldest first, and flushes some others so that they can be
+// evicted next. It is called when memory for batches runs out, which can happen even if the cache
+// is under its own limit.
 func (s *Store) EvictCache() { s.tails.evict(evictBatchBytes) }

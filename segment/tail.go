@@ -86,7 +86,8 @@ func (s *tails) closeChunk(c *chunk) {
 		s.cache.add(c, int64(len(c.slab.Bytes)))
 	} else {
 		l.tail.at = end
-		// In the cache budget, move these bytes from the log's tail to the chunk.
+		// Count these bytes against the cache budget as part of the chunk instead of the log's
+		// tail.
 		s.cache.chargeTail(l, -min(int64(end-c.start), l.tail.charged))
 		s.cache.add(c, int64(end-c.start))
 	}

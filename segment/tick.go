@@ -6,9 +6,9 @@ const (
 	// tickFlushesMax limits how many idle logs one Tick flushes to their segments.
 	tickFlushesMax = 8
 
-	// After quietNanos without activity, only age-based work remains, so Tick slows down. It visits
-	// one log per quietVisitNanos, even if pings wake the shard more often. Each call still visits
-	// at least quietLogsMin logs.
+	// After quietNanos without activity, only age-based work remains, so Tick slows down. It then
+	// visits logs at a rate of one per quietVisitNanos, even if pings wake the shard more often. A
+	// single call still visits at least quietLogsMin logs.
 	quietNanos      = 2e9
 	quietVisitNanos = 1e9 / tickLogsMax
 	quietLogsMin    = 4

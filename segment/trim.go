@@ -93,8 +93,8 @@ func (s *Store) sweep(l *Log) {
 }
 
 // rollTrimmed rolls the active segment when most of its records are before the log start, so that
-// its file can be removed. Pending frames start the next segment. If there are none, the log start
-// frame is repeated for that purpose.
+// its file can be removed. A new segment needs a first entry. If none is waiting to be written,
+// rollTrimmed appends one that repeats the current log start.
 func (s *Store) rollTrimmed(l *Log) {
 	g := l.active()
 	if g == nil || g.ended {

@@ -89,8 +89,8 @@ func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
 	}
 }
 
-// A state written together with a trim's frame includes the new log start, because a restart reads
-// nothing before the state's point.
+// A state file that covers a trim's log entry must include the new log start, because a restart
+// does not replay the entries that the state file covers.
 func TestStateKnowsTheTrimInItsChunk(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(1)[0]

@@ -89,7 +89,8 @@ func TestVerifyFindsFlips(t *testing.T) {
 					t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 				}
 			case name == d.stem(1)+format.LogExtension && sum.Torn > 0:
-				// The second segment was never synced: the journal holds what it loses.
+				// The second segment was never synced, so this is a torn write. The journal has the
+				// data.
 			case sum.Corruptions == 0:
 				t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 			}
@@ -206,7 +207,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 // Frames replaced by a later generation are not corruption.
 func TestVerifyVoidGenerations(t *testing.T) {
 	d := newDataFolder(t)
-	// from index 5 on again, under a new generation
+	// Write the entries from index 5 onward again, under a new generation.
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 5, 5))
 	w.Term, w.Gen = 3, 3
 	w.Write(4, func() {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// writerChunksMax bounds the chunks of one chain of writes.
+	// writerChunksMax limits the chunks in one chain, a sequence of writes submitted together.
 	writerChunksMax = 8
 	// writerBytesMax limits the size of a chain, although a single chunk may exceed it.
 	writerBytesMax = 8 << 20
@@ -70,8 +70,9 @@ type writer struct {
 	allocated int64              // end of the preallocated space after the chain completes
 }
 
-// start visits each log that logLists.kick has scheduled, once. A log that finds the disk queue
-// full is scheduled again for the next turn, because the queue cannot drain during this turn.
+// start runs startOne once for each log that logLists.kick has scheduled. If the disk queue is
+// full, the log is scheduled again for the next turn, because the queue cannot drain during this
+// turn.
 func (s *writers) start() {
 	kicked := len(s.logs.kicked)
 	for l := s.pacer.next(); l != nil; l = s.pacer.next() {
@@ -342,8 +343,8 @@ func (s *writers) defersSync(l *Log) bool {
 	return s.diskLagging(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)
 }
 
-// bypassJournal marks frames that go to the segment before reaching the journal, so that they skip
-// it.
+// bypassJournal is called for a chunk that is being written to its segment. If any of its entries
+// are not in the journal yet, it marks them so that they are never written there.
 func (l *Log) bypassJournal(c *chunk) {
 	if c.lastIndex <= l.placed {
 		return

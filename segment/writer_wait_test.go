@@ -48,8 +48,9 @@ type ignored struct{}
 
 func (ignored) Complete(*core.DiskOp) {}
 
-// Writes that were blocked while the term's first frame was in flight to the journal resume when it
-// completes. They must not depend on another append, because a partition at its limit accepts none.
+// Segment writes are blocked while the term's first entry is being written to the journal. They
+// resume as soon as that write completes. They must not wait for another append to wake them,
+// because a partition at its memory limit accepts no appends.
 func TestWriterGoesOnBehindTheOpening(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 50})

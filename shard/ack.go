@@ -10,8 +10,9 @@ import (
 // acksNone is the acks value of a PRODUCE that wants no response.
 const acksNone = uint8(proto.AcksNone)
 
-// ack is a produce that waits for its batch to reach the topic's durability level. A produce that
-// wants no response waits too, because it holds memory and a later loss is still reported.
+// ack is a produce request that is waiting for its batch to reach the topic's durability level. A
+// request that wants no response waits too, because its batch uses memory and because the loss of
+// that batch is still reported.
 type ack struct {
 	previous, next *ack
 	deadline       int64 // monotonic; set only if a response is due
@@ -45,8 +46,8 @@ type ackQueue struct {
 	count       int
 }
 
-// add inserts a after the last ack whose nextOffset is not greater. Only a duplicate ever belongs
-// anywhere but at the end.
+// add inserts an ack in order of nextOffset, after any with the same value. Only the ack for a
+// duplicate batch can belong anywhere but at the end.
 func (q *ackQueue) add(a *ack) {
 	after := q.last
 	for after != nil && after.nextOffset > a.nextOffset {

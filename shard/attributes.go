@@ -5,7 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// checkAttributes validates a batch with attributes and gives it its stored form.
+// checkAttributes validates a batch whose records have message attributes, and converts it to the
+// form in which it is stored.
 func (p *appender) checkAttributes(batch proto.Batch) *proto.Error {
 	it := &p.Shard.Records
 	it.Reset(batch, core.DecompressedBytesMax)

@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Compaction may remove the end of one epoch and the start of the next. A consumer that has read up
-// to there continues after the gap. The skipped records' later epochs must not look like a
-// truncation.
+// Compaction may remove the end of one leader epoch and the start of the next. A consumer that has
+// read up to this gap continues after it. The skipped records belong to later epochs, which must
+// not be mistaken for a truncation of the log.
 func TestReadOverCompactedEpochs(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("c", 1, "cleanup.policy", "compact", "segment.bytes", "1MiB",

@@ -52,7 +52,7 @@ func (c *Counts) init() {
 		newHistogram()
 }
 
-// stage returns the histogram for a durability level.
+// stage returns the latency histogram for a durability level: Sync for sync, and otherwise Write.
 func (c *Counts) stage(level core.Durability) Histogram {
 	if level == core.DurabilitySync {
 		return c.Sync

@@ -65,8 +65,8 @@ func (p *delayer) appendOrDelay(r *mail.Request) *proto.Error {
 }
 
 // isTransientOverload reports whether err is a memory shortage that disk writes will soon relieve.
-// The deduplication limit can last for days, so a batch delayed for it would be hashed in every
-// turn and block all later batches.
+// A full deduplication table does not count, because it can stay full for days. A batch that waited
+// for it would have its IDs hashed again in every turn, and would block all later batches.
 func isTransientOverload(err *proto.Error) bool {
 	return err != nil && err.Code == proto.CodeOverloaded && err.Limit == 0
 }

@@ -18,7 +18,7 @@ type delivery struct {
 
 var deliveries = port.NewPool[delivery]()
 
-// Serve starts one push, of the partition that has been ready longest.
+// Serve starts one push, for the partition that has been ready the longest.
 func (s *subscription) Serve() push.Next {
 	if s.ready.Len() == 0 || !s.CanDeliver() {
 		return push.Done
@@ -119,7 +119,7 @@ func (d *delivery) abort(r *segment.Read) {
 	h.wake()
 }
 
-// Returned resumes the subscription once a push has been written to its socket.
+// Returned is called once a push has been written to its socket. It resumes the subscription.
 func (d *delivery) Returned(bytes int64) {
 	s := d.source.subscription
 	d.Reset()

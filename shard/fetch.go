@@ -9,11 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// fetch is one FETCH, from its arrival until the reactor returns its last batches.
+// fetch is one FETCH request. It exists until the reactor (network thread) has sent its last
+// batches.
 //
-// Invariant: it is in exactly one place: the partition's waiters (waiterIndex >= 0), a run or
-// memory queue (queued), the store (reading) or the reactor (atReactor). If done is set, it has
-// finished and is released when it comes back from there.
+// Invariant: a fetch is in exactly one place: the partition's waiters (waiterIndex >= 0), a run or
+// memory queue (queued), the store (reading) or the reactor (atReactor). If the done field is set,
+// the fetch has finished, and is released as soon as its current holder hands it back.
 type fetch struct {
 	read      segment.Read
 	timer     port.Timer

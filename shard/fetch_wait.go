@@ -26,9 +26,10 @@ func (f *fetch) waitFor(found int) {
 	}
 	f.wakeBytes = 0
 	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden {
-		// Bytes that are appended but not yet visible count as new, because the found argument
-		// excludes them. This calculation is skipped while a raised durability setting hides acked
-		// records, because their size is unknown.
+		// Wake up once the missing bytes have been appended. Bytes that are appended but not yet
+		// visible count toward them, because the found argument excludes those bytes. After the
+		// topic's durability is raised, acked records of unknown size may be hidden until their
+		// fsync. This calculation is skipped during that time.
 		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
 	}
 	f.waiterIndex = len(p.waiters)

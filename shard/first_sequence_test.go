@@ -6,8 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// The producer of a topic that was deleted and recreated continues its sequence in an empty partition.
-// An earlier sequence is then an error, because that batch was never stored.
+// When a topic is deleted and recreated, a Kafka producer continues its sequence numbers, so its
+// first batch may have any sequence. A lower sequence after that is an error rather than a
+// duplicate, because that batch was never stored.
 func TestKafkaProducerStartsAtAnySequence(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID

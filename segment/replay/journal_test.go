@@ -7,8 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A mark belongs to a generation. A later generation that starts below the mark has truncated the
-// frames that it covered, and so caps it.
+// A mark says that the log is durable up to some index, as of some generation. If a later
+// generation starts at or below that index, the log was truncated there, so the mark is valid only
+// for the entries before the truncation.
 func TestLaterGenerationCapsMarks(t *testing.T) {
 	p := &Partition{Checkpoint: format.Checkpoint{Flags: format.CheckpointReplicated},
 		Generations: []Generation{{Generation: 2, Start: 10},
@@ -29,7 +30,8 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 	}
 }
 
-// With checkpoints from two generations, the later one accounts for the truncation between them.
+// A log may be truncated between two checkpoints. The second one then belongs to a new generation,
+// and entries that were truncated no longer count as durable.
 func TestCheckpointsOfTwoGenerations(t *testing.T) {
 	entry := func(g core.Generation, start, durable core.Index) *format.Checkpoint {
 		return &format.Checkpoint{Partition: 16, Term: 1, Flags: format.CheckpointReplicated,

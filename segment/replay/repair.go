@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A flipped bit in a journal header would lose everything that the header describes. The checksum
-// identifies the changed byte: of all headers that differ from this one in one byte, one has the
-// stored checksum. One garbage block in 2^18 could be mistaken for a header this way, but the body
-// checksum must also match and rejects it. A header that can't be repaired is corruption.
+// A flipped bit in a journal header would lose everything that the header describes, so recovery
+// tries to repair it. It tries every one-byte change until the header matches its stored checksum.
+// One garbage block in 2^18 could pass as a header this way, but it then fails the checksum of the
+// body. A header that can't be repaired counts as corruption.
 
 // repairTriesMax limits repair attempts per file. Each attempt computes 16,000 checksums.
 const repairTriesMax = 64
@@ -44,8 +44,8 @@ func repairHeader(b []byte, at int, sum func([]byte) uint32) bool {
 
 func groupHeaderCRC(b []byte) uint32 { return proto.CRC(b[:format.GroupHeaderBytes-4]) }
 
-// repairable reports whether a corrupt header may belong to a group of this file, in which case
-// either the magic number or the salt is intact.
+// repairable reports whether b may be the corrupt header of a group (one journal write) in this
+// file. With only one corrupt byte, such a header still has its magic number or the file's salt.
 func repairable(b []byte, file *format.FileHeader) bool {
 	return len(b) >= format.GroupHeaderBytes &&
 		(binary.BigEndian.Uint32(b) == format.GroupMagic ||

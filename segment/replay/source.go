@@ -7,15 +7,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Source reads frames back from the locations where they were found. It reuses its windows across
-// logs, because the journal interleaves the frames of many partitions.
+// Source rereads log entries from the file positions at which recovery found them. It reuses its
+// read buffers (windows) across logs, because the journal interleaves the entries of many
+// partitions.
 type Source struct {
 	Location *Location
 	journal  sourceFile
 	Segments sourceFile
 	file     uint32 // the number of a journal file, and its name
 	name     string
-	// The window with the last call's frame; nil if its file failed to open or is not needed.
+	// window is the read buffer that holds the entry from the most recent call. It is nil if that
+	// entry's file could not be opened or was not needed.
 	window *format.ScanWindow
 }
 
@@ -89,7 +91,8 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 	}
 	h, _, err := format.ParseFrame(b)
 	if err != nil && y.window.Unreadable > 0 {
-		// The frame was intact a moment ago. The next attempt reopens the file.
+		// The entry was intact a moment ago, so the read error may be temporary. Close the file, so
+		// that the next attempt reopens it.
 		defer y.Close()
 		return h, nil, fmt.Errorf("%s at byte %d: %w: %w", name, f.Position, format.ErrUnreadable,
 			y.window.Err)

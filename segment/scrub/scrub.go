@@ -29,7 +29,8 @@ type Job struct {
 	// OnDone is called on the shard.
 	OnDone func(*Job)
 
-	// Holes are the corrupt ranges. Below a sealed end, every hole is corruption.
+	// Holes are the corrupt ranges. All data before End was synced, so none of them can be an
+	// incomplete write left by a crash.
 	Holes []format.Hole
 	// Next is where the next range begins. Finished is set if there is none.
 	Next     format.SealedPoint
@@ -118,8 +119,9 @@ func (j *Job) readFrames() {
 	if !j.walk(f, s) || len(j.Holes) == 0 {
 		return
 	}
-	// The data lost to a corrupt frame header ends at the next write mark, or earlier at a frame
-	// position from the index, because reads start there too.
+	// After a corrupt entry header, the scan above skipped to the start of the next write. Readers
+	// can also start at any position in the index, so they may lose less. Scan again with those
+	// positions.
 	var again format.Scanner
 	if anchors := j.anchors(); len(anchors) > 0 {
 		again.OpenAs(f, s.Window.Size, &j.Header)
@@ -178,7 +180,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		if format.FrameIndexed(s.Frame.Kind) {
 			j.Next.Index, j.Next.NextOffset = s.Frame.Index, s.Frame.Next()
 		}
-		// A hole stays open until a later frame shows what is missing.
+		// Do not stop inside a corrupt range. Only the next valid entry shows what is missing.
 		if j.BytesRead = j.Next.Position - start; j.BytesRead >= j.BytesMax && !s.HoleOpen {
 			j.Holes = s.Holes
 			return true
@@ -191,9 +193,9 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	case s.Err() != nil && errors.Is(s.Err(), format.ErrFrameUnknown):
 		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
 	case j.Next.Index < j.End.Index || s.Torn && s.Tail.Start < format.AlignUp(j.Next.Position):
-		// No valid frame follows, and data is corrupt for one of two reasons: the segment was
-		// sealed at a later position, or the last write's padding has bad bytes. Bytes after the
-		// padding don't count. A failed write left them, and the segment was ended before them.
+		// No valid entry follows. That is corruption in two cases: the segment was sealed at a
+		// later position, or the last write's padding has bad bytes. Bytes after the padding are
+		// ignored, because they come from a failed write and are not part of the segment.
 		h := s.Tail
 		if !s.Torn {
 			h = format.Hole{Start: format.AlignUp(j.Next.Position),
@@ -214,8 +216,9 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 // Done calls OnDone.
 func (j *Job) Done() { j.OnDone(j) }
 
-// appendBadBatches verifies the producers' batch checksums inside an intact frame. Only they can
-// detect corruption that happened before the data was framed.
+// appendBadBatches verifies the producers' batch checksums inside an intact log entry, and appends
+// a hole for each bad batch. Only these checksums can detect corruption that happened before the
+// broker computed the entry's own checksum.
 func appendBadBatches(holes []format.Hole, s *format.Scanner) []format.Hole {
 	if s.Frame.Kind != format.FrameData {
 		return holes

@@ -15,13 +15,16 @@ import (
 //	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | state | crc u32
 //	state, with its flag: index u64 | next offset i64 | log start i64 | epoch table | owner's part
 type Piece struct {
-	// First, unless its index is 0, is where the source's log begins. Earlier pieces are void.
+	// First is where the source's log begins, or has index 0 if it is not set. If it is set, the
+	// receiver discards all earlier pieces.
 	First Point
-	// Compacted frames may lack records, and one frame may represent several indexes.
+	// Compacted is set if the entries come from a compacted segment. They may then lack records,
+	// and one entry may represent several indexes.
 	Compacted bool
 	// Frames are contiguous. Corruption at the source appears as a gap before the first frame.
 	Frames []byte
-	// State is the state after the frames if the source has applied nothing later, or else nil.
+	// State is the log's derived state after Frames. It is nil if the source has applied later
+	// entries.
 	State *format.State
 }
 

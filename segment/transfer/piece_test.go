@@ -35,7 +35,8 @@ func TestPieceVector(t *testing.T) {
 	}
 }
 
-// The source compacts between two pieces: a frame without records now begins in the first one.
+// The source compacts its log between sending two pieces. The second piece then starts with a
+// merged, empty entry whose offsets overlap the first piece.
 func TestMergedFrameOverlapsThePieceBefore(t *testing.T) {
 	d := Writer{Files: mem.New(), Dir: "copies/1", SegmentBytes: 1 << 20}
 	h := format.FrameHeader{Kind: format.FrameData, Index: 5, BaseOffset: 6, Span: 1}

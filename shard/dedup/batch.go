@@ -46,8 +46,8 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 	return found, true
 }
 
-// Duplicates returns the duplicates that Admit found in the batch stored at base, as far as their
-// IDs are still remembered.
+// Duplicates returns the duplicates that Admit found in the batch stored at offset base. It omits
+// those whose IDs are no longer in the table.
 func (t *Table) Duplicates(it *proto.RecordIterator, b proto.Batch,
 	base core.Offset) (found []proto.DuplicateRecord) {
 	eachID(it, b, func(k key, position int64) {

@@ -42,9 +42,9 @@ type Table struct {
 // Len is the number of IDs.
 func (t *Table) Len() int { return t.entries.Len() }
 
-// add adds an entry, and evicts the oldest if the table is full. The table can be full only while
-// the log is being replayed, and the broker that wrote the log had already forgotten the evicted
-// ID.
+// add adds an entry, and evicts the oldest if the table is full. That can happen only while the log
+// is being replayed. It is safe, because the broker that wrote the log had already forgotten the
+// evicted ID.
 func (t *Table) add(e entry) {
 	if t.Len() == core.IDsPerPartitionMax {
 		t.remove(t.entries.Pop())

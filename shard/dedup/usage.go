@@ -5,9 +5,10 @@ import "github.com/pulsemq/pulsemq/core"
 // freeFactor limits a topic to this multiple of the capacity that is still free.
 const freeFactor = 4
 
-// Usage divides a shard's ID capacity among its topics with a dynamic threshold. IDs cannot be
-// evicted early, so each topic must leave room for later ones. A single topic gets four fifths, and
-// busy topics converge to equal shares as their IDs leave the window.
+// Usage divides a shard's capacity for deduplication IDs among its topics. A topic's limit depends
+// on how much capacity is still free. IDs cannot be evicted early, so each topic must leave room
+// for topics that become busy later. A single topic gets four fifths, and busy topics converge to
+// equal shares as their IDs expire.
 type Usage struct {
 	total   int
 	byTopic map[core.TopicID]int

@@ -73,7 +73,7 @@ func Expired(m *port.Shard, r *proto.Record) bool {
 }
 
 // Filter removes expired records from a completed read. To the consumer, the log looks compacted:
-// batches have gaps, and an empty batch stands for those with no records left.
+// batches have gaps, and batches with no records left are replaced by an empty batch.
 func Filter(p *port.Partition, r *segment.Read) {
 	switch {
 	case p.Retired:
@@ -84,8 +84,8 @@ func Filter(p *port.Partition, r *segment.Read) {
 	}
 }
 
-// skipDeleted moves a reader past expired records that retention has deleted. Otherwise, timing
-// would decide whether a late reader continues or gets an error.
+// skipDeleted moves a reader past expired records that retention has deleted. Without it, a lagging
+// reader would continue or get an error depending on whether retention had already run.
 func skipDeleted(p *port.Partition, r *segment.Read) {
 	var outside *segment.RangeError
 	if !errors.As(r.Err, &outside) || r.Offset >= outside.Start ||

@@ -165,8 +165,9 @@ func (g *Group) startMoves(now int64) {
 			m.RebalanceDeadline = now + m.RebalanceTimeout
 			m.Version = g.Epoch
 		case revoking[m]:
-			// The set of revoked partitions may have changed. Issue a new version, because
-			// confirming the old one would not prove that the member has released them.
+			// The set of revoked partitions may have changed. Issue a new assignment version,
+			// because confirming the old version would not prove that the member has released the
+			// new set.
 			m.Version = g.Epoch
 		case m.RebalanceDeadline != 0:
 			// The revocation was canceled, but the member may have released the partitions already.

@@ -11,9 +11,11 @@ import (
 const topicScanInterval = 1e9
 
 // Refresh picks up created and deleted topics and added partitions. It returns how many topics it
-// checked against patterns. It ignores a view older than the last one used: commands arrive through
-// reactors that learn of changes at different times, and an old view would revoke topics that
-// members are still reading.
+// checked against subscription patterns.
+//
+// It ignores a catalog that is older than the last one used, which would revoke topics that members
+// are still reading. That can happen because each command carries the catalog of the reactor
+// (network thread) that received it, and reactors learn of changes at different times.
 func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
 	switch {
 	case len(g.Members) == 0 || catalog.Epoch() < g.catalogEpoch:

@@ -83,7 +83,8 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	}
 }
 
-// Exists reports whether a group exists and is not certain to be deleted.
+// Exists reports whether a group exists. A group that is being deleted counts as existing only
+// while the deletion can still be canceled.
 func (c *Coordinator) Exists(group string) bool {
 	e := c.ByName[group]
 	return e != nil && (e.deletion == nil || !e.deletion.certain)

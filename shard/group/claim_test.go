@@ -65,8 +65,8 @@ func TestLateTakeOverLeavesNothing(t *testing.T) {
 	}
 }
 
-// Dropping a deleted group's claim does not affect a new group with the same name, even during its
-// takeover.
+// A late request to delete an old group's offsets does not affect a new group with the same name,
+// even while the new group is taking over the partition.
 func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID

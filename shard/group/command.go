@@ -22,7 +22,8 @@ const (
 const groupsPageMax = 1_000
 
 // Receive handles one command for a group that this shard coordinates. If the command would create
-// a group for a principal with a quota, Receive does nothing and returns the group's name.
+// a group for a principal with a quota, the quota must be checked first. Receive then does nothing
+// and returns the group's name.
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)

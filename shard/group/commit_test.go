@@ -76,8 +76,8 @@ func TestCommitsOfATurnShareAFrame(t *testing.T) {
 	}
 }
 
-// A commit at or below the committed offset writes no frame. If the topic was raised to sync in the
-// meantime, the response waits until the original is durable.
+// A commit at or below the committed offset writes no log entry. If the topic's durability was
+// raised to sync since the earlier commit, the response waits until that commit is durable.
 func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1, "durability", "batch", "flush.ms", "60000")
@@ -205,8 +205,8 @@ func TestTakeOverIsDurableBeforeItIsAnswered(t *testing.T) {
 		n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1})
-		// A commit never changes the owner: it is not fsynced, and a takeover that found the epoch
-		// already set would be answered immediately.
+		// A commit must never change the owner, because commits are not fsynced. Otherwise the
+		// takeover below would find its epoch already set and succeed without being durable.
 		_, _ = n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 7, Offset: 1})
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 7})
 		n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,

@@ -62,7 +62,8 @@ type groupState struct {
 	dirty       bool       // in coordinator.dirty
 	heartbeats  map[*Member]*heartbeat
 	deletion    *deletion
-	// neededAt is when a queue group was last kept from expiring, in steady milliseconds.
+	// neededAt is when a queue group's expiry was last canceled because its state was still needed.
+	// It is in milliseconds of the steady clock.
 	neededAt         int64
 	rebalancingSince int64 // monotonic start of the current rebalance; 0 if stable
 	// epochs reserved for Kafka commits: the highest one, and how many are left
@@ -81,7 +82,7 @@ type groupReply struct {
 // Committed sends the response.
 func (a *groupReply) Committed() { a.group.coordinator.answer(a) }
 
-// Failed responds with an error instead.
+// Failed responds with an error, because the group's state could not be stored.
 func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refuse(&a.request, err) }
 
 // heartbeat is a HEARTBEAT that is waiting for a new assignment.
@@ -89,7 +90,8 @@ type heartbeat struct {
 	timer  port.Timer
 	group  *groupState
 	member *Member
-	// the sender's member epoch; another process may have replaced a static member since
+	// epoch is the sender's member epoch. It differs from the member's current epoch if another
+	// process has since replaced the static member.
 	epoch   int64
 	request mail.Request
 	applied int64
@@ -116,8 +118,8 @@ const (
 	groupRepliesMax = 16_384
 )
 
-// A frame with the largest record must fit in a journal write of the smallest journal, or it could
-// never be stored.
+// This is a compile-time check. A log entry with the largest group record must fit in one write to
+// the smallest allowed journal, or the record could never be stored.
 const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
@@ -220,8 +222,8 @@ func (c *Coordinator) setSizeLimit(e *groupState) {
 // and new topics then cost only a fraction of a core, and groups discover topics slightly later.
 const topicScansPerSecond = 200_000
 
-// canScanTopics reports whether another group may scan for topics. A scan is never cut short, and
-// any excess is repaid before the next one.
+// canScanTopics reports whether the rate limit allows another group to scan for topics. A scan is
+// never cut short. If it overdraws the budget, the next scan waits until the budget is positive.
 func (c *Coordinator) canScanTopics() bool {
 	now := c.shard().Now
 	elapsed := min(now-c.scanBudgetAt, int64(time.Second))

@@ -29,8 +29,8 @@ func (c *Coordinator) Start() {
 	c.armSweep()
 }
 
-// Restored is called when the log may have lost committed entries. It raises all epochs above any
-// that those entries issued, because partitions may still store such epochs for their owners.
+// Restored is called when the log may have lost committed entries. Partitions may still store owner
+// epochs that the lost entries issued, so Restored raises all epochs above those.
 func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
 	c.epochFloor = max(c.epochFloor, first)

@@ -164,7 +164,8 @@ func members(n *shardtest.Node, group string) (ids []string) {
 	return ids
 }
 
-// After a lost write, the groups are what the log says, and their members keep their sessions.
+// After a failed write, the groups revert to the state in the log, and their members keep their
+// sessions.
 func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.NewWithStore(t, segment.Options{FlushBytes: 1})
@@ -278,7 +279,7 @@ func TestLooksForTopicsAreBounded(t *testing.T) {
 	}
 }
 
-// The sweep checks a few groups at a time, and reaches all of them.
+// The periodic sweep for expired groups checks a few at a time, and eventually reaches all of them.
 func TestSweepComesToAllGroups(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	n.Groups()

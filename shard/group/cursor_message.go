@@ -14,8 +14,8 @@ import (
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
 
-// lastEpochOfQueues is sent in place of the last epoch when setting a queue group's offset. Queue
-// groups have no last epoch.
+// lastEpochOfQueues marks a request that sets a queue group's offset. It is sent in the last epoch
+// field, which queue groups do not otherwise use.
 const lastEpochOfQueues = -2
 
 func appendOffset(offset int64, lastEpoch int32, metadata string) []byte {
@@ -106,8 +106,8 @@ type offsetWrite struct {
 	requestID uint64
 }
 
-// Written responds to the coordinator. If the entry is stale but has the current owner's epoch, it
-// is a retry and counts as a success.
+// Written is called once the entry is stored, and responds to the coordinator. If the entry was
+// stale but has the current owner's epoch, it was a retry and counts as a success.
 func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 	if outcome == cursor.Done {
 		w.cursors.Groups.Counts.Commits++

@@ -95,7 +95,7 @@ type QueueGroups interface {
 	GroupStats(group string) (QueueStats, bool)
 }
 
-// QueueBatch are the queue group entries of one frame.
+// QueueBatch holds the queue group changes that are stored together in one log entry.
 type QueueBatch interface {
 	Committed()
 	Failed(*proto.Error)
@@ -156,8 +156,9 @@ func (cs *Cursors) Receive(request mail.Request) {
 	if e.Kind == cursor.Commit && known.Covers(&e) &&
 		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Durable()) {
 		m.Counts.Commits++
-		// This is also a retry. If the topic's durability was raised to sync, the earlier commit
-		// may not be fsynced yet, which is why the condition checks Durable.
+		// This commit is already stored, so it is a retry too. The condition checks Durable because
+		// the earlier commit may not be fsynced yet if the topic's durability was just raised to
+		// sync.
 		cs.answer(r, c.Group, nil)
 		return
 	}
@@ -247,9 +248,9 @@ func (cs *Cursors) flush() bool {
 		// A new owner starts reading after the response, so ownership must survive a power loss.
 		sync = sync || e.Kind != cursor.Commit
 	}
-	// The journal runs one fsync at a time. Queue entries that arrive during an fsync are held
-	// until it ends. They are still in time for the next fsync, and need one frame instead of one
-	// per turn.
+	// The journal runs one fsync at a time. Queue group changes that arrive during an fsync are
+	// held back until it ends. They still make the next fsync, and share one log entry instead of
+	// needing one per turn.
 	if n == len(cs.pending) && (n > 0 || cs.queueFrames == 0) {
 		before := len(payload)
 		if cs.Queues != nil {

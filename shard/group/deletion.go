@@ -26,8 +26,8 @@ type deletion struct {
 	coordinator *Coordinator
 	name        string
 	request     *mail.Request // the DELETE_GROUP; nil if the group expired
-	// Unless the certain field is set, a commit after this time (steady milliseconds) cancels the
-	// deletion.
+	// An offset commit after this time (in milliseconds of the steady clock) cancels the deletion,
+	// unless the certain field is set.
 	before  int64
 	certain bool
 
@@ -131,7 +131,7 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 }
 
 // needsProgress reports whether a queue group's state must be kept. Without that state, finished
-// jobs could run again, or retention could delete unfinished jobs, including future ones.
+// jobs could run again, or retention could delete jobs that are unfinished or not yet produced.
 func (cs *Cursors) needsProgress(group string, committed int64) bool {
 	reached := committed
 	for _, w := range cs.Table.Windows(group) {
@@ -289,8 +289,8 @@ func (c *Coordinator) Expire() {
 	c.armSweep()
 }
 
-// expiredNamesMax bounds the names in a line of the log: a hundred thousand groups may expire at a
-// time.
+// expiredNamesMax limits the group names in one log message, because a hundred thousand groups may
+// expire at once.
 const expiredNamesMax = 20
 
 // logExpired logs the groups that expired since the last step of the sweep.

@@ -46,8 +46,8 @@ type Group struct {
 
 	// SizeMax is the limit on Size. The coordinator sets it from its remaining space.
 	SizeMax int
-	// AssignmentsMax limits a queue group's member-partition pairs, but each partition gets at
-	// least one member.
+	// AssignmentsMax limits the number of (member, partition) pairs in a queue group. Each
+	// partition gets at least one member, even if that exceeds the limit.
 	AssignmentsMax int
 	// LeftOut counts the new or grown topics that did not fit in the last scan.
 	LeftOut int
@@ -71,7 +71,8 @@ type Partition struct {
 	Holder *Member // nil: free
 	Epoch  int64   // the holder's owner epoch
 
-	// a queue group's members, unordered; they use the partition under their member epochs
+	// Workers are the queue group members that share the partition, in no particular order. Each
+	// uses its member epoch rather than an owner epoch.
 	Workers []*Member
 }
 

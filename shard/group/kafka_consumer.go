@@ -157,7 +157,8 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 	if b.ServerAssignor != nil {
 		state.ranged = *b.ServerAssignor == "range"
 	}
-	// A client that asks for the range assignor expects the same partitions of every topic.
+	// A client that asks for the range assignor expects to get the same partition numbers in every
+	// topic. The broker does not guarantee that, so it allows range only with a single topic.
 	if state.ranged && (len(j.Names) > 1 || j.Pattern != "") ||
 		!slices.Contains([]string{"", "uniform", "range"}, textOf(b.ServerAssignor)) {
 		return nil, consumerError(kafkaUnsupportedAssignor,

@@ -50,7 +50,8 @@ func TestConsumerProtocolBesideANativeMember(t *testing.T) {
 	expect(t, "another epoch", n.consume("a", "", a.MemberEpoch+1).ErrorCode, fencedMemberEpoch)
 }
 
-// A member never lists a partition that was assigned and revoked between two of its heartbeats.
+// A partition may be assigned to a member and revoked again between two of its heartbeats. The
+// member never learns of it and never lists it as owned, but the partition is still freed.
 func TestConsumerProtocolFreesWhatWasNeverTold(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.consume("a", "", 0)

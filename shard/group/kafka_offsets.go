@@ -11,8 +11,9 @@ import (
 )
 
 // Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
-// (cursor_message.go). Their commits may move backward, so each is a seek with its own epoch, and a
-// duplicate or late one has no effect. See docs/adr/0039-kafka-groups.md.
+// (cursor_message.go). A Kafka commit may move the offset backward, so each commit is stored as a
+// seek with its own epoch. The epoch ensures that a duplicate or late request has no effect. See
+// docs/adr/0039-kafka-groups.md.
 
 const (
 	// commitEpochsReserved is how many commit epochs one write of the group's record reserves.
@@ -103,7 +104,8 @@ func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
 		o.RejectCode = code
-		// Kafka lets members commit for each other, but that would fence a native member.
+		// Kafka lets a member commit offsets for another member's partition. Refuse that if the
+		// holder is a native client, because the commit's new epoch would fence it.
 		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
 		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
 			o.RejectCode = kafkaStaleMemberEpoch
@@ -140,7 +142,8 @@ type offsetsCall struct {
 	found       map[core.PartitionID]bool // partitions with an offset, while shards are queried
 }
 
-// offsetRPC is for the partition of an offset, or for a shard when offset is nil.
+// offsetRPC is one request of an offsetsCall. It goes to the partition that the offset field names,
+// or to a whole shard if that field is nil.
 type offsetRPC struct {
 	port.RPC
 	call   *offsetsCall

@@ -41,7 +41,7 @@ func newKafkaNode(t *testing.T, shards int) *kafkaNode {
 	return n
 }
 
-// request builds a request from a client that is given this ID if it joins without one.
+// request builds a request for group g. If the client joins without a member ID, it is given id.
 func (n *kafkaNode) request(id string, m any) mail.Request {
 	r := n.GroupRequest("g", nil)
 	r.Body.(*mail.GroupCommand).Kafka = &mail.KafkaCommand{Group: "g", Request: m, NewMemberID: id,

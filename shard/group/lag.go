@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Group metrics are computed alongside the shard's other work, so their cost is bounded. A pass
-// scans the committed offsets in steps. The groups whose names sort first are reported
-// individually, and the rest are reported as one sum.
+// Group metrics are computed on the shard's thread, between its other work, so their cost must be
+// bounded. One scan of all committed offsets is called a pass, and runs in steps. The groups whose
+// names sort first are reported individually, and the rest are reported as one sum.
 
 // Lag is how far a group is behind in the partitions of a shard.
 type Lag struct {
@@ -39,8 +39,8 @@ const (
 	// readersMax limits the reported pairs of group and topic.
 	readersMax = 10_000
 
-	// lagEntriesNow limits the offsets scanned before a snapshot is returned. lagEntriesMax limits
-	// those scanned in one step between turns.
+	// lagEntriesNow limits the committed offsets scanned while a caller waits for a metrics
+	// snapshot. lagEntriesMax limits those scanned in each later step of the pass.
 	lagEntriesNow = 4_000
 	lagEntriesMax = 2_000
 	lagStepNanos  = int64(4 * time.Millisecond)
@@ -97,7 +97,7 @@ func (m *Shard) Lags() (groups []Lag, others Lag) {
 	return pass.Done, pass.doneOthers
 }
 
-// Expire continues a pass that did not finish within its snapshot.
+// Expire runs the next step of a pass that was too long to finish when metrics were requested.
 func (l *lagPass) Expire() {
 	if !l.shard.Stopping {
 		l.step(lagEntriesMax)

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// lagMarksMax bounds the marks of a partition: with 64 of them, each a quarter older than
-	// the next, they reach back from two seconds to a month.
+	// lagMarksMax limits a partition's marks (see LagMarks). If each is 25% older than the next, 64
+	// marks cover ages from two seconds to a month.
 	lagMarksMax = 64
 
 	// The log is consulted when marks are further apart than both lagErrorMax and 1/lagErrorDivisor

@@ -59,7 +59,7 @@ func TestGroupLag(t *testing.T) {
 	advance(time.Minute)
 	produce(1)
 	advance(10 * time.Second)
-	// reads, and has committed nothing
+	// The group takes over partition 0, but has not committed anything yet.
 	n.MustCursor(topic.Partitions[0].ID, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
 	commit(1, 10)
 	wantLag(n, 10, 70*time.Second)
@@ -215,7 +215,8 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 	}
 }
 
-// Marks are bounded, never overestimate an age, and report when they may underestimate it badly.
+// LagMarks keeps a bounded number of marks. It never overestimates a record's age, and it reports
+// when its estimate may be much too low.
 func TestLagMarks(t *testing.T) {
 	const second = int64(time.Second)
 	for _, every := range []int{1, 15, 600} { // seconds between scrapes; one record arrives each second

@@ -44,7 +44,8 @@ func (c *catalog) clone() catalog {
 	return catalog{epoch: c.epoch, topics: maps.Clone(c.topics), order: c.order}
 }
 
-// place identifies a partition. A recreated topic has different ones.
+// place identifies a partition. It includes the topic's ID, so the partitions of a recreated topic
+// are distinct from the old ones.
 type place struct {
 	topic     string
 	id        core.TopicID
@@ -152,8 +153,8 @@ func (w *world) apply(c *client, m *Member) {
 	c.owns, c.applied = may, m.Version
 }
 
-// beat sends one heartbeat. lost drops its response, and behind sends it through a reactor with a
-// stale view.
+// beat sends one heartbeat. If the lost argument is set, the response is dropped. If the behind
+// argument is set, the heartbeat arrives with a stale metadata view.
 func (w *world) beat(c *client, lost, behind bool) {
 	m := w.group.Member(c.id)
 	if m == nil {

@@ -257,7 +257,8 @@ func TestQueueModel(t *testing.T) {
 	})
 }
 
-// The record of the largest group either needs no member lists or fits in its computed size.
+// For very large groups, the stored record is no larger than Group.Size predicts, and that size is
+// within the limit.
 func TestQueueRecordHoldsTheLargestGroup(t *testing.T) {
 	for _, n := range []struct{ members, partitions int }{{1000, 32}, {1000, 400}, {200, 10_000}} {
 		g, _ := queueCrowd(t, n.members, n.partitions, 1<<15)

@@ -27,7 +27,7 @@ func (t *Table) Windows(group string) []*window.Window {
 	return nil
 }
 
-// allWindows goes through the windows of all groups and levels.
+// allWindows iterates over the windows of all queue groups, at every priority level.
 func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 	for _, p := range t.windows {
 		for _, w := range p.levels {
@@ -66,7 +66,7 @@ func (t *Table) OldestUnfinished() int64 {
 	return oldest
 }
 
-// reset restarts a group at an offset, with one priority level.
+// reset restarts a queue group at an offset, and drops all priority levels but the lowest.
 func (p *groupEntry) reset(offset int64) {
 	p.levels = []*window.Window{p.levels[0]}
 	p.levels[0].Reset(offset)
@@ -148,7 +148,8 @@ func (t *Table) StartEpoch(group string) int64 {
 	return -1
 }
 
-// addWindow adds a group's next priority level. startEpoch is used only for the first.
+// addWindow adds the window for a group's next priority level. startEpoch is used only if this is
+// the group's first window.
 func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 	if p.levels == nil {
 		p.startEpoch, t.windows = startEpoch, append(t.windows, p)

@@ -18,7 +18,7 @@ type State struct {
 	Metadata  string
 }
 
-// Covers reports whether a commit by the owner would have no effect, because an identical commit or
+// Covers reports whether the owner's commit e would have no effect, because an identical commit or
 // a later offset is already stored.
 func (s *State) Covers(e *Entry) bool {
 	return e.Offset < s.Offset || e.Offset == s.Offset && e.Metadata == s.Metadata
