@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// groupCountsMax limits a shard's groupCounts. Further requests get OVERLOADED.
+	// groupCountsMax limits the requests on a shard that wait for a group quota check. Further
+	// requests get OVERLOADED.
 	groupCountsMax = 64
 	// groupCountTimeout is how long a request waits for the other coordinators.
 	groupCountTimeout = 5 * time.Second
@@ -20,9 +21,10 @@ const (
 var errGroupsUncounted = port.Overloaded(
 	"the group cannot be created yet: the broker must first count the principal's groups to check the quota")
 
-// groupCount holds a request that would create a group, while every coordinator counts the groups of
-// its principal. Coordinators also count the requests that are held like this one, so concurrent
-// requests cannot exceed the quota together.
+// groupCount is a group quota check in progress. It holds a request that would create a group,
+// while every coordinator counts the groups that the request's principal already has. Coordinators
+// also count other requests that are waiting for this check, so concurrent requests cannot exceed
+// the quota together.
 type groupCount struct {
 	machine *Machine
 	request mail.Request
@@ -82,7 +84,8 @@ func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.M
 	return answer
 }
 
-// Answered adds one coordinator's count, and decides after the last one.
+// Answered adds one coordinator's count to the total. After the last response, it accepts or
+// rejects the waiting request.
 func (q *groupCountRPC) Answered(answer *mail.Message) {
 	c, m := q.count, q.count.machine
 	c.existing += int(answer.Records)

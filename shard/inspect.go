@@ -35,7 +35,8 @@ type inspectJob struct {
 	err          error
 }
 
-// inspector receives a partition's produces.
+// inspector is the first step of a partition's write path. It receives produce requests, and checks
+// the records in their batches if necessary.
 type inspector struct {
 	*port.Partition
 	delayer *delayer
@@ -62,9 +63,9 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 	return p.delayer.appendOrDelay(r)
 }
 
-// inspectionNeeded reports whether a worker has to decompress the batch. Uncompressed records are
-// checked inline if the topic requires it, which is cheap because the reactor has just verified
-// them and they are in the CPU cache.
+// inspectionNeeded reports whether a worker has to decompress the batch. An uncompressed batch
+// needs no worker: if the topic is compacted, its keys are checked here. That is cheap, because the
+// reactor has just verified the records and they are still in the CPU cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
 	compacted, batch := config.Cleanup.Compacts(), requestBatch(r)
@@ -183,7 +184,8 @@ func (j *inspectJob) Done() {
 	p.runHeld()
 }
 
-// finish appends a held batch, unless its check failed or the partition can no longer serve.
+// finish appends a batch that was waiting for a record check. It rejects the batch instead if its
+// check failed or the partition can no longer serve.
 func (p *inspector) finish(r *mail.Request, found error) {
 	if found != nil {
 		p.reject(r, found)

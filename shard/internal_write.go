@@ -9,16 +9,18 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// This file is the receiving side of dead-lettering and scheduling: a partition stores, exactly
-// once, the messages that a queue group or a scheduler on any shard sends it. Each queue group
-// window acts as a separate idempotent producer, which numbers its records in the order in which
-// they failed. Unlike a client, it may skip sequences, for records that produce no dead-lettered
-// message. Everything up to the newest sequence counts as stored, however it was batched. A sender
-// that lost track after a crash or a lost response therefore resends what it has, and learns how
-// much was already stored.
+// This file is the receiving side of dead-lettering and scheduling. A queue group or a scheduler on
+// any shard sends messages to a partition, which stores them exactly once.
+//
+// Each window (a queue group's delivery state in one partition) acts as a separate idempotent
+// producer. It numbers its records in the order in which they failed. Unlike a client, it may skip
+// sequence numbers, because some failed records are not dead-lettered. The partition treats every
+// sequence number up to the newest one as stored, however the records were batched. So after a
+// crash or a lost response, the sender resends what it has, and the response says how much of that
+// was already stored.
 
-// internalWrite is a batch from another shard in the commit queue. The sender releases the only
-// other copy when it gets the response, so the batch must be durable first.
+// internalWrite is a batch from another shard that is waiting in the commit queue. The response is
+// sent only once the batch is durable, because the sender then releases the only other copy.
 type internalWrite struct {
 	partition *partition
 	bytes     int64 // counted against the shard's memory
@@ -54,7 +56,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	}
 	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
 		!schedule.IsProducer(b.id) { // scheduled messages were checked when they were accepted
-		// The limit was lowered in the meantime.
+		// max.message.bytes was lowered after the sender built the batch.
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.Topic.Name, limit)
 		err.Limit = uint64(limit)
@@ -63,7 +65,8 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}
 	if w.records = p.producers.stored(b); w.records > 0 {
 		m.counts.Duplicates++
-		// The original is either durable or earlier in the commit queue.
+		// This is a retry. The original batch is either durable already or ahead of this request in
+		// the commit queue, so it is enough to wait for the earlier entries.
 		p.Commits.Wait(0, port.CommitDurable, w)
 		p.Advanced(p.Log)
 		return nil

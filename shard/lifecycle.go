@@ -44,9 +44,10 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 	}
 }
 
-// Serve ends startup, after all of this shard's partitions have been opened. It first sets aside
-// the journal data of partitions that failed to open, and quarantines the frames of partitions for
-// which known returns false. It blocks.
+// Serve ends startup, after all of this shard's partitions have been opened. Before it starts the
+// store, it saves journal data that would otherwise be overwritten: that of partitions that failed
+// to open, and that of unknown partitions, which is quarantined. The known argument reports whether
+// a partition is known. Serve blocks.
 func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 	if err := m.Store.HoldFailedLogs(known); err != nil {
 		return err

@@ -57,7 +57,8 @@ func (q *lossyQueue) produce(number, size int) {
 	})
 }
 
-// work subscribes if necessary, and settles the jobs that have arrived. It rejects every third.
+// work runs the worker: it subscribes if necessary, and settles the jobs that have arrived. It
+// rejects every third job and acks the others.
 func (q *lossyQueue) work() {
 	w := q.worker
 	if !q.leasing || len(w.Errors) > 0 {

@@ -75,7 +75,8 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 	}
 }
 
-// With relaxed attempts, the log knows nothing of a lease.
+// With queue.attempts=relaxed, deliveries are not written to the log. Leases must survive a lost
+// write anyway, although they cannot be rebuilt from the log.
 func TestRelaxedLeasesOutliveALostWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 5, "queue.attempts", "relaxed")
@@ -111,7 +112,8 @@ func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 	}
 }
 
-// The frames are durable in the journal, so only their copy in the segment has to be written again.
+// A failed write to a segment does not affect workers if the log entries are already durable in the
+// journal. The broker only has to write them to the segment again.
 func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 5)
@@ -129,7 +131,8 @@ func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
 	}
 }
 
-// A single broker's two states share their message IDs.
+// On a single broker, a partition's committed state and the copy that serves requests share one
+// table of message IDs. A snapshot of the committed state must still omit uncommitted IDs.
 func TestCommittedStateOmitsUncommittedIDs(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "dedup.window.ms", "3600000").Partitions[0].ID

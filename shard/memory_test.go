@@ -63,8 +63,9 @@ func TestOneConnectionCannotTakeAllMemory(t *testing.T) {
 	}
 }
 
-// A stuck connection's requests must not block others in the memory queue, because only a limited
-// number are retried when memory is released.
+// A connection that does not read its responses must not block other connections' fetches that wait
+// for memory. It could, because only a limited number of waiting fetches are retried each time
+// memory is released.
 func TestStuckConnectionDoesNotStarveOthers(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID

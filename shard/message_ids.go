@@ -17,8 +17,8 @@ import (
 const (
 	// idMemoryBytes is the approximate memory that one ID uses in a table.
 	idMemoryBytes = 80
-	// idStateEnd limits the size of a state snapshot that includes IDs. It leaves room for the
-	// frames that are sent to another replica along with the snapshot.
+	// idStateEnd limits the size of a state snapshot that includes IDs. It leaves room for the log
+	// entries that are sent to another replica along with the snapshot.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
 	// idSweepInterval is how often the IDs of idle partitions are checked for expiry.
 	idSweepInterval = int64(time.Second)
@@ -37,9 +37,10 @@ type messageIDs struct {
 	partition *port.Partition
 	budget    *idBudget
 	table     *dedup.Table
-	// On a single broker, the committed state and the copy that serves requests use one table. The
-	// shared field is set in the committed state once that copy exists. The copy adds IDs to the
-	// table, and only those below AttributesEnd are committed.
+	// On a single broker, a partition's committed state and the copy of it that serves requests
+	// share one table. This field is set in the committed state once that copy exists. The copy
+	// adds IDs to the table before they are committed, so only the IDs at offsets below
+	// AttributesEnd count as committed.
 	shared  bool
 	records *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
 }
@@ -60,9 +61,9 @@ func (d *messageIDs) evictExpired() int {
 	return d.table.Len()
 }
 
-// shareTable lets a serving copy use this committed table, after dropping the IDs that an earlier
-// copy added but did not commit. A cluster cannot do that, because a deposed leader's uncommitted
-// batches may still be committed.
+// shareTable shares the committed state's table with the copy of the state that serves requests. It
+// first drops the IDs that an earlier copy added but did not commit. A cluster node cannot share
+// the table, because the uncommitted batches of a former leader may still be committed later.
 func (d *messageIDs) shareTable(with *messageIDs) {
 	d.table.Truncate(d.partition.AttributesEnd)
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
@@ -85,8 +86,8 @@ func (d *messageIDs) copies() int {
 	return 1
 }
 
-// append is like Replica.Append, but drops duplicate messages and returns them. The originals are
-// earlier in the log, so acknowledging this batch also confirms that they are stored.
+// append is like Replica.Append, but drops duplicate messages and returns them. Their originals are
+// earlier in the log, so the ack for this batch also confirms that the originals are stored.
 func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	[]proto.DuplicateRecord, error) {
 	p := d.partition
@@ -148,8 +149,8 @@ func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	return err
 }
 
-// originalDuplicates returns the duplicates that append reported for the original of a retried
-// batch.
+// originalDuplicates is for a batch that a producer has retried. It returns the duplicate messages
+// that append dropped when the batch was first stored.
 func (d *messageIDs) originalDuplicates(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
 	if !batch.HasAttributes() {
 		return nil

@@ -65,7 +65,8 @@ func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 		for ; taken < 100; taken++ {
 			sent++
 			id := proto.Attributes{ID: fmt.Append(nil, sent)}
-			// The refusal comes at once, although other batches of these topics would wait.
+			// The batch is rejected immediately, although with producer.overload=delay other kinds
+			// of overload would make it wait.
 			if a := n.ProduceAttributes(topic.Partitions[sent%2].ID, id); a.Err != nil {
 				shardtest.WantCode(t, a.Err, proto.CodeOverloaded)
 				break

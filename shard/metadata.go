@@ -43,8 +43,9 @@ func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, 
 	h.machine.gatherLagging(wait, done)
 }
 
-// reportWrites tells the metadata service that a log was written, so that it renews the node's
-// start token (see metadata/raft_history.go). It is rate limited.
+// reportWrites tells the metadata service that a log was written. The service then renews the
+// node's start token, which lets the cluster detect a data directory that was restored from an old
+// copy (see metadata/raft_history.go). Reports are rate limited.
 func (s *replicas) reportWrites() {
 	if m := s.machine; s.wrote && m.Now >= s.reportWriteAt {
 		s.wrote, s.reportWriteAt = false, m.Now+int64(metadata.RenewAfterWrites)

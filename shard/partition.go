@@ -9,8 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// partition serves the requests for a topic partition, from a copy of the committed state. It lasts
-// until the topic is deleted, the node loses the leadership, or the log loses a write.
+// partition serves the requests for a topic partition. It works on its own copy of the partition's
+// committed state. It is discarded when the topic is deleted, the node loses the leadership, or the
+// log loses a write.
 //
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
@@ -29,7 +30,7 @@ type partition struct {
 }
 
 // readPath holds a partition's waiting fetches and subscriptions. They depend only on the log, so
-// they can move to another serving copy.
+// they can be handed over when the partition struct is replaced with a new one.
 type readPath struct {
 	fetches     fetches
 	subscribers subscribers
@@ -106,7 +107,8 @@ func (p *partition) advance() {
 	}
 }
 
-// configured resumes work that the new configuration may allow.
+// configured is called after the topic's configuration has changed. It resumes any waiting work
+// that the new configuration allows.
 func (p *partition) configured() {
 	p.fetches.configured()
 	for _, part := range p.parts {
@@ -130,8 +132,8 @@ func (p *partition) retire(why *proto.Error) {
 	delete(p.machine.partitions, p.ID)
 }
 
-// stop fails the requests that are not in the log. At shutdown, the others still get their
-// responses while the store stops.
+// stop fails the requests that have not been appended to the log. At shutdown, requests that are
+// already in the log still get their responses while the store stops.
 func (p *partition) stop(why *proto.Error) {
 	p.inspector.failHeld(why)
 	p.fetches.end(why)

@@ -12,7 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// State files carry windows over the segments that held their entries.
+// A queue group's delivery state is saved in the partition's state file, so it outlives the
+// segments that held its log entries.
 func TestQueueStateFile(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	w := n.Worker(id, 1)
@@ -44,7 +45,8 @@ func TestQueueStateFile(t *testing.T) {
 	}
 }
 
-// A state file waits for its last frame to be applied, which never happens in a deleted log.
+// A state file is written only after the last log entry that it covers has been applied. That never
+// happens once the log is deleted, so the deletion must not wait for the file.
 func TestDeletionDoesNotWaitForAStateFile(t *testing.T) {
 	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1})
 	id := n.Create("t", 1).Partitions[0].ID

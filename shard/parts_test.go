@@ -24,7 +24,8 @@ type counter struct {
 const (
 	counterSection                  = 200
 	counterRequest mail.RequestKind = 200
-	// counterFrame is a kind that the store already accepts and no other part replays.
+	// counterFrame is the kind of log entry that the counter writes. The store already accepts this
+	// kind, and no other part replays it.
 	counterFrame = format.FrameNoop
 )
 

@@ -36,8 +36,9 @@ func (m *Machine) Placements(state *cluster.Metadata) (placements []Placement) {
 		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
 			continue
 		}
-		// Also open a replica that this metadata omits. Newer metadata may assign it to this node
-		// again, and the replica's stored leader epoch shows whether that is so.
+		// Also open a replica that exists on disk although this metadata does not assign it to this
+		// node. Newer metadata may assign it here again, and the leader epoch stored with the
+		// replica shows whether that has happened.
 		at := Placement(metadata.PlacementOf(state, id))
 		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Exists(at.identity()) {

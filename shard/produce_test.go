@@ -20,7 +20,8 @@ import (
 func TestProduceIsAckedWhenDurable(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
-	// open the epoch, whose first frame is fsynced at any durability
+	// Write one batch beforehand, because the first log entry of a leader epoch is always fsynced,
+	// whatever the durability setting.
 	shardtest.ProduceN(n, id, 1, 1, 1)
 	n.Held = true
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 3, Value: 10, Producer: -1})
@@ -43,7 +44,8 @@ func TestProduceIsAckedWhenDurable(t *testing.T) {
 	}
 }
 
-// A batch that is appended during the previous journal write's fsync is not acked with that write.
+// A batch that is appended while an earlier journal write is being fsynced is not acked when that
+// fsync completes. It waits for its own fsync.
 func TestAckWaitsForItsOwnSync(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -196,7 +198,8 @@ func TestAppendTimeIsTheBrokers(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "message.timestamp.type", "append").Partitions[0].ID
 	now := n.Clock.Wall / int64(time.Millisecond)
-	// The producer's own time is far ahead and does not matter.
+	// The producer's timestamp is far in the future. That is accepted, because the topic uses the
+	// append time instead.
 	a := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Timestamp: now * 1000,
 		Producer: -1}))
 	if a.Err != nil || a.Timestamp != now {
@@ -277,8 +280,8 @@ func TestOneShareOfMemory(t *testing.T) {
 	}
 }
 
-// While compressed records of a compacted topic are on a worker, later produces
-// must not overtake.
+// While a worker goroutine checks the compressed records of a compacted topic, later produce
+// requests must not overtake them.
 func TestProducesKeepTheirOrderBehindACheck(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "cleanup.policy", "compact").Partitions[0].ID

@@ -152,12 +152,13 @@ func (m *producerModel) prime(p *idempotent) {
 	}
 }
 
-// silent reports whether a producer may have expired.
+// silent reports whether a producer has been idle for so long that the broker may have expired it.
 func (m *producerModel) silent(p *idempotent) bool {
 	return m.n.Clock.Wall-p.seen > int64(producerModelExpiry)
 }
 
-// forgotten handles a response which says that the producer has expired.
+// forgotten reports whether a response says that the broker has expired the producer. If so, it
+// removes the producer from the model.
 func (m *producerModel) forgotten(p *idempotent, a *mail.Answer) bool {
 	if a.Err == nil || a.Err.Code != proto.CodeUnknownProducer || !m.silent(p) {
 		return false
@@ -194,7 +195,7 @@ func (m *producerModel) store(p *idempotent, s shardtest.BatchSpec) {
 	m.took(p, s, a.Offset)
 }
 
-// took records a batch that was stored.
+// took updates the model after a batch was stored.
 func (m *producerModel) took(p *idempotent, s shardtest.BatchSpec, at core.Offset) {
 	if at != core.Offset(m.stored) {
 		m.t.Fatalf("%+v was stored at %d, the log ended at %d", s, at, m.stored)
@@ -211,7 +212,8 @@ func (m *producerModel) took(p *idempotent, s shardtest.BatchSpec, at core.Offse
 	m.counts.stored++
 }
 
-// again sends a batch that was acked: the last five are duplicates, older ones are refused.
+// again resends a batch that was already acked. The broker must recognize the producer's last five
+// batches as duplicates, and reject older ones.
 func (m *producerModel) again(p *idempotent, which int) {
 	b := p.batches[which]
 	a := m.ask(b.spec)
@@ -294,8 +296,8 @@ func (m *producerModel) retry(p *idempotent, s shardtest.BatchSpec) {
 	m.t.Fatalf("%+v is never taken", s)
 }
 
-// unheard sends a batch and crashes before the response. The retry either gets the original offset
-// or is stored now.
+// unheard sends a batch, crashes the node before the response arrives, and retries. The retry gets
+// the original offset if the batch survived the crash, and is stored as a new batch otherwise.
 func (m *producerModel) unheard(p *idempotent) {
 	m.prime(p)
 	s := m.draw(p)

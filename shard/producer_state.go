@@ -167,7 +167,8 @@ func (t *producerTable) Stop(*proto.Error) {}
 // gone, so its retries must still be recognized.
 const producerGapMax = int64(time.Hour)
 
-// shift moves all append times, so that a gap without appends ages no producer.
+// shift moves every producer's last append time by the same amount, so that a period in which the
+// partition had no appends does not count as idle time.
 func (t *producerTable) shift(by int64) {
 	for p := t.oldest; p != nil; p = p.next {
 		p.appended += by
@@ -183,7 +184,8 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	spared := 0 // scheduler producers are kept, but may fill only half of the table
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
-		// A scheduler may resend a batch after any amount of downtime.
+		// Do not evict a scheduler's producer ID, because a scheduler may resend a batch after any
+		// amount of downtime.
 		if p := t.oldest; schedule.IsProducer(p.id) && spared < core.ProducersPerPartitionMax/2 {
 			spared++
 			t.unlink(p)

@@ -72,8 +72,9 @@ func TestOffsetsRetention(t *testing.T) {
 	}
 }
 
-// Changing the clock expires no group, whether the broker is running or down. Groups still expire
-// on time, and that is logged.
+// Changing the system clock does not make a group expire early, whether the broker is running or
+// down at the time. The group still expires when its retention has really passed, and the broker
+// logs that.
 func TestSetClockForgetsNoGroup(t *testing.T) {
 	var decoded bytes.Buffer
 	n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Hour })
@@ -222,8 +223,9 @@ func TestGroupsLeaveNoMemory(t *testing.T) {
 	}
 }
 
-// A queue group outlives offsets.retention until the jobs that it finished are gone. It never
-// expires if retention waits for it, because the next job would be unprotected.
+// An idle queue group is kept beyond offsets.retention until the jobs that it finished have been
+// deleted from the topic. With retention.unfinished=keep, the group never expires. Without the
+// group, nothing would stop retention from deleting the next job before it is processed.
 func TestAQueueGroupDoesNotExpireWhileItsProgressIsNeeded(t *testing.T) {
 	for _, c := range []struct {
 		unfinished string

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Shard is a shard's group state: the offsets committed to its partitions, and the groups that its
-// partitions of core.GroupsTopic coordinate.
+// Shard is a shard's group state. It holds the offsets committed to the shard's partitions. It also
+// holds the groups that the shard coordinates through its partitions of core.GroupsTopic.
 type Shard struct {
 	*port.Shard
 

@@ -51,7 +51,8 @@ func TestSessionTimeout(t *testing.T) {
 	shardtest.WantCode(t, err, proto.CodeUnknownMember)
 }
 
-// A heartbeat waits for the next assignment and is answered with it.
+// The coordinator holds a heartbeat until the member's assignment changes, and then responds with
+// the new assignment.
 func TestHeartbeatWaits(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("orders", 2)

@@ -15,15 +15,16 @@ const (
 	// changesMax limits the changes in flight, and the requests that wait to be admitted.
 	changesMax = 64
 
-	// ordersPerTurnMax limits the orders that a change sends to shards in one turn.
+	// ordersPerTurnMax limits the orders that are sent in one turn. An order asks a shard to apply
+	// a change to one partition.
 	ordersPerTurnMax = 256
 )
 
 // errOverloaded is allocated once and never modified.
 var errOverloaded = port.Overloaded("too many metadata changes are in flight")
 
-// change is one metadata command from its proposal until every shard has applied it and the
-// view that shows it is published.
+// change tracks one metadata command. It exists from the command's proposal until every shard has
+// applied the command and a metadata view that includes it has been published.
 type change struct {
 	service   *Service
 	timer     port.Timer
@@ -47,8 +48,8 @@ type change struct {
 	pending   int          // orders that are not applied yet
 }
 
-// orderRange stands for one order per partition in [next, end). The range indexes the topic's
-// partitions, or outcome.Partitions for MessageAssignPartition.
+// orderRange is a compact list of orders, one for each index in [next, end). The indexes refer to
+// the topic's partitions or, for MessageAssignPartition, to outcome.Partitions.
 type orderRange struct {
 	kind      mail.MessageKind
 	topic     *core.Topic
@@ -183,8 +184,8 @@ func (c *change) fail(err *proto.Error) {
 	}
 }
 
-// groupDone records that one of a request's changes has finished. A topic that another request
-// created in the meantime counts as a success.
+// groupDone is called when one of a request's changes has finished, and responds after the last
+// one. If another request has created the same topic in the meantime, that counts as a success.
 func (c *change) groupDone(err *proto.Error) {
 	if err != nil && err.Code != proto.CodeTopicExists {
 		c.group.err = err

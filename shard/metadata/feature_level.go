@@ -5,8 +5,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// levelFile copies the finalized feature level to meta/, where an older build finds it before
-// modifying anything. No view shows a level until the file has been written.
+// levelFile writes the finalized feature level to a file in meta/. An older build reads that file
+// before it modifies anything. A new level appears in the published metadata view only after the
+// file has been written.
 type levelFile struct {
 	ports   *port.Ports
 	written core.Level
@@ -38,8 +39,9 @@ func (f *levelFile) Run() {
 	}
 }
 
-// Done proceeds even after a failure, because a full disk must not block a deletion that would free
-// space. The metadata also stops an older build, just later in its startup.
+// Done treats the level as written even if the write failed, because a full disk must not block a
+// deletion that would free space. Without the file, an older build still refuses to start, but
+// later, when it reads the metadata log.
 func (f *levelFile) Done() {
 	if f.err != nil {
 		f.ports.Log.Warn("cannot write the feature level to meta/; will retry at the next startup",

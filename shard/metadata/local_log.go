@@ -116,8 +116,8 @@ func (l localLog) appendState(b []byte) []byte {
 	return state.AppendSnapshot(b)
 }
 
-// rolledBack fails the commands that were not durable. The state never held them, so it needs no
-// rebuilding.
+// rolledBack fails the commands that were lost in a failed log write. They were never applied to
+// the state, so the state does not have to be rebuilt.
 func (l localLog) rolledBack(next core.Offset, err error) {
 	queued := &l.service.queued
 	for n := queued.Len(); n > 0; n-- {

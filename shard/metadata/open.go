@@ -142,8 +142,9 @@ func (s *Service) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byt
 	return append(b, payload...)
 }
 
-// Replay applies the commands of a frame. Open reports the first one that cannot be applied,
-// unless a state that was fetched from the other nodes follows it.
+// Replay applies the commands in a log entry. If a command cannot be applied, Open later returns
+// the first such error. The error is dropped if the log continues with a full state that was
+// fetched from the other nodes.
 func (s *Service) Replay(h *format.FrameHeader, payload []byte) {
 	if s.opened || h.Kind != format.FrameData {
 		return

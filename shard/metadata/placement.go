@@ -12,7 +12,9 @@ import (
 type Placement struct {
 	Topic  *core.Topic
 	Number core.PartitionNumber
-	// Base and Target come from its cluster.Appointment. Base is nil when the epoch is active.
+	// Base and Target come from the partition's cluster.Appointment. Base lists the voters of the
+	// last active leader epoch, and is nil once the current epoch is active. Target lists the
+	// planned voters.
 	Base, Target []core.NodeID
 }
 
@@ -27,10 +29,11 @@ func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
 	return at
 }
 
-// withoutReplaced returns base, the voters of the last active epoch, without a node whose data
-// directory is being replaced. A new leader whose replicas may have lost data waits for every node
-// in base, and should not wait for that one. The node is removed only if the quorum size stays the
-// same, which is the case for one node out of an odd number. A trailing 0 takes its place.
+// withoutReplaced removes a node whose data directory is being replaced from base, the voters of
+// the last active leader epoch. If the replicas may have lost data, a new leader waits for every
+// node in base, but it should not wait for that node. The node is removed only if the quorum size
+// stays the same, which is true when one node is removed from an odd number. A 0 is appended to the
+// result in its place.
 func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID {
 	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
 		n := state.Node(id)

@@ -57,9 +57,10 @@ func (ids *producerIDs) respond(shard *port.Shard, r *mail.Request) {
 	ids.next++
 }
 
-// ownsReservation reports whether a block belongs to this process, given the state after the command.
-// A node also applies the reservations of its earlier startups and data directories, whose IDs may
-// be in use.
+// ownsReservation reports whether a block of producer IDs was reserved by this process. The state
+// argument is the metadata after the reservation was applied. The check is needed because a node
+// also applies reservations that it made before a restart or with an earlier data directory, and
+// those IDs may already be in use.
 func (s *Service) ownsReservation(r *cluster.ProducerReserve, state *cluster.Metadata) bool {
 	o := &s.shard.Options
 	return r.Node == o.Rules.Node && s.decider.registeredIn(state)

@@ -51,8 +51,8 @@ type raftNode struct {
 	startCount   uint64 // the data directory's startup count, including this startup
 	startDurable bool   // startCount is durable
 
-	// expected lists the seeds that this startup bootstrapped the cluster with, until they
-	// register.
+	// expected lists the seed nodes that have not registered yet, if this startup bootstrapped the
+	// cluster.
 	expected []core.NodeID
 
 	unwritten          core.Queue[*raftRecord] // not yet appended to the log

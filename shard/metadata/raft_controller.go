@@ -71,8 +71,9 @@ func (rn *raftNode) liveNodes() []core.NodeID {
 	})
 }
 
-// publishUnreachable tells sessions which nodes are down, so that clients are not sent there. Its
-// timeout is longer than the one after which the controller moves a silent node's partitions.
+// publishUnreachable tells client sessions which nodes are down, so that clients are not sent to
+// them. A node is listed only after it has been silent for longer than the controller waits before
+// it moves the node's partitions.
 func (rn *raftNode) publishUnreachable() {
 	view := rn.shard.Ports.Members.Load()
 	if view == nil {

@@ -13,7 +13,8 @@ type threeBrokers struct{ core.View }
 
 func (threeBrokers) Brokers() []core.Broker { return []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}} }
 
-// Kafka's Metadata response omits unreachable nodes, so a node that is cut off must report none.
+// A node that is cut off from the cluster must not report its peers as unreachable, because Kafka's
+// Metadata response would then omit them all.
 func TestIsolatedNodeReportsNoSilentPeers(t *testing.T) {
 	for name, c := range map[string]struct {
 		heard map[core.NodeID]int64

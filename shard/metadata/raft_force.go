@@ -9,9 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// With cluster.force-controller, a starting node that cannot reach a majority becomes the only
-// metadata voter. The setting names a metadata epoch, and forcing moves past that epoch, so a
-// setting left in the configuration never acts again.
+// With cluster.force-controller, a starting node that cannot reach a majority makes itself the only
+// metadata voter. The setting's value is a metadata epoch, and it applies only at that epoch.
+// Forcing raises the epoch, so the setting has no further effect if it is left in the
+// configuration.
 
 const (
 	// forceWait is how long a starting node first waits for a majority.
@@ -37,7 +38,8 @@ func (rn *raftNode) mustForce() bool {
 		(lacks(members.Voters) || lacks(members.Outgoing))
 }
 
-// force restarts the group from all of this node's entries, since any of them may be committed.
+// force restarts the Raft group with this node as its only voter. It keeps all of this node's log
+// entries, because any of them may have been committed.
 func (rn *raftNode) force() {
 	state := rn.service.state.Clone()
 	applied, _ := rn.group.Position()

@@ -11,10 +11,12 @@ import (
 
 // Start tokens let the cluster detect a data directory that was restored from an old copy. Each
 // startup generates a random token, stores it in the metadata log and then registers it with the
-// cluster. A running node renews its token whenever it has written to a log, and tells its peers
-// once the renewal is durable. They then recognize a disk snapshot from before those writes.
-// Periodically, the node also registers the renewed token, for peers that restart. See
-// core.History.
+// cluster.
+//
+// A running node renews its token whenever it has written to a log, and sends the new token to its
+// peers once it is durable. If the node later starts from a disk snapshot taken before those
+// writes, the peers see that its token is out of date. The node also registers the renewed token
+// periodically, so that peers still know it after they restart. See core.History.
 
 const (
 	// renewIntervalDefault is the time between two registrations of a renewed token.

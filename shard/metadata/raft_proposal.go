@@ -207,7 +207,8 @@ func (rn *raftNode) finish(c *change) {
 	}
 }
 
-// complete queues a change's next command, or responds to the requester if there is none.
+// complete queues the next follow-up command of a change. If none is left, it responds to the
+// requester.
 func (rn *raftNode) complete(c *change) {
 	if len(c.followUps) == 0 {
 		c.succeed()

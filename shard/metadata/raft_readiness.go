@@ -3,8 +3,8 @@ package metadata
 import "time"
 
 const (
-	// votersWaitMax is how long the nodes of a new cluster wait for it to have its voters before
-	// they open their client ports anyway.
+	// votersWaitMax is how long the nodes of a new cluster wait for enough metadata voters to join.
+	// After that, they open their client ports anyway.
 	votersWaitMax = 10 * time.Second
 
 	// staleAfter is how long a node may be without a controller, or wait for its disk, before it
@@ -48,7 +48,8 @@ func (rn *raftNode) mayServe() bool {
 	return rn.votersDeadline == 0
 }
 
-// hasVoters reports whether the cluster has as many voters as this node's seeds call for.
+// hasVoters reports whether the cluster has enough metadata voters. The required number depends on
+// how many seeds this node is configured with.
 func (rn *raftNode) hasVoters() bool {
 	metadata, members := rn.service.state, rn.group.Members()
 	if rn.shard.Options.Cluster.Seeds >= 5 && metadata.Partitions() == 0 &&

@@ -57,8 +57,8 @@ func (rn *raftNode) beginRecovery() {
 	rn.shard.Ports.Log.Warn("the metadata log is corrupt; fetching the metadata from the other nodes")
 }
 
-// advanceRecovery asks for the metadata. Once it is stored, the log is trimmed to it, so that
-// the corrupt part is deleted.
+// advanceRecovery asks the other nodes for the metadata. Once the response is stored, it trims
+// everything before that record from the log, which deletes the corrupt part.
 func (rn *raftNode) advanceRecovery() {
 	s := rn.service
 	switch {

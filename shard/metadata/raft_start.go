@@ -46,8 +46,8 @@ func (rn *raftNode) open() error {
 		return err
 	}
 	rn.generateToken()
-	// This record must follow the bootstrap record. If it came first, a snapshot taken between the
-	// two would lack the topics.
+	// The start record must follow the bootstrap record in the log. In the opposite order, a
+	// snapshot taken between the two records would lack the topics.
 	rn.unwritten.Push(&raftRecord{value: binary.BigEndian.AppendUint64(
 		[]byte{raftRecordVersion, recordStart}, rn.startCount)})
 	return nil

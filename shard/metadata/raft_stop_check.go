@@ -9,11 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// stopCheckInterval is the minimum time between two checks for the can-stop probe, which needs no
-// authentication. It is also how long a check waits for the leaders.
+// stopCheckInterval is the minimum time between two checks of whether this node is safe to stop.
+// The checks are rate limited because the can-stop probe needs no authentication. It is also how
+// long a check waits for the partition leaders to respond.
 const stopCheckInterval = 500 * time.Millisecond
 
-// checkStop finds out whether this node is safe to stop, if the probe has asked.
+// checkStop determines whether this node is safe to stop. It does so only if the can-stop probe has
+// requested a check.
 func (rn *raftNode) checkStop() {
 	probes := rn.shard.Options.Cluster.Probes
 	if !rn.service.ready || rn.shard.Now < rn.stopCheckAt || !probes.TakeStopRequest() {

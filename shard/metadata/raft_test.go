@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A node on a disk snapshot applies the reservations that its previous process has already used.
+// A node that was restored from a disk snapshot replays the producer ID reservations of its
+// previous process. It must not use those IDs, because that process has already handed them out.
 func TestOnlyThisStartupsProducerIDsAreUsed(t *testing.T) {
 	shard, state := &port.Shard{}, cluster.NewMetadata(cluster.Options{})
 	shard.Options.Rules.Node, shard.Options.DirectoryID = 1, [16]byte{1}

@@ -103,8 +103,8 @@ func (rn *raftNode) register() {
 		_ = rn.propose(&change{service: rn.service, command: command, responded: true})
 		return
 	}
-	// A node that is not in the group yet, or whose address has changed, hears from no leader. Any
-	// node can forward the registration.
+	// A node knows no leader if it is not in the Raft group yet or its address has changed. It then
+	// sends the registration to another node, because any node can forward it.
 	rn.shard.SendMessage(&mail.Message{Kind: mail.MessageNodeStart, From: rn.shard.Address(),
 		Body: cluster.AppendCommand(nil, command)})
 }

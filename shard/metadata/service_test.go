@@ -137,7 +137,8 @@ func TestAdminRefuses(t *testing.T) {
 	}
 }
 
-// Two creates of one name in one turn: both are in the log, one exists.
+// Two requests create the same topic in one turn. Both commands are written to the log, but only
+// the first succeeds.
 func TestConcurrentCreatesOfOneName(t *testing.T) {
 	n := shardtest.New(t, 1)
 	a := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: "t"}}
@@ -307,7 +308,8 @@ type exhaustedSlabs struct{}
 
 func (exhaustedSlabs) Get(int) *core.Slab { return nil }
 
-// The tail cache may hold every block of the arena for a minute, and failovers write metadata too.
+// Metadata must be writable while the shard has no free payload memory. The cache of recent log
+// data may hold all of that memory for a minute, and a failover has to write metadata.
 func TestMetadataAreWrittenWithoutAFreeSlab(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Machines[0].Ports.Slabs = exhaustedSlabs{}

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// CommitLevel is how far a frame must get before its waiter continues.
+// CommitLevel is the condition that a log entry must reach before its CommitWaiter is notified.
 type CommitLevel uint8
 
 const (
@@ -21,7 +21,8 @@ const (
 // CommitWaiter waits for a frame. Exactly one of its methods is called, once.
 type CommitWaiter interface {
 	Committed()
-	// Failed is called if the partition is retired first. The frame may still be stored.
+	// Failed is called if the partition stops serving permanently before the log entry is
+	// committed. The entry may be stored anyway.
 	Failed(err *proto.Error)
 }
 
@@ -51,7 +52,7 @@ func (q *CommitQueue) All(yield func(CommitWaiter) bool) {
 	}
 }
 
-// Advance continues the waiters whose frames have reached their levels.
+// Advance notifies the waiters whose log entries have reached the CommitLevel that they wait for.
 func (q *CommitQueue) Advance(r *replica.Replica) {
 	for q.waiting.Len() > 0 && q.waiting.Front().reached(r) {
 		q.waiting.Pop().waiter.Committed()

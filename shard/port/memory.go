@@ -110,8 +110,9 @@ func (s *Shard) AdjustMemory(c *Connection, found, reserved int64) {
 // resumeMax limits how many readers waiting for memory are retried at a time.
 const resumeMax = 16
 
-// resume retries the readers waiting for a connection's memory after some was released. If all of
-// it was released, it retries every reader, because nothing would call resume again.
+// resume is called when a connection has released memory, and retries a limited number of its
+// waiting readers. If the connection holds no more memory, it retries all of them, because there
+// will be no later release to call resume again.
 func (c *Connection) resume() {
 	n := c.waiting.Len()
 	if c.reservedBytes > 0 {
@@ -122,9 +123,10 @@ func (c *Connection) resume() {
 	}
 }
 
-// ResumeReaders runs the readers that have waited longest for the shard's memory, while the first
-// one fits and more returns true. A reader whose connection has used up its quota moves to that
-// connection's queue, so it does not block the others.
+// ResumeReaders runs the readers that are waiting for the shard's memory, oldest first. It stops
+// when there is not enough memory for the next reader or the more callback returns false. A reader
+// whose connection has used up its quota moves to that connection's queue, so it does not block the
+// others.
 func (s *Shard) ResumeReaders(more func() bool) {
 	for n := 0; n < resumeMax && more() && s.CanResumeReader(); n++ {
 		s.Memory.waiting.Pop().ReadNow()
@@ -139,7 +141,7 @@ func (s *Shard) CanResumeReader() bool {
 var batchesPool = NewPool[mail.Batches]()
 
 // Pack moves a read's result into a response's batches. It swaps their slices to avoid allocating.
-// The store has already coalesced short runs, so they fit in one socket write.
+// The store has already merged small pieces of data, so the result fits in one socket write.
 func (s *Shard) Pack(r *segment.Read, owner Owner) *mail.Batches {
 	batches := batchesPool.Get(s)
 	batches.Slices, r.Slices = r.Slices, batches.Slices[:0]

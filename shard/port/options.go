@@ -48,7 +48,8 @@ type Options struct {
 	RequestTimeout time.Duration
 
 	// DirectoryID identifies the data directory. Rules holds the node ID and the defaults for
-	// CREATE_TOPIC. Apart from the node ID, these fields matter only on the metadata shard.
+	// CREATE_TOPIC. Every shard uses the node ID. The rest of these three fields is used only by
+	// the shard that owns the metadata.
 	DirectoryID [16]byte
 	Rules       cluster.Rules
 	Metadata    cluster.Options
@@ -124,8 +125,9 @@ type Ports struct {
 	Out   Out
 	// View returns the newest view published by any shard, or nil before the first.
 	View func() core.View
-	// Members holds the newest metadata that this node has applied, which its shards may not have
-	// caught up with: partition placement and the other nodes. nil without a cluster.
+	// Members holds the newest metadata that this node has applied, and is used to look up
+	// partition placement and the other nodes. It may be ahead of what the shards have applied. It
+	// is nil without a cluster.
 	Members *mail.Views
 	// Links carry replication to the shards of other nodes. nil without a cluster.
 	Links replica.Links

@@ -49,8 +49,9 @@ type ConfigWatcher interface {
 	Configured()
 }
 
-// Inheritor is a part that takes over memory-only state after a single broker has lost a write. Its
-// clients are still connected then, unlike after a restart.
+// Inheritor is a part that keeps its in-memory state when a single broker rebuilds a partition
+// after a lost write. That state still matters because, unlike after a restart, the clients are
+// still connected.
 type Inheritor interface {
 	// Inherit is called before Start with the stopped instance that this one replaces.
 	Inherit(previous Part)

@@ -38,7 +38,8 @@ func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpo
 			return err
 		}
 	}
-	// Expired records are skipped, even if they were already deleted. See package expiry.
+	// An offset before the log start is allowed if retention deletes only expired records. A read
+	// would have skipped those records anyway. See package expiry.
 	if offset < p.Replica.LogStartOffset() &&
 		(offset < 0 || !p.Topic.Config.RemovesOnlyExpired()) || offset > p.Replica.LogEndOffset() {
 		return p.OutOfRange(offset)
@@ -102,9 +103,9 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	return err
 }
 
-// FailOverCorruptRead reports whether another voter may have the records that are unreadable here,
-// and if so requests a leadership transfer. Clients must not be told of the corruption in that
-// case, because consumers and queues would skip the records.
+// FailOverCorruptRead is called when a read finds corrupt records. It reports whether another voter
+// may have an intact copy, and if so requests a leadership transfer. In that case the caller must
+// not report the corruption to clients, because consumers and queues would skip the records.
 func (p *Partition) FailOverCorruptRead() bool {
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 	p.Shard.SawUnreadable = true

@@ -24,7 +24,8 @@ var (
 
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
-	// For requests other than produces. A metadata change or a trim may still have been written.
+	// ErrTimedOutRequest is the timeout error for requests other than produces. A metadata change
+	// or a trim that timed out may still have been written.
 	ErrTimedOutRequest = &proto.Error{Code: proto.CodeTimedOut,
 		Text: "the request timed out; it may still take effect"}
 

@@ -32,7 +32,8 @@ type Shard struct {
 	Memory   Memory
 	Stats    Stats
 	Stopping bool
-	// SawUnreadable is false while no partition has been Unreadable.
+	// SawUnreadable is set once a read on this shard has found corrupt records. Until then, no
+	// partition can have its Unreadable field set.
 	SawUnreadable bool
 	// DeferError may take over an error response, to send it later with RefuseNow. It is nil on a
 	// standalone broker. It takes a copy, because otherwise every request would escape to the heap.

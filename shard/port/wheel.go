@@ -70,7 +70,7 @@ func (w *Wheel) Disarm(t *Timer) {
 	}
 }
 
-// Passed reports whether a timer for that time would have expired by now.
+// Passed reports whether a timer armed for the given time would have fired by now.
 func (w *Wheel) Passed(at int64) bool { return at>>wheelTickBits < w.tick }
 
 // Advance fires the due timers, ordered by tick and then by when they were armed.

@@ -89,12 +89,13 @@ func (r *RoundRobin[S]) Pop() S { return r.ready.Pop() }
 // endedSlack is how many ended partitions a RoundRobin always tolerates.
 const endedSlack = 16
 
-// MostlyEnded reports whether most partitions in a list have ended, given that at most live are
-// still subscribed.
+// MostlyEnded reports whether most entries in a list of subscribed partitions have ended. The
+// partitions argument is the list's length, and live is an upper bound on the entries that have not
+// ended.
 func MostlyEnded(partitions, live int) bool { return partitions > 2*live+endedSlack }
 
-// Purge removes ended partitions once they outnumber the others. A client that seeks repeatedly
-// without credit leaves one each time.
+// Purge removes ended partitions once they outnumber the others. They can pile up because every
+// seek by a client that has no credit leaves an ended entry in the list.
 func (r *RoundRobin[S]) Purge(live int) {
 	if !MostlyEnded(r.ready.Len(), live) {
 		return

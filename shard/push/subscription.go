@@ -59,8 +59,9 @@ func (s *Subscription[S]) CanDeliver() bool {
 // Ended reports whether the subscription has ended.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 
-// Find returns the subscription's entry for a partition. others, if not nil, lists the partition's
-// subscribers, and the shorter list is searched.
+// Find returns the subscription's entry for a partition. The optional others argument lists the
+// entries of all the partition's subscribers. Find searches that list or the subscription's own,
+// whichever is shorter.
 func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	if others == nil || len(s.Partitions) < len(others) {
 		others = s.Partitions

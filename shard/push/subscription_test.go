@@ -69,8 +69,8 @@ func (s *testServer) Serve() Next {
 	return s.next
 }
 
-// A RoundRobin is queued at most once, even if it is enqueued while being served, and then follows
-// its server's result.
+// A RoundRobin is in the RunQueue at most once, even if Enqueue is called while it is being served.
+// In that case, the result of Serve decides whether it is queued again.
 func TestRoundHasOneTurn(t *testing.T) {
 	var shard port.Shard
 	var turns RunQueue

@@ -62,7 +62,7 @@ func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
 		t.Errorf("%d shares are kept by the group, %d by the subscription, %d by the member", group,
 			subscription, member)
 	}
-	// One that still has a lease is kept, and may settle it.
+	// A member that leaves while it holds a lease is remembered, and may still settle that lease.
 	r := w.Request(mail.RequestLease)
 	r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1, TimeoutMillis: 24 * 3600_000}
 	n.Send(&r)
@@ -107,7 +107,8 @@ func TestSettlesThatWaitAreBounded(t *testing.T) {
 	w.WantState(2, 10, 0, 8, 0, 0)
 }
 
-// Adding credit and finishing a delivery cost nothing for partitions without records.
+// Adding credit or finishing a delivery does not schedule any work for the subscription's
+// partitions that have no records.
 func TestIdlePartitionsCostNothing(t *testing.T) {
 	const partitions = 50
 	n := shardtest.New(t, 1)

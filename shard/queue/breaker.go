@@ -20,9 +20,10 @@ func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	}
 }
 
-// attemptsBelow returns the attempt count at which a record is left out of deliveries, or 0 to
-// leave none out. While deliveries are failing, the least-tried records go first. An outage then
-// costs many records one attempt each, instead of exhausting the retries of a few.
+// attemptsBelow returns a limit for the next delivery: only records with fewer attempts than that
+// are delivered. 0 means no limit. While deliveries are failing, the records with the fewest
+// attempts go first. An outage then costs many records one attempt each, instead of exhausting the
+// retries of a few.
 func (q *queueGroup) attemptsBelow() int {
 	if !q.failing || !q.settings.HasBreaker() {
 		return 0
@@ -34,8 +35,9 @@ func (q *queueGroup) attemptsBelow() int {
 	return least + 1
 }
 
-// noteBreaker stores the breaker state that the limiter reported, for the next limiter to inherit.
-// Rediscovering an outage after every restart would use up the backlog's attempts.
+// noteBreaker stores the circuit breaker state that the limiter reported, so that the next limiter
+// can start in that state. Otherwise every restart during an outage would close the breaker, and
+// the waiting jobs would use up their attempts.
 func (q *queueGroup) noteBreaker(open bool) {
 	q.breakerOpen = open
 	if open == q.breakerStored || !q.started() || q.partition.Retired || q.shard().Stopping ||

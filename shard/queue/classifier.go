@@ -34,8 +34,8 @@ type classifier struct {
 	runs  []run
 }
 
-// mustDecode reports whether a batch's records must be decoded. All records in a batch without
-// attributes belong to the lowest level.
+// mustDecode reports whether a batch's records must be decoded to find their priorities or keys.
+// All records in a batch without attributes have the lowest priority.
 func (s *classifier) mustDecode(b proto.Batch) bool {
 	return b.HasAttributes() || s.keyed && s.level == 0
 }

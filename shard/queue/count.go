@@ -52,7 +52,8 @@ func (q *queueGroup) stats() group.QueueStats {
 	return g
 }
 
-// full reports whether the level's window can take no new records until its oldest is settled.
+// full reports whether this priority level's window has reached its size limit. It then accepts no
+// new records until its oldest record is settled.
 func (v *level) full() bool {
 	w, q := v.window, v.queue
 	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&

@@ -182,7 +182,8 @@ func TestQueueThroughCrashes(t *testing.T) {
 					n.Clock.Advance(time.Duration(rapid.IntRange(1, 2500).Draw(rt, "ms")) *
 						time.Millisecond)
 					for o := range b.holder {
-						// expired leases are lost, and the others may be kept
+						// Remove the leases that have expired from the model. The worker may keep
+						// the others.
 						q := n.Machines[0].Parts(id).Queue.ByName()["g"]
 						if info, ok := q.Window().Blocker(o); !ok || info.Offset != o ||
 							!info.Leased || info.Lease <= n.Clock.Monotonic() {

@@ -21,8 +21,8 @@ func (q *queueGroup) writeDeadLetters() {
 	}
 }
 
-// endDeadLetters stops the dead-letter writers of a window that is gone, so that writes in flight
-// can't settle records in the next window.
+// endDeadLetters stops the group's dead-letter writers after its windows have been deleted or
+// replaced. Otherwise a write that is still in flight could settle records in a new window.
 func (q *queueGroup) endDeadLetters() {
 	for _, v := range q.levels {
 		if v.deadLetters != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// fakeSource is a window whose ops take effect when the test says so.
+// fakeSource is a window of records to dead-letter. It collects the writer's state changes (ops),
+// and applies them only when the test calls apply.
 type fakeSource struct {
 	w       *window.Window
 	b       *queue.DeadLetterWriter

@@ -66,8 +66,9 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 	}
 }
 
-// A maximum-size record is dead-lettered if the target has room for its provenance, and does not
-// grow on later hops. Where there is no room, it stays in place instead of looping.
+// A maximum-size record is dead-lettered if the dead-letter topic's size limit leaves room for the
+// added headers. It does not grow further when it is dead-lettered again from there. If it does not
+// fit, it stays in its partition and is not retried forever.
 func TestLargestRecordsDie(t *testing.T) {
 	n := shardtest.New(t, 2)
 	tight := n.Create("tight", 1, "max.message.bytes", "33KiB").Partitions[0].ID

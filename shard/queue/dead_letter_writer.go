@@ -73,8 +73,8 @@ type deadLetterWriter struct {
 	ended bool   // the window is gone, so results in flight are dropped
 	next  uint64 // records with lower numbers are resolved, or about to be
 	// Records with a sequence number below skippedBelow may have been skipped instead of
-	// dead-lettered. While one of them is still in the Dying state, that decision is not durable
-	// yet, so no new round starts.
+	// dead-lettered. The writer reads no more records while any of them is still in the Dying
+	// state, because that means the decision to skip it is not durable yet.
 	skippedBelow uint64
 	exact        bool // read from the first record's offset instead of the lowest
 	failures     int
@@ -164,9 +164,10 @@ func (b *deadLetterWriter) begin() {
 	p := b.partition
 	m := p.shard
 	if b.skippedBelow > 0 {
-		// Storing a dead letter implies that all lower sequence numbers were stored too. So the
-		// decision to skip a record must be durable first. Otherwise a crash would bring the record
-		// back, and it would be mistaken for one that was already dead-lettered.
+		// Once the dead-letter topic has stored a record, it treats all lower sequence numbers as
+		// stored too. So the decision to skip a record must be durable before a later record is
+		// sent. Otherwise a crash would bring the skipped record back, and it would be mistaken for
+		// one that was already dead-lettered.
 		if b.records = b.source.Pending(b.records[:0], 0, 1); len(b.records) > 0 &&
 			b.records[0].Sequence < b.skippedBelow {
 			return // schedule is called when the ops are stored
@@ -202,9 +203,9 @@ func (b *deadLetterWriter) trimmed(r *window.DyingRecord) bool {
 	return core.Offset(r.Offset) < b.partition.Replica.LogStartOffset()
 }
 
-// readFrom returns the offset to read from. It takes the leading records that are close together,
-// leaves the rest for a later round, and returns their lowest offset. With exact set, it returns
-// the first record's offset.
+// readFrom returns the offset to read from. It shortens b.records to the leading records whose
+// offsets are close together, and returns the lowest of those offsets. The other records are left
+// for a later read. If b.exact is set, it returns the first record's offset instead.
 func (b *deadLetterWriter) readFrom() core.Offset {
 	low := b.records[0].Offset
 	if b.exact {

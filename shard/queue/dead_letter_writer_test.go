@@ -63,9 +63,9 @@ func TestDeadLettersAreWritten(t *testing.T) {
 	}
 }
 
-// The power fails after a record is dead-lettered but before it is settled. It is not written
-// again, however many more have failed since. Records that the power loss dropped are written
-// again.
+// The power fails after a record is dead-lettered but before it is settled. The record is not
+// dead-lettered a second time, however many more records have failed since. If the power loss
+// dropped its copy in the dead-letter topic, that copy is written again.
 func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 	for _, held := range []bool{false, true} { // held: the dead-lettered records are not on disk yet
 		n := shardtest.New(t, 2)
@@ -114,7 +114,8 @@ func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 	}
 }
 
-// Ops that are lost with the log's tail are resubmitted, without writing the records again.
+// If the log entries that settle dead-lettered records are lost, the writer settles the records
+// again, but does not store them in the dead-letter topic a second time.
 func TestDeadLetterAgain(t *testing.T) {
 	n := shardtest.New(t, 1)
 	dead, topic := n.Create("dead", 1), n.Create("t", 1, "durability", "batch")
@@ -151,7 +152,7 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 		// which the store retries
 		"failed read": {mem.Fault{Kind: core.DiskRead, Path: "topics/*", Count: 2},
 			[]int64{2, 0, 1}, false},
-		// until it treats the error as corruption
+		// The read fails so often that the writer treats the first record as corrupt.
 		"unreadable": {mem.Fault{Kind: core.DiskRead, Path: "topics/*", Count: 6}, []int64{0, 1},
 			false},
 	} {
@@ -482,8 +483,9 @@ func (a *askedSource) Pending(list []window.DyingRecord, number uint64,
 	return a.fakeSource.Pending(list, number, most)
 }
 
-// A record was too large, but a power loss undid that decision, and now it fits. Later records that
-// were dead-lettered must not make it look like a duplicate.
+// A record is too large to dead-letter, so it is skipped. A power loss undoes that decision, and
+// then the size limit is raised. The record must now be dead-lettered, and must not be mistaken for
+// a duplicate because of the records that failed after it.
 func TestDeadLetterOfWhatCouldNotBe(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB").Partitions[0].ID

@@ -64,7 +64,8 @@ func (q *queueGroup) Serve() push.Next {
 		}
 		q.ready.Push(q.ready.Pop())
 		if span.Records == 0 {
-			// The remaining records are above the high watermark or on their final attempt.
+			// This worker can't take any of the remaining records: they are above the high
+			// watermark or on their final attempt.
 			without++
 			continue
 		}
@@ -87,8 +88,9 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	return push.AwaitMemory
 }
 
-// claim reserves the records for the consumer's next delivery. The changed result is true if some
-// records were out of attempts or blocked by their key, so another try may find others.
+// claim reserves the records for the consumer's next delivery. The changed result is true if it
+// came across records that have no attempts left or must wait for another record with the same key.
+// Calling claim again may then find other records.
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
@@ -150,8 +152,8 @@ func (p *Partition) LogAdvanced() {
 }
 
 // trim settles records that are no longer in the log, and counts them as removed. Their priorities
-// are no longer known, and every priority level covers the same offsets, so it uses the count of
-// the level that lags the most.
+// are no longer known, and every priority level covers the same offsets. So trim does not add up
+// the levels' counts, but uses the count of the level that lags the most.
 func (q *queueGroup) trim() {
 	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
 	for _, v := range q.levels {

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// queueBlockersMax is how many of the oldest unsettled records DESCRIBE_QUEUE lists.
-	// queueDeadMin is how many of those may be dead records when live ones compete for the space.
+	// queueBlockersMax is how many of the oldest unsettled records DESCRIBE_QUEUE lists. If there
+	// are more than that, queueDeadMin places in the list are reserved for records that have failed
+	// permanently, and the others go to live records first.
 	queueBlockersMax = 10
 	queueDeadMin     = 5
 

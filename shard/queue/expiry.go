@@ -9,17 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// expiredClaim goes through the records reserved for a delivery, and ends those that must not be
-// delivered.
+// expiredClaim goes through the records reserved for a delivery. It finishes those that must not be
+// delivered, such as expired ones.
 type expiredClaim struct {
 	level *level
 	span  window.Span
 	ended int
 }
 
-// skipExpired ends a delivery's expired records. As long as whole deliveries are expired, it
-// doubles the number of records that it checks each time. Otherwise a worker that takes one job at
-// a time would need a read for every job in an expired backlog.
+// skipExpired finishes a delivery's expired records without delivering them. Each time all records
+// of a delivery have expired, it checks twice as many of the following records. Otherwise a worker
+// that takes one job at a time would need a read for every job in an expired backlog.
 func (v *level) skipExpired(span window.Span, r *segment.Read) {
 	if !expiry.MayContainExpired(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
 		v.queue.recoveringLocks() {
@@ -33,8 +33,9 @@ func (v *level) skipExpired(span window.Span, r *segment.Read) {
 	v.window.Unclaim(ahead.Tag, ahead.Base, ahead.Next)
 }
 
-// endExpired ends the claimed records of a read that have expired or were replayed for another
-// group, and the gaps left by duplicates. It returns the number ended.
+// endExpired finishes the records that were reserved for a delivery but must not be delivered:
+// those that have expired or were replayed for another group, and the gaps left by dropped
+// duplicates. It returns how many it finished.
 func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	c := expiredClaim{level: v, span: span}
 	for batch := range expiry.Batches(r) {
@@ -76,7 +77,8 @@ func (q *queueGroup) isForOtherGroup(r *proto.Record) bool {
 	return len(only) > 0 && string(only) != q.name
 }
 
-// end ends the claimed records in a range that has expired or that the group skips.
+// end finishes the reserved records in [from, to) without delivering them. They have either expired
+// or are skipped by this group.
 func (c *expiredClaim) end(from, to int64, expired bool) {
 	v, q := c.level, c.level.queue
 	for from < to {

@@ -21,8 +21,9 @@ func (p *Partition) FailRead(group, member string, records int, err *proto.Error
 	p.Reserve(group, member, records).Failed(err)
 }
 
-// Kept counts the ended consumers that the group and the newest subscription keep for their leases,
-// and all consumers that are listed by member.
+// Kept returns three counts. The first two are the ended consumers that are kept because they may
+// still hold leases, in the group and in the member's newest subscription. The third is the number
+// of consumers that are listed under the member.
 func (p *Partition) Kept(group, member string) (ofGroup, ofSubscription, ofMember int) {
 	q := p.byName[group]
 	for s := q.members[member]; s != nil; s = s.older {

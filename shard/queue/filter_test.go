@@ -43,8 +43,9 @@ func deliveredOnce(from, count int64) []shardtest.Delivered {
 	return shardtest.Records(1, from, from+count)
 }
 
-// A member that declares its concurrency holds at most that many records on their final attempt.
-// Prefetched ones would fail permanently if it crashed.
+// A worker that declares its concurrency holds at most that many records that are on their final
+// attempt. If it prefetched more and then crashed, they would fail permanently without having been
+// processed.
 func TestLastDeliveriesDoNotWait(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20, "queue.max.deliveries", "2")
 	a, b := n.Worker(id, 1), n.Worker(id, 2)

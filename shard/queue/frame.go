@@ -78,8 +78,9 @@ func (q *queueGroup) header() window.Header {
 	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
-// FrameEntries appends the groups' entries to a state frame's payload. Each group notes how many
-// ops were included, and FrameAppended removes them once the log has accepted the frame.
+// FrameEntries appends each group's pending state changes (ops) to the payload of a log entry. Each
+// group notes how many of its ops were included. FrameAppended removes those ops once the log has
+// accepted the entry.
 func (p *Partition) FrameEntries(payload []byte) []byte {
 	// A dirty group has no ops if its window has been replaced.
 	p.keepDirty(func(q *queueGroup) bool { return len(q.ops) > 0 })
@@ -237,7 +238,8 @@ func (q *queueGroup) discardOps() {
 	}
 }
 
-// Changed is called for a cursor entry that starts a group, resets its offsets or deletes it.
+// Changed is called when a stored change to a group's offsets (a cursor entry) starts the group,
+// resets its offsets or deletes it.
 func (p *Partition) Changed(e *cursor.Entry) {
 	w := p.Cursors.Table.Window(e.Group)
 	q := p.byName[e.Group]

@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// grant is one delivery. Its records are claimed and read, their attempt counts are stored, and
-// then they are pushed to the worker.
+// grant is one delivery to a worker. Its records are reserved in the window and read from the log.
+// Their attempt counts are then stored, and finally the records are pushed to the worker.
 //
 // Invariant: a grant is in exactly one place: the store (being read), queue.grants, a pending
 // frame, or the reactor.
@@ -122,7 +122,8 @@ func (g *grant) leaseBatches(r *segment.Read) {
 	}
 	g.skip(at, int64(r.Next))
 	if len(out) > core.AnswerSlicesMax {
-		// Too many slices for one write, so send the unleased batches in between as well.
+		// Dropping the batches without leased records would leave too many slices for one socket
+		// write, so send everything that was read.
 		g.slices = out
 		return
 	}
@@ -212,8 +213,9 @@ func (g *grant) push() {
 	}
 }
 
-// clearFinalAttempts removes the grant's final-attempt records from the consumer's count. They have
-// been leased or released, so the window counts them from now on.
+// clearFinalAttempts subtracts this delivery's records from consumer.finalAttempts, which counts
+// only records that are reserved but not leased yet. They have now been leased or released, so the
+// window keeps track of them.
 func (g *grant) clearFinalAttempts() {
 	g.consumer.finalAttempts -= g.span.FinalAttempts
 	g.span.FinalAttempts = 0

@@ -71,7 +71,7 @@ type queueGroup struct {
 	ops     []window.Op
 	settles []*settlement // requests to respond to once ops are durable
 	grants  []*grant      // deliveries to push once ops are durable
-	// The number of ops in the frame being built, and their header.
+	// The number of this group's ops in the log entry that is being built, and their header.
 	framed       int
 	framedHeader window.Header
 

@@ -241,9 +241,9 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 	}
 }
 
-// LeaseRecall returns unused credit to the reactor. If records can be leased, the shard keeps the
-// credit and uses it in this turn. Otherwise two shards with records could take the last credit
-// from each other forever.
+// LeaseRecall returns unused credit to the reactor. If this shard has records to lease, it keeps
+// the credit instead and uses it in this turn. If it gave the credit back, two shards that both
+// have records could take the last credit from each other forever.
 func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Answer = mail.Answer{Kind: mail.AnswerLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
@@ -261,9 +261,9 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// requestPermits asks the limiter for delivery permits for each group that has none. The shard does
-// not keep the subscription's credit while it waits. It asks for credit again when the permits
-// arrive.
+// requestPermits asks the limiter, which enforces a group's limits across partitions, for delivery
+// permits for each group that has none. While the shard waits for permits, it gives back the
+// subscription's credit. It asks for credit again when the permits arrive.
 func (l *leaseSubscription) requestPermits() {
 	for _, s := range l.Partitions {
 		if s.started && s.queue.permitted() == 0 && s.claimable() {
@@ -289,9 +289,9 @@ func (l *leaseSubscription) announceMore() {
 	l.Send()
 }
 
-// Resume makes the parked consumers wait for records again. Consumers that got none of the last
-// credit go first. Otherwise the first partition would take all credit and starve the others for as
-// long as it has records.
+// Resume schedules the consumers that were parked because the subscription could not accept
+// deliveries. Consumers that got no share of the previous credit go first. Otherwise the first
+// partition would take all credit and starve the others for as long as it has records.
 func (l *leaseSubscription) Resume() {
 	if l.CanDeliver() {
 		l.unparkAll()
@@ -412,9 +412,9 @@ func (s *consumer) forget() {
 	}
 }
 
-// pruneDeparted drops ended consumers whose leases have expired. Finding those whose leases were
-// all settled takes a scan of the whole window, so that happens only when the list has doubled in
-// size.
+// pruneDeparted drops ended consumers whose leases have expired. It also drops those whose leases
+// have all been settled. Finding them takes a scan of the whole window, so it looks for them only
+// when q.departed has doubled in size.
 func (q *queueGroup) pruneDeparted() {
 	var holders map[uint32]struct{}
 	scan := len(q.departed) >= q.pruneAt

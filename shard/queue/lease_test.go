@@ -12,8 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Members share a partition, each record goes to one of them, and settling in any order advances
-// low. Everything except the leases survives a power loss.
+// Members share a partition, and each record goes to one of them. Records can be settled in any
+// order, and the group's lowest unsettled offset advances accordingly. Everything except the leases
+// survives a power loss.
 func TestQueueShares(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -36,7 +37,7 @@ func TestQueueShares(t *testing.T) {
 	shardtest.WantRecords(t, "after the power cut", b.Credit(5),
 		[]shardtest.Delivered{{Offset: 3, Attempt: 2}, {Offset: 5, Attempt: 2},
 			{Offset: 6, Attempt: 2}, {Offset: 10, Attempt: 1}, {Offset: 11, Attempt: 1}})
-	// a has lost its leases, so its late outcome has no effect.
+	// Worker a has lost its leases, so its late ack and nack have no effect.
 	results, err := a.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 3, 4),
 		shardtest.Outcome(proto.SettlementNack, 1, 5, 7))
 	if err != nil || results[0].Error.Code != proto.CodeLeaseLost || results[1].Settled != 0 {
@@ -84,8 +85,8 @@ func TestQueueCountsBeforeItDelivers(t *testing.T) {
 	}
 }
 
-// With relaxed attempts, a delivery needs no frame, and a power loss drops the attempts since the
-// last outcome.
+// With queue.attempts=relaxed, a delivery writes nothing to the log. A power loss therefore forgets
+// the attempts that were made since the last ack or nack was stored.
 func TestRelaxedAttempts(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10, "queue.attempts", "relaxed", "queue.max.deliveries", "4")
 	w := n.Worker(id, 1)
@@ -228,8 +229,8 @@ func TestLostLeasesWait(t *testing.T) {
 	}
 }
 
-// If a member leaves while its attempt count is being written, it has seen nothing and the attempt
-// does not count.
+// If a member leaves while a delivery's attempt count is still being written, it has not received
+// the records, so the attempt does not count.
 func TestUnseenDeliveryDoesNotCount(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -307,7 +308,8 @@ func TestLeasesInTurn(t *testing.T) {
 	}
 }
 
-// If the durability is raised during a delivery's read, the hidden records are leased only later.
+// Raising the topic's durability can lower the high watermark. If that happens while a delivery is
+// being read, the records above the new high watermark are not leased until later.
 func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("jobs", 1, "durability", "batch", "flush.ms", "60000")

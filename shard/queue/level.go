@@ -12,8 +12,9 @@ const (
 	// levelWeightBits gives a level four times the deliveries of the one below.
 	levelWeightBits = 2
 
-	// searchTimeout is the longest that the first worker waits for the higher levels to be scanned
-	// up to their first records. After that, lower levels are delivered while the scan continues.
+	// searchTimeout limits how long a group's first worker waits while the log is scanned for the
+	// first record of each higher priority. After that, records of lower priority are delivered
+	// while the scan continues.
 	searchTimeout = time.Second
 
 	// A window grows to fit the jobs that a per-key limit holds back, so that they do not block
@@ -21,7 +22,8 @@ const (
 	// finished jobs after it, and a spare for jobs that finish between compactions.
 	slotsPerWaitingJob = 3
 
-	// roomForOtherGroups is the number of a partition's slots that such growth leaves free.
+	// roomForOtherGroups is how many of a partition's slots must stay free when a window grows to
+	// fit jobs that a per-key limit holds back.
 	roomForOtherGroups = core.QueueWindowMax
 )
 
@@ -133,8 +135,8 @@ func (s *consumer) nextLevel(attemptsBelow int) (next *level, records int64) {
 	return next, next.quantum() - next.served
 }
 
-// refund refunds records that were claimed but not delivered, so that they count toward neither
-// the level's turn nor the group's rate.
+// refund is called for records that were reserved for a delivery but not delivered. They then count
+// toward neither this priority level's share of deliveries nor the group's rate limit.
 func (v *level) refund(records int) {
 	v.served = max(0, v.served-int64(records))
 	if t := v.queue.permits; t != nil {

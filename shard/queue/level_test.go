@@ -46,7 +46,8 @@ func TestLowPrioritiesDoNotStarve(t *testing.T) {
 	}
 }
 
-// Records that the group had reached before a level was added stay in their level.
+// A priority level is added to the topic while a group is running. Records that the group had
+// already reached keep their old priority.
 func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	produce(n, id, proto.CodecNone, "11..1")
@@ -65,7 +66,9 @@ func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	w.WantState(5, 5, 0, 0, 0, 0)
 }
 
-// Urgent records are so far apart that one read returns only some of those that were claimed.
+// A priority level's share of deliveries is charged only for the records that it delivers. Here the
+// urgent records are so far apart in the log that one read returns only some of those that were
+// reserved for the delivery.
 func TestALevelIsChargedWhatItDelivers(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	for range 6 {
@@ -110,7 +113,8 @@ func TestLevelsTakeTurnsWithAKey(t *testing.T) {
 	}
 }
 
-// The record in progress is compressed, so that the urgent one is found first.
+// After a power loss, an urgent record still waits for the record with the same key that was in
+// progress. That record is in a compressed batch, so that the scan finds the urgent one first.
 func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.backoff.ms", "10s")
 	alter(n, "order=key")
@@ -135,7 +139,9 @@ func TestUrgentRecordsFarApartGoSideBySide(t *testing.T) {
 	wantOffsets(t, "both", append(w.Credit(1), w.Credit(1)...), 0, 100)
 }
 
-// The member leaves before the higher level has room to pass what the lower one has settled.
+// Each priority level has to move past the records that the other levels have settled. Here the
+// member leaves while the higher level's window is still too full to do so. It must catch up
+// anyway.
 func TestLevelsCatchUpWithoutMembers(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "1")
 	produce(n, id, proto.CodecNone, "1.....")

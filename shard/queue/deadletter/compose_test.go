@@ -219,8 +219,8 @@ func setCRC(b proto.Batch) {
 	b[17], b[18], b[19], b[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
 }
 
-// Provenance makes a record larger. If it is too large, the error text is dropped first, and then
-// the record stays in place.
+// The added headers make a dead letter larger than the original record. If it exceeds the limit,
+// the error text is dropped. If it is still too large, the record is not dead-lettered.
 func TestSizeBounds(t *testing.T) {
 	value := bytes.Repeat([]byte("0123456789abcdef"), 4<<10)
 	for i := range value {

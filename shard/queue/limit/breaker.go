@@ -17,7 +17,7 @@ func (b *breaker) trialAt(c *core.QueueGroupConfig) int64 {
 	return b.openedAt + int64(c.BreakerPause)
 }
 
-// inherit opens a new breaker because the one before it was open.
+// inherit opens a newly created breaker, because the group's previous breaker was open.
 func (b *breaker) inherit(c *core.QueueGroupConfig, now int64) {
 	if c.HasBreaker() && !b.evaluated {
 		*b = breaker{open: true, evaluated: true, openedAt: now}

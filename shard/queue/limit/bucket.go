@@ -2,8 +2,8 @@ package limit
 
 import "time"
 
-// Burst is how much unused time a bucket accumulates. It exceeds timer latency, so that the full
-// rate can be reached.
+// Burst is how much unused time a bucket can save up as tokens. It is longer than the delay of a
+// late timer, so that late timers do not keep a group below its configured rate.
 const Burst = 50 * time.Millisecond
 
 // Bucket is a token bucket, kept as the time at which its next token is due.
