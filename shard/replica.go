@@ -15,7 +15,7 @@ import (
 // from a copy of that state, which runs ahead of the commit index. The copy is dropped when the
 // epoch ends or the log loses a write (ADR 34, ADR 68).
 //
-// Invariant: serving is in machine.partitions exactly while it is not nil.
+// Invariant: machine.partitions contains the serving field's value if and only if it is not nil.
 type localReplica struct {
 	replicas *replicas
 	applied  *partitionState // the committed state; handles no requests
@@ -34,8 +34,8 @@ type localReplica struct {
 
 	held       core.Queue[heldRequest] // requests that wait for the replica to serve
 	confirming core.Queue[heldRequest] // requests that wait for a quorum to confirm the leader
-	// The round of leadership confirmation (as in Raft's ReadIndex) that all requests wait for, or
-	// 0.
+	// confirmRound is the round of leadership confirmation (as in Raft's ReadIndex) that must
+	// complete before any request is served. It is 0 if there is none.
 	confirmRound uint32
 
 	scrubs   []*followerScrub // scrubs that this leader has requested
@@ -109,8 +109,8 @@ func (r *localReplica) configure(topic *core.Topic) {
 	}
 }
 
-// scheduleAdvance schedules advance for later in this turn, when the log is not in the middle of an
-// operation.
+// scheduleAdvance schedules a call to r.advance for later in this turn, when the log is not in the
+// middle of an operation.
 func (r *localReplica) scheduleAdvance() {
 	if !r.advanceQueued {
 		r.advanceQueued = true
@@ -173,7 +173,7 @@ func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(
 // Restore replaces the applied state, at startup or when a full copy is installed.
 func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
 
-// Excerpt appends the part of a frame that Replay needs.
+// Excerpt appends to b the part of a log entry that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
 	return r.applied.Excerpt(b, h, payload)
 }
@@ -183,7 +183,8 @@ func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	r.applied.Replay(h, excerpt)
 }
 
-// watch has the replica checked on every tick until it has nothing to wait for.
+// watch adds the replica to those that are checked on every tick. It is removed again once it has
+// nothing to wait for.
 func (r *localReplica) watch() {
 	if !r.watched {
 		r.watched = true
@@ -191,5 +192,6 @@ func (r *localReplica) watch() {
 	}
 }
 
-// RetentionHold uses the committed state, which every future leader starts from.
+// RetentionHold returns the first offset that retention by age must keep. It uses the committed
+// state, because every future leader starts from that.
 func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }

@@ -35,10 +35,11 @@ type heldRequest struct {
 	mail.Request
 	deadline int64  // monotonic
 	round    uint32 // the confirmation round that it waits for
-	// err is the response to send if this node is still the leader. If it is set, the request has
-	// been processed and its batch freed.
+	// err is set if the request has already been processed and has failed; its batch is then freed.
+	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
-	// offsetRead replaces the request when a group coordinator asks for a committed offset.
+	// offsetRead is set instead of Request if what is held is a group coordinator's read of a
+	// committed offset.
 	offsetRead *mail.Message
 }
 
@@ -55,8 +56,8 @@ func (r *localReplica) paused() bool {
 
 // receive handles a request for the partition. After an error, the caller still owns the request.
 func (r *localReplica) receive(q *mail.Request) *proto.Error {
-	// Never hold a request that starts a stream: the credits and the disconnect that follow it must
-	// not overtake it.
+	// Never hold a request that starts a stream. The client's later credit grants and its
+	// disconnect would overtake it.
 	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 		q.Kind == mail.RequestLease
 	switch {
@@ -73,9 +74,10 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	return r.machine().dispatch(r.serving, q)
 }
 
-// reconfirmLeaders makes every leader get a quorum's confirmation before continuing. The shard has
-// stalled or lost a link, so other nodes may consider this one dead. A deposed leader commits
-// nothing, but would report stale partitions, groups and leases.
+// reconfirmLeaders makes every leader on this shard get a quorum's confirmation before it
+// continues. It is called after the shard has stalled or lost a link, when other nodes may consider
+// this one dead. A deposed leader cannot commit anything, but it would report stale partitions,
+// groups and leases.
 func (s *replicas) reconfirmLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
@@ -84,8 +86,9 @@ func (s *replicas) reconfirmLeaders() {
 	}
 }
 
-// needsConfirmation reports whether a quorum must confirm the leader before q is served. That is so
-// if a leader that had been replaced without knowing it would give a stale response.
+// needsConfirmation reports whether a quorum must confirm the leader before q is served. This
+// applies to requests that would get a stale response from a leader that does not know it has been
+// replaced.
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||

@@ -14,7 +14,8 @@ import (
 // queries all leaders on demand, so an unmonitored cluster sends nothing.
 
 const (
-	// laggingTimeout is how long a client waits for the last leader, which may just have died.
+	// laggingTimeout is how long a client waits for all leaders to respond. One of them may just
+	// have died.
 	laggingTimeout = 100 * time.Millisecond
 
 	laggingEntryBytes = 8 + 4

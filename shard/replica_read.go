@@ -19,8 +19,9 @@ func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 			q.Kind == mail.RequestDescribe) && r.caughtUp()
 }
 
-// caughtUp reports whether this follower is current. It must hear from every voter, because an
-// unreachable one may have become leader while the old leader is still up and has nothing to send.
+// caughtUp reports whether this follower is up to date. That requires every voter to be reachable.
+// An unreachable voter might have become the leader, and the follower would not notice, because the
+// old leader is still up and simply has nothing to send.
 func (r *localReplica) caughtUp() bool {
 	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
 		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {
@@ -37,7 +38,7 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 		from := r.applied
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
 		p.Log, p.Replica, r.followerReads = from.Log, from.Replica, p
-		// bytes are not counted here, so every commit wakes readers
+		// A follower does not count appended bytes, so every commit wakes the waiting fetches.
 		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes
 		r.watch()

@@ -10,8 +10,8 @@ import (
 const (
 	// corruptCheckInterval is how often leaders check their logs for corruption.
 	corruptCheckInterval = int64(time.Second)
-	// corruptTransferInterval is the interval between a leader's transfer attempts, each of which
-	// delays its requests.
+	// corruptTransferInterval is how often a leader with a corrupt log tries to transfer its
+	// leadership. Each attempt delays the partition's requests.
 	corruptTransferInterval = int64(10 * time.Second)
 )
 

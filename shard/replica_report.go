@@ -69,8 +69,8 @@ func (r *localReplica) targetsInSync() bool {
 func (r *localReplica) position() controller.Note {
 	state, last := r.log.State(), r.log.Last()
 	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
-		// A former standalone broker has raised its log's term without storing a promise (its vote
-		// for an epoch).
+		// Take the higher of the log's term and the epoch that this replica voted for. A former
+		// standalone broker has raised its term without storing a vote.
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term())),
 		Term:  last.Term, Index: last.Index, LeadsOrOpens: r.log.LeadsOrOpens(),
 		Suspect: state.Suspect || r.corrupt()}

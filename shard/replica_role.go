@@ -44,7 +44,8 @@ func (r *localReplica) serve() {
 	m := r.machine()
 	r.startServing(r.log.Replica(), nil).local = r
 	m.counts.Elections++
-	// Check before the first request: state that was recovered from a corrupt log is incomplete.
+	// Check for corruption before the first request, because state that was recovered from a
+	// corrupt log is incomplete.
 	r.transferIfCorrupt()
 	r.corruptTransferAt = m.Now + int64(replica.CorruptionReportDelay)
 }
@@ -55,8 +56,8 @@ func (r *localReplica) stepDown() {
 	r.endScrubs(func(*followerScrub) bool { return true })
 	r.transferee, r.transfereeCaughtUp, r.confirmRound = 0, false, 0
 	if p := r.serving; p != nil {
-		// Other replicas may still commit these batches, and NOT_LEADER would claim that they were
-		// not stored.
+		// Don't fail the unacknowledged batches with NOT_LEADER, which tells the client that
+		// nothing was stored. Other replicas may still commit them.
 		p.acker.failAcks(errDeposed)
 		r.stopServing(r.notLeader())
 	}

@@ -9,8 +9,8 @@ import (
 // This file creates and drops the serving copy of a replica's state.
 
 // startServing serves requests from a new copy of the committed state. The log must have no entries
-// that the committed state lacks. In a rebuild, the previous argument holds the parts of the copy
-// that is being replaced.
+// that the committed state lacks. If the new copy replaces an old one after a lost write (see
+// rebuild), the previous argument holds the old copy's components.
 func (r *localReplica) startServing(writer replica.Replica, previous []hostedPart) *partition {
 	m, from := r.machine(), r.applied
 	p := newPartition(m, from.ID, from.Topic, from.Number)

@@ -23,8 +23,8 @@ func newReplicas(m *Machine) *replicas {
 	return s
 }
 
-// start gives the recovered replicas their roles. It runs once the store can persist their promises
-// (votes for an epoch).
+// start gives the recovered replicas their roles as leaders or followers. It runs once the store
+// can persist the replicas' votes.
 func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
 	s.readLevel()

@@ -48,8 +48,9 @@ func (s *replicas) add(at Placement) *localReplica {
 	return r
 }
 
-// servesAll reports whether this shard serves every partition that it led at r's metadata epoch. If
-// each shard waits for this, a group query sent to all shards misses no partition.
+// servesAll reports whether this shard serves every partition that it led at r's metadata epoch. A
+// group query is sent to all shards. If each shard responds only once servesAll is true, the query
+// misses no partition.
 func (s *replicas) servesAll(r *mail.Message) bool {
 	view := s.machine.Ports.View()
 	return view != nil && view.Epoch() >= r.Epoch && s.deposedAt <= r.Epoch &&
@@ -84,9 +85,9 @@ func (s *replicas) Discarded(slot replica.Slot) {
 	s.machine.Ports.Log.Warn(text, "topic", p.Topic.Name, "partition", int(p.Number))
 }
 
-// Outdated replaces a follower's replica with an empty one. The new replica takes its promise (its
-// vote for an epoch) from the metadata, so nothing happens until the metadata has the epoch that
-// the old replica voted for.
+// Outdated replaces a follower's replica with an empty one. The old replica's vote must not be
+// lost, and the new replica takes its vote from the epoch in the metadata. So Outdated does nothing
+// until the metadata has the epoch that the old replica voted for.
 func (s *replicas) Outdated(slot replica.Slot) {
 	old := s.bySlot[slot]
 	p, a := old.applied, old.appointment

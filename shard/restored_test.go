@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// Two losses in a row start from the same outdated state.
+// A partition loses committed entries twice in a row, and is restored from the same outdated state
+// each time. Its counters must still never repeat a value.
 func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 	for topic, counter := range map[string]func(p *partition) uint64{
 		core.GroupsTopic: func(p *partition) uint64 { return binary.BigEndian.Uint64(p.AppendState(nil)) },

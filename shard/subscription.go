@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
-// subscription is this shard's part of one SUBSCRIBE. Its credit is counted in bytes, and it serves
-// its own partitions.
+// subscription is this shard's part of one SUBSCRIBE request. It serves the subscribed partitions
+// that are on this shard. Its credit is counted in bytes.
 //
-// Invariant: ready holds each partition with unread data once, and no idle one.
+// Invariant: the ready list holds each partition with unread data once, and no other partition.
 type subscription struct {
 	push.Subscription[*subscribedPartition]
 	shard *subscriptionShard
@@ -137,8 +137,8 @@ func (h *subscribedPartition) fail(err *proto.Error) {
 	h.end()
 }
 
-// end removes the partition from the subscription. If it is queued or being read, it is
-// skipped when it comes back.
+// end removes the partition from the subscription. If the partition is still queued or being read,
+// it is skipped when its turn comes or the read finishes.
 func (h *subscribedPartition) end() {
 	if s := h.subscription; s.Remove(h, &h.partition.list) {
 		s.ready.Purge(len(s.Partitions))

@@ -30,7 +30,7 @@ func (m *Machine) Tick() {
 	}
 }
 
-// sweepIDs expires old message IDs in all partitions and counts the rest.
+// sweepIDs expires old deduplication IDs in all partitions and recounts the remaining ones.
 func (m *Machine) sweepIDs() {
 	m.ids.sweepAt = m.Now + idSweepInterval
 	m.ids.usage.Reset()

@@ -12,8 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
-// Partition is the port.Part for a partition's queue groups. Their windows are in the cursor table,
-// because leases and acks share frames with offset commits.
+// Partition is the port.Part for a partition's queue groups. Each group's progress (its window) is
+// kept in the table of committed offsets, Cursors, because leases and acks are written in the same
+// log entries as offset commits.
 type Partition struct {
 	*port.Partition
 	shard   *Shard
@@ -34,7 +35,7 @@ func (m *Shard) NewPartition(cursors *group.Cursors) *Partition {
 	return p
 }
 
-// Replay does nothing, because the cursors apply the whole frame.
+// Replay does nothing, because p.Cursors applies the whole log entry, including the queue ops.
 func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
 
 // AppendState appends the windows.
@@ -48,8 +49,8 @@ func (p *Partition) AppendState(b []byte) []byte {
 // Restore loads the windows, after the cursors have been restored.
 func (p *Partition) Restore(state []byte) error { return p.Cursors.Table.RestoreQueues(state) }
 
-// Restored is called when the log may have lost committed frames. It gives each window a new
-// identity, derived from the era (see port.EraCounter).
+// Restored is called when the log may have lost committed entries. It gives each window a new
+// identity, derived from era, a number that rises with each such loss (see port.EraCounter).
 func (p *Partition) Restored(era int64) { p.Cursors.Table.Restored(era) }
 
 // RetentionHold returns the offset of the oldest job that a group has not finished.
@@ -100,8 +101,9 @@ func (p *Partition) Stop(why *proto.Error) {
 	}
 }
 
-// Inherit takes over the leases. They stay with their workers, who can extend, settle or release
-// them, and they end when a worker disconnects.
+// Inherit takes over the leases of the Partition that p replaces after a lost write. Workers keep
+// their leases and can extend, settle or release them. A lease still ends if its worker
+// disconnects.
 func (p *Partition) Inherit(previous port.Part) {
 	old := previous.(*Partition)
 	for _, name := range p.Cursors.Table.QueueNames() {
@@ -115,8 +117,8 @@ func (p *Partition) Inherit(previous port.Part) {
 	}
 }
 
-// inheritHolders copies the consumers that may still hold leases from old, the group state that q
-// replaces. The copies are marked as ended.
+// inheritHolders is called when q replaces old. It copies the consumers of old that may still hold
+// leases, and marks the copies as ended.
 func (q *queueGroup) inheritHolders(old *queueGroup) {
 	q.holders = old.holders
 	for _, was := range old.stopped {

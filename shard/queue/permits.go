@@ -16,7 +16,8 @@ import (
 const permitHoldTime = 100 * time.Millisecond
 
 // permits is a partition's side of the group-wide limits. The partition needs a permit from the
-// group's limiter for each record it claims, and has at most one report to the limiter in flight.
+// group's limiter for each record that it picks for delivery. It asks for permits in reports, and
+// has at most one report in flight.
 //
 // Invariant: it requests no permits while it has some left.
 type permits struct {
@@ -49,8 +50,9 @@ func (q *queueGroup) permitted() int64 {
 // awaitsPermits reports whether the partition is waiting for permits.
 func (q *queueGroup) awaitsPermits() bool { return q.permits != nil && q.permits.next.Wanted > 0 }
 
-// backedUp reports whether more than 100 ms of the group's rate is waiting for the disk. Records
-// claimed during a disk stall would reach the workers in a burst.
+// backedUp reports whether too many records have been picked for delivery but are still waiting for
+// the disk: more than the group's rate limit allows in 100 ms. Without this check, records picked
+// during a disk stall would reach the workers in a burst.
 func (q *queueGroup) backedUp() bool {
 	claimed := 0
 	for _, v := range q.levels {

@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// team is one member with ample credit for each of four partitions with a backlog, on two shards.
+// team is a test node with two shards and four partitions. Each partition has a backlog and one
+// worker with ample credit.
 type team struct {
 	*shardtest.Node
 	workers []*shardtest.Worker

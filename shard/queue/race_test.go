@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A member removes the partition before the group has started there. The LEASE still gets a
-// response, and the group is started for the next member.
+// A worker unsubscribes from the partition before the group has started there. Its LEASE request
+// still gets a response, and the group is started for the next worker.
 func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
@@ -26,7 +26,8 @@ func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 	shardtest.WantRecords(t, "begun", w.Credit(5), shardtest.Records(1, 0, 5))
 }
 
-// With relaxed attempts, a dead record's attempt count is stored with its failure.
+// With queue.attempts=relaxed, deliveries are not written to the log. The attempt count of a record
+// that fails permanently is therefore stored together with the failure.
 func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 	for name, die := range map[string]func(w *shardtest.Worker){
 		"nacked": func(w *shardtest.Worker) {

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Every record has the same ID, which must not make a replay a duplicate.
+// A job that is replayed from the dead-letter topic must not be dropped as a duplicate, although
+// every record here has the same deduplication ID.
 func TestAReplayedJobGoesOnlyToItsGroup(t *testing.T) {
 	for _, order := range []string{"order=none", "order=key"} {
 		n, id := shardtest.NewQueue(t, 0, "dedup.window.ms", "2m")

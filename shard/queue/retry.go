@@ -17,7 +17,7 @@ const (
 	jitteredMax = int64((core.QueueBackoffMax - time.Second) / time.Millisecond)
 )
 
-// retry adds the ops for nacked jobs that have attempts left.
+// retry queues the state changes (ops) that retry nacked jobs with attempts left.
 func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	m, config := v.queue.shard(), v.queue.config()
 	delay, jitter := int64(r.DelayMs), int64(0)
@@ -40,7 +40,8 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	}
 }
 
-// snooze adds the ops for released jobs that are to wait. Their attempt does not count.
+// snooze queues the ops for jobs that a worker has released with a delay. The attempt does not
+// count.
 func (v *level) snooze(base, end int64, r *proto.SettledRange) {
 	for offset := base; offset < end; offset++ {
 		v.postpone(window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt) - 1}, offset,
@@ -48,7 +49,7 @@ func (v *level) snooze(base, end int64, r *proto.SettledRange) {
 	}
 }
 
-// postpone adds op for one job, which is to wait for a number of milliseconds. Equal ops for
+// postpone queues op for the job at offset, with a delay of wait milliseconds. Equal ops for
 // adjacent jobs are merged.
 func (v *level) postpone(op window.Op, offset, wait int64) {
 	op.Base, op.Next = offset, offset+1
@@ -97,7 +98,8 @@ func (v *level) jitterHash(offset int64, attempt uint32) uint64 {
 	return x ^ x>>32
 }
 
-// noteExpiry remembers when a job with a key expires, as it is admitted to the window.
+// noteExpiry remembers the expiry time of a job that has a key. It is called when the job is
+// admitted to the window.
 func (v *level) noteExpiry(offset, expiresAt int64) {
 	if expiresAt != 0 {
 		v.expiries.put(v.window, offset, expiresAt)
@@ -118,8 +120,9 @@ func (v *level) shortenBackoffs(from, next int64) {
 	})
 }
 
-// untilExpiry shortens a retry delay, in milliseconds, that would outlast the job. Expiry is
-// noticed only when a job is claimed, and until then the job blocks its key.
+// untilExpiry shortens a retry delay, in milliseconds, that would outlast the job's TTL. Expiry is
+// noticed only when a job is picked for delivery, and until then the job blocks later jobs with the
+// same key.
 func (v *level) untilExpiry(offset, delay int64) int64 {
 	if at, known := v.expiries.byOffset[offset]; known {
 		delay = min(delay, at-v.queue.shard().WallMillis())

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// readAheadRecords is how many of a level's records are kept ready. Filling the window would
-	// use up room that all of the partition's groups share.
+	// readAheadRecords is how many records of one priority level are kept ready for delivery.
+	// Reading ahead until the window is full would use up room that all of the partition's groups
+	// share.
 	readAheadRecords = queueGrantRecordsMax
 
 	// scanRecordsMax bounds the records in one read, unless its first batch has more.
@@ -23,8 +24,8 @@ const (
 )
 
 // scanner reads the log ahead of a priority level's deliveries to find each record's key. It passes
-// the records and keys to the window's gate, which enforces the per-key limits. If the level has
-// replaced its scanner, the old scanner's results are dropped.
+// the records and keys to the window, which enforces the per-key limits. A scanner that has been
+// replaced by a new one drops its results.
 type scanner struct {
 	level       *level
 	read        segment.Read
@@ -62,8 +63,9 @@ func (q *queueGroup) rescan() {
 	}
 }
 
-// recoveringLocks reports whether the per-key locks are still being rebuilt. Deliveries wait
-// meanwhile, because a priority level may have a record in progress with an unknown key.
+// recoveringLocks reports whether the per-key locks are still being rebuilt from the log.
+// Deliveries wait meanwhile, because some priority level may have a record in progress whose key
+// has not been read yet.
 func (q *queueGroup) recoveringLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
 		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
@@ -83,8 +85,8 @@ func (v *level) scansWithoutConsumers() bool {
 }
 
 // lagsOtherLevels reports whether this priority level has yet to scan past records that other
-// levels have settled. That alone may hold back the group's committed offset, so such a level scans
-// even without workers.
+// levels have settled. The group's committed offset can be held back just because those records are
+// unscanned, so such a level scans even without workers.
 func (v *level) lagsOtherLevels() bool {
 	w := v.window
 	return w.Ready() == 0 && !v.scanner.unreadable &&
@@ -93,8 +95,9 @@ func (v *level) lagsOtherLevels() bool {
 		})
 }
 
-// scan admits as many records as fit. It reports whether any were admitted, and whether there is
-// more to read than the turn's budget or memory allows.
+// scan reads ahead and adds as many records to the windows as fit. The admitted result is true if
+// it added any. The more result is true if it stopped because the turn's read budget or the memory
+// ran out.
 func (q *queueGroup) scan() (admitted, more bool) {
 	if !q.needsScan() {
 		return false, false
@@ -168,7 +171,8 @@ func (s *scanner) begin() {
 	p.Read(r)
 }
 
-// ReadDone classifies the batches, on a worker goroutine if any need decompressing.
+// ReadDone finds the key and priority level of each record that was read. It does so on a worker
+// goroutine if any batch needs decompressing.
 func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
 	p.ChargeRead(r.Bytes)
@@ -197,7 +201,7 @@ func (s *scanner) readBytes(span window.Span) int {
 	return int(span.Next-span.Base)*s.recordBytes + readSpareBytes
 }
 
-// failed handles a read error in the same way as a delivery.
+// failed handles a read error in the same way as a read error during a delivery.
 func (s *scanner) failed(err *proto.Error) {
 	q, at := s.level.queue, int64(s.read.Offset)
 	switch d := err.Damage; {
@@ -215,7 +219,7 @@ func (s *scanner) failed(err *proto.Error) {
 // Run classifies on a worker goroutine. The shard leaves the read and classifier alone until Done.
 func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterator)) }
 
-// Done releases the read and queues the classified runs for admission.
+// Done releases the read. The classified records then wait to be admitted to the window.
 func (s *scanner) Done() {
 	q := s.level.queue
 	s.read.Release()

@@ -50,7 +50,8 @@ func TestQueueSeek(t *testing.T) {
 	}
 }
 
-// Leases and outcomes that are being written during a seek have no effect on the new window.
+// A seek replaces the group's window. Leases and acks that are still being written at that moment
+// have no effect on the new window.
 func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -93,7 +94,8 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	b.WantState(12, 15, 8, 0, 0, 0)
 }
 
-// Ops that are still waiting for a frame when a seek takes effect are discarded too.
+// Acks that are still waiting to be put into a log entry when a seek takes effect are discarded
+// too.
 func TestSeekMeetsWhatWaits(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a := n.Worker(id, 1)

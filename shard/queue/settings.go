@@ -66,7 +66,7 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 	if q.settings = settings; q.keyLimits() != before {
 		q.rescan()
 	}
-	// Permits were given under the old settings.
+	// Drop the current permits, because they were granted under the old settings.
 	if q.endPermits(); settings.Coordinated() {
 		q.permits = &permits{queue: q, due: true}
 	}

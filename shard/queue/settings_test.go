@@ -27,9 +27,9 @@ func alter(n *shardtest.Node, settings ...string) {
 	}
 }
 
-// produce stores a batch with a record for each character: a letter is its key, a digit its
-// priority, and a dot has neither. An uppercase letter has the key of its lowercase form, and
-// priority 1.
+// produce stores a batch with one record for each character of records. A lowercase letter sets the
+// record's key, a digit sets its priority, and a dot sets neither. An uppercase letter sets the key
+// to the lowercase letter and the priority to 1.
 func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records string) {
 	n.T.Helper()
 	var b proto.BatchBuilder

@@ -63,7 +63,7 @@ func (p *Partition) Settle(r *mail.Request) {
 	q.markDirty()
 }
 
-// existing returns a group that has started in the partition, or an error.
+// existing returns the named queue group, or an error if it has not started in this partition.
 func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 	if q := p.byName[group]; q != nil && q.started() {
 		return q, nil
@@ -84,8 +84,8 @@ func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
 	}
 }
 
-// settle applies an outcome to one range. It returns the number of records affected, and whether a
-// frame must be written.
+// settle applies an outcome, such as an ack, to one range. It returns the number of records
+// affected, and whether a log entry must be written.
 func (v *level) settle(member string, r *proto.SettledRange) (records int64, written bool) {
 	if r.Outcome == proto.SettlementDiscard {
 		for from := r.BaseOffset; ; {
@@ -140,7 +140,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	return records, records > 0 && r.Outcome != proto.SettlementExtend
 }
 
-// end adds the op for an outcome.
+// end queues the op that applies a worker's outcome, such as an ack, to the records in [base, end).
 func (v *level) end(base, end int64, r *proto.SettledRange) {
 	attempts := uint16(r.Attempt)
 	op := window.Op{Kind: window.Settle, Base: base, Next: end}
@@ -220,8 +220,8 @@ func (m *Shard) answerSettle(r *mail.Request, results []proto.SettledResult) {
 	m.Send(r.Reactor)
 }
 
-// stored sends the response once the outcomes are durable. The stale argument is true if the group
-// was reset or deleted before that.
+// stored is called once the outcomes are durable, and sends the response. The stale argument is
+// true if the group was reset or deleted in the meantime.
 func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {

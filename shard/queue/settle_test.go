@@ -48,7 +48,7 @@ func TestOutcomes(t *testing.T) {
 	shardtest.WantRecords(t, "the longer one", w.Wait(1900*time.Millisecond), nil)
 	shardtest.WantRecords(t, "the longer one", w.Wait(200*time.Millisecond),
 		[]shardtest.Delivered{{Offset: 2, Attempt: 3}})
-	// After its last attempt, it stays dead until it is discarded.
+	// A record that is nacked on its last attempt stays dead until it is discarded.
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 2, 3))
 	w.Ack(1, 5, 10)
 	w.WantState(2, 10, 0, 0, 0, 2)
@@ -109,8 +109,8 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 	shardtest.WantRecords(t, "in time", w.Wait(4*time.Second), shardtest.Records(2, 0, 1))
 	w.Credit(5)
 	w.Ack(2, 0, 1)
-	// A restart with a different clock does not affect it either. After a power loss, it may be
-	// longer by the time since the clock file was last written.
+	// A restart with a different clock does not affect a delay either. After a power loss, the
+	// delay may grow by the time that had passed since the broker last saved its clock to disk.
 	nack = shardtest.Outcome(proto.SettlementNack, 2, 1, 3)
 	nack.DelayMs = 60_000
 	w.MustSettle(nack)
@@ -148,7 +148,8 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	if got := n.ReadAll(dead); len(got) != 2 || string(got[0].Key) != "key-0" {
 		t.Fatalf("%d dead letters", len(got))
 	}
-	// The power loss uses up the attempts of 2 and 3, so they fail without another delivery.
+	// The power loss uses up the only attempt of offsets 2 and 3, so they fail without another
+	// delivery.
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after the power cut", w.Credit(2), shardtest.Records(1, 4, 6))
@@ -160,7 +161,8 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	if got := n.ReadAll(dead); len(got) != 4 {
 		t.Fatalf("%d dead letters", len(got))
 	}
-	// The power fails after they are stored but before they are settled.
+	// The power fails after the records are stored in the dead-letter topic, but before they are
+	// settled in the queue.
 	n.Held = true
 	w.Disconnect()
 	for range 3 {

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// sweepInterval is how often a level of a group without workers is checked for expired jobs.
+// sweepInterval is how often a group without workers checks a priority level for expired jobs.
 const sweepInterval = 5 * time.Second
 
 // sweeper dead-letters the expired jobs at the head of a group that has no workers. Users can then
@@ -51,7 +51,8 @@ func (q *queueGroup) endSweep() {
 	}
 }
 
-// claim takes the next jobs of a level below an offset, as a delivery would.
+// claim reserves the next jobs of a priority level, as a delivery would. It takes only jobs below
+// the offset end.
 func (s *sweeper) claim(v *level, records, end int64) window.Span {
 	if q := s.queue; v.removed || !q.needsSweep() || q.lacksLevels() || q.recoveringLocks() {
 		return window.Span{}
@@ -62,7 +63,8 @@ func (s *sweeper) claim(v *level, records, end int64) window.Span {
 	return span
 }
 
-// Expire reads the log at the next job of one level.
+// Expire is the timer's callback. It reads the log at the next job of one priority level, to see
+// whether jobs have expired.
 func (s *sweeper) Expire() {
 	q, p := s.queue, s.queue.partition
 	if !q.needsSweep() {
@@ -83,7 +85,8 @@ func (s *sweeper) Expire() {
 	p.Read(r)
 }
 
-// ReadDone ends the jobs that have expired. A failed read is left for a worker to find.
+// ReadDone dead-letters the jobs that have expired. It ignores a read error, which a later delivery
+// to a worker will run into.
 func (s *sweeper) ReadDone(r *segment.Read) {
 	q, v, ended := s.queue, s.level, 0
 	if r.Err == nil && q.needsSweep() && expiry.MayContainExpired(q.partition.Partition, r) {

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// turns returns how many records a worker gets from each partition, for a number of credit grants
-// of one size.
+// turns grants a worker credit for size records, credits times in a row. It returns how many
+// records the worker gets from each partition.
 func turns(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]int {
 	w.N.T.Helper()
 	got := map[core.PartitionID]int{}

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// The window bounds what is leased beyond the oldest record that is not settled.
+// queue.window.max limits how far workers can run ahead of the oldest unsettled record.
 func TestQueueWindow(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 100, "queue.window.max", "20")
 	w := n.Worker(id, 1)
@@ -107,7 +107,7 @@ func TestTrimSettles(t *testing.T) {
 		6)); results[0].Settled != 1 {
 		t.Errorf("%+v", results)
 	}
-	// That includes records that were never leased, in one step.
+	// A trim also settles records that were never leased, all in one step.
 	if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1,
 		Offset: 15}); a.Err != nil {
 		t.Fatal(a.Err)
@@ -117,8 +117,8 @@ func TestTrimSettles(t *testing.T) {
 	shardtest.WantRecords(t, "the rest", w.Credit(9), shardtest.Records(1, 15, 20))
 }
 
-// A message that is never acked blocks the window, which is reported, but not retention, which
-// deletes and settles it.
+// A message that is never acked blocks the window, and the group reports that. It does not block
+// retention, which deletes the message and settles it.
 func TestUnackedRecordHoldsNoSpace(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "retention.bytes", "4MiB", "segment.bytes", "1MiB",

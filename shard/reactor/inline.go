@@ -7,11 +7,12 @@ package reactor
 // inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
 const inlineRequestsMax = 4
 
-// inlineSlack is how late the shard's thread may wake up for a deadline set by an inline turn, in
-// nanoseconds.
+// inlineSlack is how late the shard's thread may wake up, in nanoseconds, for a deadline that was
+// set while another thread ran the turn.
 const inlineSlack = 100e3
 
-// inlineKicker replaces the shard's waker in a link.
+// inlineKicker takes the place of the shard's waker in a network thread's link to the shard, so
+// that the network thread can run the turn itself.
 type inlineKicker struct {
 	waker waker
 	loop  **Loop // set before the first kick

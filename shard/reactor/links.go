@@ -27,9 +27,10 @@ type replicator interface {
 
 // peerLinks is a shard's end of its links to other nodes. Another thread owns the sockets.
 //
-// The shard tracks credit itself. It takes credit before the session does and gets it back later,
-// so the session has credit for everything that the shard lets through, and both number batches the
-// same way.
+// The shard tracks flow-control credit itself, in addition to the connection's session on the other
+// thread. The shard takes credit before the session does and gets it back later. The session
+// therefore has credit for everything that the shard lets through, and both assign the same numbers
+// to batches.
 type peerLinks struct {
 	self  link.Address
 	rings *mail.NodesLink

@@ -17,7 +17,7 @@ import (
 
 const testCredit = 64 << 10
 
-// membersView knows nodes 1 to n.
+// membersView is a fake metadata view that lists only the cluster's nodes, numbered from 1.
 type membersView struct {
 	core.View
 	brokers []core.Broker
@@ -37,7 +37,8 @@ func (v *membersView) Epoch() uint64          { return 1 }
 func (v *membersView) ClusterID() string      { return strings.Repeat("ab", 16) }
 func (v *membersView) Brokers() []core.Broker { return v.brokers }
 
-// linkEnd is a node of one shard, whose rings have two slots, and its replicator.
+// linkEnd is a fake node with one shard, and also acts as that shard's replicator. Its rings have
+// only two slots.
 type linkEnd struct {
 	*peerLinks
 	t      *testing.T
@@ -146,7 +147,8 @@ func (p *linkPair) tick(times int) {
 	}
 }
 
-// move runs more turns on all threads than a full credit of packets needs.
+// move runs turns on all simulated threads, more than enough to transfer as many packets as the
+// flow-control credit allows.
 func (p *linkPair) move() {
 	for range 200 {
 		for _, e := range p.ends {
@@ -183,7 +185,7 @@ func TestLinksKeepOrderAndCreditThroughFullRings(t *testing.T) {
 		for from.acked = 0; p.ship(); {
 			batches++
 		}
-		// The control link has credit of its own.
+		// Raft messages use the control link, which has its own flow-control credit.
 		raft := mail.Message{Kind: mail.MessageConsensus, To: mail.Address{Node: 2},
 			Body: make([]byte, testCredit/2)}
 		from.rings.Out.Push(raft)
@@ -250,7 +252,8 @@ func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 	}
 }
 
-// A single rejection may come from a node that does not know of the replacement yet.
+// A node that is rejected because of its directory ID does not give up immediately. A single
+// rejection may come from a peer that does not know yet that the directory was replaced.
 func TestRefusedFolderEndsANodeOnlyWhenNobodyAdmitsIt(t *testing.T) {
 	p, other := newLinkPair(t), members(2)
 	other.brokers[1].DirectoryID[1]++

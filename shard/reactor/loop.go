@@ -24,8 +24,8 @@ const (
 	completionsMax   = 256
 
 	// parkMax is the longest normal sleep, because the store relies on Tick for retention and for
-	// closing idle files. For a while after any work the sleep is shorter, because flush.ms of
-	// batch topics relies on Tick too.
+	// closing idle files. For parkBusyTime after any work, the limit is parkBusyMax, because topics
+	// with batch durability also rely on Tick to meet flush.ms.
 	parkMax      = int64(100 * time.Millisecond)
 	parkBusyMax  = int64(2 * time.Millisecond)
 	parkBusyTime = 2 * time.Second
@@ -146,11 +146,13 @@ func (l *Loop) turn() (worked bool, err error) {
 	if worked {
 		l.workedAt = l.clock.Monotonic()
 	}
-	// Finished jobs count as work but don't shorten later sleeps, because the scrubber never stops.
+	// Finished background jobs count as work, but don't update workedAt. The scrubber always has
+	// jobs, so the shard would otherwise never take long sleeps.
 	worked = l.workers.reap(m.JobDone) > 0 || worked
-	// The same goes for pings. Other messages from nodes lead to disk operations, which do count.
+	// Messages from other nodes don't update workedAt either, because pings never stop. The other
+	// messages lead to disk operations, which do update it.
 	worked = l.receiveNodes() || worked
-	// The same goes for the heartbeats and fetches of idle consumers.
+	// Nor do fetches and heartbeats, which idle consumers keep sending.
 	worked = asked || worked
 	m.Flush()
 	if err := m.Err(); err != nil {
@@ -182,10 +184,11 @@ func (l *Loop) reap() (found bool) {
 	return found
 }
 
-// receive handles one reactor's requests in place. Each is a few cache lines written by another
-// core, so copying it would cost more than handling it. The polls result counts the fetches and
-// group requests. If they cause any work, it shows up later as a disk operation or as returned
-// batches.
+// receive handles one reactor's requests without copying them out of the ring. A request is a few
+// cache lines written by another core, so copying it would cost more than handling it.
+//
+// The polls result counts the fetches and group requests, which idle consumers also send. If they
+// cause real work, it shows up later as a disk operation or as returned batches.
 func (l *Loop) receive(link *mail.Link) (count, polls int) {
 	bytes := 0
 	for count < requestsPerTurn && bytes < bytesPerTurn {

@@ -25,7 +25,8 @@ func BenchmarkLoop(b *testing.B) {
 					b.Fatal(err)
 				}
 				node, reactors := startNode(b, NewDirDisks(dataDir, nil), testConfig(1, 1), nil)
-				// The loop is idle before the first request, and reads the limit in its next turn.
+				// It is safe to set the spin limit this late: the loop is idle until the first
+				// request, and reads the limit in its next turn.
 				node.loops[0].spinLimit.Store(int64(spin))
 				benchmarkLoop(b, node, reactors[0], window)
 				if err := node.Stop(10 * time.Second); err != nil {

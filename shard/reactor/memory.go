@@ -23,7 +23,7 @@ type budget struct {
 }
 
 const (
-	// creditMax covers 25 ms at 10 Gbit/s.
+	// creditMax is the most data in flight on one link. It is enough for 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
 
 	// readsMin is enough address space for the largest possible batch, which may have been stored

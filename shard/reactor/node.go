@@ -23,7 +23,7 @@ type Node struct {
 	DirectoryID [16]byte
 	// Starts is the startup count of a cluster node's data directory.
 	Starts uint64
-	// History is the history of a cluster node's data directory, as of this startup.
+	// History lists the recent startups of a cluster node's data directory, as of this startup.
 	History *core.History
 	level   core.Level // of a cluster node's data directory, as of this startup
 	// Unavailable holds one error for each partition that could not be opened.
@@ -40,7 +40,8 @@ type Node struct {
 	messages [][]*ring.SPSC[mail.Message] // [from][to]
 	// intercept receives messages between shards. It is nil outside simulations.
 	intercept func(mail.Message)
-	// Each loop is set by its own thread, under mu until startup has finished.
+	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards
+	// them.
 	loops  []*Loop
 	arenas []memory
 
@@ -92,7 +93,7 @@ func (n *Node) Stop(limit time.Duration) error {
 	return n.Err()
 }
 
-// release frees the resources that wire allocated, after the threads have ended.
+// release frees the resources that Node.wire allocated. The threads must have ended.
 func (n *Node) release() {
 	if n.connected {
 		n.connected = false

@@ -62,7 +62,8 @@ type Cluster struct {
 	Connect func(*Node, *mail.Nodes) error
 	// Disconnect closes them, after the shards have stopped and before shared memory is freed.
 	Disconnect func()
-	// RenewInterval is the time between two renewals of the node's start token; 0 is the default.
+	// RenewInterval is how often the node renews its start token, which lets the cluster detect an
+	// old copy of the data directory (see core.History). 0 selects the default.
 	RenewInterval time.Duration
 	// Probes is where the node reports to the health probes. It may be nil.
 	Probes *mail.Probes
@@ -303,7 +304,8 @@ func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 	return metadata, n.cleanUpPartitionDirs(metadata)
 }
 
-// recovering reports whether this startup only fetches the metadata from the other nodes.
+// recovering reports whether the node is recovering its metadata. Such a startup does nothing but
+// fetch the metadata from the other nodes.
 func (n *Node) recovering() bool { return n.nodes != nil && n.nodes.Recovering }
 
 func (n *Node) reportUnavailable() {

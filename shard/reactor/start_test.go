@@ -165,7 +165,8 @@ func (r *testReactor) produce(id core.PartitionID, value string) uint64 {
 	return r.produceIn(id, value, nil)
 }
 
-// produceIn sends a batch in a slab that is large enough, or gets one.
+// produceIn sends a batch in the given slab, which must be large enough. If slab is nil, it
+// allocates one.
 func (r *testReactor) produceIn(id core.PartitionID, value string, slab *core.Slab) uint64 {
 	r.t.Helper()
 	var b proto.BatchBuilder
@@ -249,11 +250,12 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	if err := node.Stop(5 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	// Directories without a segment are looked up, which is the first read.
+	// Remove the topic's directories. Startup would look up the empty ones in the metadata, and
+	// that would build the cached view before the concurrent reads that this test checks.
 	if err := fs.RemoveAll(format.TopicsDir + "/" + topic.ID.String()); err != nil {
 		t.Fatal(err)
 	}
-	// Startup replays commands without building a view of the result.
+	// Apply a command as startup does, which leaves the metadata without a cached view.
 	node.loops[0].machine.Metadata().State().Apply(&cluster.ProducerReserve{})
 	metadata, err := node.afterRecovery()
 	if err != nil {
@@ -548,9 +550,9 @@ func (w *countingWaker) PrepareToPark() {}
 func (w *countingWaker) Unpark()        {}
 func (w *countingWaker) FD() int        { return -1 }
 
-// The tail cache keeps slabs from the arena for incoming batches. One slab pins its whole block to
-// one size class, so a few can lock out batches of other sizes. The shard must evict some on
-// request.
+// The cache of recent batches holds on to slabs from the arena that incoming batches are allocated
+// from. A single slab ties its whole block to one size class, so a few cached slabs can leave no
+// memory for batches of other sizes. The shard must evict some when the reactor asks it to.
 func TestStarvedReactorIsRelieved(t *testing.T) {
 	node, reactors := startNode(t, memDisks{mem.New()}, testConfig(1, 1), nil)
 	r := reactors[0]

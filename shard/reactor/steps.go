@@ -9,14 +9,16 @@ const (
 	stepCount
 )
 
-// steps keeps the shards' startup in lockstep. Each shard waits at a gate until all have reported.
+// steps keeps the shards' startup in lockstep. After each step, a shard waits at a barrier (a gate)
+// until all shards have reported their results.
 type steps struct {
 	shards  int
 	results chan error
 	gates   [stepCount]chan struct{}
 	quit    chan struct{}
 
-	// This is written before the shards start opening their partitions, and only read after that.
+	// The metadata is written before the shards start opening their partitions, and only read after
+	// that.
 	metadata *cluster.Metadata
 }
 

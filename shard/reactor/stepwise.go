@@ -18,7 +18,7 @@ type StepOptions struct {
 	// Random generates a new data directory's identity and topic IDs, so that the same source
 	// reproduces the same run.
 	Random io.Reader
-	// Kicked is called when a sleeping shard has work. It must not call back.
+	// Kicked is called when a sleeping shard has work. It must not call back into the node.
 	Kicked func(core.ShardID)
 	// Intercept, if not nil, receives every message between shards. It must not call back. The
 	// caller passes messages on with Deliver, at any time and any number of times.
@@ -176,7 +176,8 @@ func (s *Stepwise) Deliver(m mail.Message) bool {
 	return true
 }
 
-// CurrentHistory returns the history of a cluster node's data directory, renewals included.
+// CurrentHistory returns the startup history of a cluster node's data directory. Unlike
+// Node.History, it includes the start tokens that were renewed since startup.
 func (s *Stepwise) CurrentHistory() *core.History {
 	return s.loops[core.ShardOf(core.MetadataPartition, len(s.loops))].machine.Metadata().Status().History
 }

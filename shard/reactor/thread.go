@@ -189,7 +189,8 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0
 		}
-		// A node that is its own only seed may have the only copy of the metadata.
+		// A node whose only seed is itself might have the only copy of the metadata, so it must not
+		// try to recover the metadata from other nodes.
 		hasPeers := slices.ContainsFunc(c.Cluster.SeedList(), func(seed string) bool {
 			return seed != c.Cluster.Advertised && seed != c.Cluster.Listen
 		})

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 )
 
-// Recovery quarantines the metadata log, which must not happen to the only copy.
+// Recovering the metadata from other nodes quarantines the local metadata log. A node without
+// another seed must not do that, because its log might be the only copy.
 func TestMetadataIsRecoveredOnlyWithAnotherSeed(t *testing.T) {
 	for _, c := range []struct {
 		seeds     string

@@ -99,8 +99,8 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 	return nil
 }
 
-// parserFor exempts a stored expression from the checks for new ones, because applications set
-// their schedules again at every startup.
+// parserFor returns the parser for a schedule's cron expression. An unchanged expression skips the
+// stricter checks for new ones, because applications set their schedules again at every startup.
 func parserFor(s *proto.RecurringSchedule,
 	old *state.Recurring) func(text, zone string) (*cron.Expression, error) {
 	if sameTimes(s, old) {

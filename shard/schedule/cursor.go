@@ -62,9 +62,9 @@ func (c *cursor) pop() {
 
 func (c *cursor) bytes() int64 { return int64(c.kept + cap(c.reader.batches)) }
 
-// shrink releases the block, keeping a copy of the next messages that fit in bytesMax. The rest are
-// read again when needed. The awaited argument is true for the cursor that is next in delivery
-// order, which keeps its head or its pending read.
+// shrink releases the cursor's block, keeping a copy of the next messages that fit in bytesMax. The
+// rest are read again when needed. The awaited argument is true if this cursor is next in delivery
+// order. Such a cursor always keeps its current message or its pending read.
 func (c *cursor) shrink(bytesMax int64, awaited bool) {
 	if c.bytes() <= bytesMax || awaited && (!c.ready || c.kept == len(c.head.body)) {
 		return

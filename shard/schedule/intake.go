@@ -18,7 +18,8 @@ var errBacklog = port.Overloaded("scheduled messages for this topic are arriving
 // intake validates produced batches and reads them into the memtable once they are committed.
 // Recovery uses the same path, starting at the first message that is not in a run.
 //
-// Invariant: a pending message below next is in the memtable, in a run, or in the change.
+// Invariant: a pending message below the offset intake.next is in the memtable, in a run, or in the
+// write that is being appended to the log (writer.change).
 type intake struct {
 	*writer
 	memtable    memtable
@@ -91,7 +92,8 @@ func checkDeliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Erro
 	return err
 }
 
-// prune forgets the batches that have been read, and the last one if its append failed.
+// prune drops from the unread list the batches that have been read. It also drops the newest batch
+// if appending it to the log failed.
 func (in *intake) prune() {
 	for in.unread.Len() > 0 && in.unread.Front().base < in.next {
 		in.unreadBytes -= in.unread.Pop().bytes
@@ -107,7 +109,8 @@ func (in *intake) hasUnread(below core.Offset) bool {
 	return in.unread.Len() > 0 && in.unread.Front().base < below
 }
 
-// horizon returns the time up to which messages can be released without overtaking an unread one.
+// horizon returns the due time up to which messages can be delivered without overtaking a message
+// that is not in the memtable yet.
 func (in *intake) horizon() int64 {
 	in.prune()
 	due := int64(math.MaxInt64)

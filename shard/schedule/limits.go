@@ -26,7 +26,8 @@ const (
 	requestsMax     = 1_024 // pending requests of each kind
 )
 
-// The shape of the tree follows from Options.ScheduleBytes, the size of a memtable.
+// The shape of the log-structured merge tree follows from Options.ScheduleBytes, the size of a
+// memtable.
 const (
 	blocksPerMemtable = 32
 	// memtablesPerShard is how many full memtables a shard holds before small ones are flushed too.
@@ -49,7 +50,7 @@ const (
 	recheckInterval = int64(time.Second)
 )
 
-// The table must fit in a state file. It takes 40 bytes for each 128 KiB block, and each producer
-// takes 200 bytes.
+// This is a compile-time check that the table fits in a state file. The table takes 40 bytes for
+// each 128 KiB block, and each producer takes 200 bytes.
 const _ = uint(core.StateOwnerBytesMax - 40*(waitingBytesMax>>17) - cancelBytesMax -
 	schedulesBytesMax - 200*core.ProducersPerPartitionMax - 1<<20)

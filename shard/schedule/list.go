@@ -30,8 +30,8 @@ type page struct {
 	headers            uint32      // total number of headers in its messages
 	seen               core.Offset // messages acknowledged before the request are below this offset
 	runs               cursors
-	// This is a copy, because a flush may move messages into a part of a run that the cursors have
-	// already passed.
+	// The page keeps its own copy of the memtable. Otherwise a flush could move messages into a
+	// part of a run that the cursors have already passed, and the page would miss them.
 	memtable *memtable
 }
 

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// All runs are merged when the log reaches garbageFactor times the size of the runs plus the
-	// replay limit. This moves a message due next year to the end of the log, so that the data
-	// around it can be trimmed.
+	// All runs are merged when the log grows to garbageFactor times the data it needs, which is the
+	// runs plus the most that recovery may replay. The merge rewrites long-lived messages, such as
+	// one due next year, at the end of the log, so that the older part of the log can be trimmed.
 	garbageFactor = 4
 	// garbageWait allows time to delete the segments freed by the previous merge.
 	garbageWait = int64(30 * time.Second)
@@ -28,8 +28,8 @@ type merge struct {
 	into   int64 // ID of the new run
 	block  blockBuilder
 	purges int // cancellations that can be forgotten when the merge ends
-	// outer is the suspended merge that this one interrupted to merge newer runs. Otherwise those
-	// runs would pile up and block producers while gigabytes are merged.
+	// outer is an earlier merge that is suspended while this one merges newer runs. Without such
+	// interruptions, new runs would pile up and block producers during a merge of gigabytes.
 	outer *merge
 }
 

@@ -15,9 +15,9 @@ const (
 	deliveryRetryWait = int64(50 * time.Millisecond)
 )
 
-// outbox sends committed staged batches to their partitions, by the same path as dead letters. Each
-// partition gets one batch at a time, in order, because it treats any sequence before its latest as
-// already stored.
+// outbox sends batches of due messages to their partitions once the batches are committed. It uses
+// the same path as dead-lettered messages. Each partition gets one batch at a time, in order,
+// because a partition treats any sequence number below its latest as a duplicate.
 type outbox struct {
 	*writer
 	deliveries []*delivery

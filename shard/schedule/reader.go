@@ -14,8 +14,9 @@ import (
 // backoff that grows by retryWait, that takes five minutes.
 const readFailuresMax = 250
 
-// reader reads the log for a component that polls in each step until its batches are loaded. It
-// copies the batches, so it holds no slab and can be dropped at any time.
+// reader reads the log for a component of the engine. The component calls load in each step until
+// the batches have arrived. The reader copies the batches, so it holds none of the store's memory
+// and can be dropped at any time.
 type reader struct {
 	*writer
 	read       segment.Read
@@ -26,7 +27,8 @@ type reader struct {
 	failures   int64
 }
 
-// load reports whether the batches at an offset are loaded. If not, another step will follow.
+// load starts reading the batches at an offset, and reports whether they have arrived. If not, the
+// engine will run another step, in which the caller tries again.
 func (r *reader) load(offset, limit core.Offset) bool {
 	if r.done = r.done && r.read.Offset == offset; r.done || r.busy {
 		return r.done

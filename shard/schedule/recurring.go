@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// firedMax bounds the recurring messages in one round of delivery (see stage). That also bounds the
-// ops in the round's frame.
+// firedMax bounds the recurring messages in one round of delivery (see the stage type). That also
+// bounds the ops in the round's log entry.
 const firedMax = 256
 
 // parseJob parses a cron expression on a worker goroutine, since loading its time zone may read a
@@ -25,8 +25,9 @@ type parseJob struct {
 func (j *parseJob) Run()  { j.expression, j.err = j.parse(j.text, j.zone) }
 func (j *parseJob) Done() { j.done(j.expression, j.err) }
 
-// recurring generates the messages of recurring schedules. A schedule advances in the same frame
-// that stages its message, so each occurrence yields one message, even across leader changes.
+// recurring generates the messages of recurring schedules. One log entry both queues a message for
+// delivery and advances its schedule, so each occurrence yields one message, even across leader
+// changes.
 type recurring struct {
 	*writer
 	// expressions caches the schedules that have been due. An entry is nil while it is being
@@ -34,7 +35,8 @@ type recurring struct {
 	expressions map[*state.Recurring]*cron.Expression
 }
 
-// fire stages the occurrences that are due, and returns the next due time after now.
+// fire adds a message to the round of delivery for each occurrence that is due. It returns the next
+// due time after now.
 func (r *recurring) fire(to *stage, now int64) (next int64) {
 	next, fired := cron.Never, 0
 	for _, s := range r.table.Schedules {

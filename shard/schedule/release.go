@@ -10,9 +10,9 @@ import (
 const (
 	// outboxMax bounds the staged batches. At this limit, a stuck partition blocks the others.
 	outboxMax = 4_096
-	// When a partition lags, the next round of delivery (see stage) waits for a quarter of the lag,
-	// clamped to these bounds in milliseconds. A partition that is merely slow then gets batches no
-	// faster than it accepts them.
+	// When a destination partition lags, the next round of delivery waits for a quarter of the lag,
+	// clamped to these bounds in milliseconds. A partition that is slow but not stuck then gets
+	// batches no faster than it accepts them.
 	stageWaitMin, stageWaitMax = 50, 1_000
 )
 
@@ -25,7 +25,8 @@ type releaser struct {
 	stage     stage
 	next      int64 // due time of the first message that was seen but not staged
 
-	// The time, offset and fullness of the last round of delivery.
+	// When the last round of delivery ran, where the log ended then, and whether the round was
+	// full.
 	lastAt     int64
 	lastOffset core.Offset
 	lastFull   bool // waiting would not have made it larger

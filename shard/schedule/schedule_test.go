@@ -37,7 +37,7 @@ func TestAMessageArrivesAsItWasSent(t *testing.T) {
 		header("a", "b"), header(proto.HeaderDeliverPartition, "2"))
 	sent.Value = []byte(strings.Repeat("v", 5000))
 	n.schedule(sent)
-	// A lowered limit does not apply to messages that were already acked.
+	// Lowering the size limit does not affect messages that were already accepted.
 	n.must(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "t",
 		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "4096"}}}})
 	n.pass(time.Second)

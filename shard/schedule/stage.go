@@ -9,12 +9,14 @@ import (
 )
 
 const (
-	// A partition compares sequence numbers modulo 2^31, and may receive nothing for more than half
-	// of that range. So the scheduler switches producer ID every 2^sequenceBits messages.
+	// A destination partition compares sequence numbers modulo 2^31. All partitions share one
+	// sequence, so a partition that rarely gets a message could see it jump by more than half of
+	// that range. To prevent that, the scheduler switches producer ID every 2^sequenceBits
+	// messages.
 	sequenceBits = 29
 	producerBits = 12
-	// The bits of a sequence from eraShift up are its era (see port.EraCounter). Each era has its
-	// own producer IDs.
+	// The bits of a sequence from eraShift up hold the era, a number that rises whenever the log
+	// may have lost committed entries (see port.EraCounter). Each era has its own producer IDs.
 	eraShift = sequenceBits + producerBits
 
 	// Schedulers' IDs are within the range reserved for the broker's own producers.
@@ -33,8 +35,9 @@ func IsProducer(id core.ProducerID) bool {
 	return id >= producerFirst && id < producerEnd
 }
 
-// Restored is called when the log may have lost committed frames. It skips the sequence numbers
-// that those frames may have used, because partitions would treat them as duplicates.
+// Restored is called when the log may have lost committed entries. It skips the sequence numbers
+// that those entries may have used, because partitions would drop new messages with those numbers
+// as duplicates.
 func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequence, era<<eraShift) }
 
 // stage is one round of delivery. It gathers due messages into a batch for each partition.
@@ -93,9 +96,9 @@ func (s *stage) add(c *content) {
 
 func isAttribute(h proto.Header) bool { return proto.IsAttribute(string(h.Key)) }
 
-// close assigns sequence numbers to the batches and adds them to the change. Once that is
-// committed, every leader sends the same bytes with the same sequence, so the partition stores them
-// only once.
+// close assigns sequence numbers to the batches and adds them to the next write to the log. Once
+// that write is committed, every leader sends the same bytes with the same sequence numbers, so the
+// destination partition stores each batch only once.
 func (s *stage) close() {
 	sequence := s.table.Sequence
 	for i := range s.batches {

@@ -12,17 +12,17 @@ import (
 
 // writer changes the table by appending to the log. All components of an engine share it.
 //
-// Ops take effect as soon as they are appended. That is safe because their consequences come after
-// them in the same log. Only responses and staged batches leave the log, and they wait for the
-// commit.
+// Ops are applied to the table as soon as they are appended, before they are committed. That is
+// safe because everything that depends on an op comes after it in the same log. Only responses and
+// batches of due messages are visible outside the log, and they wait for the commit.
 type writer struct {
 	*port.Partition
 	task
 	table  *state.Table
 	change change
 
-	// committedEnd is the offset below which each record's fate is known: either a committed frame
-	// covers the record, or none ever will.
+	// committedEnd is the offset below which each record's fate is known: either a committed entry
+	// of ops has made the record take effect, or none ever will.
 	committedEnd   core.Offset
 	appendedBytes  int64
 	committedBytes int64 // the committed part of appendedBytes
@@ -55,9 +55,9 @@ func (r *request) answer(err *proto.Error) {
 	}
 }
 
-// change is a set of records and the ops that make them take effect. The in-memory state already
-// reflects it, so it is retried until the log accepts it, and nothing is released, flushed or
-// merged meanwhile.
+// change is one write to the log: a set of records, and the ops that make them take effect. The
+// in-memory state already reflects the change, so the write is retried until the log accepts it.
+// Nothing is released, flushed or merged meanwhile.
 type change struct {
 	records []record
 	ops     state.Ops
@@ -89,7 +89,7 @@ func (w *writer) target() *core.Topic {
 	return view.TopicByName(name)
 }
 
-// wakeIn requests a step within nanos. The request lasts only until the next step.
+// wakeIn asks for the engine's next step to run within nanos. Any step clears the request.
 func (w *writer) wakeIn(nanos int64) { w.wakeAt = min(w.wakeAt, w.Shard.Now+nanos) }
 
 // isPending reports whether a message is neither released nor canceled.
@@ -117,7 +117,8 @@ func (w *writer) budgetBytes() int64 {
 	return cmp.Or(w.Shard.Options.ScheduleMemoryBytes, w.Shard.Options.MemoryBytes/4)
 }
 
-// mayAddBlock reports whether the disk is keeping up. If not, a commit triggers the next step.
+// mayAddBlock reports whether the disk is keeping up, so that another block may be written. If not,
+// the engine runs its next step when a write commits.
 func (w *writer) mayAddBlock() bool {
 	return w.appendedBytes-w.committedBytes < uncommittedBytesMax
 }

@@ -21,8 +21,8 @@ const (
 	// bootstrapTime is how long a new cluster has to register its node.
 	bootstrapTime = 500 * time.Millisecond
 
-	// failoverWait slightly exceeds the time that a new leader waits for the outcomes of its
-	// predecessor's leases.
+	// failoverWait is slightly longer than a new leader waits for workers to ack or nack the jobs
+	// that they leased from the previous leader.
 	failoverWait = 1020 * time.Millisecond
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// LoseWrite makes a partition of a sync topic lose the frames that the requests append. They follow
-// a large batch whose fsync fails. LoseWrite waits until the partition serves again, and returns
-// all responses other than that batch's.
+// LoseWrite makes a partition lose the log entries that the requests append. The topic must have
+// sync durability. LoseWrite first sends a large batch whose fsync fails, and then the requests. It
+// waits until the partition serves again, and returns all responses except the large batch's.
 func (n *Node) LoseWrite(id core.PartitionID, requests ...mail.Request) []mail.Answer {
 	n.T.Helper()
 	return n.LoseWriteTo(mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 1}, id, requests...)

@@ -46,7 +46,8 @@ func SingleBrokerOnly(t testing.TB, reason string) {
 	}
 }
 
-// noteMode has Main repeat the test, and logs the mode once when it is repeated.
+// noteMode registers the test so that Main repeats it on a cluster of one. During the repeat, it
+// logs that mode once.
 func noteMode(t testing.TB) {
 	if _, isTest := t.(*testing.T); !isTest {
 		return

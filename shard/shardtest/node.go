@@ -276,8 +276,8 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 	return topic
 }
 
-// order sends a metadata change to a shard as the metadata shard would, but immediately and
-// regardless of the disks.
+// order sends a metadata change to a shard as the metadata shard would, but immediately, without
+// waiting for the disks.
 func (n *Node) order(m mail.Message) {
 	m.From, m.RequestID, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)

@@ -69,7 +69,8 @@ func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
 	return others
 }
 
-// leased records a push, and checks that every leased record is in its batches.
+// leased handles a delivery that was pushed to the worker, and checks that its batches contain
+// every leased record.
 func (w *Worker) leased(a mail.Answer) {
 	w.N.T.Helper()
 	there := map[int64]bool{}

@@ -13,10 +13,11 @@ import (
 // by one, each in its own delivery.
 const rateStep = int64(4 * time.Millisecond)
 
-// Limiter hands out the permits of one group. Times are nanoseconds of the monotonic clock.
+// Limiter enforces the limits of one queue group by handing out permits to its partitions. A permit
+// lets a partition deliver one record. Times are nanoseconds of the monotonic clock.
 //
-// Invariants: held is the sum of held, inherited and reserved over all holders; a holder is in
-// waiting if and only if its queued flag is set.
+// Invariants: Limiter.held is the sum of every holder's held, inherited and reserved fields. A
+// holder is in the waiting queue if and only if its queued flag is set.
 type Limiter struct {
 	config  core.QueueGroupConfig
 	notify  func(core.PartitionID)
@@ -66,8 +67,9 @@ func (l *Limiter) Configure(config core.QueueGroupConfig) {
 	}
 }
 
-// Report processes a report and returns the permits granted. number increases with each report from
-// a leader. A duplicate report gets the same result, and an outdated one gets no permits.
+// Report processes a partition's report and returns the permits granted. The number argument is a
+// sequence number that increases with each report from one leader. A duplicate report gets the same
+// result, and an outdated one gets no permits.
 func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	h := l.byPartition[r.Partition]
 	switch {
@@ -149,7 +151,7 @@ func (l *Limiter) free(now int64) (int, proto.QueueHold) {
 	return min(free, 1-l.held), proto.QueueHoldBreaker
 }
 
-// Hold returns the limit that is holding the group back, if any.
+// Hold returns the limit that currently blocks the group's deliveries, if any.
 func (l *Limiter) Hold(now int64) proto.QueueHold {
 	if free, hold := l.free(now); free <= 0 || l.breaker.open {
 		return hold
@@ -177,8 +179,8 @@ func (l *Limiter) Advance(now int64) (due int64) {
 	return l.sweepAt
 }
 
-// sweep expires a holder's reserved and inherited permits, and reports whether it dropped the
-// holder because it has stopped reporting.
+// sweep expires the permits that are reserved for a partition, and those that its former leaders
+// held. If the partition has stopped reporting, sweep drops it and returns true.
 func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
 	forgotten = now-h.reportedAt > int64(ReportTimeout)
 	if now >= h.reservedUntil || forgotten {

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Partition 1 has 3 of the group's 5 records when the limiter begins.
+// The group may have 5 records in flight. Partition 1 already has 3 when the limiter starts.
 func TestReportsThatAreLostRepeatedAndLate(t *testing.T) {
 	config := core.QueueGroupDefaults()
 	config.InFlightMax = 5

@@ -17,14 +17,15 @@ const (
 	// WarmUp is how long a new limiter grants no permits. During that time the previous limiter's
 	// permits expire, and partitions report what they hold.
 	WarmUp = 2 * PermitLifetime
-	// ReportTimeout is how long a partition's records still count after it stops reporting.
+	// ReportTimeout is how long a partition's in-flight records still count toward the group's
+	// limit after the partition stops reporting.
 	ReportTimeout = 10 * time.Second
 
-	// reservationTimeout is how long permits stay reserved for a partition, which may miss the
-	// notice.
+	// reservationTimeout is how long permits stay reserved for a partition. Reservations must
+	// expire because the partition may miss the notice about them.
 	reservationTimeout = ReportInterval + Burst
-	// handoverTime is how long a former leader's leases still count. Workers are still processing
-	// them and will resume them with the new leader.
+	// handoverTime is how long a former leader's leases still count toward the group's limit.
+	// Workers are still processing those records, and will resume the leases with the new leader.
 	handoverTime = 2 * time.Second
 )
 

@@ -33,7 +33,7 @@ func (c *causes) add(reason Reason, text string) uint32 {
 	return c.last
 }
 
-// addAll is add for several records.
+// addAll is like add, for several records with the same failure reason.
 func (c *causes) addAll(reason Reason, text string, records int) uint32 {
 	tag := c.add(reason, text)
 	c.list[tag].records += records - 1

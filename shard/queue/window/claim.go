@@ -30,9 +30,10 @@ type ClaimLimits struct {
 	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
 
-	// Holder identifies the consumer. It may have at most FinalAttemptsMax records on their final
-	// attempt, including those it already holds. If it disconnects they all fail permanently, even
-	// the ones it has not started. A Holder of 0 has no such limit.
+	// Holder identifies the consumer. The consumer may have at most FinalAttemptsMax records on
+	// their final attempt, including those it already holds. The reason is that a disconnect fails
+	// all such records permanently, even the ones it has not started. A Holder of 0 has no such
+	// limit.
 	Holder           uint32
 	FinalAttemptsMax int
 }
@@ -42,7 +43,8 @@ func (limits *ClaimLimits) isFinalAttempt(attempts uint16) bool {
 	return limits.AttemptsMax > 0 && attempts+1 == limits.AttemptsMax
 }
 
-// Span describes a claim: the Records records in [Base, Next) that are tagged with Tag.
+// Span describes a claim, which is a set of records reserved for one delivery. They lie in
+// [Base, Next) and carry Tag. Records is their number.
 type Span struct {
 	Base, Next    int64
 	Records       int
@@ -50,7 +52,8 @@ type Span struct {
 	FinalAttempts int // how many of the records are on their final attempt
 }
 
-// fits reports whether the window may grow to claim the record at high.
+// fits reports whether the window may grow by one record, so that the record at w.high can be
+// claimed.
 func (w *Window) fits(limits *ClaimLimits) bool {
 	return w.gate == nil && w.High() < limits.End && int(w.high-w.low) < limits.WindowMax
 }
@@ -97,9 +100,9 @@ func (w *Window) finalAttemptsLeft(limits *ClaimLimits) int {
 	return left
 }
 
-// Claim reserves the lowest leasable records, both redeliveries and new ones, that one read can
-// cover. Records with no attempts left are appended to exhausted instead, and the caller must end
-// them.
+// Claim reserves records for one delivery: the lowest leasable ones, both redeliveries and new
+// records, that one read can cover. Records with no attempts left are appended to the exhausted
+// list instead, and the caller must fail them permanently.
 func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}
@@ -210,8 +213,8 @@ func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
 	return records
 }
 
-// Close marks a claim's records in [base, next) as having an op in flight, and returns their
-// number.
+// Close is for claimed records that will not be delivered. It marks the claim's records in
+// [base, next) as waiting for an op to be written, and returns their number.
 func (w *Window) Close(tag uint32, base, next int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {

@@ -36,11 +36,12 @@ type KeyLimits struct {
 // NoKeyLimits are the limits of a group that ignores keys.
 var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 
-// gate blocks claims on a window's records until they have been read and admitted in offset order,
-// and then for as long as the per-key limits require. Like marks, it exists only in memory and can
-// be rebuilt from the log.
+// gate decides which of a window's records may be claimed for delivery. It blocks each record until
+// the record has been read from the log and passed to Admit, in offset order. After that, it blocks
+// the record for as long as the per-key limits require. The gate exists only in memory and can be
+// rebuilt from the log.
 //
-// Invariant: a record is unread if and only if its slot is at or after admitted.
+// Invariant: a record is unread if and only if its slot is at or after gate.admitted.
 type gate struct {
 	ring        []gated // parallel to the window's ring
 	admitted    slot
@@ -121,7 +122,8 @@ func (w *Window) Admit(hash uint64, now int64) {
 }
 
 // Exclude keeps the next unread record from being delivered from this window. If it returns true,
-// the record has been marked and the caller must end it.
+// the record is now waiting for an op, and the caller must write one that settles it or marks it
+// dead.
 func (w *Window) Exclude() bool {
 	i, r := w.read()
 	marked := !r.state.ended() && (r.mark == free || r.mark == backingOff)
@@ -150,8 +152,8 @@ func (w *Window) setHold(i slot, h hold) {
 	w.setReady(i, s.ready && h == open)
 }
 
-// setGated updates the gate for Window.set. It returns whether the record was ready before the
-// call, ignoring any hold by the gate.
+// setGated updates the gate when Window.set changes a record. It returns whether the record was
+// ready before the call, regardless of whether the gate was blocking it.
 func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 	s := w.gate.at(i)
 	was, s.ready = s.ready, ready
@@ -168,14 +170,16 @@ func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 // gatherTime is how long newly unblocked records may wait to be batched into one delivery.
 const gatherTime = int64(25 * time.Millisecond)
 
-// claimFrom returns the slot where a claim starts. Records that waited for their key are scattered
-// far before the new ones, and claiming each immediately would make every delivery read everything
-// in between. So while there are enough new records, the older ones are left to accumulate briefly.
+// claimFrom returns the slot where a claim starts.
+//
+// Records that had to wait for their key lie scattered far before the new records. If each were
+// claimed as soon as it is unblocked, every delivery would read all of the log in between. So while
+// there are enough new records, the older ones are briefly left to accumulate.
 func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
 		w.readyCount > gatedGapMax/2 {
-		// Skipping ahead is safe: if the limits allow an earlier record, they also allow one that
-		// was never delivered.
+		// Skipping ahead to a record that was never delivered is safe: if the claim's limits allow
+		// an earlier record, they allow that one too.
 		from, to := w.slots(g.frontier, limits.End)
 		if i := w.nextReady(max(from, w.first)); i < to && w.at(i).attempts == 0 {
 			return i

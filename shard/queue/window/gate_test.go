@@ -8,7 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Exactly the oldest records of each key can be claimed, in whatever order records end.
+// Only the oldest unfinished records of each key can be claimed, and all of those can, no matter in
+// which order records finish.
 func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint64Range(0, 3), 200, 200).Draw(t, "keys")

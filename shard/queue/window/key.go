@@ -13,8 +13,8 @@ const noRecord = -1
 // its last record would cost an extra CPU cache miss, and most keys recur.
 const sweepFactor = 4
 
-// idleKeysMax bounds the keys that are remembered only because their next token is not due yet.
-// With a rate such as one per day, there could otherwise be any number of them.
+// idleKeysMax bounds the idle keys that are remembered only to enforce the per-key rate limit. With
+// a rate such as one per day, there could otherwise be any number of them.
 const idleKeysMax = 100_000
 
 // key tracks the records in a window that share a key hash and have not ended. The earliest are
@@ -29,17 +29,17 @@ type key struct {
 	throttled   bool // records are waiting for a token, which later records must not take
 }
 
-// keys holds the keys that have records in the window, those whose rate must be remembered, and
-// idle keys until the next sweep.
+// keys holds the state of three kinds of keys: those with records in the window, those still needed
+// to enforce the per-key rate limit, and idle ones that have not been evicted yet.
 type keys struct {
 	byHash    map[uint64]*key
 	spare     []*key
 	sweepAt   int // key count at which find evicts idle keys
 	activeMax int
 	interval  int64 // time between claims of a key; 0 without a rate limit
-	// firstDue is when a key gets its first token, since it may have used one just before the gate
-	// was installed. The wait is capped at a second, so that a slow rate does not delay every key
-	// after a restart.
+	// firstDue is when a new key gets its first rate limit token. It has to wait because it may
+	// have used a token just before the gate was installed. The wait is capped at a second, so that
+	// a slow rate does not delay every key after a restart.
 	firstDue int64
 }
 
@@ -61,8 +61,8 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	return k
 }
 
-// sweep forgets the idle keys that have a token. If too many remain, it also forgets those whose
-// tokens are due soonest.
+// sweep forgets the idle keys that the rate limit no longer restricts. If too many idle keys
+// remain, it also forgets those whose restriction ends soonest.
 func (ks *keys) sweep(now int64) {
 	idle := ks.forgetIdle(now)
 	for kept := ks.interval / 2; idle > idleKeysMax && ks.interval > int64(time.Second); kept /= 2 {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// lastErrorBytes is the most that a last error takes in a snapshot besides its text: 9 bytes for
-	// the offset, 3 for the length, and its share of the list's count.
+	// lastErrorBytes is the maximum size of a last error in a snapshot, excluding its text: 9 bytes
+	// for the offset, 3 for the length, and a share of the count that precedes the list.
 	lastErrorBytes = 16
 
 	// textReserved is the part of a partition's budget for error text that nack reasons may not

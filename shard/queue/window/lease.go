@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// NoHolder is the holder of records whose lease was lost to a disconnect, a timeout or a broker
-// restart, and that have not been leased since. The last worker knows the attempt number and may
-// still settle them.
+// NoHolder is the holder of a record that has lost its lease and has not been leased since. A lease
+// is lost through a disconnect, a timeout or a broker restart. The last worker knows the attempt
+// number and may still settle the record.
 const NoHolder = 0
 
 // Take finds the next run of records in [from, next) that the holder leased in the given attempt,
@@ -19,7 +19,8 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 			for base = w.offsetOf(i); i < to && w.isHeld(i, holder, attempts); i++ {
 				r := w.at(i)
 				if holder == NoHolder {
-					// Make the record available immediately if the outcome is lost.
+					// If the write of this outcome is lost, the record becomes available
+					// immediately.
 					r.at, r.tag = 0, NoHolder
 				}
 				w.set(i, r, Available, settling, false)
@@ -119,15 +120,16 @@ func (w *Window) isDead(i slot) bool {
 	return r.state == Dead && r.mark == free
 }
 
-// InheritLeases copies the leases and backoffs of the records below end from the window that w
-// replaces. A record whose outcome was lost returns to its holder.
+// InheritLeases copies the leases and backoffs from old, the window that w replaces, for the
+// records below the offset end. If a record's ack or nack was lost before it was stored, the record
+// is leased to the same holder again.
 func (w *Window) InheritLeases(old *Window, end int64) {
 	for i := old.low; i < old.high; i++ {
 		was, offset := old.at(i), old.offsetOf(i)
 		if offset >= end || was.mark != leased && was.mark != settling && was.mark != backingOff {
 			continue
 		}
-		// With queue.attempts=relaxed, the attempt is not in the log.
+		// Apply the attempt count here, because with queue.attempts=relaxed it is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
 		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased

@@ -3,8 +3,9 @@ package window
 import "slices"
 
 // KeyLocks are shared by the windows of a group's priority levels, so that KeyLimits.Active applies
-// across all of them. A record takes its key's lock when first claimed and keeps it until it ends,
-// even between deliveries. A new gate can therefore infer lock holders from stored attempt counts.
+// across all of them. A record takes its key's lock when it is first claimed. It keeps the lock,
+// even between deliveries, until it is settled or fails permanently. The stored attempt counts
+// therefore show which records hold locks, and a new gate can rebuild the locks from them.
 type KeyLocks map[uint64]keyLock
 
 // keyLock is a semaphore. Waiters are served in FIFO order, so that no level starves.
@@ -18,8 +19,9 @@ type waiter struct {
 	offset int64
 }
 
-// lock reports whether an open record holds its key's lock, acquiring it if possible, or needs
-// none. Otherwise the record is queued for the lock.
+// lock tries to acquire the key's lock for a record that the gate does not otherwise block. It
+// returns true if the record now holds the lock or needs none. Otherwise it queues the record for
+// the lock.
 func (w *Window) lock(i slot) bool {
 	g, s := w.gate, w.gate.at(i)
 	if g.locks == nil || s.key == nil || s.locked {

@@ -118,7 +118,7 @@ func (p *plain) apply(op *Op) {
 	}
 }
 
-// flight is a delivery between its claim and its grant.
+// flight is a delivery whose records are reserved (Claim) but not leased yet (Grant).
 type flight struct {
 	span   Span
 	frame  int // the frame with its attempt count; -1 if none yet
@@ -147,7 +147,7 @@ func newRig() *rig {
 		passed: map[int64]durable{}}, held: map[int64]uint32{}, until: map[int64]int64{}, given: map[int64]int{}, most: 3}
 }
 
-// rest makes records with an odd attempt count back off.
+// rest is the model's BackoffFunc. Only records with an odd attempt count back off.
 func (r *rig) rest(attempts uint16) int64 { return 30 * int64(attempts%2) }
 
 func (r *rig) spent(exhausted []Range) {
@@ -161,7 +161,7 @@ func (r *rig) spent(exhausted []Range) {
 	}
 }
 
-// frame puts the ops that wait into a frame, as the shard does.
+// frame puts the pending ops into one log entry, as the shard does.
 func (r *rig) frame() {
 	if len(r.ops) == 0 {
 		return
@@ -233,7 +233,7 @@ func (r *rig) durable(t *rapid.T, n int) {
 	r.flights = kept
 }
 
-// forget records that the holders have lost their leases.
+// forget removes from the model the leases on the offsets that the callback selects.
 func (r *rig) forget(which func(o int64) bool) {
 	for o := range r.held {
 		if which(o) {
@@ -245,7 +245,7 @@ func (r *rig) forget(which func(o int64) bool) {
 // Under any operations, lost writes and restarts, no record is leased to two members or delivered
 // too often, settled records stay settled, and every recovery reaches the same state.
 func TestQueueModel(t *testing.T) {
-	// A record lives through many steps.
+	// Run eight times as many steps as usual, because a record needs many steps to finish.
 	steps := flag.Lookup("rapid.steps")
 	before := steps.Value.String()
 	defer func() { _ = steps.Value.Set(before) }()

@@ -60,7 +60,8 @@ const (
 	Exhausted
 	// Corrupt means that the record can't be read because the log is corrupt.
 	Corrupt
-	// TooLarge means that the record and its provenance exceed the dead-letter topic's size limit.
+	// TooLarge means that the record, with the headers that say where it came from, exceeds the
+	// dead-letter topic's size limit.
 	TooLarge
 	// TTLExpired means that the record expired before it was finished. It needs core.LevelQueues.
 	TTLExpired
@@ -89,7 +90,8 @@ type Op struct {
 const (
 	// AttemptsMax is the highest attempt count that can be stored.
 	AttemptsMax = math.MaxUint16
-	// timeMax bounds times, so that a record's snapshot is bounded: the year 6429.
+	// timeMax is the latest time that can be stored, in the year 6429. It bounds the size of a
+	// record in a snapshot.
 	timeMax = 1 << 47
 )
 
@@ -112,7 +114,8 @@ func Add(ops []Op, op Op) []Op {
 
 // Header holds the fields shared by all ops in a body.
 type Header struct {
-	// Owner is the owner epoch of the target window. The ops have no effect on any other.
+	// Owner is the owner epoch of the window that the ops are for. They have no effect on a window
+	// with a different owner epoch.
 	Owner int64
 	Time  int64 // wall clock, milliseconds
 }

@@ -9,8 +9,8 @@ type DyingRecord struct {
 	Text     string
 }
 
-// AppendDying appends the dying records whose sequence number is at least number, in sequence
-// order, until list has limit entries.
+// AppendDying appends to list the records that are being dead-lettered, in the order of their
+// sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
 func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
 	w.forgetNotDying()
 	for i := 0; i < w.dying.Len() && len(list) < limit; i++ {

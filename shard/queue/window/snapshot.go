@@ -10,8 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A snapshot holds the durable state. Trailing records without any are omitted, so that the
-// snapshot does not depend on how far claims have reached.
+// A snapshot holds a window's durable state. Records at the end of the window that have no durable
+// state are omitted, so that the snapshot does not depend on which records are currently claimed
+// for delivery.
 //
 //	low varint | identity u64 | next sequence uvarint | records uvarint | runs that cover them
 //	run  records uvarint | state u8 | attempts uvarint | if delayed: time varint

@@ -59,9 +59,11 @@ const ringMin = 64
 
 // Window tracks a group's progress in a partition.
 //
-// Invariants: low <= high; the record at low is neither settled nor dead; ready has a bit set for
-// exactly the records that can be leased now; first is at or below the lowest of those; the
-// counters cover the records in [low, high).
+// Invariants:
+//   - low <= high, and the record at low is neither settled nor dead.
+//   - The ready bitmap has a bit set for exactly the records that can be leased now.
+//   - The first field is at or below the lowest of those records.
+//   - The counters cover the records in [low, high).
 type Window struct {
 	// Since is the first offset of the window's priority level. Earlier records belong to a lower
 	// level.
@@ -148,7 +150,7 @@ func (w *Window) Dying() int { return w.byState[Dying] }
 func (w *Window) Identity() uint64 { return w.identity }
 
 // Restored is called when the log may have lost committed entries. It gives the window a new
-// identity, derived from the partition's new era (see port.EraCounter).
+// identity, derived from era, a number that rises with each such loss (see port.EraCounter).
 func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) * 0x9e3779b97f4a7c15 }
 
 func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }
@@ -209,7 +211,8 @@ func (w *Window) nextReady(i slot) slot {
 	for i < w.high {
 		position := uint64(i) & uint64(len(w.ring)-1)
 		if word := w.ready[position/64] >> (position % 64); word != 0 {
-			// In a full ring, the window's start can follow its end within the same word.
+			// Cap the result at high: in a full ring, the bits after the window's end in this word
+			// can belong to the window's start.
 			return min(i+slot(bits.TrailingZeros64(word)), w.high)
 		}
 		i += 64 - slot(position%64)
@@ -345,7 +348,8 @@ func (w *Window) Apply(op *Op, room int) {
 	}
 }
 
-// lease counts a delivery. A claimed record keeps its mark, because the delivery is still to come.
+// lease stores a record's new attempt count. A record that is claimed stays claimed, because it has
+// yet to be delivered.
 func (w *Window) lease(i slot, r *record, attempts uint16) {
 	if r.state == Dying || r.state == Dead {
 		return

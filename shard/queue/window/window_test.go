@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// deliver claims, stores and grants.
+// deliver performs a whole delivery: it claims records, stores their attempt count, and leases them
+// to holder.
 func deliver(w *Window, limits ClaimLimits, holder uint32) Span {
 	s, _ := w.Claim(&limits, nil)
 	for from := s.Base; ; {
@@ -109,7 +110,8 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// A delay ends if a clock that was set back would make it too long.
+// If the clock is set back so far that a delay would exceed the maximum, the delay ends
+// immediately.
 func TestEndlessDelay(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Retry, Base: 0, Next: 1, Attempts: 1, Time: 5000}, 0)
@@ -237,8 +239,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Records that fail again after a seek get new sequence numbers, and are returned in that order
-// rather than in their old positions.
+// Records that fail again after a seek get new sequence numbers. AppendDying returns them in the
+// new order, not in the order of their first failure.
 func TestDyingAgainAfterReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 1)

@@ -13,8 +13,8 @@ var (
 	zeroDay     = regexp.MustCompile(`(^|,)0`)
 )
 
-// Caveat explains how a valid expression runs if another scheduler would run it on other days.
-// Otherwise it returns "".
+// Caveat returns a note for the user if other cron implementations would run a valid expression on
+// different days. Otherwise it returns "".
 func Caveat(text string) string {
 	fields := strings.Fields(text)
 	if len(fields) < 5 {

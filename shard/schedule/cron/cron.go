@@ -147,8 +147,8 @@ func (e *Expression) Next(after int64) int64 {
 		}
 		due := at.Add(max(0, next.Sub(localTime(at))))
 		_, end := at.ZoneBounds()
-		// For years beyond a zone's transition table, the end of the zone period is reported too
-		// early on the last day of a leap year: it is not after the time that was looked up.
+		// ZoneBounds can return an end that is not after the time it was given. This happens on the
+		// last day of a leap year, in years beyond the zone's transition table.
 		if !end.IsZero() && !end.After(at) {
 			end = at.Add(time.Hour).Truncate(time.Hour)
 		}

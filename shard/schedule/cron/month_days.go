@@ -24,8 +24,8 @@ type monthDays struct {
 	last  bool     // the last day of the month
 	weeks [7]uint8 // by weekday: bit n for its nth time in the month, and lastWeek
 
-	// The ordinary items of the two fields, as the library's bit sets. A field that has none is
-	// parsed with a placeholder.
+	// The items of the day and weekday fields other than L and #, as the library's bit sets. A
+	// field without such items is parsed with a placeholder.
 	days, weekdays     uint64
 	noDays, noWeekdays bool
 }
@@ -98,7 +98,8 @@ func (d *monthDays) matches(t time.Time) bool {
 // nextLocalTime returns the first local time after t that the expression names, or the zero time.
 func (e *Expression) nextLocalTime(t time.Time) time.Time {
 	const day = 24 * time.Hour
-	// A fifth Monday in February can be 40 years away. Nothing that occurs at all takes longer.
+	// No expression that ever runs has a longer gap than a fifth Monday in February, which can be
+	// 40 years away.
 	limit := t.AddDate(41, 0, 0)
 	for t = e.fields.Next(t); e.days != nil && !t.IsZero() && !e.days.matches(t); {
 		if t.After(limit) {

@@ -49,7 +49,7 @@ func checkItem(field int, item string, hasSeconds bool) error {
 	span, stepText, _ := strings.Cut(item, "/")
 	step, _ := strconv.Atoi(stepText) // Parse has checked it
 	switch {
-	// An EventBridge expression has its ? in one of these positions.
+	// An EventBridge expression has no seconds field, so its ? ends up in the hour or month field.
 	case strings.Contains(span, "?") && (field == monthField || field == hourField && hasSeconds):
 		return fmt.Errorf("? is allowed only in the day and weekday fields, not in the %s field. A six-field expression starts with seconds: if this one is from EventBridge, remove the year",
 			kind.name)

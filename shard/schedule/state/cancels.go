@@ -40,7 +40,8 @@ func (c *Cancels) Has(offset core.Offset, key, id []byte) bool {
 		offset < c.below[byAll][""]
 }
 
-// Below counts the oldest cancellations that apply only to messages before offset.
+// Below returns how many cancellations, counting from the oldest, apply only to messages before
+// offset.
 func (c *Cancels) Below(offset core.Offset) int {
 	if n := slices.IndexFunc(c.list, func(x cancel) bool { return x.below > offset }); n >= 0 {
 		return n

@@ -24,16 +24,19 @@ func (p Position) Before(q Position) bool {
 	return p.Due < q.Due || p.Due == q.Due && p.Offset < q.Offset
 }
 
-// Mark covers the messages that were produced below an offset and sort at or before a position.
+// Mark describes a set of messages: those that were produced at an offset less than Below, and that
+// come at or before UpTo in delivery order.
 type Mark struct {
 	Below core.Offset
 	UpTo  Position
 }
 
-// Frontier is a set of messages that grows in delivery order. A single position is not enough: if
-// the clock is behind, a new message can be due before others that were already released.
+// Frontier is a set of messages that grows in delivery order. It is the union of its marks. A
+// single position could not describe the set: if the clock is behind, a new message can be due
+// before others that were already released.
 //
-// Invariant: no mark includes an earlier one, so there is usually only one.
+// Invariant: no mark's messages include all of an earlier mark's, so there is usually only one
+// mark.
 type Frontier []Mark
 
 // Has reports whether a message is in the set.

@@ -46,8 +46,8 @@ func (o *Ops) Block(run int64, b Block) {
 // Consume drops the messages of a run before a location.
 func (o *Ops) Consume(run int64, to Location) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
 
-// Sorted notes that the messages covered by m are no longer needed at the offsets where they were
-// produced.
+// Sorted adds an op that marks the messages covered by m as no longer needed at the log offsets
+// where they were produced.
 func (o *Ops) Sorted(m Mark) { o.mark(opSorted, m) }
 
 // Released notes that the messages covered by m are no longer pending, wherever copies of them are

@@ -11,8 +11,8 @@ import (
 
 // Table is the state of one schedule topic. The zero value corresponds to an empty log.
 //
-// Invariant: a message that is neither released nor canceled is in exactly one run if Sorted
-// contains it. Otherwise it is stored only where it was produced.
+// Invariant: a message that is neither released nor canceled is in exactly one run if it is in the
+// Sorted set. Otherwise it is stored only at the log offset where it was produced.
 type Table struct {
 	Runs             []*Run
 	Sorted, Released Frontier
