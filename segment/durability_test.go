@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Direct segment writes of a topic with durability none are synced no later than the next journal
+// Direct segment writes of a topic with durability=none are synced no later than the next journal
 // rotation.
 func TestNoneIsSyncedAtRotation(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {

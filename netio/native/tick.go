@@ -55,7 +55,7 @@ func (s *session) tickOpen() {
 			proto.CodeConnectionIdle.Errorf("the client sent part of a request and then nothing for %v",
 				time.Duration(idle)))
 	case s.in.midFrame() && r.Uptime()-s.in.begun >= s.frameTimeout():
-		// A client that trickles bytes is never idle, but holds the same memory.
+		// A client that trickles bytes is never idle, but holds as much memory as a stalled one.
 		s.end(0,
 			proto.CodeConnectionIdle.Errorf("a request of %d bytes did not arrive completely within %v: send at least %d bytes per second",
 				s.in.frameBytes(), time.Duration(s.frameTimeout()), frameBytesPerSecondMin))

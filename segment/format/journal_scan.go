@@ -168,7 +168,8 @@ func (s *JournalScanner) restarts(h *GroupHeader) bool {
 	return h.Flags&GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
 
-// parse looks for a whole valid group of this file at a position.
+// parse checks whether a complete, valid journal write that carries this file's salt starts at a
+// position, and returns its header.
 func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
 	b := s.window.View(at, core.DiskAlignment)
 	if AllZero(b) {
