@@ -38,7 +38,7 @@ func (m *Machine) handleLaggingRequest(r *mail.Request) {
 // gatherLagging asks the shards of every reachable node. complete is false if one of them has not
 // responded in time.
 func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
-	shards := m.Addresses()
+	shards := m.Addresses(m.Ports.View())
 	c := &laggingCall{machine: m, done: done, found: make(mail.Lagging),
 		rpcs: make([]port.RPC, len(shards))}
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(wait))

@@ -76,12 +76,13 @@ func (c *Coordinator) beginDeletion(e *groupState, d *deletion) {
 // broadcast sends a request to every shard.
 func (d *deletion) broadcast(message mail.Message) {
 	m := d.coordinator.shard()
+	view := m.Ports.View() // the epoch and the shards must come from the same view
 	if m.Options.Cluster != nil {
-		message.Epoch = m.Ports.View().Epoch()
+		message.Epoch = view.Epoch()
 		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 	}
 	d.message = message
-	shards := m.Addresses()
+	shards := m.Addresses(view)
 	d.rpcs, d.outstanding = make([]port.RPC, len(shards)), len(shards)
 	for i, to := range shards {
 		message.To = to

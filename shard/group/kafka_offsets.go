@@ -30,7 +30,7 @@ const (
 func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	command *mail.GroupCommand) (err *proto.Error) {
 	name := command.Kafka.Group
-	call := &offsetsCall{shard: c.shard(), request: *r, group: name, view: command.View, body: b}
+	call := &offsetsCall{shard: c.shard(), request: *r, group: name, body: b}
 	e := c.ByName[name]
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
 		if e == nil {
@@ -129,7 +129,7 @@ type offsetsCall struct {
 	shard   *Shard
 	request mail.Request
 	group   string
-	view    core.View
+	view    core.View // for OffsetsFetchAll
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
 
@@ -149,12 +149,14 @@ type offsetRPC struct {
 
 func (c *offsetsCall) proceed() {
 	if c.body.Op == mail.OffsetsFetchAll {
-		c.found = make(map[core.PartitionID]bool)
+		// Leaders may have changed while the request waited, so its own view is not used. The
+		// leaders, their shards and the epoch must all come from one view.
+		c.view, c.found = c.shard.Ports.View(), make(map[core.PartitionID]bool)
 		// Skip nodes that lead nothing. A node that is down soon loses its leaderships, and must
 		// not be waited for.
 		leads := make(map[core.NodeID]bool)
 		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
-		for _, to := range c.shard.Addresses() {
+		for _, to := range c.shard.Addresses(c.view) {
 			if leads[to.Node] {
 				c.send(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
 					Epoch: c.view.Epoch()})

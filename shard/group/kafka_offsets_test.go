@@ -1,8 +1,10 @@
 package group_test
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -55,6 +57,33 @@ func TestKafkaCommitsWithFaultyMessages(t *testing.T) {
 			}
 		}
 	}
+}
+
+// formerLeaderView is an outdated view, in which node 2 leads every partition.
+type formerLeaderView struct{ core.View }
+
+func (v formerLeaderView) TopicsAfter(name string, each func(*core.Topic) bool) {
+	v.View.TopicsAfter(name, func(t *core.Topic) bool {
+		former := *t
+		former.Partitions = slices.Clone(t.Partitions)
+		for i := range former.Partitions {
+			former.Partitions[i].Leader = 2
+		}
+		return each(&former)
+	})
+}
+
+// Leaders can change while a request waits for its coordinator.
+func TestKafkaFetchOfAllOffsetsAfterALeaderChange(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	n.offsets(mail.OffsetsCommit, "", -1, 1, 2)
+	b := &mail.GroupOffsets{Op: mail.OffsetsFetchAll}
+	r := n.request("", b)
+	r.Body.(*mail.GroupCommand).View = formerLeaderView{n.View}
+	if answers := n.Ask(r); len(answers) != 1 || answers[0].Err != nil {
+		t.Fatalf("got %+v, want one successful response", answers)
+	}
+	expect(t, "offsets", len(b.Offsets), 2)
 }
 
 func TestKafkaOffsetDelete(t *testing.T) {

@@ -90,8 +90,8 @@ func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
 	return mail.Address{Node: node}
 }
 
-// Addresses returns all shards that may lead partitions, according to the published view.
-func (s *Shard) Addresses() (list []mail.Address) {
+// Addresses returns all shards that may lead partitions in the given view.
+func (s *Shard) Addresses(view core.View) (list []mail.Address) {
 	add := func(node core.NodeID, shards int) {
 		for i := range shards {
 			list = append(list, mail.Address{Node: node, Shard: core.ShardID(i)})
@@ -101,7 +101,7 @@ func (s *Shard) Addresses() (list []mail.Address) {
 	if s.Options.Cluster == nil {
 		return list
 	}
-	for _, b := range s.Ports.View().Brokers() {
+	for _, b := range view.Brokers() {
 		if b.Leaders > 0 && b.ID != s.Options.Rules.Node {
 			add(b.ID, b.Shards)
 		}
