@@ -14,7 +14,7 @@ var queues = []mutant{
 		Rule:  "Records of one key are not at work together, whatever their priorities.",
 		Find:  "l.holders < g.activeMax",
 		Put:   "true",
-		Tests: []string{"TestOrderLimitsAndPriorities"},
+		Tests: []string{"TestLevelsTakeTurnsWithAKey"},
 	},
 	{
 		Name:  "queue-key-after-start",
@@ -28,7 +28,7 @@ var queues = []mutant{
 		Rule:  "Other keys pass one that fails by more than a window.",
 		Find:  "v.add(window.Op{Kind: window.Compact})",
 		Put:   "",
-		Tests: []string{"TestOrderLimitsAndPriorities"},
+		Tests: []string{"TestAFailingKeyWaitsAloneBeyondTheWindow"},
 	},
 	{
 		Name:  "queue-key-rate",
