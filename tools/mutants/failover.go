@@ -6,10 +6,15 @@ import "github.com/pulsemq/pulsemq/tools/overlay"
 // hold them.
 var failover = []mutant{
 	{
-		Name:  "failover-ack-at-commit",
-		Rule:  "A batch is acknowledged when a majority has it, not when the leader's disk has.",
-		Find:  "reached := p.Replica.CommittedOffset(level)\n\tfor a :=",
-		Put:   "reached := p.Log.ReachedOffset(level)\n\tfor a :=",
+		Name: "failover-ack-at-commit",
+		Rule: "A batch is acknowledged when a majority has it, not when the leader's disk has.",
+		Find: "reached := p.Replica.CommittedOffset(level)\n\tfor a :=",
+		Put:  "reached := p.Replica.LocalOffset(level)\n\tfor a :=",
+		Also: []overlay.Edit{{
+			Find: "func (r *Replica) CommittedOffset(",
+			Put: "func (r *Replica) LocalOffset(l core.Durability) core.Offset { return r.log.ReachedOffset(l) }\n\n" +
+				"func (r *Replica) CommittedOffset(",
+		}},
 		Tests: []string{"TestClustersWithCuts"},
 	},
 	{
