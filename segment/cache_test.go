@@ -52,7 +52,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 		return r.store.Stats().CacheBytes
 	}
 	if bytes := fill(); bytes > idleCacheBytes+idleCacheBytes/4 {
-		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, idleCacheBytes)
+		t.Errorf("the cache keeps %d bytes without readers, want at most about %d", bytes, idleCacheBytes)
 	}
 	newest := Read{Log: o.log, Offset: o.log.EndOffset() - 1, Limit: o.log.EndOffset(), BytesMax: 1}
 	if !r.store.Read(&newest) || newest.Err != nil || r.store.Stats().ReadsCached != 1 {
@@ -95,7 +95,7 @@ func TestCacheIsShedBehindWhatWaits(t *testing.T) {
 		t.Fatal("the segment has been made")
 	}
 	if bytes := r.store.Stats().CacheBytes; bytes > idleCacheBytes+idleCacheBytes/2 {
-		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, idleCacheBytes)
+		t.Errorf("the cache keeps %d bytes without readers, want at most about %d", bytes, idleCacheBytes)
 	}
 	r.settle()
 	for _, o := range owners {

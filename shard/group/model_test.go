@@ -200,7 +200,7 @@ func (w *world) check() {
 	}
 	b := w.group.AppendRecord(nil)
 	if size := w.group.Size(); len(b) > size || size > w.group.SizeMax {
-		w.t.Fatalf("a record of %d bytes weighs %d; allowed are %d", len(b), size,
+		w.t.Fatalf("a record of %d bytes is counted as %d bytes, but the limit is %d", len(b), size,
 			w.group.SizeMax)
 	}
 	again, err := parseRecord(w.group.Name, b, w.now)

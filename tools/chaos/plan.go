@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// roundsPerWorkload is after how many rounds all topics are deleted and created anew, so that
+	// roundsPerWorkload is the number of rounds after which all topics are recreated, so that
 	// reading everything back stays short, and names are used again.
 	roundsPerWorkload = 4
 
