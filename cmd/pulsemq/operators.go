@@ -29,7 +29,8 @@ type operators struct {
 // keepEvents sets up a log whose most recent lines operators can query.
 func (b *broker) keepEvents(log *slog.Logger) *slog.Logger {
 	b.operators.monitor = admin.NewMonitor()
-	b.log = slog.New(slog.NewMultiHandler(log.Handler(), b.operators.events.Handler()))
+	both := slog.NewMultiHandler(log.Handler(), b.operators.events.Handler())
+	b.log = slog.New(meaningHandler{both})
 	return b.log
 }
 
