@@ -64,7 +64,7 @@ func declarationsOf(t reflect.Type, tag string) []*declaration {
 func declare(f reflect.StructField, text string) *declaration {
 	name, help, ok := strings.Cut(text, " ")
 	if !ok {
-		panic(fmt.Sprintf("field %s declares a metric as %q: a name and its meaning are expected",
+		panic(fmt.Sprintf("field %s has the metric tag %q, which must be a name followed by a description",
 			f.Name, text))
 	}
 	d := &declaration{help: help, field: f.Index, per: 1, kind: gauge}

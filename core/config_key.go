@@ -258,7 +258,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Storage.CompactionInterval }},
 	{"storage.clock-jump-max", "1h", Domain{Kind: KindDuration, Min: int64(time.Second),
 		Max: int64(30 * Day)},
-		"Keeps a wrong clock from deleting messages early. If the broker was down for longer than this, the downtime counts toward the age of messages only if the system clock is synchronized (NTP). Clock jumps larger than this are logged.",
+		"Keeps a wrong clock from deleting messages early. If the broker seems to have been down for longer than this, retention ignores the downtime, unless the system clock is synchronized (NTP). Clock jumps larger than this are logged.",
 		func(c *Config) any { return &c.Storage.ClockJumpMax }},
 	{"storage.scrub-rate", "8MiB", Domain{Kind: KindSize, Min: int64(64 * KiB),
 		Max: int64(16 * GiB)},
@@ -280,7 +280,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Durability.FlushBytes }},
 	{"durability.burst-time", "5s", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
 		Max: int64(time.Minute)},
-		"Limits the unwritten messages that a standalone broker holds in memory with `none` durability. The value is how long the disk may need to write them. A crash loses these messages. They never use more than 3/8 of (memory.limit - 1GiB). The value is capped at a quarter of broker.shutdown-timeout, because a shutdown must write them.",
+		"With `none` durability, a standalone broker absorbs bursts by buffering as many messages as its disk can write in this time. A crash loses these messages. The buffer never uses more than 3/8 of (memory.limit - 1GiB). The time is capped at a quarter of broker.shutdown-timeout, so that a shutdown can flush the buffer.",
 		func(c *Config) any { return &c.Durability.BurstTime }},
 
 	{"partitions.default-count", "1", Domain{Kind: KindCount, Min: 1, Max: PartitionsPerTopicMax},

@@ -186,7 +186,7 @@ func (c *compactor) passDone(job *compact.Pass) {
 			job.Err)
 	}
 	for _, number := range job.Skipped {
-		c.log.Warn("compaction skipped a corrupt segment and is keeping tombstones", "log",
+		c.log.Warn("compaction skipped a corrupt segment, and will not remove tombstones from this partition while the segment exists", "log",
 			l.id.String(), "segment", number)
 	}
 	for _, g := range l.segments {

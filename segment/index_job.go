@@ -106,7 +106,7 @@ func (j *indexJob) Done() {
 	g, s := j.segment, j.indexes
 	g.indexJob = nil
 	if err := errors.Join(j.err, j.saveErr); err != nil {
-		s.log.Warn("an index could not be loaded or written", "segment", j.stem, "error", err)
+		s.log.Warn("cannot load or write a segment's index file", "segment", j.stem, "error", err)
 	}
 	if j.err == nil {
 		if j.rebuilt {

@@ -30,11 +30,11 @@ func rewriteRange(f core.File, from, to int64) error {
 	for at := from; at < to; {
 		part := b[:min(int64(len(b)), to-at)]
 		if n, err := f.ReadAt(part, at); n < len(part) {
-			return fmt.Errorf("cannot read data that must be rewritten because it may not have been fsynced: %w",
+			return fmt.Errorf("recovery cannot read the end of the file: %w",
 				err)
 		}
 		if _, err := f.WriteAt(part, at); err != nil {
-			return fmt.Errorf("cannot rewrite data that may not have been fsynced: %w", err)
+			return fmt.Errorf("recovery cannot rewrite the end of the file to make it durable: %w", err)
 		}
 		at += int64(len(part))
 	}

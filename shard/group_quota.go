@@ -19,7 +19,7 @@ const (
 )
 
 var errGroupsUncounted = port.Overloaded(
-	"the group cannot be created yet: the broker must first count the principal's groups to check the quota")
+	"the broker is still checking the group quota, so it cannot create the group yet")
 
 // groupCount is a group quota check in progress. It holds a request that would create a group,
 // while every coordinator counts the groups that the request's principal already has. Coordinators

@@ -62,7 +62,7 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 // NeedsCopy logs that a follower needs entries that this log no longer has.
 func (s *replicas) NeedsCopy(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
-	s.machine.Ports.Log.Info("a replica is too far behind to catch up from the log and will get a full copy",
+	s.machine.Ports.Log.Info("a replica is too far behind to catch up, so it will be replaced by a copy from the leader",
 		"topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
@@ -116,6 +116,6 @@ func (s *replicas) Diverged(slot replica.Slot) {
 			"topic", p.Topic.Name, "partition", int(p.Number))
 		return
 	}
-	s.machine.Ports.Log.Error("a replica has messages that the cluster abandoned and will get a full copy",
+	s.machine.Ports.Log.Error("this replica has messages that its leader has discarded, so it will be replaced by a copy from the leader",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }

@@ -57,7 +57,7 @@ var Table = []*Alarm{down, {
 	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s holds acknowledged messages that the other nodes have lost",
 	Meaning: "a replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them",
-	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. If not, the topic's durability may have been raised to `sync` after an unclean election. docs/operations/cluster.md has a simpler fix for that.",
+	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. The other possible cause is raising the topic's durability to `sync` after an unclean election. In that case, see docs/operations/cluster.md before you replace the node.",
 	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
@@ -123,7 +123,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Retention will soon delete unfinished jobs of queue group %s",
-	Meaning: "the group's unfinished jobs have reached 75% of retention.bytes, or 75% of retention.ms if the topic has retention.unfinished=delete",
+	Meaning: "the group's unfinished jobs have reached 75% of a size or age limit at which retention deletes them",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
 	Next:    "Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),

@@ -41,7 +41,7 @@ func TestRebalance(t *testing.T) {
 	r := Rebalance{Members: 8, Partitions: 40, Rounds: 1, Every: 50 * time.Millisecond,
 		Quiet: 200 * time.Millisecond}
 	expectLog(t, nil,
-		`8 members join at once, 40 partitions: stable after (?s:.*)one joins .* stay: +3[56], .* move: +[45],(?s:.*)one leaves .* stay: +3[56], .* move: +[45],`,
+		`8 members join at once, 40 partitions: stable after (?s:.*)one joins .* 3[56] partitions stayed .* [45] moved (?s:.*)one leaves .* 3[56] partitions stayed .* [45] moved `,
 		func(ctx context.Context, b *Broker, logf Logf) error {
 			changes, err := r.Run(ctx, b, logf)
 			for _, c := range changes {
@@ -56,7 +56,7 @@ func TestRebalance(t *testing.T) {
 func TestLives(t *testing.T) {
 	l := Lives{Groups: 300, Warm: 50, Concurrent: 64}
 	expectLog(t, l.BrokerArguments(),
-		`before: .* 0 groups\n300 groups were created and used .* 300 groups\nall groups are deleted .* 0 groups\n`,
+		`before: .* 0 groups\ncreated and used 300 groups .* 300 groups\ndeleted all groups .* 0 groups\n`,
 		func(ctx context.Context, b *Broker, logf Logf) error {
 			m, err := l.Run(ctx, b, logf)
 			if err == nil && m.After.Heap-m.Base.Heap > 4<<20 {

@@ -69,7 +69,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, logf Logf) (*Memories, error
 	if m.Living, err = b.memory(ctx, alive); err != nil {
 		return nil, err
 	}
-	logf("%d groups were created and used (%v): %v", l.Groups, took.Round(time.Millisecond),
+	logf("created and used %d groups in %v: %v", l.Groups, took.Round(time.Millisecond),
 		m.Living)
 	began = time.Now()
 	if err := l.end(ctx, b, client, "group", l.Groups); err != nil {
@@ -79,7 +79,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, logf Logf) (*Memories, error
 	if m.After, err = b.memory(ctx, 0); err != nil {
 		return nil, err
 	}
-	logf("all groups are deleted (%v): %v", took.Round(time.Millisecond), m.After)
+	logf("deleted all groups in %v: %v", took.Round(time.Millisecond), m.After)
 	return &m, nil
 }
 

@@ -240,7 +240,7 @@ func (r *Rebalance) Run(ctx context.Context, b *Broker, logf Logf) (changes []Ch
 		time.Sleep(max(r.Every*5, 250*time.Millisecond))
 		stayed, moved := all.pauses()
 		rate := float64(all.received.Load()-before) / time.Since(began).Seconds()
-		logf("%-22s %8s   stay: %4d, longest delay p50 %v p99 %v max %v   move: %3d, max %v   %.0f records/s",
+		logf("%-22s %8s   %4d partitions stayed (paused for p50 %v, p99 %v, max %v)   %3d moved (paused for at most %v)   %.0f records/s",
 			what, took.Round(time.Millisecond), len(stayed),
 			part(stayed, 0.5), part(stayed, 0.99), part(stayed, 1), len(moved), part(moved, 1),
 			rate)

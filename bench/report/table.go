@@ -51,7 +51,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 		row("not verified", "%s", r.Failure)
 	} else if load.CountOnly {
 		row("counted",
-			"%d too few, %d too many according to the offsets; records were not read back",
+			"%d records missing and %d extra, judging by the offsets (the records were not read back)",
 			r.Verified.Lost, r.Verified.Duplicated)
 	} else {
 		row("verified", "%s", r.Verified)

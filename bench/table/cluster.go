@@ -139,7 +139,7 @@ func replicationFactors(args []string, partitions uint32) measureFunc {
 				return err
 			}
 			shares = append(shares, three[i].RecordsPerSecond/one[i].RecordsPerSecond)
-			t.progress(row, i, "%.0f records/s alone, %.0f with factor 1, %.0f with factor 3",
+			t.progress(row, i, "%.0f records/s on a standalone broker, %.0f in a cluster with 1 replica, %.0f with 3 replicas",
 				alone[i].RecordsPerSecond, one[i].RecordsPerSecond, three[i].RecordsPerSecond)
 		}
 		rate := func(r *report.Result) float64 { return r.RecordsPerSecond }

@@ -82,8 +82,8 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	brokerCPU(row, live)
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("%d records/s were offered; the end-to-end rate is measured from the first send to the last ack on disk, "+
-			"and latency from a record's scheduled send time until a worker received it",
+		fmt.Sprintf("%d records/s were offered. The end-to-end rate covers the time from the first send to the last stored ack. "+
+			"Latency is the time from when a record was due to be sent until a worker received it",
 			queueRate))
 	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
 }

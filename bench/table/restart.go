@@ -57,7 +57,7 @@ func (r *restartTopic) arguments(batchRecords int, records int64, more ...string
 // acknowledged before the kill.
 func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 	topics := restartTopics(t.RestartPartitions, t.RestartBytes)
-	row.Workload = fmt.Sprintf("%d partitions, %v, %d of them with active segments of 72 MiB, a full journal; kill -9, time until every partition serves produce and fetch",
+	row.Workload = fmt.Sprintf("recovery time after kill -9 with a full journal and %d partitions (%v in total; %d partitions have a 72 MiB active segment)",
 		t.RestartPartitions, core.Size(t.RestartBytes), topics[0].partitions)
 	broker, err := t.broker()
 	if err != nil {

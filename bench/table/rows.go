@@ -98,7 +98,7 @@ func rows() []Row {
 		{Name: "idle-partitions", workload: "10,000 idle partitions, each with a record",
 			measure: measureIdlePartitions, ownBroker: true},
 		{Name: "restart",
-			workload: "2,000 partitions with data, kill -9, time until every partition serves produce and fetch",
+			workload: "recovery time after kill -9, until all 2,000 partitions accept writes and reads",
 			measure:  measureRestart, ownBroker: true},
 	}, clusterRows()...)
 }

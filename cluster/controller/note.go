@@ -84,7 +84,7 @@ func (n Note) Append(b []byte) []byte {
 // ParseNotes reads a message.
 func ParseNotes(b []byte) ([]Note, error) {
 	if len(b)%noteBytes != 0 {
-		return nil, fmt.Errorf("a message between a shard and the controller is %d bytes long, which is not a multiple of %d", len(b), noteBytes)
+		return nil, fmt.Errorf("malformed controller message: its length (%d bytes) must be a multiple of %d", len(b), noteBytes)
 	}
 	notes := make([]Note, 0, len(b)/noteBytes)
 	for ; len(b) > 0; b = b[noteBytes:] {

@@ -101,7 +101,7 @@ func (s *Session) headReceived() error {
 			in.to, s.self.Hello.Shards)
 	}
 	if !s.inbound[s.sender(!s.dialed, from)].Take(in.header.FrameBytes()) {
-		return fmt.Errorf("%w: the other node sent a %s of %d bytes without credit", ErrProtocol,
+		return fmt.Errorf("%w: the other node exceeded its flow-control window with a %s frame of %d bytes", ErrProtocol,
 			kinds[in.header.Kind].name, in.header.FrameBytes())
 	}
 	body := s.owner.Allocate(s, in.to, len(head), in.header.BodyBytes)

@@ -409,7 +409,7 @@ func TestBadPeers(t *testing.T) {
 		bytes []byte
 		words string
 	}{
-		{"no credit", slices.Concat(batch(1, 60<<10), batch(2, 10<<10)), "without credit"},
+		{"no credit", slices.Concat(batch(1, 60<<10), batch(2, 10<<10)), "exceeded its flow-control window"},
 		{"unknown kind", []byte("GET / HTTP/1.1\r\n\r\n"), "kind 47.32"},
 		{"second HELLO", AppendHello(nil, &testHello), "unexpected HELLO"},
 		{"no such shard", append(AppendBatch(nil, 1, 2, []Entry{{Bytes: 1}}, 1), 0),

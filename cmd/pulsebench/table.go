@@ -91,7 +91,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"log `size` for the fetch-cold, fetch-sdk, mixed-cold, group and objects rows; mixed-compaction and cluster-rebuild use 1/4 of it, and queue 1/16")
+		"`size` of the log that the fetch-cold, fetch-sdk, mixed-cold, group and objects rows read (the mixed-compaction and cluster-rebuild rows use 1/4 of this size, and the queue row uses 1/16)")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
 		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,

@@ -54,8 +54,8 @@ func TestRunReportsWhatTheBrokerUsed(t *testing.T) {
 }
 
 func TestCountOnlyComparesOffsets(t *testing.T) {
-	for want, duplicate := range map[string]bool{"0 too few, 0 too many": false,
-		"0 too few, 10 too many": true} {
+	for want, duplicate := range map[string]bool{"0 records missing and 0 extra": false,
+		"0 records missing and 10 extra": true} {
 		b := startFake(t)
 		b.duplicate = duplicate
 		code, stdout, _ := call(t, small(b, "produce", "--count-only")...)

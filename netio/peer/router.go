@@ -170,7 +170,7 @@ func (r *Router) removeConnection(c *connection, err error) {
 		c.arena.Discard(c.slab)
 	}
 	if c.Shard() == link.Control {
-		r.log.Info("the connection with another node has ended", "node", int(c.Peer().Node),
+		r.log.Info("lost the connection to another node", "node", int(c.Peer().Node),
 			"reason", err.Error())
 		return
 	}

@@ -44,8 +44,8 @@ func (s *VerifySummary) text() string {
 	if !s.Healthy() {
 		verdict = fmt.Sprintf("DAMAGED in %d places", s.Corruptions)
 	}
-	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only; segments: %d with %d entries, %d batches, %d records, %d index files, %d state files; "+
-		"journal: %d files with %d writes, %d entries with records; %d bytes read, %d superseded entries, %d torn tails, %d warnings",
+	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only. Checked %d segments (%d entries, %d batches, %d records), %d index files, %d state files "+
+		"and %d journal files (%d writes, %d entries with records), %d bytes in all. Found %d overwritten entries, %d incomplete writes and %d warnings",
 		verdict, s.Partitions, s.Unwritten, s.Segments, s.Frames, s.Batches, s.Records, s.Indexes,
 		s.States, s.JournalFiles, s.Groups, s.JournalFrames,
 		s.Bytes, s.Discarded, s.Torn, s.Warnings)

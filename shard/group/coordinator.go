@@ -206,7 +206,7 @@ func (c *Coordinator) Check() error {
 		}
 	}
 	if tally != c.Tally || size != c.size || len(c.sorted) != len(c.ByName) {
-		return fmt.Errorf("the coordinator's counters (%+v, weight %d, %d names) differ from the actual values (%+v, weight %d, %d names)",
+		return fmt.Errorf("the coordinator's group totals are wrong: it has %+v (%d bytes, %d groups), but a recount gives %+v (%d bytes, %d groups)",
 			c.Tally, c.size, len(c.sorted), tally, size, len(c.ByName))
 	}
 	return nil

@@ -12,7 +12,7 @@ var (
 	errGroupBeingDeleted = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "the group is being deleted: try again in a moment"}
 	errDeposedCoordinator = &proto.Error{Code: proto.CodePartitionUnavailable,
-		Text: "the member has a newer assignment than this node knows about: look up the group's coordinator again"}
+		Text: "this node is no longer the group's coordinator (the member has a newer assignment): look up the coordinator again"}
 	ErrGroupsTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 		Text: fmt.Sprintf("topic %s is internal and cannot be used for messages", core.GroupsTopic)}
 	errOverloadedGroups = port.Overloaded("too many group requests are waiting for the disk")

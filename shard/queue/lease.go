@@ -155,7 +155,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	}
 	if growth > 0 && held+growth > core.CursorBytesMax ||
 		full+windows > core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax {
-		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: %d groups use %d bytes, and the jobs tracked by its %d queue groups use %d bytes (the limits are %d and %d); finish outstanding jobs, or delete unused groups",
+		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: finish outstanding jobs, or delete unused groups. The offsets of %d groups use %d bytes, and the jobs of %d queue groups use %d bytes; the limits are %d and %d bytes",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
 			core.CursorBytesMax, core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax)
 		err.Limit = core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePositionsBytesMax

@@ -255,7 +255,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.reload()
 	s.await("the link ends", func() bool {
 		_, since, _ := strings.Cut(s.Said(), "were read anew")
-		return strings.Contains(since, `has ended","node":1`) ||
+		return strings.Contains(since, `to another node","node":1`) ||
 			strings.Contains(s.Said(), "node 1 is no longer trusted")
 	})
 	revoked := must(tls.Dial("tcp", away.Peers, config))

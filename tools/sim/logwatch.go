@@ -15,7 +15,7 @@ const refusedPartition = "a partition cannot serve"
 // Only the first of these explains the others.
 const (
 	uncleanElection = "a partition is continuing without some of its replicas; messages may be lost"
-	divergedReplica = "a replica has messages that the cluster abandoned and will get a full copy"
+	divergedReplica = "this replica has messages that its leader has discarded, so it will be replaced by a copy from the leader"
 	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it stops replicating so that they are kept"
 )
 

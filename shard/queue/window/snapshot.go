@@ -167,7 +167,7 @@ func Restore(b []byte) (*Window, error) {
 		case Dying:
 			d.at = int64(r.uvarint(timeMax))
 			if uint64(d.at+n) > w.nextSequence {
-				r.fail(fmt.Errorf("a record awaiting dead-lettering has sequence number %d, but only %d numbers were assigned", d.at,
+				r.fail(fmt.Errorf("a job that is being dead-lettered has sequence number %d, but the group has issued only %d", d.at,
 					w.nextSequence))
 			}
 		default:
