@@ -138,6 +138,9 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	l.states.bytes += bytes
 	l.usedAt = s.mono
 	s.logs.activate(l)
+	if s.snapshots.due(l) {
+		s.logs.visitSoon(l)
+	}
 	if !l.listed.placing {
 		l.listed.placing = true
 		s.logs.placing = append(s.logs.placing, l)
@@ -153,6 +156,7 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 		l.listed.unsynced = true
 		s.logs.unsynced = append(s.logs.unsynced, l)
 	}
+	s.logs.unsyncedCheckAt = min(s.logs.unsyncedCheckAt, l.flushDeadline())
 	if s.unsyncedBytes(l) >= l.options.FlushBytes || s.unsyncedFrames(l) >= pendingFramesMax/2 {
 		s.logs.requestSync(l)
 	}

@@ -46,9 +46,10 @@ func (s *Store) SetOptions(l *Log, o LogOptions) {
 	o.Replicated = l.options.Replicated
 	l.options = o.withDefaults()
 	l.retention.expiry, l.retention.at = expiryPoint{}, 0
+	s.logs.unsyncedCheckAt = 0 // flush.ms may be shorter now
 	if g := l.active(); g != nil {
 		g.rollAt = 0
-		s.logs.activate(l) // the new settings may require removing data from an idle log
+		s.logs.visitSoon(l) // the new settings may require removing data from an idle log
 	}
 	if raised {
 		s.logs.requestSyncAll(l)

@@ -12,6 +12,7 @@ import (
 type finalizer struct {
 	*environment
 	jobs *jobQueue
+	logs *logLists
 	pool []*finalizeJob
 }
 
@@ -22,6 +23,7 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 	l.writing.rollWanted = false
 	g.ended, g.indexUsed = true, s.mono
 	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // every roll triggers a state file
+	s.logs.visitSoon(l)
 	j := s.newJob()
 	j.header, j.path, j.end = g.header, g.path, g.position
 	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexMerged {

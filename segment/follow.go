@@ -152,7 +152,7 @@ func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 		s.logs.checkpoint(checkpointWrite{log: l, done: func() {
 			if r.pendingStart = 0; l.state != logDropped {
 				l.start, l.retention.swept = max(l.start, start), false
-				s.logs.activate(l)
+				s.logs.visitSoon(l)
 			}
 		}})
 	}

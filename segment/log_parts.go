@@ -83,4 +83,4 @@ type logJournal struct {
 }
 
 // logListed records which of the store's lists contain a log. It belongs to logLists.
-type logListed struct{ placing, unsynced, kicked, failed, active bool }
+type logListed struct{ placing, unsynced, kicked, failed, active, soon bool }

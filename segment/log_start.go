@@ -25,7 +25,7 @@ func (s *logLists) applyTrims(l *Log) bool {
 			l.trims = nil
 		}
 		l.retention.swept = false
-		s.activate(l)
+		s.visitSoon(l)
 	}
 	return n > 0
 }

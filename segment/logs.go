@@ -21,8 +21,13 @@ type logLists struct {
 	kicked      []*Log // may have work for their writer
 	failed      []*Log // are rolling back to their durable point
 	active      []*Log // hold memory or files
+	soon        []*Log // are visited by the next Tick, ahead of their turn
 	usedAt      int64  // monotonic, when a log was last activated or kicked
 	journalSync bool   // the journal's completed writes need an fsync
+
+	// unsyncedCheckAt is when Tick next examines the unsynced logs. It is monotonic, and never after
+	// a log's flush deadline.
+	unsyncedCheckAt int64
 
 	checkpoints []checkpointWrite // not yet in a group
 	closed      []closedFrame
@@ -66,6 +71,15 @@ func (s *logLists) activate(l *Log) {
 	if !l.listed.active {
 		l.listed.active = true
 		s.active = append(s.active, l)
+	}
+}
+
+// visitSoon activates a log and makes the next Tick visit it.
+func (s *logLists) visitSoon(l *Log) {
+	s.activate(l)
+	if !l.listed.soon {
+		l.listed.soon = true
+		s.soon = append(s.soon, l)
 	}
 }
 

@@ -54,13 +54,13 @@ func newStore(e *environment) *Store {
 	s.clock = clockMonitor{environment: e}
 	s.logs = logLists{environment: e, space: &s.space, states: &s.states,
 		byID: make(map[core.PartitionID]*Log)}
-	s.states = stateJobs{environment: e, jobs: &s.jobs}
+	s.states = stateJobs{environment: e, jobs: &s.jobs, logs: &s.logs}
 	s.tails = tails{environment: e, logs: &s.logs, states: &s.states}
 	s.files = fileCache{environment: e, limit: e.options.OpenFiles}
 	s.removals = removals{environment: e, jobs: &s.jobs, files: &s.files, positions: &s.positions}
 	s.indexes = indexLoader{environment: e, jobs: &s.jobs, logs: &s.logs}
 	s.preallocator = preallocator{environment: e, jobs: &s.jobs, logs: &s.logs}
-	s.finalizer = finalizer{environment: e, jobs: &s.jobs}
+	s.finalizer = finalizer{environment: e, jobs: &s.jobs, logs: &s.logs}
 	s.snapshots = snapshots{environment: e, jobs: &s.jobs, logs: &s.logs, states: &s.states,
 		tails: &s.tails}
 	s.writers = writers{environment: e, logs: &s.logs, tails: &s.tails, files: &s.files,

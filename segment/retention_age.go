@@ -239,7 +239,7 @@ func (j *expiryScan) Done() {
 		}
 	}
 	l.retention.at = 0
-	s.logs.activate(l)
+	s.logs.visitSoon(l)
 }
 
 // corruptEndExpired reports whether the corrupt entries at the end of a segment have expired. Their

@@ -9,6 +9,11 @@ type snapshots struct {
 	tails  *tails
 }
 
+// due reports whether a log should take a snapshot now.
+func (s *snapshots) due(l *Log) bool {
+	return l.states.bytes >= s.options.StateBytes && !l.states.busy && l.states.retryAt <= s.mono
+}
+
 // take asks the owner for a snapshot of its state at the log's end. The snapshot is written to a
 // .state file once the segment is durable up to that point. If the log has an applier, the request
 // to the owner is delayed until that point is applied.

@@ -24,6 +24,7 @@ type stateJob struct {
 type stateJobs struct {
 	*environment
 	jobs *jobQueue
+	logs *logLists
 	pool []*stateJob
 }
 
@@ -124,6 +125,7 @@ func (j *stateJob) Done() {
 	l.states.index = j.State.Index
 	j.segment.statePoint, j.segment.stateVerified = j.State.Index, true
 	l.retention.swept = false
+	s.logs.visitSoon(l)
 	l.clearHarmlessCorruption(j.Path())
 }
 

@@ -31,6 +31,7 @@ type Store struct {
 
 	replay       *startup // until Start
 	activeNext   int      // where Tick resumes in the active logs
+	visitedAt    int64    // monotonic; Tick has made the visits that were due until then
 	dropping     []*Log
 	installing   []*Copy                   // finished copies that wait for their logs to quiesce
 	removing     map[core.PartitionID]*Log // dropped replicated logs that still have a directory

@@ -1,26 +1,29 @@
 package segment
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 const (
 	// tickFlushesMax limits how many idle logs one Tick flushes to their segments.
 	tickFlushesMax = 8
 
-	// After quietNanos without activity, only age-based work remains, so Tick slows down. It then
-	// visits logs at a rate of one per quietVisitNanos, even if pings wake the shard more often. A
-	// single call still visits at least quietLogsMin logs.
+	// Tick visits the active logs round-robin, however often it is called. A round takes roundNanos,
+	// or visitNanosMax per log if that is less. Work that cannot wait so long uses visitSoon.
+	roundNanos    = 100e6
+	visitNanosMax = 1e6
+
+	// After quietNanos without activity, only age-based work remains, so Tick slows down to one
+	// visit per quietVisitNanos.
 	quietNanos      = 2e9
 	quietVisitNanos = 1e9 / tickLogsMax
-	quietLogsMin    = 4
 )
 
 // Tick runs the time-based work: flush.ms, segment rolls, state files, retention, idle partitions
 // and the free space check. now is the monotonic clock; the wall clock is read from Ports.Clock.
 func (s *Store) Tick(now int64) {
-	visits := tickLogsMax
-	if now-s.logs.usedAt >= quietNanos && !s.full {
-		visits = int(min(max((now-s.mono)/quietVisitNanos, quietLogsMin), tickLogsMax))
-	}
 	s.mono = now
 	s.clock.observe(s.ports.Clock.Now(), now)
 	s.tails.cache.burst.recent.decay(s.environment)
@@ -30,9 +33,20 @@ func (s *Store) Tick(now int64) {
 	for _, g := range removals {
 		s.removals.removeIfUnused(g)
 	}
-	s.tickUnsynced()
+	if now >= s.logs.unsyncedCheckAt {
+		s.tickUnsynced()
+	}
 	s.space.poll()
 	flushes := 0
+	for i := 0; i < len(s.logs.soon); i++ { // a visit may add to the list
+		s.tickLog(s.logs.soon[i], &flushes)
+	}
+	for _, l := range s.logs.soon {
+		l.listed.soon = false
+	}
+	clear(s.logs.soon)
+	s.logs.soon = s.logs.soon[:0]
+	visits := s.takeVisits()
 	for n := min(len(s.logs.active), visits); n > 0; n-- {
 		if s.activeNext >= len(s.logs.active) {
 			s.activeNext = 0
@@ -56,12 +70,31 @@ func (s *Store) Tick(now int64) {
 	s.scrubber.tick()
 }
 
+// takeVisits returns how many logs the round must visit now to keep its pace.
+func (s *Store) takeVisits() int {
+	gap := s.roundLength() / int64(max(len(s.logs.active), 1))
+	if s.mono-s.logs.usedAt >= quietNanos && !s.full {
+		gap = quietVisitNanos
+	}
+	elapsed := s.mono - s.visitedAt
+	if elapsed < gap {
+		return 0
+	}
+	s.visitedAt = s.mono - elapsed%gap
+	return int(min(elapsed/gap, tickLogsMax))
+}
+
+// roundLength returns the time between two visits to a log, unless the store is quiet.
+func (s *Store) roundLength() int64 {
+	return min(int64(max(len(s.logs.active), 1))*visitNanosMax, roundNanos)
+}
+
 // Quiet reports whether Tick can be called less often: no data is unsynced, no retry is pending and
 // no incremental work is running. Only age-based work remains, at a scale of seconds or more.
 func (s *Store) Quiet() bool {
 	c := &s.scrubber
 	scrubbing := c.running || c.current != nil || len(c.requested) > 0 || c.passStart != 0
-	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) +
+	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) + len(s.logs.soon) +
 		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.finished) +
 		len(s.removals.retries) + len(s.dropping) + len(s.installing) + len(s.preallocator.queued)
 	return waiting == 0 && !scrubbing && !s.compactor.running && !s.compactor.waiting && !s.full &&
@@ -69,8 +102,10 @@ func (s *Store) Quiet() bool {
 }
 
 // tickUnsynced requests an fsync for logs whose flush interval has passed, and removes fully
-// durable logs from the unsynced list.
+// durable logs from the unsynced list. It runs again at the earliest flush deadline. Without one, it
+// waits a millisecond for every ten logs in the list, and at most one round.
 func (s *Store) tickUnsynced() {
+	next := s.mono + min(int64(len(s.logs.unsynced)/10)*1e6, roundNanos)
 	kept := s.logs.unsynced[:0]
 	for _, l := range s.logs.unsynced {
 		if l.pending.count == 0 || l.state == logDropped {
@@ -78,13 +113,24 @@ func (s *Store) tickUnsynced() {
 			continue
 		}
 		kept = append(kept, l)
-		if l.options.Durability != core.DurabilityNone &&
-			s.mono-l.unsyncedSince >= l.options.FlushNanos {
+		deadline := l.flushDeadline()
+		if s.mono >= deadline {
 			s.logs.requestSync(l)
 		}
+		next = min(next, deadline)
 	}
+	s.logs.unsyncedCheckAt = next
 	clear(s.logs.unsynced[len(kept):])
 	s.logs.unsynced = kept
+}
+
+// flushDeadline returns the monotonic time at which flush.ms requires an fsync of the log's oldest
+// unsynced frame.
+func (l *Log) flushDeadline() int64 {
+	if l.options.Durability == core.DurabilityNone {
+		return math.MaxInt64
+	}
+	return l.unsyncedSince + min(l.options.FlushNanos, math.MaxInt64/2)
 }
 
 // tickLog does one log's periodic work and reports whether the log can leave the active list.
@@ -99,11 +145,12 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if g := l.active(); g != nil && g.rollAt != 0 && s.mono >= g.rollAt && !g.empty() {
 		l.writing.rollWanted = true
 	}
-	if l.states.bytes >= s.options.StateBytes && !l.states.busy && l.states.retryAt <= s.mono {
+	if s.snapshots.due(l) {
 		s.snapshots.take(l)
 	}
 	if s.mono >= l.retention.at {
-		l.retention.at = s.mono + s.options.RetainNanos
+		// The check is due one round early, so that it runs within RetainNanos.
+		l.retention.at = s.mono + max(s.options.RetainNanos-s.roundLength(), 1)
 		s.applyRetention(l)
 	}
 	if !l.retention.swept {

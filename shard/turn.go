@@ -12,8 +12,8 @@ func (m *Machine) Complete(op *core.DiskOp) { op.Owner.Complete(op) }
 // JobDone passes a finished job back to its submitter.
 func (m *Machine) JobDone(job core.Job) { job.Done() }
 
-// storeTickNanos is how often a busy shard ticks the store. A tick scans hundreds of logs, and the
-// store's shortest interval is a millisecond.
+// storeTickNanos is how often a busy shard ticks the store. The store's shortest interval is a
+// millisecond.
 const storeTickNanos = 1_000_000
 
 // Tick reads the clock once and fires due timers.
