@@ -23,9 +23,10 @@ const (
 	// the waker, and files that its workers open briefly.
 	descriptorsOfShard = 12
 
-	// segmentFilesMin and segmentFilesMax bound the segments that a shard keeps open.
-	segmentFilesMin = 8
-	segmentFilesMax = 512
+	// A shard may keep at least segmentFilesMin segments open. It gets more than segmentFilesFirst
+	// only from descriptors that network.max-connections does not need.
+	segmentFilesMin   = 8
+	segmentFilesFirst = 512
 
 	// connectionsLeast is the minimum number of connections that the broker needs to start.
 	connectionsLeast = 4
@@ -38,17 +39,22 @@ type descriptors struct {
 	operators    int // admin port connections
 }
 
-// shareDescriptors divides the unreserved descriptors: a quarter for segments, a sixteenth for the
-// admin port, an eighth for connections being rejected, and the remainder for clients.
+// shareDescriptors divides the unreserved descriptors: up to a quarter for segments, a sixteenth
+// for the admin port, an eighth for connections being rejected, and the remainder for clients.
 func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	shards := c.Broker.Shards
 	own := descriptorsOwn + shards*(descriptorsOfShard+int(c.Storage.JournalSize/c.Storage.JournalFileSize))
 	left := limit - own
-	d := descriptors{segmentFiles: min(max(left/4/shards, segmentFilesMin), segmentFilesMax)}
+	quarter := max(left/4/shards, segmentFilesMin)
+	d := descriptors{segmentFiles: min(quarter, segmentFilesFirst)}
 	left -= shards * d.segmentFiles
 	d.operators = min(operatorsLeast+max(left, 0)/16, admin.ConnectionsMax)
 	left -= d.operators - operatorsLeast
 	d.connections = left - left/8
+	spare := max(d.connections-max(c.Network.MaxConnections, connectionsLeast), 0)
+	more := min(quarter-d.segmentFiles, spare/shards)
+	d.segmentFiles += more
+	d.connections -= more * shards
 	if d.connections < connectionsLeast {
 		return d, fmt.Errorf("the limit of file descriptors is %d, but the broker needs at least %d: raise it with ulimit -n or systemd's LimitNOFILE=",
 			limit, limit-d.connections+connectionsLeast+1)

@@ -42,3 +42,20 @@ func TestDescriptorsAreShared(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
+	for _, want := range []struct{ limit, shards, filesLeast, filesMost int }{
+		{65_536, 16, 1000, 1024}, // enough for 10,000 partitions, which are 625 per shard
+		{1 << 20, 16, 16_000, 16_384},
+		{13_000, 1, 513, 1500}, // connections come first
+	} {
+		c := core.Config{}
+		c.Broker.Shards, c.Storage.JournalSize, c.Storage.JournalFileSize = want.shards, 2<<30, 64<<20
+		c.Network.MaxConnections = 10_000
+		d, err := shareDescriptors(want.limit, &c)
+		if err != nil || d.segmentFiles < want.filesLeast || d.segmentFiles > want.filesMost ||
+			d.connections < c.Network.MaxConnections {
+			t.Errorf("got %+v and error %v, want %+v and all connections", d, err, want)
+		}
+	}
+}
