@@ -136,6 +136,8 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 		l.unsyncedSince = s.mono
 	}
 	l.states.bytes += bytes
+	l.states.evictedEnd = format.SealedPoint{}
+	s.snapshots.charge(l, l.states.bytes)
 	l.usedAt = s.mono
 	s.logs.activate(l)
 	if s.snapshots.due(l) {

@@ -112,6 +112,7 @@ func swapDirs(files core.FS, copied, dir string) error {
 // install resets the log to the state that startup would recover from its new directory.
 func (c *Copy) install() {
 	s, l, r, state := c.store, c.log, c.log.replica, c.piece.State
+	s.snapshots.charge(l, 0)
 	*l = Log{
 		id: l.id, options: l.options, owner: l.owner, replica: r, applier: l.applier,
 		following: true, tail: l.tail,

@@ -20,6 +20,7 @@ func (s *Store) DropLog(l *Log, done func()) {
 	l.onDropped = done
 	l.largeBytes, l.placeSync = 0, false // none of its frames will be written
 	delete(s.logs.byID, l.id.Partition)
+	s.snapshots.charge(l, 0)
 	if l.applier != nil {
 		s.states.cancel(l) // its index will never be applied
 	}

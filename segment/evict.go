@@ -105,5 +105,6 @@ func (s *tails) dropFirst(l *Log, c *chunk) {
 		"chunks must be evicted in order, and only after they are written to the segment")
 	l.chunks.popFirst()
 	l.issued--
+	l.states.evictedEnd = c.end()
 	s.freeChunk(c)
 }

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // Per-log state of the store's components. Each struct is owned by one component.
@@ -35,6 +36,13 @@ type logStates struct {
 	stopTaken bool // a snapshot was taken for shutdown
 	retryAt   int64
 	failing   bool // the last write failed, and that was logged
+
+	// charged is the log's part of the shard's budget. It follows bytes from the first append on,
+	// because a recovered log may be unable to take a snapshot before that.
+	charged int64
+	// evictedEnd is the end of the last chunk that left the cache, if nothing was appended since. It
+	// lets a log without chunks take a snapshot.
+	evictedEnd format.SealedPoint
 }
 
 // logRetention tracks retention's progress on a log.

@@ -69,7 +69,8 @@ type Options struct {
 	ClockJumpNanos int64
 	// Parallel lets startup read and fsync many files concurrently.
 	Parallel core.ParallelFor
-	// StateBytes is how many bytes of frames are appended before a new .state file is written.
+	// StateBytes is how many bytes of frames are appended before a new .state file is written. A
+	// shard with many logs writes them earlier (see stateBudgetLogs).
 	StateBytes int64
 	// BootID changes when the machine reboots, which loses writes that were not fsynced. If it is
 	// empty, every unclean shutdown is assumed to have lost them.

@@ -178,6 +178,14 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 		}
 		return false
 	}
+	if s.snapshots.worthTaking(l) && !s.full { // return its part of the shard's budget
+		if *flushes >= tickFlushesMax {
+			return false
+		}
+		if s.snapshots.take(l); l.states.busy {
+			*flushes++
+		}
+	}
 	return s.releaseIdle(l)
 }
 
