@@ -26,7 +26,7 @@ const (
 // different times issue different producer IDs.
 func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
-	m.partitionNext += metadataGap
+	m.ids.next += metadataGap
 	m.producerNext = max(m.producerNext+producerIDGap,
 		core.ProducerID(now.Unix()-producerIDsSince)*producerIDsPerSecond)
 	m.view = nil

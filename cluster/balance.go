@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -96,39 +97,92 @@ func (p *planner) bestMove(has, counts []int) (source, dest int, best gain) {
 // Transfers lists the leadership transfers to make. They move leaders off draining nodes and, if
 // balance is set, even out the number of leaders per node. A node receives leaders only if the fit
 // callback returns true for it.
+//
+// The counts per node decide whether leaders move, and the counts per shard decide which ones.
 func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
-	p := m.planner(fit)
-	p.topics(func(t *core.Topic) { p.spreadLeaders(t, balance, false) })
+	p, shards := m.planner(fit), m.newShardLoad()
+	p.topics(func(t *core.Topic) {
+		shards.reset()
+		p.countLeaders(t, shards)
+		bestFirst(func(pass *shardPass) { p.spreadLeaders(t, balance, false, shards, pass) })
+	})
 	if balance {
-		p.topics(func(t *core.Topic) { p.spreadLeaders(t, true, true) })
+		shards.reset()
+		p.topics(func(t *core.Topic) { p.countLeaders(t, shards) })
+		bestFirst(func(pass *shardPass) {
+			p.topics(func(t *core.Topic) { p.spreadLeaders(t, true, true, shards, pass) })
+		})
 	}
 	return p.moves
 }
 
-func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool) {
-	counts := make([]int, len(p.nodes))
-	for _, partition := range topic.Partitions {
-		if at, moved := p.moved[partition.ID]; moved {
-			partition.Leader = p.moves[at].Transferee
+// shardPass is one pass over the possible transfers. A transfer's shard gain is how many more
+// leaders its shard has on the source node than on the destination.
+type shardPass struct {
+	least   int // the shard gain that a transfer needs in this pass
+	skipped int // the highest shard gain that was too low
+}
+
+// admits reports whether a transfer belongs in this pass, and records it otherwise.
+func (s *shardPass) admits(gain int) bool {
+	if gain < s.least {
+		s.skipped = max(s.skipped, gain)
+	}
+	return gain >= s.least
+}
+
+// bestFirst runs passes that require less and less shard gain, until one skips no transfer.
+func bestFirst(run func(*shardPass)) {
+	for least := math.MaxInt; ; {
+		pass := shardPass{least: least, skipped: math.MinInt}
+		if run(&pass); pass.skipped == math.MinInt {
+			return
 		}
-		counts[p.at(partition.Leader)]++
+		// Large gains are taken in steps of an eighth, which keeps the number of passes low.
+		least = pass.skipped - max(pass.skipped, -pass.skipped)/8
+	}
+}
+
+// leader returns the index of the node that leads a partition after the transfers so far.
+func (p *planner) leader(partition *core.TopicPartition) int {
+	if at, moved := p.moved[partition.ID]; moved {
+		return p.at(p.moves[at].Transferee)
+	}
+	return p.at(partition.Leader)
+}
+
+func (p *planner) countLeaders(topic *core.Topic, shards shardLoad) {
+	for i := range topic.Partitions {
+		shards.add(p.leader(&topic.Partitions[i]), topic.Partitions[i].ID, 1)
+	}
+}
+
+func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards shardLoad,
+	pass *shardPass) {
+	counts := make([]int, len(p.nodes))
+	for i := range topic.Partitions {
+		counts[p.leader(&topic.Partitions[i])]++
 	}
 	for i := range topic.Partitions {
-		a := p.m.appointment(&topic.Partitions[i])
-		if _, moved := p.moved[topic.Partitions[i].ID]; moved || a.Target != nil {
+		id, a := topic.Partitions[i].ID, p.m.appointment(&topic.Partitions[i])
+		if _, moved := p.moved[id]; moved || a.Target != nil {
 			continue
 		}
 		from, dest, best := p.at(a.Leader), -1, gain{}
 		for _, node := range a.Voters {
 			to := p.at(node)
 			g := gain{0, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
-			if to != from && !p.nodes[to].Draining && (dest < 0 || g.exceeds(best)) {
+			if to != from && !p.nodes[to].Draining && (dest < 0 || g.exceeds(best) ||
+				g == best && shards.get(to, id) < shards.get(dest, id)) {
 				dest, best = to, g
 			}
 		}
-		if dest >= 0 && (p.m.nodes[from].Draining || balance && best.worthwhile(totals)) {
+		if dest >= 0 && (p.m.nodes[from].Draining || balance && best.worthwhile(totals)) &&
+			pass.admits(shards.get(from, id)-shards.get(dest, id)) {
 			counts[from]--
 			counts[dest]++
+			shards.add(from, id, -1)
+			shards.add(dest, id, 1)
 			p.nodes[from].Leaders--
 			p.nodes[dest].Leaders++
 			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: a.Voters,

@@ -18,9 +18,10 @@
 //
 // # Partition IDs and deletions
 //
-// Partition IDs are assigned consecutively from core.PartitionIDFirst and never reused. An ID below
-// the next one that belongs to no topic is therefore a deleted partition, whose frames and
-// directories may be removed. Any higher ID was never assigned according to this log, so data found
+// Partition IDs are assigned consecutively from core.PartitionIDFirst and never reused. They jump
+// once, by core.PartitionIDStriped, at the first partition created at core.LevelSafeguards. An
+// assigned ID that belongs to no topic is therefore a deleted partition, whose frames and
+// directories may be removed. Any other ID was never assigned according to this log, so data found
 // under it is quarantined. No list of deletions is needed.
 //
 // # Several nodes
@@ -62,6 +63,9 @@
 //
 //	| for each node, in the same order: its core.StartToken
 //	| has guards u8 (, 256 epochs u64: see guard.go)
+//
+// Once the next partition is core.PartitionIDStriped or higher, which also needs
+// core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).
 //
 // voters, base and target are lists of nodes: count u8, (id u32)...
 // Counts are otherwise u32; strings are a u32 length and the bytes. All integers are big-endian.

@@ -23,29 +23,29 @@ type Options struct {
 // Views are.
 //
 // Invariants: every topic is in byName and byID; ranges are those of the topics'
-// partitions, disjoint, and below partitionNext; partitions is their number;
+// partitions, disjoint, and assigned in ids; partitions is their number;
 // deadLetters counts how many topics name each dead-letter topic.
 type Metadata struct {
 	options Options
 
-	epoch         uint64 // rises by one with every command, including rejected ones
-	byName        tree[string, *core.Topic]
-	byID          tree[core.TopicID, *core.Topic]
-	ranges        tree[core.PartitionID, partitionRange] // by first id
-	deadLetters   tree[string, int]                      // by name
-	transitions   tree[core.PartitionID, transition]
-	queueGroups   tree[string, *core.QueueGroup] // those with settings
-	defaults      *clusterDefaults               // nil: each node has its own
-	access        *access.Policy
-	partitions    int
-	partitionNext core.PartitionID
-	producerNext  core.ProducerID
-	nodes         []Node // ascending ids; copied on change
-	featureLevel  core.Level
-	retired       [][16]byte // data directories, oldest first; copied on change
-	balancing     bool
-	guards        *guardTable // nil until the first guarded command
-	footprint     footprint
+	epoch        uint64 // rises by one with every command, including rejected ones
+	byName       tree[string, *core.Topic]
+	byID         tree[core.TopicID, *core.Topic]
+	ranges       tree[core.PartitionID, partitionRange] // by first id
+	deadLetters  tree[string, int]                      // by name
+	transitions  tree[core.PartitionID, transition]
+	queueGroups  tree[string, *core.QueueGroup] // those with settings
+	defaults     *clusterDefaults               // nil: each node has its own
+	access       *access.Policy
+	partitions   int
+	ids          partitionIDs
+	producerNext core.ProducerID
+	nodes        []Node // ascending ids; copied on change
+	featureLevel core.Level
+	retired      [][16]byte // data directories, oldest first; copied on change
+	balancing    bool
+	guards       *guardTable // nil until the first guarded command
+	footprint    footprint
 
 	view         *view
 	configErrors core.ConfigErrors
@@ -92,9 +92,9 @@ func NewMetadata(o Options) *Metadata {
 			partitionRange]{compare: cmp.Compare[core.PartitionID]},
 		transitions: tree[core.PartitionID, transition]{
 			compare: cmp.Compare[core.PartitionID]},
-		deadLetters:   tree[string, int]{compare: strings.Compare},
-		queueGroups:   tree[string, *core.QueueGroup]{compare: strings.Compare},
-		partitionNext: core.PartitionIDFirst,
+		deadLetters: tree[string, int]{compare: strings.Compare},
+		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},
+		ids:         partitionIDs{next: core.PartitionIDFirst},
 	}
 }
 
@@ -112,7 +112,7 @@ func (m *Metadata) Partitions() int { return m.partitions }
 // Unused reports whether there is nothing to lose: no topic, producer or user was ever created, and
 // there are no roles, grants or quotas.
 func (m *Metadata) Unused() bool {
-	return m.partitionNext == core.PartitionIDFirst && m.producerNext == 0 &&
+	return m.ids.next == core.PartitionIDFirst && m.producerNext == 0 &&
 		!m.access.HadUser() && m.access.Bytes() == 0
 }
 
@@ -142,7 +142,7 @@ func (m *Metadata) Partition(id core.PartitionID) (*core.Topic, core.PartitionNu
 	if id == core.MetadataPartition {
 		return nil, 0, PartitionLive
 	}
-	if id < core.PartitionIDFirst || id >= m.partitionNext {
+	if !m.ids.assigned(id) {
 		return nil, 0, PartitionUnknown
 	}
 	first, run, ok := m.ranges.floor(id)
@@ -330,8 +330,9 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 	number := len(topic.Partitions)
 	partitions := append(make([]core.TopicPartition, 0, number+count), topic.Partitions...)
 	m.nodes = slices.Clone(m.nodes)
+	m.ids = m.ids.at(m.featureLevel)
 	for i := range count {
-		p := core.TopicPartition{ID: m.partitionNext + core.PartitionID(i), Leader: leader,
+		p := core.TopicPartition{ID: m.ids.next + core.PartitionID(i), Leader: leader,
 			LeaderEpoch: -1}
 		if to != nil {
 			p.Leader, p.Voters, p.LeaderEpoch = to[i].Leader, to[i].Voters, 1
@@ -341,9 +342,9 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 		partitions = append(partitions, p)
 	}
 	topic.Partitions = partitions
-	m.rangePut(m.partitionNext, partitionRange{topic.ID, core.PartitionNumber(number),
+	m.rangePut(m.ids.next, partitionRange{topic.ID, core.PartitionNumber(number),
 		uint32(count)})
-	m.partitionNext += core.PartitionID(count)
+	m.ids.next += core.PartitionID(count)
 	m.partitions += count
 }
 

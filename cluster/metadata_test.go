@@ -485,7 +485,10 @@ func TestSnapshotAndReplayEqualReplay(t *testing.T) {
 				t.Fatalf("after %T the nodes are %+v, counted anew %+v, restored %+v", c, counted,
 					straight.nodes, restored.nodes)
 			}
-			for id := core.PartitionIDFirst - 1; id <= straight.partitionNext; id++ {
+			for id := core.PartitionIDFirst - 1; id <= straight.ids.next; id++ {
+				if id == straight.ids.hashedEnd+1 && straight.ids.striped() {
+					id += core.PartitionIDStriped - 2 // to the last of the skipped IDs
+				}
 				topic, number, state := straight.Partition(id)
 				other, otherNumber, otherState := restored.Partition(id)
 				if number != otherNumber || state != otherState ||

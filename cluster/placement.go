@@ -49,12 +49,17 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 // possible. The leader is the node that leads the fewest of the new partitions, and then the fewest
 // overall. With fewer nodes than replicas, each node gets one.
 //
+// From core.LevelSafeguards on, a shardPlacer also spreads the partitions over each node's shards.
+//
 // Nodes that are down or draining get only the replicas that other nodes cannot accept. That is
 // better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
 // partition with two does not.
 func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
 	*proto.Error) {
 	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)
+	shards := m.newShardPlacer()
+	shards.sortNodes(nodes)
+	shards.sortNodes(reserve)
 	for i := range reserve {
 		reserve[i].Draining = reserve[i].Decommissioning
 	}
@@ -84,7 +89,7 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 		placed[i].Leader = nodes[leader].ID
 		slices.Sort(placed[i].Voters)
 	}
-	return placed, nil
+	return shards.arrange(placed), nil
 }
 
 // choose extends a partition's existing replicas (the have argument) with more nodes until there
@@ -108,8 +113,8 @@ func choose(nodes []Node, have []int, replicas int) []int {
 	return chosen
 }
 
-// better reports whether nodes[at] is a better place for a replica than nodes[than], which has a
-// lower ID and wins ties.
+// better reports whether nodes[at] is a better place for a replica than nodes[than], which comes
+// first and wins ties.
 func better(nodes []Node, chosen []int, at, than int) bool {
 	mine, other := rackTaken(nodes, chosen, at), rackTaken(nodes, chosen, than)
 	if mine != other {

@@ -33,7 +33,10 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
-	b = binary.BigEndian.AppendUint64(b, uint64(m.partitionNext))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.ids.next))
+	if m.ids.striped() {
+		b = binary.BigEndian.AppendUint64(b, uint64(m.ids.hashedEnd))
+	}
 	b = binary.BigEndian.AppendUint64(b, uint64(m.producerNext))
 	b = binary.BigEndian.AppendUint16(b, uint16(m.featureLevel))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(m.nodes)))
@@ -125,7 +128,10 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
-	fresh.partitionNext = core.PartitionID(r.u64())
+	fresh.ids.next = core.PartitionID(r.u64())
+	if fresh.ids.striped() {
+		fresh.ids.hashedEnd = core.PartitionID(r.u64())
+	}
 	fresh.producerNext = core.ProducerID(r.u64())
 	fresh.featureLevel = core.Level(r.u16())
 	for range r.count(4 + 16) {
@@ -206,8 +212,7 @@ func (m *Metadata) restoreTopic(r *reader) error {
 		Overrides: map[string]string{}}
 	for range r.count(8 + 4 + 4) {
 		first, count, leader := core.PartitionID(r.u64()), r.u32(), core.NodeID(r.u32())
-		if first < core.PartitionIDFirst || first > m.partitionNext ||
-			uint64(count) > uint64(m.partitionNext-first) ||
+		if !m.ids.assigned(first) || !m.ids.assigned(first+core.PartitionID(count)-1) ||
 			len(topic.Partitions)+int(count) > core.PartitionsPerTopicMax {
 			return fmt.Errorf("metadata snapshot: topic %s has partition IDs that were never assigned",
 				core.Quote(topic.Name))

@@ -30,7 +30,7 @@ type view struct {
 func (m *Metadata) View() core.View {
 	if m.view == nil {
 		v := &view{epoch: m.epoch, clusterID: m.options.ClusterID, byName: m.byName, byID: m.byID,
-			ranges: m.ranges, next: m.partitionNext, level: m.FeatureLevel()}
+			ranges: m.ranges, next: m.ids.next, level: m.FeatureLevel()}
 		for _, n := range m.nodes {
 			v.brokers = append(v.brokers, core.Broker{ID: n.ID, Rack: n.Rack,
 				Listeners: n.Listeners, Shards: int(n.Shards), DirectoryID: n.DirectoryID,

@@ -37,6 +37,10 @@ const MetadataPartition PartitionID = 1
 // internal partitions.
 const PartitionIDFirst PartitionID = 16
 
+// PartitionIDStriped is the lowest ID that ShardOf maps to shards in rotation. Only partitions
+// created at LevelSafeguards or later have such IDs.
+const PartitionIDStriped PartitionID = 1 << 32
+
 // PartitionNumber is a partition's index in its topic, from 0.
 type PartitionNumber uint32
 
@@ -83,11 +87,15 @@ type NodeID uint32
 // ShardID is a shard's index on its node, from 0.
 type ShardID uint16
 
-// ShardOf returns the shard that owns a partition. It spreads consecutive IDs with the splitmix64
-// finalizer.
+// ShardOf returns the shard that owns a partition. From PartitionIDStriped on, consecutive IDs go
+// to consecutive shards. Lower IDs are hashed with the splitmix64 finalizer. The result decides
+// which journal has a partition's data, so it must never change for an existing ID.
 func ShardOf(id PartitionID, shards int) ShardID {
 	Assert(shards > 0, "a node has at least one shard")
 	x := uint64(id)
+	if id >= PartitionIDStriped {
+		return ShardID(x % uint64(shards))
+	}
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
 	x = (x ^ (x >> 27)) * 0x94d049bb133111eb
 	x ^= x >> 31

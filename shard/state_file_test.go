@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -21,6 +22,7 @@ import (
 func TestStateFilesAreUnchanged(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a cluster's logs have other indexes and epochs")
 	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1, FlushBytes: 1})
+	useRelease02Metadata(t, n)
 	create := func(name string, settings ...string) core.PartitionID {
 		return n.Create(name, 1, settings...).Partitions[0].ID
 	}
@@ -85,6 +87,22 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	want, err := os.ReadFile("testdata/state_files.golden")
 	if err != nil || got.String() != string(want) {
 		t.Errorf("the state files differ from the golden file (%v):\n%s", err, got.String())
+	}
+}
+
+// useRelease02Metadata puts a new node back to the feature level of release 0.2, at which partitions
+// get the IDs that the golden file's checksums cover.
+func useRelease02Metadata(t *testing.T, n *shardtest.Node) {
+	old, state := cluster.NewMetadata(cluster.Options{}), n.Metadata().Metadata().State()
+	node := state.Nodes()[0]
+	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: core.LevelWindows},
+		&cluster.NodeRegister{Node: node.ID, DirectoryID: node.DirectoryID}} {
+		if _, err := old.Apply(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := state.Restore(old.AppendSnapshot(nil)); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// recentPartitions is how many of the newest partitions a shardPlacer counts. Counting all of them
+// would make creating a topic slow in a large cluster.
+const recentPartitions = 2048
+
+// shardPlacer spreads new partitions over the shards of their nodes. Both nodes and shards take
+// turns, so without it, three nodes with 24 shards would each lead on only 8 of them.
+//
+// It only orders the nodes before a placement and the partitions after it, so the nodes stay as
+// balanced as without it. The zero value changes nothing.
+type shardPlacer struct {
+	m *Metadata
+	// first is the expected ID of the first new partition. If another command takes it, the topic
+	// shifts by a few shards and is still evenly spread.
+	first             core.PartitionID
+	stripe            int // the highest shard count of any node
+	replicas, leaders shardLoad
+}
+
+func (m *Metadata) newShardPlacer() shardPlacer {
+	s := shardPlacer{m: m, first: m.ids.at(m.featureLevel).next, replicas: m.newShardLoad(),
+		leaders: m.newShardLoad()}
+	for _, counts := range s.leaders {
+		s.stripe = max(s.stripe, len(counts))
+	}
+	if s.stripe <= 1 {
+		return shardPlacer{}
+	}
+	for id := max(s.first-recentPartitions, core.PartitionIDStriped); id < s.first; id++ {
+		if topic, number, state := m.Partition(id); state == PartitionLive {
+			p := &topic.Partitions[number]
+			s.add(s.leaders, id, p.Leader)
+			s.add(s.replicas, id, p.Voters...)
+		}
+	}
+	return s
+}
+
+// add counts a partition on its shard of each of the nodes.
+func (s *shardPlacer) add(load shardLoad, id core.PartitionID, nodes ...core.NodeID) {
+	for _, node := range nodes {
+		if at, known := s.m.nodeAt(node); known {
+			load.add(at, id, 1)
+		}
+	}
+}
+
+// sum returns the total load of a partition's shard on the nodes, which must be registered.
+func (s *shardPlacer) sum(load shardLoad, id core.PartitionID, nodes ...core.NodeID) (sum int) {
+	for _, node := range nodes {
+		at, _ := s.m.nodeAt(node)
+		sum += load.get(at, id)
+	}
+	return sum
+}
+
+// sortNodes orders nodes by the load of the first new partition's shard, so that the least loaded
+// wins ties.
+func (s *shardPlacer) sortNodes(nodes []Node) {
+	if s.stripe == 0 {
+		return
+	}
+	slices.SortStableFunc(nodes, func(a, b Node) int {
+		return cmp.Or(s.sum(s.replicas, s.first, a.ID)-s.sum(s.replicas, s.first, b.ID),
+			s.sum(s.leaders, s.first, a.ID)-s.sum(s.leaders, s.first, b.ID))
+	})
+}
+
+// arrange assigns the replica sets to partition numbers. Partitions that share a shard form a
+// column. Each column gets consecutive sets, in which the nodes take turns. Columns of equal length
+// then trade places if that moves them to less loaded shards.
+func (s *shardPlacer) arrange(sets Placement) Placement {
+	if s.stripe == 0 {
+		return sets
+	}
+	placed := make(Placement, len(sets))
+	columns, longer := min(len(placed), s.stripe), len(placed)%s.stripe
+	for column := range columns {
+		for i := column; i < len(placed); i += s.stripe {
+			placed[i], sets = sets[0], sets[1:]
+		}
+	}
+	for a := range columns {
+		for b := a + 1; b < columns && (a < longer) == (b < longer); b++ {
+			if s.cost(placed, a, b)+s.cost(placed, b, a) >= s.cost(placed, a, a)+s.cost(placed, b, b) {
+				continue
+			}
+			for i := 0; a+i < len(placed); i += s.stripe {
+				placed[a+i], placed[b+i] = placed[b+i], placed[a+i]
+			}
+		}
+	}
+	return placed
+}
+
+// cost returns the load that a column's replicas would find on the shards of another column.
+func (s *shardPlacer) cost(placed Placement, column, at int) (cost int) {
+	for i := 0; column+i < len(placed); i += s.stripe {
+		r, id := placed[column+i], s.first+core.PartitionID(at+i)
+		cost += s.sum(s.leaders, id, r.Leader) + s.sum(s.replicas, id, r.Voters...)
+	}
+	return cost
+}
