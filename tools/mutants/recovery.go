@@ -165,8 +165,8 @@ var recovery = []mutant{
 	{
 		Name:  "state-waits-for-its-frames",
 		Rule:  "A state is written only when the segment holds its point durably.",
-		Find:  "		return\n\t}\n	s.logs.requestFlush(l, c.lastIndex)\n}\n",
-		Put:   "		return\n\t}\n	s.logs.requestFlush(l, c.lastIndex)\n\tc.segment = l.active()\n\tif c.segment != nil {\n\t\ts.write(l, c)\n\t}\n}\n",
+		Find:  "\t\tc.snapshot = s.newJob(l)\n",
+		Put:   "\t\tif c.segment = g; g != nil {\n\t\t\ts.write(l, s.newJob(l), g, c.end())\n\t\t} else {\n\t\t\tc.snapshot = s.newJob(l)\n\t\t}\n",
 		Tests: []string{"TestStateWaitsForItsFrames"},
 	},
 	{
