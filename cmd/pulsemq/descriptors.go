@@ -23,10 +23,13 @@ const (
 	// the waker, and files that its workers open briefly.
 	descriptorsOfShard = 12
 
-	// A shard may keep at least segmentFilesMin segments open. It gets more than segmentFilesFirst
-	// only from descriptors that network.max-connections does not need.
+	// segmentFilesMin and segmentFilesMax bound the segments that a shard keeps open. The maximum is
+	// half of the disk driver's file table, which also needs room for the journal and for files in
+	// use. A shard gets more than segmentFilesUsual only from descriptors that
+	// network.max-connections does not need.
 	segmentFilesMin   = 8
-	segmentFilesFirst = 512
+	segmentFilesUsual = 512
+	segmentFilesMax   = 8192
 
 	// connectionsLeast is the minimum number of connections that the broker needs to start.
 	connectionsLeast = 4
@@ -45,8 +48,8 @@ func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	shards := c.Broker.Shards
 	own := descriptorsOwn + shards*(descriptorsOfShard+int(c.Storage.JournalSize/c.Storage.JournalFileSize))
 	left := limit - own
-	quarter := max(left/4/shards, segmentFilesMin)
-	d := descriptors{segmentFiles: min(quarter, segmentFilesFirst)}
+	quarter := min(max(left/4/shards, segmentFilesMin), segmentFilesMax)
+	d := descriptors{segmentFiles: min(quarter, segmentFilesUsual)}
 	left -= shards * d.segmentFiles
 	d.operators = min(operatorsLeast+max(left, 0)/16, admin.ConnectionsMax)
 	left -= d.operators - operatorsLeast

@@ -3,9 +3,11 @@ package main
 import (
 	"io"
 	"log/slog"
+	"math"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
 // However few descriptors there are, connections and segments together never get more than what is
@@ -46,7 +48,9 @@ func TestDescriptorsAreShared(t *testing.T) {
 func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
 	for _, want := range []struct{ limit, shards, filesLeast, filesMost int }{
 		{65_536, 16, 1000, 1024}, // enough for 10,000 partitions, which are 625 per shard
-		{1 << 20, 16, 16_000, 16_384},
+		// The cache must not fill the disk driver's file table, or opening a file would fail.
+		{1 << 20, 16, 8000, posix.DriverDefaults.FilesMax / 2},
+		{math.MaxInt32, 1, 8000, posix.DriverDefaults.FilesMax / 2},
 		{13_000, 1, 513, 1500}, // connections come first
 	} {
 		c := core.Config{}
