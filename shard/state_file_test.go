@@ -3,6 +3,7 @@ package shard_test
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +22,30 @@ import (
 // the file headers, which the checksum at the end of each file covers.
 func TestStateFilesAreUnchanged(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a cluster's logs have other indexes and epochs")
-	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1, FlushBytes: 1})
+	golden, err := os.ReadFile("testdata/state_files.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := segment.Options{StateBytes: 1, FlushBytes: 1}
+
+	n := shardtest.NewWithStore(t, options)
 	useRelease02Metadata(t, n)
+	if got := writeStateFiles(t, n); got != string(golden) {
+		t.Errorf("at the feature level of release 0.2, the state files differ from the golden file:\n%s",
+			got)
+	}
+
+	// At the newest level, partitions have other IDs. That changes each file's checksum and the queue
+	// window's identity, which follows the window's length (0x1c) and lowest offset (0).
+	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00)[0-9a-f]{16}`)
+	got := writeStateFiles(t, shardtest.NewWithStore(t, options))
+	if fromID.ReplaceAllString(got, "$1") != fromID.ReplaceAllString(string(golden), "$1") {
+		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
+	}
+}
+
+// writeStateFiles fills a new node and returns its state files in the golden file's format.
+func writeStateFiles(t *testing.T, n *shardtest.Node) string {
 	create := func(name string, settings ...string) core.PartitionID {
 		return n.Create(name, 1, settings...).Partitions[0].ID
 	}
@@ -84,10 +107,7 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 		}
 		return true
 	})
-	want, err := os.ReadFile("testdata/state_files.golden")
-	if err != nil || got.String() != string(want) {
-		t.Errorf("the state files differ from the golden file (%v):\n%s", err, got.String())
-	}
+	return got.String()
 }
 
 // useRelease02Metadata puts a new node back to the feature level of release 0.2, at which partitions
