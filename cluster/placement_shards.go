@@ -11,8 +11,8 @@ import (
 // would make creating a topic slow in a large cluster.
 const recentPartitions = 2048
 
-// shardPlacer spreads new partitions over the shards of their nodes. Both nodes and shards take
-// turns, so without it, three nodes with 24 shards would each lead on only 8 of them.
+// shardPlacer spreads new partitions over the shards of their nodes. Nodes and shards are both
+// assigned round-robin, so without it, three nodes with 24 shards would each lead on only 8 of them.
 //
 // It only orders the nodes before a placement and the partitions after it, so the nodes stay as
 // balanced as without it. The zero value changes nothing.
@@ -101,7 +101,7 @@ func (s *shardPlacer) arrange(sets Placement) Placement {
 	return placed
 }
 
-// cost returns the load that a column's replicas would find on the shards of another column.
+// cost returns the existing load on the shards that a column's replicas would use at position at.
 func (s *shardPlacer) cost(placed Placement, column, at int) (cost int) {
 	for i := 0; column+i < len(placed); i += s.stripe {
 		r, id := placed[column+i], s.first+core.PartitionID(at+i)

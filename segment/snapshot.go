@@ -34,8 +34,9 @@ func (s *snapshots) worthTaking(l *Log) bool {
 	return l.states.charged > s.options.StateBytes/stateEarlyDivisor
 }
 
-// due reports whether a log should take a snapshot now. As the shard's budget fills up, a log is
-// also due once it uses half as much as remains. The largest logs then go first, a few at a time.
+// due reports whether a log should take a snapshot now. That is the case after Options.StateBytes,
+// or earlier if the log's bytes reach half of the shard's unused budget. As the budget fills up, the
+// largest logs therefore go first, a few at a time.
 func (s *snapshots) due(l *Log) bool {
 	if l.states.busy || l.states.retryAt > s.mono {
 		return false
