@@ -10,6 +10,10 @@ const (
 	// Writing a few large slices is faster than writing many small ones.
 	copyBytesMax = 8 << 10
 
+	// writeBufferBytes is the size of a reactor's write buffer. A chunk of many small batches, which
+	// is typical for a Kafka consumer, takes several writes instead of a larger buffer.
+	writeBufferBytes = 256 << 10
+
 	// controlBytesMax is the buffered size at which frames without records are written immediately.
 	controlBytesMax = 256 << 10
 )
@@ -244,11 +248,9 @@ func (c *Conn) handleWriteResult(err error) {
 // its parts.
 func (c *Conn) flushRecords() {
 	r := c.reactor
-	buf := c.out.control
+	buf := append(r.writeBuffer, c.out.control...)
+	r.buffers.put(c.out.control)
 	c.out.control = nil
-	if buf == nil {
-		buf = r.buffers.get()
-	}
 	slices, mark, bytes, total := r.slices[:0], 0, 0, 0
 	var err error
 	write := func() {
@@ -279,7 +281,13 @@ func (c *Conn) flushRecords() {
 		if records.withdrawn {
 			continue
 		}
-		r.returns = append(r.returns, pendingReturn{records.Shard, records.Batches})
+		if b := records.Batches; b != nil {
+			b.Next, r.returns[records.Shard] = r.returns[records.Shard], b
+		}
+		if len(buf)+len(head)+min(size, copyBytesMax) > writeBufferBytes {
+			write()
+			buf, mark = r.writeBuffer, 0
+		}
 		buf = append(buf, head...)
 		bytes += len(head) + size
 		for i := 0; size > 0 && i < len(records.Batches.Slices); i++ {
@@ -304,11 +312,10 @@ func (c *Conn) flushRecords() {
 	}
 	write()
 	clear(r.slices[:])
-	for i := range r.returns {
-		r.Return(r.returns[i].shard, r.returns[i].batches)
+	for shard, batches := range r.returns {
+		r.Return(core.ShardID(shard), batches)
 	}
 	clear(r.returns)
-	r.returns = r.returns[:0]
 	if c.out.records.Len() == 0 {
 		r.buffers.put(c.out.heads)
 		c.out.heads, c.out.headsSent = nil, 0
@@ -316,7 +323,6 @@ func (c *Conn) flushRecords() {
 	r.Stats.BytesSent += uint64(total)
 	c.out.written += int64(total)
 	c.out.chunk = total
-	r.buffers.put(buf)
 	c.handleWriteResult(err)
 }
 

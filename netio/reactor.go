@@ -46,6 +46,9 @@ type Reactor struct {
 	blocked []*Conn // whose output did not all fit the socket
 	waiting []*Conn // whose sessions want the next turn
 
+	writeBuffer  []byte  // empty; flushRecords copies heads and small batches into it
+	spareWaiting []*Conn // empty; takes the place of waiting while that is processed
+
 	pool         *core.MemoryPool
 	large, small requestBudget
 	unsentLoan   core.Loan
@@ -58,7 +61,7 @@ type Reactor struct {
 	blockedPolls int  // checks of blocked connections since one was last unblocked
 
 	slices  [core.AnswerSlicesMax][]byte
-	returns []pendingReturn
+	returns []*mail.Batches // by shard: the linked batches to return after the current write
 	buffers bufferPool
 	trimmer idleTrimmer
 
@@ -86,12 +89,6 @@ const (
 type slot struct {
 	conn   *Conn
 	serial uint32
-}
-
-// pendingReturn holds batches to return to their shard once they are written.
-type pendingReturn struct {
-	shard   core.ShardID
-	batches *mail.Batches
 }
 
 // ReactorOptions configures a Reactor.
@@ -126,6 +123,8 @@ func NewReactor(o ReactorOptions) *Reactor {
 		links:       o.Links,
 		backlogs:    make([]core.Queue[mail.Request], len(o.Links)),
 		unpublished: make([]bool, len(o.Links)),
+		returns:     make([]*mail.Batches, len(o.Links)),
+		writeBuffer: make([]byte, 0, writeBufferBytes),
 		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
 	}

@@ -112,8 +112,10 @@ func TestWithdraw(t *testing.T) {
 		t.Errorf("sent %q", s.sent)
 	}
 	returned := 0
-	for _, ok := links[0].Requests.Pop(); ok; _, ok = links[0].Requests.Pop() {
-		returned++
+	for q, ok := links[0].Requests.Pop(); ok; q, ok = links[0].Requests.Pop() {
+		for b := q.Batches; b != nil; b = b.Next {
+			returned++
+		}
 	}
 	if returned != 4 {
 		t.Errorf("%d of 4 answers went back", returned)

@@ -156,11 +156,13 @@ func (r *Reactor) unblock() {
 // resume wakes the sessions that called AwaitTurn.
 func (r *Reactor) resume() {
 	waiting := r.waiting
-	r.waiting = nil
+	r.waiting = r.spareWaiting
 	for _, c := range waiting {
 		c.waiting = false
 		if c.state == connOpen {
 			c.session.Resume()
 		}
 	}
+	clear(waiting)
+	r.spareWaiting = waiting[:0]
 }

@@ -115,7 +115,8 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			if len(run) > 0 {
 				s.recordAppendTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
 			}
-			if len(run) > 0 && !s.copySmall(r, run) {
+			// Copying pays only if it merges slices, and a consumer that is caught up gets one run.
+			if len(run) > 0 && (len(r.Slices) == 0 && !more || !s.copySmall(r, run)) {
 				r.Slices = append(r.Slices, run)
 				if !retained {
 					c.slab.Retain()

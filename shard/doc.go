@@ -44,6 +44,9 @@
 //
 // A fetch without enough data waits on its partition, with a timer in the shard's timer wheel.
 //
+// A Kafka fetch of many partitions arrives as one request per shard (fetch_set.go). It does not wait.
+// Watches tell the reactor when there is enough to read (fetch_watch.go).
+//
 // # A push
 //
 //	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> port.Partition.Read ─> response

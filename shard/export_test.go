@@ -35,7 +35,7 @@ func (x *partition) Producers() *producerTable                 { return &x.produ
 func (x *fetch) Begin(want int64)                              { x.begin(want) }
 func (x *fetch) Queued() *bool                                 { return &x.queued }
 func (x *fetch) Read() *segment.Read                           { return &x.read }
-func (x *fetchShard) Runnable() *core.Queue[*fetch]            { return &x.runnable }
+func (x *fetchShard) PopRunnable() *fetch                      { return x.runnable.Pop().(*fetch) }
 func (x *fetches) Waiters() []*fetch                           { return x.waiters }
 func (x *partition) Inspect() *inspection                      { return x.inspector.inspect }
 func (x *partition) Fetches() *fetches                         { return &x.fetches }

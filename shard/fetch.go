@@ -22,6 +22,9 @@ type fetch struct {
 	client    *port.Connection
 	connIndex int // index in the connection's fetches
 
+	set  *fetchSet // nil unless the fetch reads one part of a set
+	part int
+
 	conn     mail.ConnRef
 	id       uint64
 	reactor  uint8
@@ -49,15 +52,13 @@ type fetch struct {
 
 // fetchShard holds the fetch state shared by all of a shard's partitions.
 type fetchShard struct {
-	runnable core.Queue[*fetch] // to be read in this turn or the next
+	runnable core.Queue[interface{ ReadNow() }] // fetches and sets, to be read in this turn or the next
 }
 
 // run serves the runnable fetches while more returns true.
 func (s *fetchShard) run(more func() bool) {
 	for n := s.runnable.Len(); n > 0 && more(); n-- {
-		f := s.runnable.Pop()
-		f.queued = false
-		f.run()
+		s.runnable.Pop().ReadNow()
 	}
 }
 
@@ -75,10 +76,21 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
-	m, client := p.Shard, p.Shard.Connection(r)
+	if set, ok := r.Body.(*fetchSet); ok {
+		set.accept(p)
+		return nil
+	}
+	client := p.Shard.Connection(r)
 	if client.Fetches() >= fetchesPerConnectionMax {
 		return errOverloadedConnection
 	}
+	p.newFetch(r, client).enqueue()
+	return nil
+}
+
+// newFetch creates the fetch for a request, and adds it to its connection.
+func (p *fetches) newFetch(r *mail.Request, client *port.Connection) *fetch {
+	m := p.Shard
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
@@ -90,8 +102,7 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	f.waitExpired = f.bytesMin == 0 || f.deadline <= m.Now
 	f.client = client
 	client.AddFetch(f)
-	f.enqueue()
-	return nil
+	return f
 }
 
 // clampLimit caps requested at limit. 0 selects the limit.
@@ -127,6 +138,10 @@ func (f *fetch) run() {
 	switch {
 	case p.ReadBudgetExhausted():
 		f.enqueue()
+		return
+	case f.set != nil && !(m.HasReadMemoryFor(f.client, want) && m.HasReadMemory(want)) &&
+		f.set.skipForMemory(f):
+		f.end()
 		return
 	case !m.HasReadMemoryFor(f.client, want):
 		f.waitForMemory()
@@ -273,6 +288,10 @@ func (f *fetch) answer(r *segment.Read) {
 
 // send sends a response. batches is nil if it has no records.
 func (f *fetch) send(batches *mail.Batches) {
+	if f.set != nil {
+		f.set.store(f, batches)
+		return
+	}
 	p := f.partition
 	p.Shard.Answer = mail.Answer{
 		Kind: mail.AnswerFetch, More: f.moreFollows && batches != nil, Conn: f.conn, ID: f.id,
@@ -292,6 +311,9 @@ func (f *fetch) answerEmpty() {
 // fail responds to the fetch with an error.
 func (f *fetch) fail(err *proto.Error) {
 	p := f.partition
+	if f.set != nil {
+		f.set.parts[f.part].Outcome = mail.FetchFailed
+	}
 	p.Shard.RefuseByID(f.reactor, f.conn, f.id, p.ID, f.received, err)
 	f.end()
 }
@@ -303,6 +325,9 @@ func (f *fetch) end() {
 	m.Wheel.Disarm(&f.timer)
 	f.client.RemoveFetch(f.connIndex)
 	m.ReleaseConnection(f.client)
+	if f.set != nil {
+		f.set.ended(f)
+	}
 	if !f.queued && !f.reading && !f.atReactor {
 		f.release()
 	}

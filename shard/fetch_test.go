@@ -176,7 +176,7 @@ func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 		if way == "fetch" {
 			r := n.FetchRequest(id, 0)
 			m.Receive(&r)
-			f := m.Fetches().Runnable().Pop()
+			f := m.Fetches().PopRunnable()
 			*f.Queued() = false
 			f.Begin(1000)
 			read = f.Read()

@@ -12,6 +12,7 @@ type fetches struct {
 	shard      *fetchShard
 	writeStats *writeStats
 	waiters    []*fetch
+	watches    []*watch
 	visible    core.Offset // the high watermark at the last wakeup
 	hidden     core.Offset // records below it were acked, then hidden by a raised durability
 }
@@ -57,6 +58,7 @@ func (p *fetches) wake() bool {
 		return false
 	}
 	p.visible = visible
+	p.signalWatches()
 	kept := p.waiters[:0]
 	for _, f := range p.waiters {
 		if p.writeStats.appendedBytes < f.wakeBytes {
@@ -84,6 +86,7 @@ func (p *fetches) configured() {
 // truncated resumes the fetches that wait beyond the log's new end, so that they get an error.
 func (p *fetches) truncated(next core.Offset) {
 	p.visible, p.hidden = min(p.visible, next), min(p.hidden, next)
+	p.endWatches()
 	for i := len(p.waiters) - 1; i >= 0; i-- {
 		if f := p.waiters[i]; f.offset > next {
 			f.stopWaiting()
@@ -92,7 +95,7 @@ func (p *fetches) truncated(next core.Offset) {
 	}
 }
 
-// end fails all waiting fetches.
+// end fails all waiting fetches, and ends the watches.
 func (p *fetches) end(err *proto.Error) {
 	for _, f := range p.waiters {
 		f.waiterIndex = -1
@@ -100,6 +103,7 @@ func (p *fetches) end(err *proto.Error) {
 		f.fail(err)
 	}
 	p.waiters = nil
+	p.endWatches()
 }
 
 // Expire ends the wait. A fetch waiting for data returns what is available, and a fetch waiting for
@@ -123,7 +127,7 @@ func (f *fetch) waitForMemory() {
 	}
 }
 
-// ReadNow resumes the fetch after a wait for memory.
+// ReadNow resumes the fetch when it leaves the run queue or a memory queue.
 func (f *fetch) ReadNow() {
 	f.queued = false
 	f.run()

@@ -96,5 +96,5 @@ func (m *Machine) Stopped() bool {
 	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
-	return !m.HasPendingAnswers()
+	return !m.HasPendingAnswers() && m.fetches.runnable.Len() == 0
 }

@@ -22,6 +22,12 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestFetch:
 		m.counts.Fetches++
 		m.receiveForPartition(r)
+	case mail.RequestFetchSet:
+		m.receiveFetchSet(r)
+	case mail.RequestAlarm:
+		m.watcher(r).setAlarm(r)
+	case mail.RequestUnwatch:
+		m.watcher(r).End()
 	case mail.RequestUnsubscribe:
 		if r.Partition == 0 {
 			m.subscriptions.unsubscribe(r, nil)

@@ -17,6 +17,11 @@ func (r *Replica) Read(read *segment.Read) bool {
 // ReadCost estimates the bytes read from disk to fetch the batch at an offset.
 func (r *Replica) ReadCost(offset core.Offset) int64 { return r.log.ReadCost(offset) }
 
+// CachedBytes returns the size of a range of offsets. See segment.Log.CachedBytes.
+func (r *Replica) CachedBytes(from, limit core.Offset, enough int) (bytes int, ok bool) {
+	return r.log.CachedBytes(from, limit, enough)
+}
+
 // LookupTime finds the first record with a timestamp at or after millis.
 func (r *Replica) LookupTime(millis int64, owner segment.LookupOwner) {
 	r.store.LookupTime(r.log, millis, owner)

@@ -20,7 +20,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		s.shareAnswer(shard, a)
 		return
 	case a.ID&watchIDBit != 0:
-		s.watches.answer(shard, a)
+		s.watches.signal(a)
 		return
 	}
 	index, part := numberAfter(s.first, uint32(a.ID>>32)), int(uint32(a.ID))
@@ -83,6 +83,7 @@ func (s *session) Tick() {
 		s.end("", nil)
 		return
 	}
+	s.watches.expire()
 	if s.call != nil {
 		s.releaseJoin()
 		s.call.resume()

@@ -154,11 +154,10 @@ type bench struct {
 	session *session
 
 	logs       map[core.PartitionID][][]byte
-	seen       []mail.Request // without slabs
-	waiting    []mail.Request // fetches
-	unreturned int            // that are out
-	failing    *proto.Error   // what produces are answered with
-	asked      int
+	seen       []mail.Request        // without slabs
+	waiting    []mail.Request        // fetches
+	unreturned int                   // that are out
+	failing    *proto.Error          // what produces are answered with
 	epoch      uint64                // of the metadata; that of the view is 0
 	moves      []proto.PartitionMove // that are pending
 }
@@ -261,10 +260,13 @@ func (b *bench) serve(q *mail.Request) {
 			b.fetch(&waiting[i], false)
 		}
 	case mail.RequestFetch:
-		b.asked++
 		b.fetch(q, q.BytesMin == 0 || q.Wait == 0)
+	case mail.RequestFetchSet:
+		b.fetchSet(q)
 	case mail.RequestReturn:
-		b.unreturned--
+		for batches := q.Batches; batches != nil; batches = batches.Next {
+			b.unreturned--
+		}
 	case mail.RequestListOffset:
 		a := mail.Answer{Kind: mail.AnswerListOffset, Timestamp: -1, LeaderEpoch: 7}
 		if q.Lookup == mail.LookupLatest {
@@ -317,20 +319,39 @@ func (b *bench) admin(q *mail.Request) {
 	b.answer(q, a)
 }
 
+// read returns all batches of a partition from an offset on, or nil.
+func (b *bench) read(id core.PartitionID, offset core.Offset) *mail.Batches {
+	log := b.logs[id]
+	if int(offset) >= len(log) {
+		return nil
+	}
+	b.unreturned++
+	return &mail.Batches{Slices: log[offset:], Bytes: len(slices.Concat(log[offset:]...))}
+}
+
 // fetch responds with all batches from an offset on, or parks the request if there are none.
 func (b *bench) fetch(q *mail.Request, late bool) {
-	log := b.logs[q.Partition]
-	a := mail.Answer{Kind: mail.AnswerFetch, HighWatermark: core.Offset(len(log))}
-	if int(q.Offset) < len(log) {
-		a.Batches = &mail.Batches{}
-		for _, batch := range log[q.Offset:] {
-			a.Batches.Slices = append(a.Batches.Slices, batch)
-			a.Batches.Bytes += len(batch)
-		}
-		b.unreturned++
-	} else if !late {
+	a := mail.Answer{Kind: mail.AnswerFetch, HighWatermark: core.Offset(len(b.logs[q.Partition])),
+		Batches: b.read(q.Partition, q.Offset)}
+	if a.Batches == nil && !late {
 		b.waiting = append(b.waiting, *q)
 		return
+	}
+	b.answer(q, a)
+}
+
+// fetchSet reads all parts of a set, and watches nothing. Tests of watches use a shardBench.
+func (b *bench) fetchSet(q *mail.Request) {
+	a, parts := mail.Answer{Kind: mail.AnswerFetchSet}, q.Body.(*mail.FetchSet).Parts
+	for i := range parts {
+		p := &parts[i]
+		p.Outcome, p.HighWatermark = mail.FetchRead, core.Offset(len(b.logs[p.Partition]))
+		if p.Next = p.HighWatermark; p.BytesMax == 0 {
+			continue
+		}
+		if p.Batches = b.read(p.Partition, p.Offset); p.Batches != nil {
+			p.Batches.Next, a.Batches = a.Batches, p.Batches
+		}
 	}
 	b.answer(q, a)
 }

@@ -8,51 +8,54 @@ import (
 )
 
 const (
-	// readsMax limits the partitions that one Fetch reads concurrently.
-	readsMax = 64
-
 	// readBytesMin is the minimum read size per partition in a Fetch of many partitions.
 	readBytesMin = 64 << 10
 
-	// fetchPartsKeep limits the slices that are reused for the next Fetch. They are freed if they
-	// have grown to hold more partitions than this.
+	// fetchPartsKeep is the number of partitions up to which a Fetch's slices are always kept for the
+	// next Fetch.
 	fetchPartsKeep = 1024
 )
 
-// fetch is the Fetch request being served. Clients request many partitions at once, and wait until
-// any of them has records:
+// fetch is the Fetch request being served. It responds when its partitions together have the
+// requested minimum bytes, when one of them has enough to reach its own limit, when one of them
+// fails, or when the wait is over:
 //
-//	one partition    the shard waits until it has the requested minimum bytes
-//	several          each is read without waiting; empty partitions are then watched,
-//	                 and the first to get records ends the wait
+//	one partition    the shard waits, and then reads
+//	several          watches count the available bytes (watch.go); when there are enough,
+//	                 each shard gets one request to read its partitions (fetch_set.go)
 //
 // Records are held until the response is complete, because it starts with its size. A response is
-// therefore limited to the bytes that the shards lend to one connection.
+// therefore limited to the bytes that the shards lend to one connection. No records are held
+// during the wait.
+//
+// Invariants: unknown counts the parts in partUnknown, and available is the sum over all parts.
 type fetch struct {
 	session *session
 	header  header
 	number  uint32 // of the exchange
+	serial  uint64 // counts the connection's fetches
 
 	topics []fetchTopic
 	parts  []fetchPart
-	next   int // next part to read
+	sets   []mail.FetchSet // by shard
 
-	inFlight     int // parts being read
-	reserved     int // maximum bytes that those reads can return
-	bytesRead    int // bytes read so far
-	bytesMax     int
-	partBytesMax int // read limit per partition
-	bytesMin     int
-	full         bool // the response is full
-	largest      int  // largest first batch of a read; the next Fetch allows for that size
+	unknown   int
+	available int
+	inFlight  int // sets and parts that shards have yet to respond to
 
-	described  int // next part for describeRest to check
-	describing int // high watermark requests in flight
+	bytesRead int
+	bytesMax  int
+	bytesMin  int
+	// The largest first batch that this Fetch and the previous one have read.
+	largest, largestBefore int
 
-	waiting    bool
-	deadline   int64 // end of the wait, in Reactor.Uptime
-	wait       int64
-	polled     bool // some partitions have no watch and must be polled
+	wait     int64
+	deadline int64 // end of the wait, in Reactor.Uptime
+	alarmSet bool
+	due      bool // the wait is over
+	lastRead bool // records that arrive from now on are left for the next Fetch
+	skipped  bool // a shard had no room for a part with records
+
 	throttleMs uint32
 
 	heads   []byte // the encoded response without its records
@@ -68,12 +71,11 @@ type fetchTopic struct {
 type partState uint8
 
 const (
-	partUnread partState = iota
-	partReading
-	partEmpty
+	// partUnknown means that no watch covers the part, so its shard must be asked.
+	partUnknown partState = iota
+	partAsked
 	partWatched
-	// partDone means that the partition has returned records or an error, so the response need not
-	// wait.
+	// partDone means that the partition has returned records, an error or a redirect.
 	partDone
 )
 
@@ -84,6 +86,8 @@ type fetchPart struct {
 	offset    core.Offset
 	bytesMax  int
 	state     partState
+	watch     int32 // index in watches.all
+	available int32 // bytes that count toward the minimum
 
 	follower   bool        // this node serves it as a follower
 	preferred  core.NodeID // the follower to redirect the client to, once its offset proves valid
@@ -101,11 +105,12 @@ var _ call = (*fetch)(nil)
 // begin starts serving a Fetch request.
 func (f *fetch) begin(x *exchange) {
 	s := f.session
+	s.watches.expire()
 	if !f.parse(x) {
 		s.end("malformed request", nil)
 		return
 	}
-	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {
+	if s.holdFor(x, entryBytes*len(f.parts)); s.ended || !s.watches.charge() {
 		return
 	}
 	if !s.consuming {
@@ -120,7 +125,7 @@ func (f *fetch) begin(x *exchange) {
 // clients do not expect those errors in a Fetch response.
 func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	f.session.reactor.Stats.Fail(e.Code)
-	p.state = partDone
+	p.state, f.due = partDone, true
 	if e.Code == proto.CodeOverloaded || e.Code == proto.CodeTimedOut {
 		f.throttleMs = max(f.throttleMs, e.WaitMs)
 		return
@@ -128,193 +133,100 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	p.code, p.hint = codeOf(e), fetchHint(p, e)
 }
 
-// resume reads the next partitions, responds, or starts waiting.
+// resume asks the shards, responds, or keeps waiting.
 func (f *fetch) resume() {
-	s := f.session
-	if s.reactor.Phase() != netio.Serving {
+	r := f.session.reactor
+	if r.Phase() != netio.Serving {
 		f.finish() // the awaited records may never arrive
 		return
-	}
-	if f.full {
-		f.describeRest()
-		return
-	}
-	if f.waiting {
-		switch {
-		case s.reactor.Uptime() >= f.deadline:
-			f.finish()
-			return
-		case !f.polled:
-			return
-		}
-		f.pollAgain()
-	}
-	for ; f.next < len(f.parts); f.next++ {
-		p := &f.parts[f.next]
-		if p.state != partUnread {
-			continue
-		}
-		limit := min(p.bytesMax, f.partBytesMax, f.bytesMax-f.bytesRead-f.reserved)
-		if limit <= 0 || f.inFlight >= readsMax {
-			return
-		}
-		if !f.read(f.next, limit) {
-			if f.inFlight == 0 {
-				s.conn.AwaitTurn()
-			}
-			return
-		}
 	}
 	if f.inFlight > 0 {
 		return
 	}
-	done := f.wait == 0 || f.bytesRead > 0 || len(f.parts) <= 1
-	for i := range f.parts {
-		done = done || f.parts[i].state == partDone
-	}
-	// Watch empty partitions even if another has records. Otherwise, idle partitions would be read
-	// again for every response.
-	for i := 0; i < len(f.parts) && len(f.parts) > 1 && f.wait > 0; i++ {
-		if p := &f.parts[i]; p.state == partEmpty && !s.watches.watch(p) {
-			f.polled = true
-		}
-	}
-	if f.waiting = !done; done {
+	f.due = f.due || r.Uptime() >= f.deadline
+	enough := f.due || f.available >= f.bytesMin
+	switch {
+	case f.unknown > 0 && f.single():
+		f.readSingle()
+	case f.unknown > 0:
+		f.askShards(enough || f.bytesMin <= proto.BatchHeaderBytes) // any batch reaches such a minimum
+	case enough && f.available > 0 && (!f.lastRead || f.skipped && f.hasRoom()):
+		f.askShards(true)
+	case f.due:
 		f.finish()
+	case f.available > 0 && !f.alarmSet:
+		f.setAlarm()
 	}
 }
 
-// describeRest gets the high watermarks of the partitions that did not fit, and then responds.
-// Clients use them to compute lag, and treat a partition without one as fully read.
-func (f *fetch) describeRest() {
-	s := f.session
-	for ; f.described < len(f.parts) && f.describing < readsMax; f.described++ {
-		p := &f.parts[f.described]
-		if p.state != partUnread && p.state != partReading {
-			continue
-		}
-		q := mail.Request{Kind: mail.RequestDescribe, Partition: p.partition.ID, LeaderEpoch: -1,
-			ID: requestID(f.number, len(f.parts)+f.described), Received: s.reactor.Now()}
-		if p.follower {
-			q.LeaderEpoch, q.Offset, q.LastEpoch = p.leaderEpoch(), p.offset, -1
-		}
-		if !s.conn.TrySubmit(s.reactor.Shard(q.Partition), &q) {
-			break // don't delay the records for this
-		}
-		f.describing++
-	}
-	if f.describing == 0 {
-		f.finish()
-	}
-}
+// single reports whether the Fetch reads just one partition.
+func (f *fetch) single() bool { return len(f.parts) == 1 && f.parts[0].preferred == 0 }
 
-// pollAgain schedules another read of the partitions that could not be watched.
-func (f *fetch) pollAgain() {
-	f.waiting, f.polled, f.next = false, false, 0
-	for i := range f.parts {
-		if f.parts[i].state == partEmpty {
-			f.parts[i].state = partUnread
-		}
-	}
-}
-
-// read requests a part's records. It returns false if the shard's backlog is full.
-func (f *fetch) read(part, limit int) bool {
-	s, p := f.session, &f.parts[part]
-	q := fetchRequest(s, p)
-	q.ID, q.BytesMax = requestID(f.number, part), uint32(limit)
-	if p.preferred != 0 {
-		q.BytesMax = 1 // the records are not sent
-	} else if len(f.parts) == 1 && f.wait > 0 {
-		q.BytesMin, q.Wait = uint32(min(f.bytesMin, limit)), f.wait
-	}
-	if !s.conn.TrySubmit(s.reactor.Shard(p.partition.ID), &q) {
-		return false
-	}
-	p.state = partReading
-	f.inFlight++
-	f.reserved += limit
-	p.bytesMax = limit
-	return true
-}
-
-func fetchRequest(s *session, p *fetchPart) mail.Request {
-	return mail.Request{
-		Kind: mail.RequestFetch, Partition: p.partition.ID, LastEpoch: -1,
-		LeaderEpoch: p.leaderEpoch(),
-		Offset:      p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
-		Received: s.reactor.Now(), Gaps: gapsFor(s.fetch.header.version),
-	}
-}
-
-// answer handles a shard's response for a part.
-func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
-	if part >= len(f.parts) {
-		f.describing--
-		if p := &f.parts[part-len(f.parts)]; a.Err == nil {
-			p.highWatermark, p.logStartOffset = a.HighWatermark, a.LogStartOffset
-		}
-		f.resume()
+// readSingle lets the shard of the only partition wait for records and read them.
+func (f *fetch) readSingle() {
+	s, p := f.session, &f.parts[0]
+	limit := min(p.bytesMax, f.bytesMax)
+	q := f.request(mail.RequestFetch, 0)
+	q.Partition, q.LeaderEpoch, q.LastEpoch, q.Offset = p.partition.ID, p.leaderEpoch(), -1, p.offset
+	q.BytesMax, q.BytesMin, q.Wait = uint32(limit), uint32(min(f.bytesMin, limit)), f.wait
+	if !s.conn.TrySubmit(s.reactor.Shard(q.Partition), &q) {
+		s.conn.AwaitTurn()
 		return
 	}
-	core.Assert(f.parts[part].state == partReading && !a.More,
-		"a FETCH must get each partition's data in a single response")
-	p := &f.parts[part]
-	f.inFlight--
-	f.reserved -= p.bytesMax
-	f.storeResult(p, shard, a)
+	p.state, f.unknown, f.inFlight = partAsked, 0, 1
+}
+
+// request returns a shard request with the fields that all requests of a Fetch share.
+func (f *fetch) request(kind mail.RequestKind, part int) mail.Request {
+	r := f.session.reactor
+	return mail.Request{Kind: kind, ID: requestID(f.number, part), Received: r.Now(),
+		RecordsMax: uint32(r.settings.FetchRecordsMax), Gaps: gapsFor(f.header.version)}
+}
+
+// setAlarm has a shard end the wait on time, because records are waiting for it. The reactor's own
+// tick can be 100 ms late.
+func (f *fetch) setAlarm() {
+	s := f.session
+	q := f.request(mail.RequestAlarm, 0)
+	q.Wait = f.deadline - s.reactor.Uptime()
+	f.alarmSet = s.conn.TrySubmit(s.reactor.Shard(f.parts[0].partition.ID), &q)
+}
+
+// answer handles a shard's response.
+func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
+	switch p := &f.parts[part]; {
+	case a.Kind == mail.AnswerAlarm:
+		f.due = true
+	case a.Kind == mail.AnswerFetchSet:
+		f.storeSet(shard)
+	case a.Err != nil:
+		f.inFlight--
+		f.fail(p, a.Err)
+	default:
+		core.Assert(!a.More, "a FETCH must get each partition's data in a single response")
+		f.inFlight--
+		p.highWatermark, p.logStartOffset = a.HighWatermark, a.LogStartOffset
+		f.storeBatches(p, shard, a.Batches)
+	}
 	f.resume()
 }
 
-// storeResult stores a shard's result in a part.
-func (f *fetch) storeResult(p *fetchPart, shard core.ShardID, a *mail.Answer) {
-	if a.Err != nil {
-		f.session.reactor.Return(shard, a.Batches)
-		f.fail(p, a.Err)
-		return
+// storeBatches ends a part with the batches that were read for it, which may be nil.
+func (f *fetch) storeBatches(p *fetchPart, shard core.ShardID, batches *mail.Batches) {
+	p.state, f.due, f.lastRead = partDone, true, true
+	if batches != nil {
+		first, _, _ := proto.NextBatch(batches.Slices[0])
+		p.shard, p.batches, batches.Next = shard, batches, nil
+		f.bytesRead, f.largest = f.bytesRead+batches.Bytes, max(f.largest, len(first))
 	}
-	p.state, p.highWatermark, p.logStartOffset = partEmpty, a.HighWatermark, a.LogStartOffset
-	if p.preferred != 0 {
-		f.session.reactor.Return(shard, a.Batches)
-		f.session.redirects.record(p.partition.ID, f.session.reactor.Uptime())
-		p.state, p.redirected = partDone, true
-		return
-	}
-	if a.Batches == nil {
-		return
-	}
-	first, _, _ := proto.NextBatch(a.Batches.Slices[0])
-	p.state, f.largest = partDone, max(f.largest, len(first))
-	// A shard always returns at least one batch, however large. Only the first batch of a response
-	// may exceed the limit.
-	if f.full || f.bytesRead > 0 && f.bytesRead+a.Batches.Bytes > f.bytesMax {
-		f.session.reactor.Return(shard, a.Batches)
-		f.full = true
-		return
-	}
-	p.shard, p.batches = shard, a.Batches
-	f.bytesRead += a.Batches.Bytes
-	f.full = f.bytesRead >= f.bytesMax || f.bytesRead+min(f.reserved, f.partBytesMax) > f.bytesMax
 }
 
-// handleWatch handles the result of a partition's watch. It returns false if the batches are not
-// needed.
-func (f *fetch) handleWatch(shard core.ShardID, a *mail.Answer) bool {
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.state != partWatched || p.partition.ID != a.Partition {
-			continue
-		}
-		f.storeResult(p, shard, a)
-		switch {
-		case p.state == partDone && f.waiting:
-			f.finish()
-		case p.state == partEmpty && f.waiting && !f.session.watches.watch(p):
-			f.polled = true
-		}
-		return true
+// shrink frees the slices that are kept for the next Fetch, unless they are small or the
+// connection's watches account for their memory.
+func (f *fetch) shrink() {
+	if cap(f.parts) > max(fetchPartsKeep, 2*len(f.session.watches.all)) {
+		f.parts, f.topics, f.sets, f.heads, f.splices = nil, nil, nil, nil, nil
 	}
-	return false
 }
 
 // drop releases the batches that the fetch has read, handing each back to the shard that owns it.

@@ -13,6 +13,7 @@ type splice struct{ at, part int }
 // when they arrive.
 func (f *fetch) finish() {
 	s := f.session
+	f.trim()
 	w := writer{b: f.heads[:0], flexible: f.header.flexible}
 	w.begin(f.header)
 	w.i32(int32(f.throttleMs))
@@ -50,11 +51,29 @@ func (f *fetch) finish() {
 	if from < len(w.b) {
 		s.conn.SendRecords(append(s.conn.Head(), w.b[from:]...), netio.Records{})
 	}
-	if cap(f.parts) > fetchPartsKeep {
-		f.parts, f.topics, f.heads, f.splices = nil, nil, nil, nil
-	}
+	f.shrink()
 	s.call = nil
 	s.answered()
+}
+
+// trim drops the batches that exceed the response's limit, because a shard returns at least one
+// batch per read, however large. As in Kafka, the first partition with records keeps them, so that
+// a large batch can't block its partition.
+func (f *fetch) trim() {
+	if f.bytesRead <= f.bytesMax {
+		return
+	}
+	f.bytesRead = 0
+	for i := range f.parts {
+		switch p := &f.parts[i]; {
+		case p.batches == nil:
+		case f.bytesRead == 0 || f.bytesRead+p.batches.Bytes <= f.bytesMax:
+			f.bytesRead += p.batches.Bytes
+		default:
+			f.session.reactor.Return(p.shard, p.batches)
+			p.batches = nil
+		}
+	}
 }
 
 func (f *fetch) writePart(w *writer, part int) {

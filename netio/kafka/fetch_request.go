@@ -19,9 +19,9 @@ func (f *fetch) parse(x *exchange) bool {
 	if version >= 7 {
 		r.i64() // session and its epoch
 	}
-	minimum := max(f.largest, readBytesMin)
-	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
-		parts: f.parts[:0], heads: f.heads[:0], splices: f.splices[:0],
+	*f = fetch{session: s, header: x.header, number: x.number, serial: f.serial + 1,
+		topics: f.topics[:0], parts: f.parts[:0], sets: f.sets, heads: f.heads[:0],
+		splices: f.splices[:0], largestBefore: f.largest,
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
 		bytesMax: s.answerBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
@@ -33,20 +33,16 @@ func (f *fetch) parse(x *exchange) bool {
 	}
 	rest := r // accept a truncated tail, for backward compatibility
 	rack := f.parseRack(&rest)
-	// Divide the response's byte limit among the partitions, except those known to have no new
-	// records.
-	unread := 0
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.state == partUnread {
+		if p.state == partUnknown {
 			f.route(p, rack)
 		}
-		if p.state == partUnread && (len(f.parts) == 1 || p.preferred != 0 || !s.watches.covers(p)) {
-			unread++
+		if p.state == partUnknown && !f.useWatch(p) {
+			f.unknown++
 		}
 	}
-	f.partBytesMax = min(max(f.bytesMax/max(unread, 1), minimum), core.AnswerChunkBytesMax)
-	f.deadline = s.reactor.Uptime() + f.wait
+	f.deadline, f.due = s.reactor.Uptime()+f.wait, f.due || len(f.parts) == 0
 	return !r.short && !r.bad
 }
 
@@ -82,7 +78,7 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		if version >= 5 {
 			r.i64() // log start offset of a replica
 		}
-		p.bytesMax = max(int(r.i32()), 1)
+		p.bytesMax = min(max(int(r.i32()), 1), core.AnswerChunkBytesMax)
 		r.tags(flexible)
 		var e *proto.Error
 		if p.partition, e = s.partition(topic, p.number); p.partition != nil && p.offset >= 0 {
@@ -92,6 +88,9 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		}
 		if e != nil {
 			f.fail(&p, e)
+		} else if earlier := s.watches.attach(&p); earlier != nil {
+			*earlier = p // as in Kafka, the last entry for a partition counts
+			continue
 		}
 		f.parts = append(f.parts, p)
 		t.parts++

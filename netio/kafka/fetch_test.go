@@ -1,72 +1,172 @@
 package kafka
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A FETCH of several partitions waits until one of them has records, and no longer.
-func TestFetchWaitsForTheFirst(t *testing.T) {
-	b := newBench(t)
-	b.receive(request(1, fetchFrom(12, 500, 0, 0, 0, 0)))
-	b.run()
-	if len(b.socket.sent) != 0 || len(b.waiting) != 4 {
-		t.Fatalf("%d bytes were sent, %d partitions are watched", len(b.socket.sent),
-			len(b.waiting))
-	}
-	reader := b.socket
-	b.open()
-	ask(b, produce(9, -1, testBatch(t, "value"), 2), kmsg.NewPtrProduceResponse())
-	b.socket = reader
-	got := next(b, 1, 12, kmsg.NewPtrFetchResponse()).Topics[0].Partitions
-	for i, p := range got {
-		if want := i == 2; len(p.RecordBatches) > 0 != want || p.ErrorCode != 0 {
-			t.Errorf("partition %d: %+v", i, p)
+// batchCounts returns the number of batches of each partition.
+func batchCounts(parts []kmsg.FetchResponseTopicPartition) []int {
+	counts := make([]int, len(parts))
+	for i, p := range parts {
+		for rest := p.RecordBatches; len(rest) > 0; counts[i]++ {
+			_, rest, _ = proto.NextBatch(rest)
 		}
 	}
-	// The other partitions are still watched, so only the one that had records is read again.
-	b.asked = 0
-	b.receive(request(2, fetchFrom(12, 500, 0, 0, 1, 0)))
-	b.run()
-	if b.asked != 2 || len(b.waiting) != 4 {
-		t.Errorf("%d reads for one partition that moved, %d watches", b.asked, len(b.waiting))
+	return counts
+}
+
+// expectBatches checks the number of batches that each partition has in the response.
+func (b *shardBench) expectBatches(want ...int) []kmsg.FetchResponseTopicPartition {
+	b.t.Helper()
+	parts := b.response()
+	if got := batchCounts(parts); !slices.Equal(got, want) {
+		b.t.Fatalf("the partitions have %v batches, want %v", got, want)
 	}
-	if b.unreturned != 0 {
-		t.Errorf("%d answers were not given back", b.unreturned)
+	return parts
+}
+
+func fetchAtLeast(bytes int32, offsets ...int64) *kmsg.FetchRequest {
+	m := fetchFrom(12, 500, offsets...)
+	m.MinBytes = bytes
+	return m
+}
+
+// A Fetch of several partitions waits until one of them has records, and no longer.
+func TestFetchWaitsForTheFirst(t *testing.T) {
+	b := newShardBench(t, 2, 4)
+	b.fetch(fetchFrom(12, 500, 0, 0, 0, 0))
+	b.expectWaiting()
+	b.produce(10, 2)
+	b.expectBatches(0, 0, 1, 0)
+	b.fetch(fetchFrom(12, 500, 0, 0, 1, 0))
+	if b.expectWaiting(); len(b.requests) != 0 {
+		t.Errorf("all partitions are watched, but the shards got %v", b.requests)
+	}
+	b.produce(10, 2, 3)
+	b.expectBatches(0, 0, 1, 1)
+}
+
+// A Fetch sends each shard at most one request, however many partitions it lists, and every
+// partition with records is read once. No tick is needed.
+func TestFetchReadsEachBatchOnce(t *testing.T) {
+	const shards, partitions = 4, watchesFree + 500
+	b := newShardBench(t, shards, partitions)
+	random, offsets := rand.New(rand.NewPCG(1, 2)), make([]int64, partitions)
+	b.fetch(fetchFrom(12, 500, offsets...))
+	b.produce(10, partitions-1)
+	offsets[partitions-1] = int64(batchCounts(b.response())[partitions-1])
+	for round := range 10 {
+		busy, want := random.Perm(partitions)[:300], make([]int, partitions)
+		before := b.reads()
+		if round%2 == 0 {
+			b.fetch(fetchFrom(12, 500, offsets...))
+			b.produce(1000, busy...)
+		} else {
+			b.produce(1000, busy...)
+			b.fetch(fetchFrom(12, 500, offsets...))
+		}
+		for _, number := range busy {
+			want[number] = 1
+			offsets[number]++
+		}
+		b.expectBatches(want...)
+		if sets, reads := b.requests[mail.RequestFetchSet], b.reads()-before; sets != shards ||
+			b.parts != len(busy) || reads != len(busy) {
+			t.Fatalf("round %d: %d requests with %d parts and %d reads for %d batches on %d shards",
+				round, sets, b.parts, reads, len(busy), shards)
+		}
 	}
 }
 
-// Without new records, the response is empty after the client's maximum wait. Watches continue.
+func TestFetchMinimumCountsAllPartitions(t *testing.T) {
+	b := newShardBench(t, 2, 4)
+	b.produce(1000, 0)
+	b.fetch(fetchAtLeast(4000, 0, 0, 0, 0))
+	b.produce(1000, 1)
+	b.produce(1000, 0)
+	if b.expectWaiting(); b.reads() != 0 {
+		t.Errorf("%d reads before the minimum was reached", b.reads())
+	}
+	b.produce(1000, 3)
+	if b.expectBatches(2, 1, 0, 1); b.reads() != 3 {
+		t.Errorf("%d reads for three partitions", b.reads())
+	}
+	// Bytes that arrive between two fetches count, and those of the last response don't.
+	b.produce(1000, 0, 1, 2)
+	b.fetch(fetchAtLeast(4000, 2, 1, 0, 1))
+	b.expectWaiting()
+	b.produce(1000, 2)
+	b.expectBatches(1, 1, 2, 0)
+	// A higher minimum applies at once.
+	b.produce(5000, 0)
+	b.fetch(fetchAtLeast(8000, 3, 2, 2, 1))
+	b.expectWaiting()
+	b.produce(3000, 3)
+	b.expectBatches(1, 0, 0, 1)
+}
+
+// The response reaches the minimum even if one of many partitions has most of the bytes.
+func TestFetchMinimumWithUnevenPartitions(t *testing.T) {
+	b := newShardBench(t, 2, 40)
+	want := slices.Repeat([]int{1}, 40)
+	for number := range 40 {
+		b.produce(10, number)
+	}
+	b.fetch(fetchAtLeast(500_000, make([]int64, 40)...))
+	b.produce(50_000, slices.Repeat([]int{7}, 10)...)
+	want[7] += 10
+	b.expectBatches(want...)
+}
+
+// Records below the minimum are sent when the wait ends, without waiting for the reactor's tick.
+func TestFetchBelowTheMinimumEndsOnTime(t *testing.T) {
+	b := newShardBench(t, 2, 2)
+	b.fetch(fetchAtLeast(4000, 0, 0))
+	b.pass(100 * time.Millisecond)
+	b.produce(1000, 1)
+	b.pass(399 * time.Millisecond)
+	b.expectWaiting()
+	b.pass(6 * time.Millisecond)
+	b.expectBatches(0, 1)
+}
+
+// A consumer with a backlog is not throttled by a minimum that its limits keep it from reaching.
+func TestFetchMinimumAboveTheLimits(t *testing.T) {
+	b := newShardBench(t, 2, 2)
+	b.produce(1000, 0, 0, 0, 0, 0)
+	for offset := int64(0); offset < 4; offset += 2 {
+		m := fetchAtLeast(100<<20, offset, 0)
+		m.Topics[0].Partitions[0].PartitionMaxBytes = 2500
+		b.fetch(m)
+		b.expectBatches(2, 0)
+	}
+}
+
+// Without new records, the response is empty after the client's maximum wait.
 func TestFetchEndsItsWait(t *testing.T) {
-	b := newBench(t)
-	b.receive(request(1, fetchFrom(12, 500, 0, 0)))
-	b.run()
-	b.expire() // as the broker's own limit does
-	if len(b.socket.sent) != 0 || len(b.waiting) != 2 {
-		t.Fatalf("%d bytes were sent, %d watches", len(b.socket.sent), len(b.waiting))
-	}
-	b.clock.now += 499e6
+	b := newShardBench(t, 2, 2)
+	b.fetch(fetchFrom(12, 500, 0, 0))
+	b.pass(499 * time.Millisecond)
 	b.reactor.Tick()
-	if len(b.socket.sent) != 0 {
-		t.Fatal("the answer came too early")
-	}
-	b.clock.now += 1e6
+	b.expectWaiting()
+	b.pass(time.Millisecond)
 	b.reactor.Tick()
-	got := next(b, 1, 12, kmsg.NewPtrFetchResponse()).Topics[0].Partitions
-	if len(got) != 2 || len(got[0].RecordBatches)+len(got[1].RecordBatches) != 0 {
-		t.Errorf("%+v", got)
-	}
+	b.expectBatches(0, 0)
 }
 
 // For a Fetch of one partition, the shard does the waiting.
 func TestFetchOfOnePartition(t *testing.T) {
 	b := newBench(t)
-	m := fetchFrom(12, 500, 0)
-	m.MinBytes = 1000
-	b.receive(request(1, m))
+	b.receive(request(1, fetchAtLeast(1000, 0)))
 	b.run()
 	if q := b.seen[0]; q.BytesMin != 1000 || q.Wait != 500e6 || len(b.waiting) != 1 {
 		t.Errorf("%+v", q)
@@ -77,122 +177,275 @@ func TestFetchOfOnePartition(t *testing.T) {
 
 // A shutdown does not wait for records that may never come.
 func TestFetchEndsWithTheBroker(t *testing.T) {
-	b := newBench(t)
-	b.receive(request(1, fetchFrom(12, 30_000, 0, 0)))
-	b.run()
+	b := newShardBench(t, 2, 2)
+	b.fetch(fetchFrom(12, 30_000, 0, 0))
 	b.reactor.Drain()
-	next(b, 1, 12, kmsg.NewPtrFetchResponse())
-	if !b.reactor.Drained() {
+	if b.expectBatches(0, 0); !b.reactor.Drained() {
 		t.Error("the reactor still owes an answer")
 	}
 }
 
-// Fetching allocates nothing, from one partition or from several.
+// An error ends the wait, and the other partitions' records are sent with it.
+func TestFetchEndsWhenAPartitionIsDeleted(t *testing.T) {
+	b := newShardBench(t, 2, 3)
+	b.produce(10, 0)
+	b.fetch(fetchAtLeast(4000, 0, 0, 0))
+	b.node.Drop(b.topic.Partitions[2].ID)
+	b.run()
+	if parts := b.expectBatches(1, 0, 0); parts[1].ErrorCode != 0 ||
+		parts[2].ErrorCode != int16(codeUnknownTopicOrPartition) {
+		t.Errorf("got %+v, want an error for the last partition only", parts)
+	}
+}
+
+// Fetching allocates nothing in the reactor or the shards, even with many partitions and a response
+// of many small batches.
 func TestFetchAllocatesNothing(t *testing.T) {
-	for _, offsets := range [][]int64{{5}, {5, 5, 5}} {
-		b := newBench(t)
+	for _, partitions := range []int{1, 3, 1200} {
+		b := newShardBench(t, 2, partitions)
 		b.socket.forgets = true
-		batch := testBatch(t, "value")
-		batches := &mail.Batches{Slices: [][]byte{batch}, Bytes: len(batch)}
-		bytes := request(1, fetchFrom(12, 500, offsets...))
+		b.produce(1000, rand.New(rand.NewPCG(1, 2)).Perm(partitions)...)
+		bytes := request(1, fetchFrom(12, 500, make([]int64, partitions)...))
 		once := func() {
 			b.receive(bytes)
-			for {
-				q, ok := b.link.Requests.Pop()
-				if !ok {
-					break
-				}
-				if q.Kind == mail.RequestFetch {
-					b.answer(&q, mail.Answer{Kind: mail.AnswerFetch, HighWatermark: 6,
-						Batches: batches})
-				}
-			}
-			b.reactor.Turn()
+			b.run()
 		}
-		for range 100 {
+		for range 5 {
 			once()
 		}
-		if n := testing.AllocsPerRun(1000, once); n != 0 {
-			t.Errorf("%v allocations for a FETCH of %d partitions", n, len(offsets))
+		idle, before := testing.AllocsPerRun(1, b.run), b.reads()
+		if n := testing.AllocsPerRun(10, once); n != 0 || idle != 0 {
+			t.Errorf("%v allocations for a Fetch of %d partitions, and %v without it", n, partitions, idle)
 		}
-		if b.session.Busy() || b.session.ended {
-			t.Error("a FETCH was not answered")
+		if reads := b.reads() - before; reads != 11*partitions || b.session.Busy() || b.session.ended {
+			t.Errorf("%d reads for 11 fetches of %d partitions", reads, partitions)
 		}
 	}
 }
 
-// A client that seeks does not get the records found by the watch on its old offset.
+// A client that seeks is not served by the watch on its old offset.
 func TestFetchAfterASeek(t *testing.T) {
-	b := newBench(t)
-	b.receive(request(1, fetchFrom(12, 500, 0, 0)))
-	b.run()
-	b.clock.now += 500e6
-	b.reactor.Tick()
-	next(b, 1, 12, kmsg.NewPtrFetchResponse())
-	b.receive(request(2, fetchFrom(12, 500, 3, 0)))
-	b.run()
-	reader := b.socket
-	b.open()
-	ask(b, produce(9, -1, testBatch(t, "value"), 0), kmsg.NewPtrProduceResponse())
-	if len(reader.sent) != 0 || b.unreturned != 0 {
-		t.Errorf("%d bytes were sent, %d answers not given back", len(reader.sent), b.unreturned)
+	b := newShardBench(t, 2, 2)
+	b.produce(10, 0, 0)
+	b.fetch(fetchFrom(12, 500, 0, 0))
+	b.expectBatches(2, 0)
+	b.fetch(fetchFrom(12, 500, 1, 0))
+	b.expectBatches(1, 0)
+	b.fetch(fetchFrom(12, 500, 3, 0))
+	if p := b.expectBatches(0, 0)[0]; p.ErrorCode != int16(codeOffsetOutOfRange) {
+		t.Errorf("got %+v, want OFFSET_OUT_OF_RANGE", p)
 	}
 }
 
-// Batches that were read for a response that is never sent are released.
+// Records in a partition that the current Fetch doesn't list, such as a paused one, don't end it.
+func TestFetchIgnoresOtherPartitions(t *testing.T) {
+	b := newShardBench(t, 2, 3)
+	b.produce(10, 0)
+	b.fetch(fetchFrom(12, 500, 0, 0, 0))
+	b.expectBatches(1, 0, 0)
+	b.fetch(fetchFrom(12, 500, 1, 0))
+	b.produce(10, 2)
+	b.expectWaiting()
+	b.produce(10, 1)
+	b.expectBatches(0, 1)
+	b.fetch(fetchFrom(12, 500, 1, 1, 0))
+	b.expectBatches(0, 0, 1)
+}
+
+func TestFetchThatListsAPartitionTwice(t *testing.T) {
+	b := newShardBench(t, 2, 2)
+	b.produce(10, 0, 0)
+	m := fetchFrom(12, 500, 0, 0, 1)
+	m.Topics[0].Partitions[2].Partition = 0
+	b.fetch(m)
+	b.expectBatches(1, 0)
+}
+
+// A connection that closes at any step of a Fetch leaves nothing in the shards.
 func TestFetchThatIsLost(t *testing.T) {
-	b := newBench(t)
-	b.logs[16] = [][]byte{testBatch(t, "value")}
-	b.receive(request(1, fetchFrom(12, 500, 0, 0)))
-	first, _ := b.link.Requests.Pop()
-	b.serve(&first)
-	b.reactor.Turn()
-	if b.unreturned != 1 || len(b.socket.sent) != 0 {
-		t.Fatalf("%d answers are out, %d bytes were sent", b.unreturned, len(b.socket.sent))
-	}
-	b.socket.Close()
-	b.run()
-	if b.unreturned != 0 {
-		t.Errorf("%d answers were not given back", b.unreturned)
+	for turns := range 4 {
+		b := newShardBench(t, 2, 8)
+		b.produce(10, 0, 1, 2, 3)
+		b.receive(request(1, fetchFrom(12, 500, make([]int64, 8)...)))
+		if turns > 0 {
+			b.deliver()
+		}
+		for range turns - 1 {
+			b.node.Turn()
+		}
+		b.socket.Close()
+		b.run()
+		if b.expectNoBatchesHeld(); b.connections() != 0 {
+			t.Errorf("after %d turns: %d shards still know the connection", turns, b.connections())
+		}
 	}
 }
 
-// Clients size their buffers by max_bytes, so only a response's first batch may exceed it.
+// Records that are not in memory end the wait, because their size is unknown. A connection that
+// closes while they are being read leaves nothing in the shards.
+func TestFetchFromDisk(t *testing.T) {
+	for _, closes := range []bool{false, true} {
+		b := newShardBench(t, 1, 100)
+		b.produce(1000, rand.New(rand.NewPCG(1, 2)).Perm(100)...)
+		b.node.Stop()
+		b.node.Restart(b.node.Disks[0].Dir.FS)
+		for range 100 { // recovery leaves the newest frames in memory
+			b.node.Machines[0].EvictCache()
+			b.run()
+		}
+		b.views.Publish(b.node.View)
+		b.node.Held = true
+		b.fetch(fetchAtLeast(1<<20, make([]int64, 100)...))
+		if b.expectWaiting(); b.node.Machines[0].Store.Stats().ReadsDisk == 0 {
+			t.Fatalf("nothing is being read from disk, after the requests %v with %d parts", b.requests, b.parts)
+		}
+		if closes {
+			b.socket.Close()
+			b.run()
+		}
+		b.node.Held = false
+		if b.run(); !closes {
+			b.expectBatches(slices.Repeat([]int{1}, 100)...)
+		} else if b.expectNoBatchesHeld(); b.connections() != 0 {
+			t.Error("the shard still knows the connection")
+		}
+	}
+}
+
+// A client that can't be sent empty batches keeps waiting at a gap, and its partition is not read
+// again until a record follows.
+func TestFetchWaitsAtAHiddenGap(t *testing.T) {
+	b := newShardBench(t, 1, 2)
+	b.fetch(fetchFrom(10, 500, 0, 0))
+	var expired proto.BatchBuilder
+	expired.UseAttributes()
+	attributes := proto.Attributes{ExpiresAt: 1}
+	if err := expired.Append(&proto.Record{Headers: attributes.AppendHeaders(nil, nil)}); err != nil {
+		t.Fatal(err)
+	}
+	batch, err := expired.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := b.node.ProduceBatch(b.topic.Partitions[0].ID, batch)
+	b.node.Send(&q)
+	b.run()
+	if b.expectWaiting(); b.reads() != 1 {
+		t.Errorf("the gap was read %d times, want once", b.reads())
+	}
+	b.produce(10, 0)
+	parts := next(b.bench, 1, 10, kmsg.NewPtrFetchResponse()).Topics[0].Partitions
+	if got := batchCounts(parts); !slices.Equal(got, []int{1, 0}) {
+		t.Errorf("the partitions have %v batches, want only the one after the gap", got)
+	}
+}
+
+// A partition's watches keep working after its log has lost a write.
+func TestFetchAfterALostWrite(t *testing.T) {
+	b := newShardBench(t, 1, 2)
+	b.produce(10, 0)
+	b.fetch(fetchFrom(12, 30_000, 1, 0))
+	for _, a := range b.node.LoseWrite(b.topic.Partitions[0].ID) {
+		b.links[0].Answers.Push(a)
+	}
+	b.run()
+	b.expectWaiting()
+	b.produce(10, 0)
+	b.expectBatches(1, 0)
+}
+
+// Watches count toward the memory for requests, and are dropped when the client stops fetching.
+func TestWatchesAreChargedAndExpire(t *testing.T) {
+	b := newShardBench(t, 2, watchesFree+100)
+	m := fetchFrom(12, 500, make([]int64, watchesFree+100)...)
+	b.produce(10, 0)
+	b.fetch(m)
+	if b.response(); b.reactor.held != 100*watchBytes || b.connections() != 2 {
+		t.Fatalf("%d bytes are charged, and %d shards have watches", b.reactor.held, b.connections())
+	}
+	b.pass(time.Duration(watchLifetime))
+	b.reactor.Tick()
+	if b.run(); b.reactor.held != 0 || b.connections() != 0 || b.session.fetch.parts != nil {
+		t.Fatalf("%d bytes are still charged, and %d shards have watches", b.reactor.held, b.connections())
+	}
+	m.Topics[0].Partitions[0].FetchOffset = 1
+	b.fetch(m)
+	b.produce(10, 5)
+	if got := batchCounts(b.response()); got[5] != 1 {
+		t.Error("the partitions were not watched again")
+	}
+}
+
+// Clients size their buffers by max_bytes, so only a response's first batch may exceed it. That
+// batch comes from the first partition, so that a client that rotates them starves none.
 func TestFetchKeepsToItsBytes(t *testing.T) {
-	batch := testBatch(t, string(make([]byte, 200<<10)))
-	for limit, want := range map[int32]int{1: 1, 300 << 10: 1, 500 << 10: 2, 1 << 20: 4} {
-		b := newBench(t)
-		ask(b, produce(9, -1, batch, 0, 1, 2, 3), kmsg.NewPtrProduceResponse())
-		m, got := fetchFrom(12, 500, 0, 0, 0, 0), 0
-		m.MaxBytes = limit
-		for _, p := range ask(b, m, kmsg.NewPtrFetchResponse()).Topics[0].Partitions {
-			got += len(p.RecordBatches) / len(batch)
-			if p.HighWatermark != 1 { // also where no record has found room
-				t.Errorf("%d bytes: partition %d ends at %d", limit, p.Partition, p.HighWatermark)
+	for _, shards := range []int{1, 4} {
+		b := newShardBench(t, shards, 4)
+		b.produce(200<<10, 0, 1, 2, 3)
+		for _, c := range [][2]int{{300 << 10, 1}, {1, 1}, {500 << 10, 2}, {1 << 20, 4}} {
+			m, got := fetchFrom(12, 500, 0, 0, 0, 0), 0
+			m.MaxBytes = int32(c[0])
+			b.fetch(m)
+			parts := b.response()
+			for i, count := range batchCounts(parts) {
+				got += count
+				if parts[i].HighWatermark != 1 { // also where no record has found room
+					t.Errorf("%d bytes: partition %d ends at %d", c[0], i, parts[i].HighWatermark)
+				}
+			}
+			if got != c[1] || len(parts[0].RecordBatches) == 0 {
+				t.Errorf("%d shards, %d bytes: got %v batches, want %d", shards, c[0], batchCounts(parts), c[1])
 			}
 		}
-		if b.run(); got != want || b.unreturned != 0 {
-			t.Errorf("%d bytes: %d batches, want %d; %d not given back", limit, got, want,
-				b.unreturned)
-		}
 	}
 }
 
-// If only one partition has a backlog, only that one is read, and it gets the whole byte limit.
+// Room that one shard does not need goes to the others.
+func TestFetchFillsASmallResponse(t *testing.T) {
+	b := newShardBench(t, 4, 8)
+	b.produce(100, 0, 1, 2, 3, 4, 5, 6, 7)
+	m := fetchFrom(12, 500, make([]int64, 8)...)
+	m.MaxBytes = 10_000
+	b.fetch(m)
+	b.expectBatches(1, 1, 1, 1, 1, 1, 1, 1)
+}
+
+// A set that uses up the connection's memory responds, and does not wait for its own batches.
+func TestFetchOutOfMemory(t *testing.T) {
+	b := newShardBench(t, 1, 4, func(o *port.Options) { o.MemoryBytes = 1 }) // the minimum is 2 MiB
+	b.reactor.settings.FetchBytesMax = 8 << 20
+	for number := range 4 {
+		b.produce(900<<10, number)
+	}
+	b.fetch(fetchFrom(12, 500, 0, 0, 0, 0))
+	b.expectBatches(1, 1, 0, 0)
+	b.fetch(fetchFrom(12, 500, 1, 1, 0, 0))
+	b.expectBatches(0, 0, 1, 1)
+}
+
+// If only one partition has a backlog, only that one is read, and it gets its whole byte limit.
 func TestFetchOfOneBusyPartition(t *testing.T) {
-	b := newBench(t)
-	b.logs[16] = [][]byte{testBatch(t, "value")}
-	for range 2 {
-		b.asked, b.seen = 0, nil
-		ask(b, fetchFrom(12, 500, 0, 0, 0, 0), kmsg.NewPtrFetchResponse())
-	}
-	if b.asked != 1 || b.seen[0].BytesMax != 1<<20 {
-		t.Errorf("%d reads, the first of %d bytes", b.asked, b.seen[0].BytesMax)
+	b := newShardBench(t, 2, 40)
+	offsets := make([]int64, 40)
+	b.produce(10, 0)
+	b.fetch(fetchFrom(12, 500, offsets...))
+	b.response()
+	b.produce(100_000, make([]int, 12)...)
+	offsets[0] = 1
+	b.fetch(fetchFrom(12, 500, offsets...))
+	if got := batchCounts(b.response())[0]; got != 10 || b.parts != 1 {
+		t.Errorf("%d batches from %d parts, want the 10 that fit in 1 MiB", got, b.parts)
 	}
 }
 
+// A Fetch that does not wait sees every acknowledged record, even if its signal has not arrived.
 func TestFetchOfNoBytesDoesNotWait(t *testing.T) {
-	m := fetchFrom(12, 500, 0, 0)
-	m.MinBytes = 0
-	ask(newBench(t), m, kmsg.NewPtrFetchResponse())
+	b := newShardBench(t, 2, 2)
+	b.fetch(fetchAtLeast(0, 0, 0))
+	b.expectBatches(0, 0)
+	q := b.node.ProduceBatch(b.topic.Partitions[1].ID, testBatch(t, "value"))
+	b.node.Send(&q)
+	b.node.RunUntilIdle()
+	b.fetch(fetchAtLeast(0, 0, 0))
+	b.expectBatches(0, 1)
 }

@@ -83,7 +83,7 @@ func (s *session) drop() {
 		s.call.drop()
 		s.call = nil
 	}
-	s.watches.drop()
+	s.watches = watches{session: s}
 	s.share.close()
 	for s.exchanges.Len() > 0 {
 		s.reactor.putExchange(s.exchanges.Pop())

@@ -1,86 +1,175 @@
 package kafka
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 const (
-	// watchesMax limits a connection's outstanding watches. Further partitions are polled on every
-	// tick while a Fetch is waiting.
-	watchesMax = 2000
-
-	// watchIDBit marks the requests of watches.
+	// watchIDBit marks the signals of watches.
 	watchIDBit = uint64(1) << 62
+
+	// watchLifetime is how long a connection keeps its watches. After that, it drops them all between
+	// two fetches, so that partitions that the client no longer reads don't stay watched.
+	watchLifetime = int64(30 * time.Second)
+
+	// A connection's watches beyond the first watchesFree count toward the budget for pending
+	// requests, with watchBytes each. That covers the reactor's and the shard's memory.
+	watchesFree = 2000
+	watchBytes  = 256
 )
 
-// watches tracks long polls on partitions that the client has read to the end. The shard responds
-// when more records arrive. Watches outlive the Fetch that started them, so if a client keeps
-// fetching 100 partitions of which one is busy, only the busy one is read each time.
-//
-// Invariant: inFlight counts the outstanding shard requests, and byPartition holds the newest
-// request for each partition.
+// watches mirrors the watches that the shards keep for a connection (see mail.FetchPart). They
+// outlive the Fetch that started them, so if a client keeps fetching 100 partitions of which one is
+// busy, the shards hear only about the busy one.
 type watches struct {
-	session     *session
-	byPartition map[core.PartitionID]watch
-	inFlight    int
-	last        uint64
+	session  *session
+	all      []watch
+	index    map[core.PartitionID]int32 // into all
+	created  int64                      // Reactor.Uptime of the first entry
+	shards   uint64                     // one bit per shard that has watches
+	held     int                        // their share of session.held
+	lastID   uint64
+	previous int32 // the entry that find returned last
 }
 
+// watch is what a connection knows about one partition.
 type watch struct {
-	id                            uint64
-	offset                        core.Offset
+	partition core.PartitionID
+	successor int32 // the entry that was listed after this one
+
+	fetch uint64 // serial of the last Fetch that listed the partition
+	part  int32  // its index in that Fetch
+
+	id                            uint64 // 0 if the shard is not known to watch the partition
+	epoch                         core.LeaderEpoch
+	offset                        core.Offset // that the client is expected to fetch next
+	available, readyBytes         uint32
 	highWatermark, logStartOffset core.Offset
 }
 
-// covers reports whether a long poll is already waiting at p's partition and offset, which means
-// that there are no records to read. If so, it marks p as watched.
-func (w *watches) covers(p *fetchPart) bool {
-	known, ok := w.byPartition[p.partition.ID]
-	if !ok || known.offset != p.offset {
-		return false
+// attach links a part that is about to be added to the Fetch with its partition's entry. If the
+// Fetch already lists the partition, attach returns that part.
+func (w *watches) attach(p *fetchPart) (earlier *fetchPart) {
+	p.watch = w.find(p.partition.ID)
+	f, entry := &w.session.fetch, &w.all[p.watch]
+	if entry.fetch == f.serial {
+		return &f.parts[entry.part]
 	}
-	p.state, p.highWatermark, p.logStartOffset = partWatched, known.highWatermark,
-		known.logStartOffset
-	return true
+	entry.fetch, entry.part = f.serial, int32(len(f.parts))
+	return nil
 }
 
-// watch starts watching an empty part's partition. It returns false if a limit prevents that.
-func (w *watches) watch(p *fetchPart) bool {
-	s := w.session
-	if w.inFlight >= watchesMax {
-		return false
+// find returns the index of a partition's entry, creating it if necessary. Clients tend to list
+// their partitions in the same order, so the previous entry's successor usually saves the lookup.
+func (w *watches) find(id core.PartitionID) int32 {
+	if w.index == nil {
+		w.index, w.created = make(map[core.PartitionID]int32), w.session.reactor.Uptime()
+	} else if guess := w.all[w.previous].successor; w.all[guess].partition == id {
+		w.previous = guess
+		return guess
 	}
-	w.last++
-	q := fetchRequest(s, p)
-	q.ID, q.BytesMin, q.Wait = watchIDBit|w.last, 1, s.reactor.settings.FetchWaitMax
-	q.BytesMax = uint32(min(p.bytesMax, core.AnswerChunkBytesMax))
-	if !s.conn.TrySubmit(s.reactor.Shard(p.partition.ID), &q) {
-		return false
+	i, known := w.index[id]
+	if !known {
+		i = int32(len(w.all))
+		w.index[id], w.all = i, append(w.all, watch{partition: id})
 	}
-	if w.byPartition == nil {
-		w.byPartition = make(map[core.PartitionID]watch)
-	}
-	w.inFlight++
-	w.byPartition[p.partition.ID] = watch{q.ID, p.offset, p.highWatermark, p.logStartOffset}
-	p.state = partWatched
-	return true
+	w.all[w.previous].successor, w.previous = i, i
+	return i
 }
 
-// answer handles the result of a watch: records, an error or a timeout.
-func (w *watches) answer(shard core.ShardID, a *mail.Answer) {
-	s := w.session
-	w.inFlight--
-	known, ok := w.byPartition[a.Partition]
-	newest := ok && known.id == a.ID
-	if newest {
-		delete(w.byPartition, a.Partition)
+// charge accounts for new entries. It returns false if that has closed the connection.
+func (w *watches) charge() bool {
+	more := watchBytes*(len(w.all)-watchesFree) - w.held
+	if more <= 0 {
+		return true
 	}
-	if !newest || s.call != call(&s.fetch) || !s.fetch.handleWatch(shard, a) {
-		s.reactor.Return(shard, a.Batches) // the next FETCH reads it
+	w.held += more
+	return w.session.hold(more)
+}
+
+// renew forgets a part's watch, and returns the ID for the one that replaces it.
+func (w *watches) renew(p *fetchPart, shard core.ShardID) uint64 {
+	w.all[p.watch].id = 0
+	w.shards |= 1 << shard
+	w.lastID++
+	return watchIDBit | w.lastID
+}
+
+// start records the watch that a shard has started for a part.
+func (w *watches) start(p *fetchPart, result *mail.FetchPart) *watch {
+	entry := &w.all[p.watch]
+	entry.id, entry.epoch, entry.offset = result.WatchID, result.LeaderEpoch, result.Offset
+	if result.Batches != nil { // without them, the client doesn't move, even if a gap was skipped
+		entry.offset = result.Next
+	}
+	entry.available, entry.readyBytes = result.Available, result.ReadyBytes
+	entry.highWatermark, entry.logStartOffset = result.HighWatermark, result.LogStartOffset
+	return entry
+}
+
+// signal handles a shard's report of available bytes.
+func (w *watches) signal(a *mail.Answer) {
+	i, known := w.index[a.Partition]
+	if !known || w.all[i].id != a.ID {
+		return // the watch has been replaced or dropped
+	}
+	s, entry := w.session, &w.all[i]
+	if entry.available = uint32(a.SizeBytes); a.HighWatermark >= 0 {
+		entry.highWatermark, entry.logStartOffset = a.HighWatermark, a.LogStartOffset
+	}
+	f := &s.fetch
+	if s.call == call(f) && entry.fetch == f.serial && f.parts[entry.part].state == partWatched {
+		f.update(&f.parts[entry.part], entry)
+		s.conn.AwaitTurn() // collect the turn's other signals before reading
+	}
+}
+
+// expire drops the watches if their lifetime is over and no Fetch is using them.
+func (w *watches) expire() {
+	s := w.session
+	if w.index == nil || s.reactor.Uptime()-w.created < watchLifetime || s.call == call(&s.fetch) {
 		return
 	}
-	s.advance()
+	for shard := range core.ShardID(s.reactor.Shards()) {
+		if w.shards&(1<<shard) != 0 {
+			s.conn.Submit(shard, &mail.Request{Kind: mail.RequestUnwatch})
+		}
+	}
+	s.releaseHeld(w.held)
+	*w = watches{session: s, lastID: w.lastID}
+	s.fetch.shrink()
 }
 
-func (w *watches) drop() { w.byPartition = nil }
+// readyBytes returns the bytes with which a part ends the wait on its own. Waiting for more than
+// the part's limit would only throttle a client that is catching up.
+func (f *fetch) readyBytes(p *fetchPart) uint32 { return uint32(max(min(f.bytesMin, p.bytesMax), 1)) }
+
+// useWatch reports whether a watch covers a part, and if so copies its state. A Fetch that doesn't
+// wait uses no watches, because it would miss records whose signal is still on its way.
+func (f *fetch) useWatch(p *fetchPart) bool {
+	w := &f.session.watches.all[p.watch]
+	if w.id == 0 || w.offset != p.offset || w.epoch != p.leaderEpoch() ||
+		w.readyBytes != f.readyBytes(p) || len(f.parts) == 1 || p.preferred != 0 || f.wait == 0 {
+		return false
+	}
+	f.update(p, w)
+	return true
+}
+
+// update copies a watch's state to its part.
+func (f *fetch) update(p *fetchPart, w *watch) {
+	p.state, p.highWatermark, p.logStartOffset = partWatched, w.highWatermark, w.logStartOffset
+	if w.available >= w.readyBytes {
+		f.setAvailable(p, max(f.bytesMin, 1))
+	} else {
+		f.setAvailable(p, int(w.available))
+	}
+}
+
+func (f *fetch) setAvailable(p *fetchPart, bytes int) {
+	f.available += bytes - int(p.available)
+	p.available = int32(bytes)
+}

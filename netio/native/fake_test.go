@@ -372,7 +372,9 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		f.serveQueue(reactor, q, a)
 		return
 	case mail.RequestReturn:
-		f.unreturned--
+		for b := q.Batches; b != nil; b = b.Next {
+			f.unreturned--
+		}
 		return
 	case mail.RequestDisconnect:
 		for _, key := range slices.Clone(f.order) {

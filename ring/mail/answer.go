@@ -43,6 +43,11 @@ const (
 	// AnswerQueue carries a *proto.QueuePartition in Body; AnswerQueues a []proto.QueuePartition.
 	AnswerQueue
 	AnswerQueues
+	// AnswerFetchSet returns a FetchSet with its results. Batches links the batches of all its parts.
+	AnswerFetchSet
+	// AnswerWatch reports that a watched Partition has SizeBytes available. See FetchPart.
+	AnswerWatch
+	AnswerAlarm
 )
 
 // Answer is one message from a shard to a reactor, copied by value into the ring.
@@ -92,4 +97,6 @@ type Batches struct {
 	// Owner identifies the work that the shard resumes when the batches return. Reactors must not
 	// touch it.
 	Owner any
+	// Next links more Batches of the same shard, which are returned together with these.
+	Next *Batches
 }

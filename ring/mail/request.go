@@ -78,6 +78,13 @@ const (
 	// RequestShareGroup has a shard pass the *ShareGroup in Body to the coordinator of Partition,
 	// which may be on another node. It is answered by AnswerAdmin.
 	RequestShareGroup
+	// RequestFetchSet reads and watches the partitions of the *FetchSet in Body, without waiting for
+	// records. BytesMax applies to the whole set. It is answered by AnswerFetchSet.
+	RequestFetchSet
+	// RequestAlarm asks for an AnswerAlarm after Wait, and replaces Conn's earlier alarm.
+	RequestAlarm
+	// RequestUnwatch ends Conn's watches and its alarm. There is no response.
+	RequestUnwatch
 	// RequestReturn gives batches back.
 	RequestReturn
 	// RequestDisconnect drops Conn's waiting requests and subscriptions, and releases its leases.
@@ -121,7 +128,7 @@ type Request struct {
 	RepairTime bool
 	// RequestProduce, with RepairTime: a max timestamp that is plausible needs no check
 	TrustTime bool
-	// Gaps is for RequestFetch.
+	// Gaps is for RequestFetch and RequestFetchSet.
 	Gaps Gaps
 
 	Conn ConnRef

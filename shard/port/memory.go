@@ -161,9 +161,12 @@ func (s *Shard) Unpack(batches *mail.Batches) {
 	batchesPool.Put(s, batches)
 }
 
-// Returned releases batches that the reactor has sent, and notifies their owner.
+// Returned releases batches that the reactor has sent, and notifies their owners.
 func (s *Shard) Returned(batches *mail.Batches) {
-	owner, bytes := batches.Owner.(Owner), int64(batches.Bytes)
-	s.Unpack(batches)
-	owner.Returned(bytes)
+	for batches != nil {
+		owner, bytes, next := batches.Owner.(Owner), int64(batches.Bytes), batches.Next
+		s.Unpack(batches)
+		owner.Returned(bytes)
+		batches = next
+	}
 }

@@ -199,7 +199,7 @@ func (l *Loop) receive(link *mail.Link) (count, polls int) {
 		switch r.Kind {
 		case mail.RequestProduce:
 			bytes += int(r.Bytes)
-		case mail.RequestFetch, mail.RequestGroup:
+		case mail.RequestFetch, mail.RequestFetchSet, mail.RequestUnwatch, mail.RequestGroup:
 			polls++
 		}
 		l.machine.Receive(r)

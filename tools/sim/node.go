@@ -495,13 +495,13 @@ func (n *node) answersUnderWay(shard int) (bytes int64) {
 	for _, links := range n.step.Links {
 		link := links[shard]
 		for answer, ok := link.Answers.Pop(); ok; answer, ok = link.Answers.Pop() {
-			if answer.Batches != nil {
-				bytes += int64(answer.Batches.Bytes)
+			for b := answer.Batches; b != nil; b = b.Next {
+				bytes += int64(b.Bytes)
 			}
 		}
 		for request, ok := link.Requests.Pop(); ok; request, ok = link.Requests.Pop() {
-			if request.Kind == mail.RequestReturn {
-				bytes += int64(request.Batches.Bytes)
+			for b := request.Batches; b != nil; b = b.Next {
+				bytes += int64(b.Bytes)
 			}
 		}
 	}

@@ -1,0 +1,158 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// watcher is a connection's state for fetches of many partitions. It lasts until RequestUnwatch or
+// until the connection closes. It has at most one watch per partition, and the reactor accounts for
+// their memory.
+type watcher struct {
+	machine *Machine
+	client  *port.Connection
+	conn    mail.ConnRef
+	reactor uint8
+	ended   bool
+
+	watches map[core.PartitionID]*watch
+	set     fetchSet
+
+	alarm   port.Timer
+	alarmID uint64
+}
+
+// watch reports a partition's new bytes to a reactor without reading them. See mail.FetchPart.
+//
+// Invariant: an active watch is source.watches[index]. Otherwise, source is nil.
+type watch struct {
+	watcher *watcher
+	source  *fetches
+	index   int
+	id      uint64
+
+	counted               core.Offset // the records before this offset are included in available
+	available, readyBytes int
+}
+
+// watcher returns the watcher of a request's connection, creating it if necessary.
+func (m *Machine) watcher(r *mail.Request) *watcher {
+	client := m.Connection(r)
+	w, _ := port.FindSubscription(client, 0, func() *watcher {
+		w := &watcher{machine: m, client: client, conn: r.Conn, reactor: r.Reactor,
+			watches: make(map[core.PartitionID]*watch)}
+		w.set.watcher = w
+		return w
+	})
+	return w
+}
+
+// ID implements port.Subscription. A connection has only one watcher on a shard.
+func (w *watcher) ID() uint64 { return 0 }
+
+// End cancels the watches and the alarm. A set in progress is dropped when its reads have ended.
+func (w *watcher) End() {
+	for _, each := range w.watches {
+		each.stop()
+	}
+	w.ended, w.watches = true, nil
+	w.machine.Wheel.Disarm(&w.alarm)
+	w.client.RemoveSubscription(w)
+	w.machine.ReleaseConnection(w.client)
+}
+
+// setAlarm handles RequestAlarm.
+func (w *watcher) setAlarm(r *mail.Request) {
+	w.alarmID = r.ID
+	w.machine.Wheel.Arm(&w.alarm, w, r.Received+r.Wait)
+}
+
+// Expire sends the alarm.
+func (w *watcher) Expire() {
+	w.machine.Answer = mail.Answer{Kind: mail.AnswerAlarm, Conn: w.conn, ID: w.alarmID}
+	w.machine.Send(w.reactor)
+}
+
+// watch starts watching a part's partition, and stores its current state in the part.
+func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
+	t := w.watches[part.Partition]
+	if t == nil {
+		t = new(watch)
+		w.watches[part.Partition] = t
+	}
+	t.stop()
+	*t = watch{watcher: w, id: part.WatchID, counted: part.Next, readyBytes: int(part.ReadyBytes)}
+	if p.Retired || p.Shard.Stopping {
+		part.Available, part.HighWatermark, part.LogStartOffset = part.ReadyBytes, -1, -1
+		return
+	}
+	if t.count(p); t.counted > p.Replica.LogEndOffset() { // truncated since the read
+		t.available = t.readyBytes
+	}
+	if t.available < t.readyBytes {
+		t.source, t.index = p, len(p.watches)
+		p.watches = append(p.watches, t)
+	}
+	part.Available = uint32(t.available)
+	part.HighWatermark, part.LogStartOffset = p.HighWatermark(), p.Replica.LogStartOffset()
+}
+
+// count adds the bytes that have become visible, and reports whether there were any.
+func (t *watch) count(p *fetches) bool {
+	visible, missing := p.HighWatermark(), t.readyBytes-t.available
+	if visible <= t.counted {
+		return false
+	}
+	found := missing
+	if missing > 1 {
+		if bytes, ok := p.Replica.CachedBytes(t.counted, visible, missing); ok {
+			found = min(bytes, missing)
+		}
+	}
+	t.counted, t.available = visible, t.available+found
+	return found > 0
+}
+
+// signal reports the available bytes, and ends the watch if they are enough.
+func (t *watch) signal(highWatermark, logStartOffset core.Offset) {
+	w := t.watcher
+	w.machine.Answer = mail.Answer{Kind: mail.AnswerWatch, Conn: w.conn, ID: t.id,
+		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: highWatermark,
+		LogStartOffset: logStartOffset}
+	w.machine.Send(w.reactor)
+	if t.available >= t.readyBytes {
+		t.stop()
+	}
+}
+
+// stop removes the watch from its partition, if it is active.
+func (t *watch) stop() {
+	p := t.source
+	if p == nil {
+		return
+	}
+	last := len(p.watches) - 1
+	p.watches[t.index] = p.watches[last]
+	p.watches[t.index].index = t.index
+	p.watches[last] = nil
+	p.watches, t.source = p.watches[:last], nil
+}
+
+// signalWatches reports new records to the partition's watches.
+func (p *fetches) signalWatches() {
+	for i := len(p.watches) - 1; i >= 0; i-- {
+		if t := p.watches[i]; t.count(p) {
+			t.signal(p.HighWatermark(), p.Replica.LogStartOffset())
+		}
+	}
+}
+
+// endWatches makes the reactors read the partition again, which gives them its error if it has one.
+func (p *fetches) endWatches() {
+	for len(p.watches) > 0 {
+		t := p.watches[len(p.watches)-1]
+		t.available = t.readyBytes
+		t.signal(-1, -1)
+	}
+}
