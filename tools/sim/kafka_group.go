@@ -133,7 +133,7 @@ type kafkaOwned struct {
 
 func (m *kafkaMember) step() bool {
 	for _, o := range m.owned {
-		o.fetchKafka(o.conns)
+		o.fetchKafka([]*reader{o.reader}, o.conns, 1)
 	}
 	if m.busy {
 		return true

@@ -12,6 +12,7 @@ func (c *cluster) addKafkaTopic() {
 	t := c.newTopic()
 	t.grouped = true
 	c.create(t, func() {
+		var all []*reader
 		for _, h := range t.partitions {
 			c.newKafkaWriter(h)
 			if c.chance(2) {
@@ -19,13 +20,10 @@ func (c *cluster) addKafkaTopic() {
 			} else {
 				c.newWriter(h)
 			}
-			r, conns := c.newReader(h), kafkaConns{}
-			c.readers = append(c.readers, r)
-			c.every(pick[int64](c.world, 20e6, 200e6), func() bool {
-				r.fetchKafka(conns)
-				return true
-			})
+			c.followKafka(c.newReader(h))
+			all = append(all, c.newReader(h))
 		}
+		c.followKafka(all...)
 		c.newKafkaGroup(t)
 	})
 }
@@ -116,34 +114,61 @@ func (w *kafkaWriter) initProducer() {
 		})
 }
 
-// fetchKafka is fetch in Kafka's protocol.
-func (r *reader) fetchKafka(conns kafkaConns) {
-	if r.busy {
+// followKafka tails the partitions of some readers of one topic, in Kafka's protocol.
+func (c *cluster) followKafka(readers ...*reader) {
+	c.readers = append(c.readers, readers...)
+	conns, bytesMin := kafkaConns{}, pick[int32](c.world, 1, 1, 2000)
+	c.every(pick[int64](c.world, 20e6, 200e6), func() bool {
+		c.fetchKafka(readers, conns, bytesMin)
+		return true
+	})
+}
+
+// fetchKafka sends one Fetch to the leader of a random reader's partition. It lists all partitions
+// that the node leads, and sometimes the others too.
+func (c *cluster) fetchKafka(readers []*reader, conns kafkaConns, bytesMin int32) {
+	if readers[0].busy {
 		return
 	}
-	h := r.history
-	p := r.leaderOf(h)
+	chosen := pick(c.world, readers...)
+	p := chosen.leaderOf(chosen.history)
 	conn := conns.to(p)
 	if conn == nil {
 		return
 	}
-	m, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset = int32(h.number), r.next
-	wanted.PartitionMaxBytes = pick[int32](r.world, 1000, 512<<10, 512<<10)
-	m.Version, m.MinBytes, m.MaxWaitMillis = pick[int16](r.world, 11, 12), 1, r.random.Int32N(300)
-	m.Topics = []kmsg.FetchRequestTopic{{Topic: h.topic.name,
-		Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	r.busy = true
+	m := kmsg.NewPtrFetchRequest()
+	m.Version, m.MinBytes, m.MaxWaitMillis = pick[int16](c.world, 11, 12), bytesMin, c.random.Int32N(300)
+	m.MaxBytes = pick[int32](c.world, 1000, 1<<20, 1<<20)
+	m.Topics = []kmsg.FetchRequestTopic{{Topic: chosen.history.topic.name}}
+	var listed []*reader
+	for _, r := range readers {
+		if r != chosen && !c.chance(8) {
+			if leader := r.leaderOf(r.history); leader == nil || leader.node != p.node {
+				continue
+			}
+		}
+		wanted := kmsg.NewFetchRequestTopicPartition()
+		wanted.Partition, wanted.FetchOffset = int32(r.history.number), r.next
+		wanted.PartitionMaxBytes = pick[int32](c.world, 1000, 512<<10, 512<<10)
+		m.Topics[0].Partitions, listed = append(m.Topics[0].Partitions, wanted), append(listed, r)
+	}
+	readers[0].busy = true
 	conn.ask(m, requestTime, func(m kmsg.Response) {
-		if r.busy = false; m == nil {
-			r.refused(p, nil)
-			return
+		readers[0].busy = false
+		for i, r := range listed {
+			if m == nil {
+				r.refused(p, nil)
+				continue
+			}
+			got := m.(*kmsg.FetchResponse).Topics[0].Partitions[i]
+			if e := nativeError(got.ErrorCode); e != nil {
+				r.refused(p, e)
+				continue
+			}
+			r.read(p, got.RecordBatches, got.HighWatermark)
+			if len(listed) > 1 && len(got.RecordBatches) > 0 {
+				c.counts.kafkaSetReads++
+			}
 		}
-		got := m.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-		if e := nativeError(got.ErrorCode); e != nil {
-			r.refused(p, e)
-			return
-		}
-		r.read(p, got.RecordBatches, got.HighWatermark)
 	})
 }

@@ -139,7 +139,8 @@ func (r *report) end() {
 			t.joins, t.beats, t.takes, t.commits, t.fenced, t.seeks)
 	}
 	if t.kafkaAcks > 0 {
-		fmt.Fprintf(r.out, "Kafka clients: %d batches acknowledged, %d commits\n", t.kafkaAcks,
+		fmt.Fprintf(r.out, "Kafka clients: %d batches acknowledged, %d reads in fetches of several partitions, %d commits\n",
+			t.kafkaAcks, t.kafkaSetReads,
 			t.kafkaCommits)
 	}
 	if t.leased > 0 {
@@ -163,6 +164,7 @@ func (c *counts) add(o *counts) {
 	c.truncations += o.truncations
 	c.turns += o.turns
 	c.kafkaAcks += o.kafkaAcks
+	c.kafkaSetReads += o.kafkaSetReads
 	c.kafkaCommits += o.kafkaCommits
 	c.joins += o.joins
 	c.beats += o.beats

@@ -53,7 +53,7 @@ type world struct {
 type counts struct {
 	requests, answers, acks, shown, trims, ends, truncations, turns int
 	joins, beats, takes, commits, fenced, seeks                     int // of groups
-	kafkaAcks, kafkaCommits                                         int
+	kafkaAcks, kafkaCommits, kafkaSetReads                          int
 	leased, settled, letters                                        int // records, of queue groups
 }
 
