@@ -109,8 +109,8 @@ var recovery = []mutant{
 	{
 		Name:  "unsynced-written-again",
 		Rule:  "What nothing says was synced is written again before a start trusts its sync.",
-		Find:  "		if _, err := f.WriteAt(part, at); err != nil {\n			return fmt.Errorf(\"cannot rewrite",
-		Put:   "		if _, err := f.ReadAt(part, at); err != nil {\n			return fmt.Errorf(\"cannot rewrite",
+		Find:  "		if _, err := f.WriteAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
+		Put:   "		if _, err := f.ReadAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
 		Tests: []string{"TestFailedSyncIsNotTrustedByTheNextStart"},
 	},
 	{
