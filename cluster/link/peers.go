@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// AcceptedMax limits inbound connections, including those that have not sent HELLO yet.
+// AcceptedMax limits a thread's inbound connections, including those that have not sent HELLO yet.
 const AcceptedMax = 4096
 
 // Peers manages one thread's connections to other nodes. It forwards every session's events to its
@@ -20,6 +20,9 @@ type Peers struct {
 	Liveness *Liveness
 	// OnExit is called once when the process of a node that was heard has exited. May be nil.
 	OnExit func(core.NodeID)
+	// OnSilent is called when a node's heartbeat connection has timed out, so that other threads can
+	// call CloseSilent. May be nil.
+	OnSilent func(core.NodeID)
 
 	links    []*Link
 	accepted []*Session
@@ -145,8 +148,7 @@ func (p *Peers) Pinged(s *Session, ping *Ping) {
 }
 
 // Closed handles the end of a session. If a heartbeat connection timed out, all connections to that
-// node are closed, because TCP's retransmission backoff would make them recover later than new
-// ones.
+// node are closed.
 func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
 		p.RequestRedial(s.peer.Node)
@@ -160,14 +162,22 @@ func (p *Peers) Closed(s *Session, err error) {
 	if !silent {
 		return
 	}
-	text := fmt.Sprintf("node %d and node %d cannot reach each other", p.Self.Hello.Node,
-		s.peer.Node)
+	p.CloseSilent(s.peer.Node)
+	if p.OnSilent != nil {
+		p.OnSilent(s.peer.Node)
+	}
+}
+
+// CloseSilent closes all connections with a node whose heartbeat has timed out, because TCP's
+// retransmission backoff would make them recover later than new ones.
+func (p *Peers) CloseSilent(node core.NodeID) {
+	text := fmt.Sprintf("node %d and node %d cannot reach each other", p.Self.Hello.Node, node)
 	for _, other := range p.accepted {
-		other.closeWith(s.peer.Node, text)
+		other.closeWith(node, text)
 	}
 	for _, l := range p.links {
 		if l.session != nil {
-			l.session.closeWith(s.peer.Node, text)
+			l.session.closeWith(node, text)
 		}
 	}
 }

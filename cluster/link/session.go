@@ -97,8 +97,10 @@ type Session struct {
 	certNode core.NodeID // from its certificate; 0 without TLS, or if all nodes share one
 	err      error       // why it was closed
 
-	in  input
-	out []byte // frames to write with the next Flush or batch
+	in     input
+	out    []byte       // frames to write with the next Flush or batch, without their bodies
+	bodies []queuedBody // of the frames in out
+	corked bool
 
 	written  uint64   // total bytes written
 	pinged   uint64   // value of written at the end of the last ping
@@ -182,7 +184,7 @@ func (s *Session) Lost() {
 }
 
 func (s *Session) closed(err error) {
-	s.state, s.in, s.err = stateClosed, input{}, err
+	s.state, s.in, s.bodies, s.err = stateClosed, input{}, nil, err
 	s.owner.Closed(s, err)
 }
 
@@ -213,7 +215,8 @@ func (s *Session) fail(err error) {
 }
 
 // SendBatch sends entries to a shard of the other node, followed by their frames in the same order.
-// Without credit, it sends nothing and returns false. The frames may be reused immediately.
+// Without credit, it sends nothing and returns false. The frames may be reused immediately, unless
+// the session is corked.
 func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (sequence uint64,
 	ok bool) {
 	bytes := 0
@@ -229,13 +232,14 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 	}
 	s.sequence++
 	s.out = AppendBatch(s.out, s.sequence, to, entries, bytes)
-	s.write(frames)
+	s.send(frames...)
 	return s.sequence, s.state == stateOpen // the write may have lost the connection
 }
 
 // SendMessage sends a message from a local shard to a shard of the other node. Any shard may send
 // on a control link or an inbound link. Otherwise, only the link's own shard may. Without credit,
-// it sends nothing and returns false. The body may be reused immediately.
+// it sends nothing and returns false. The body may be reused immediately, unless the session is
+// corked.
 func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []byte) bool {
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
 		"a message's destination shard must exist")
@@ -245,8 +249,7 @@ func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []by
 	}
 	s.out = AppendMessage(s.out, &Message{From: Address{Shard: from}, To: Address{Shard: to},
 		Kind: kind, Body: body})
-	s.slices = append(s.slices[:0], s.out, body)
-	s.writeSlices()
+	s.send(body)
 	return s.state == stateOpen
 }
 
@@ -285,38 +288,6 @@ func (s *Session) appendAck(sender int) {
 	}
 	s.out = AppendAck(s.out, in.returned, s.acks)
 	s.acks = s.acks[:0]
-}
-
-// Flush writes all pending output. A turn's acks are combined into one frame.
-func (s *Session) Flush() {
-	if s.state == stateClosed {
-		return
-	}
-	for sender := range s.inbound {
-		if in := &s.inbound[sender]; in.returned > in.reported {
-			s.appendAck(sender)
-		}
-	}
-	if len(s.out) > 0 {
-		s.written += uint64(len(s.out))
-		_ = s.conn.Write(s.out) // a lost connection is reported through Lost
-		s.out = s.out[:0]
-	}
-}
-
-// write sends the pending output, followed by frames.
-func (s *Session) write(frames [][]byte) {
-	s.slices = append(append(s.slices[:0], s.out), frames...)
-	s.writeSlices()
-}
-
-func (s *Session) writeSlices() {
-	for _, slice := range s.slices {
-		s.written += uint64(len(slice))
-	}
-	_ = s.conn.Writev(s.slices) // as in Flush
-	s.out = s.out[:0]
-	clear(s.slices) // don't retain the frames' memory
 }
 
 // Tick sends pings and detects timeouts. Call it every PingInterval with monotonic time.
