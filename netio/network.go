@@ -83,8 +83,8 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	switch at := c.Context().(type) {
 	case *loop:
 		at.events = c.EventLoop()
-		thread.Own(thread.Reactor, int(at.reactor.index))
-		if at.cpu >= 0 {
+		if at.cpu >= 0 { // an unpinned reactor stays anonymous, to avoid the cost of Own
+			thread.Own(thread.Reactor, int(at.reactor.index))
 			if err := pinThread(at.cpu); err != nil {
 				n.log.Warn("a reactor stays unpinned", "reactor", at.reactor.index, "cpu",
 					at.cpu, "error", err)

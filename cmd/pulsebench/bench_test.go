@@ -217,8 +217,7 @@ func TestEveryRowMeasures(t *testing.T) {
 		}
 	}
 	threeNodes := c.Rows[slices.Index(rows, "cluster-single")]
-	for _, what := range []string{"broker CPU per message", "shard threads", "reactor threads",
-		"replication threads"} {
+	for _, what := range []string{"broker CPU per message", "shard threads", "other threads"} {
 		if threeNodes.Figure(what) == nil {
 			t.Errorf("cluster-single has no figure %q", what)
 		}

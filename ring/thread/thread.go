@@ -18,6 +18,9 @@ const (
 // Own locks the calling goroutine to its thread and names the thread. The lock is never released,
 // so the thread ends with the goroutine and no other goroutine runs under its name. New threads do
 // not inherit the name, because the Go runtime never clones a locked thread.
+//
+// The lock has a cost. Whenever the goroutine yields, the runtime wakes another thread to schedule
+// it again, and on a busy machine that takes most of a millisecond (ADR 72).
 func Own(kind string, number int) {
 	runtime.LockOSThread()
 	setName(kind + "-" + strconv.Itoa(number))
