@@ -36,7 +36,7 @@ type NodeSample struct {
 	DiskTotalBytes     int64      `metric:"pulsemq_disk_total_bytes Size of the data directory's file system."`
 	DiskFreeBytes      int64      `metric:"pulsemq_disk_free_bytes Free space on the data directory's file system."`
 
-	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the replication thread spent working. 0 on a standalone broker."`
+	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 }
 
 // SecuritySample holds the security counters that are kept outside the reactors.

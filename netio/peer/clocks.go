@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -21,6 +22,9 @@ type clockMonitor struct {
 	// absolute time, whereas the other times here are offsets from the monotonic clock.
 	latest int64
 
+	// mu guards the fields below. Link threads use them when a connection opens, so that a node
+	// corrects its clock before it stores another node's data.
+	mu        sync.Mutex
 	members   []core.Broker  // nil until this node is one of them
 	readings  []clockReading // at most link.NodesMax
 	confirmed int64          // the time that a majority last agreed on; 0 if none has yet
@@ -34,8 +38,16 @@ type clockReading struct {
 	wall, agreed int64
 }
 
+func (c *clockMonitor) setMembers(members []core.Broker) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.members = members
+}
+
 // Time returns what this node reports to its peers.
 func (c *clockMonitor) Time() link.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	t := link.Time{Wall: c.clock.Machine.Now()}
 	if c.confirmed != 0 {
 		t.Agreed = c.confirmed + c.clock.Monotonic()
@@ -45,6 +57,8 @@ func (c *clockMonitor) Time() link.Time {
 
 // Reported is called with the time that a peer has reported, and stores it.
 func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	now := c.clock.Monotonic()
 	r := clockReading{node: peer.Node, wall: t.Wall - now}
 	if t.Agreed != 0 {
@@ -101,6 +115,8 @@ func (c *clockMonitor) chooseTime() {
 
 // tick drops the readings of nodes that are not members, and logs when the clock's state changes.
 func (c *clockMonitor) tick() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.readings = slices.DeleteFunc(c.readings, func(r clockReading) bool {
 		_, member := slices.BinarySearchFunc(c.members, r.node, func(b core.Broker, id core.NodeID) int {
 			return cmp.Compare(b.ID, id)

@@ -2,6 +2,8 @@ package peer
 
 import (
 	"net"
+	"syscall"
+	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
@@ -16,13 +18,14 @@ const directBytesPerEvent = 4 << 20
 
 // conn adapts a socket to the core.Conn that a link.Session uses.
 type conn struct {
-	loop    *Loop
-	link    *link.Link // the link that dialed; nil if accepted
-	socket  gnet.Conn
-	tls     *connTLS // nil without TLS
-	session *link.Session
-	remote  string
-	closed  bool
+	loop     *Loop
+	link     *link.Link // the link that dialed; nil if accepted
+	socket   gnet.Conn
+	tls      *connTLS // nil without TLS
+	session  *link.Session
+	remote   string
+	greeting []byte // what the listener has read, until the session gets it
+	closed   bool
 }
 
 var _ core.Conn = (*conn)(nil)
@@ -30,15 +33,28 @@ var _ core.Conn = (*conn)(nil)
 // opened starts the session. It returns false if there are too many or the link was removed.
 func (c *conn) opened(socket gnet.Conn) bool {
 	c.socket = socket
+	if c.tls != nil {
+		c.tls.Attach(&c.loop.tlsBuffers, c.writePlain)
+	}
 	if c.link != nil {
 		c.session = c.loop.peers.Dialed(c.link, c)
 	} else {
 		c.session = c.loop.peers.Accept(c)
 	}
-	if c.session != nil && c.tls != nil {
+	if c.session == nil {
+		return false
+	}
+	if c.tls != nil {
 		c.session.SetCertNode(c.tls.node)
 	}
-	return c.session != nil
+	if c.link == nil {
+		c.session.Receive(c.greeting)
+		if c.greeting = nil; c.tls != nil && !c.closed {
+			c.decrypt(nil) // the rest of the greeting's last record
+		}
+		c.session.Flush()
+	}
+	return true
 }
 
 // onTraffic handles incoming data.
@@ -90,7 +106,7 @@ func (c *conn) writePlain(p []byte) error {
 	return err
 }
 
-// Writev queues the slices as one write.
+// Writev queues up to link.SlicesMax slices as one write.
 func (c *conn) Writev(ps [][]byte) error {
 	if c.tls != nil {
 		return c.tls.Encrypt(ps...)
@@ -98,8 +114,36 @@ func (c *conn) Writev(ps [][]byte) error {
 	if c.closed {
 		return net.ErrClosed
 	}
-	_, err := c.socket.Writev(ps)
-	return err
+	written := 0
+	if c.socket.OutboundBuffered() == 0 {
+		written = c.writeDirect(ps)
+	}
+	for _, p := range ps { // gnet buffers the rest, or detects the error
+		if written < len(p) {
+			if err := c.writePlain(p[written:]); err != nil {
+				return err
+			}
+		}
+		written = max(0, written-len(p))
+	}
+	return nil
+}
+
+// writeDirect makes one writev call and returns how many bytes the socket took. gnet's Writev would
+// allocate for more than eight slices.
+func (c *conn) writeDirect(ps [][]byte) int {
+	vector := c.loop.vector[:len(ps)]
+	for i, p := range ps {
+		vector[i].Base = unsafe.SliceData(p)
+		vector[i].SetLen(len(p))
+	}
+	n, _, errno := syscall.Syscall(syscall.SYS_WRITEV, uintptr(c.socket.Fd()),
+		uintptr(unsafe.Pointer(unsafe.SliceData(vector))), uintptr(len(vector)))
+	clear(vector)
+	if errno != 0 {
+		return 0
+	}
+	return int(n)
 }
 
 // Buffered returns the number of bytes that the kernel has not yet accepted.

@@ -44,16 +44,16 @@ func (r *Router) sendMessages(from core.ShardID) {
 
 // controlConnection returns the control connection to a node, preferring the one that this node
 // dialed. It returns nil if there is none.
-func (r *Router) controlConnection(node core.NodeID) (found *connection) {
+func (r *Router) controlConnection(node core.NodeID) (found *link.Session) {
 	for _, c := range r.open {
-		if c.Shard() == link.Control && c.Peer().Node == node && (found == nil || c.Dialed()) {
+		if c.Peer().Node == node && (found == nil || c.Dialed()) {
 			found = c
 		}
 	}
 	return found
 }
 
-func sendMessage(c *connection, from core.ShardID, m *mail.Message) {
+func sendMessage(c *link.Session, from core.ShardID, m *mail.Message) {
 	if c == nil {
 		return
 	}
@@ -66,7 +66,8 @@ func sendMessage(c *connection, from core.ShardID, m *mail.Message) {
 	}
 }
 
-func (r *Router) receiveMessage(s *link.Session, m *link.Message) {
+// Message is called with a message from a shard on another node, and passes it to a local shard.
+func (r *Router) Message(s *link.Session, m *link.Message) {
 	decoded, err := mail.ParseMessage(mail.MessageKind(m.Kind), mail.Address(m.From),
 		mail.Address(m.To), m.Body)
 	if err != nil {
@@ -129,6 +130,18 @@ func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 		Body: heard})
 	if slices.Contains(p.Heard, r.options.Node) && r.isMember(s.Peer()) {
 		r.notifyAlive(s.Peer().Node)
+	}
+}
+
+// notifyAlive tells every shard that a node is alive and can hear this one.
+func (r *Router) notifyAlive(node core.NodeID) {
+	for i := range r.inboxes {
+		if in := &r.inboxes[i]; in.backlog() == 0 {
+			in.put(mail.Packet{Kind: mail.PacketAlive, Peer: link.Address{Node: node}})
+			if in.flush() {
+				in.link.Shard.Kick()
+			}
+		}
 	}
 }
 

@@ -1,14 +1,19 @@
 // Package peer runs the connections between nodes over sockets. cluster/link defines the protocol,
 // and this package dials, accepts, reads and writes. A link is an outgoing connection that is
 // redialed when it fails. Shards, the threads that own the partitions, exchange messages with the
-// Router through ring buffers.
+// routers through ring buffers. Each thread is one event loop of gnet (ADR 72).
 //
-//	            one event loop of gnet, one thread
-//	          ┌──────────────────────────────────────┐
-//	node <──> │ conn <──> link.Session <──> Router   │ <── rings ──> shards
-//	          └──────────────────────────────────────┘
+//	           the control thread
+//	          ┌───────────────────────────────────────────────┐
+//	node <──> │ conn <──> link.Session <──> Router            │ <── messages ──> shards
+//	          └───────────────────────────────────────────────┘
+//	           a link thread, one per four shards
+//	          ┌───────────────────────────────────────────────┐
+//	node <──> │ conn <──> link.Session <──> ReplicationRouter │ <── packets ──> shards
+//	          └───────────────────────────────────────────────┘
 //
-//	members.go      maintains the links: first to seeds, then to the nodes in the metadata
+//	listener.go     gives each accepted connection to the thread that runs its link
+//	members.go      maintains the control links: first to seeds, then to the nodes in the metadata
 //	control.go      one link per node for pings and all shards' messages, including Raft's
 //	replication.go  one link per shard and node for batches, acks and replica messages
 //

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -16,7 +16,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/netio/wake"
-	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 // readBufferBytes is the maximum size of one socket read.
@@ -26,25 +25,24 @@ const readBufferBytes = 64 << 10
 type Options struct {
 	Peers *link.Peers // used by the loop's thread alone
 	Clock core.Clock
-	Log   *slog.Logger
-	// Listen is the HOST:PORT at which other nodes connect.
-	Listen string
-	// TLS holds this node's certificate and the cluster's CA. nil disables TLS.
-	TLS *secure.Store
+	TLS   *handshaker // nil disables TLS
+	// OnStart is called on the loop's thread before any other callback, and may be nil.
+	OnStart func()
 	// The loop's thread calls OnTick on each tick, OnKick after a call to Loop.Kick, and Flush at
 	// the end of every event. Each may be nil.
 	OnTick, OnKick, Flush func()
 }
 
-// Loop is the thread that runs this node's connections to other nodes.
+// Loop is a thread that runs some of this node's connections to other nodes.
 type Loop struct {
-	peers    *link.Peers
-	options  Options
-	log      *slog.Logger
-	client   *gnet.Client
-	events   gnet.EventLoop
-	listener *net.TCPListener
-	tls      loopTLS
+	peers   *link.Peers
+	options Options
+	client  *gnet.Client
+	events  gnet.EventLoop
+
+	// Scratch space for the loop's connections.
+	tlsBuffers secure.Buffers
+	vector     [link.SlicesMax]syscall.Iovec
 
 	wake         *wake.Waker
 	tickDue      atomic.Bool
@@ -59,21 +57,14 @@ type Loop struct {
 	goroutines sync.WaitGroup
 }
 
-// Start listens and begins to tick.
+// Start starts a loop, which begins to tick.
 func Start(o Options) (*Loop, error) {
-	l := &Loop{peers: o.Peers, options: o, log: o.Log}
+	l := &Loop{peers: o.Peers, options: o}
 	l.stopping, l.stop = context.WithCancel(context.Background())
-	listener, err := net.Listen("tcp", o.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen for other nodes on %s: %w", o.Listen, err)
-	}
-	l.listener = listener.(*net.TCPListener)
 	if err := l.startEventLoop(); err != nil {
-		l.listener.Close()
-		return nil, fmt.Errorf("cannot start the cluster network thread: %w", err)
+		return nil, fmt.Errorf("cannot start a cluster network thread: %w", err)
 	}
-	l.goroutines.Add(2)
-	go l.accept()
+	l.goroutines.Add(1)
 	go l.tick()
 	return l, nil
 }
@@ -100,9 +91,6 @@ func (l *Loop) startEventLoop() error {
 	}
 	return err
 }
-
-// Address is where the loop listens.
-func (l *Loop) Address() net.Addr { return l.listener.Addr() }
 
 // Do runs f on the loop's thread, which is where callbacks run and sessions may be used. After
 // Stop, f is dropped.
@@ -150,7 +138,6 @@ func (l *Loop) Stop() error {
 		<-done
 	}
 	l.stop()
-	l.listener.Close()
 	l.goroutines.Wait()
 	defer l.wake.Close()
 	return l.client.Stop()
@@ -210,9 +197,9 @@ func (l *Loop) dial(k *link.Link) {
 		defer l.goroutines.Done()
 		dialer := net.Dialer{Timeout: dialTimeout}
 		socket, err := dialer.DialContext(l.stopping, "tcp", address)
-		c := &conn{loop: l, link: k, remote: address}
+		c := &conn{link: k, remote: address}
 		if err == nil && l.options.TLS != nil {
-			err = l.handshake(l.stopping, socket, c)
+			err = l.options.TLS.handshake(l.stopping, socket, c)
 		}
 		if err == nil {
 			err = l.enroll(socket.(*net.TCPConn), c)
@@ -223,41 +210,13 @@ func (l *Loop) dial(k *link.Link) {
 	}()
 }
 
-// acceptPause is the wait after a failed accept, usually caused by a lack of file descriptors.
-const acceptPause = 100 * time.Millisecond
-
-// accept accepts connections until the listener is closed.
-func (l *Loop) accept() {
-	defer l.goroutines.Done()
-	for {
-		socket, err := l.listener.AcceptTCP()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		if err == nil {
-			c := &conn{loop: l, remote: socket.RemoteAddr().String()}
-			if l.options.TLS != nil {
-				l.acceptTLS(socket, c)
-				continue
-			}
-			if err = l.enroll(socket, c); err == nil {
-				continue
-			}
-		}
-		l.log.Warn("cannot accept a connection from another node", "error", err)
-		select {
-		case <-l.stopping.Done():
-		case <-time.After(acceptPause):
-		}
-	}
-}
-
 // enroll gives a socket to the loop.
 func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
 	// On close, gnet puts an address's zone string into its byte slice pool as if it had allocated
 	// it. Clear the zones so that it cannot reuse that memory.
 	socket.LocalAddr().(*net.TCPAddr).Zone = ""
 	socket.RemoteAddr().(*net.TCPAddr).Zone = ""
+	c.loop = l
 	l.tasks.Add(1)
 	defer l.tasks.Add(-1)
 	_, err := l.client.EnrollContext(socket, c)
@@ -277,7 +236,7 @@ func (e *eventHandler) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.events = socket.EventLoop()
-		thread.Own(thread.Replication, 0)
+		call(e.loop.options.OnStart)
 		return nil, gnet.None
 	}
 	return nil, e.dispatch(c, func() {

@@ -14,12 +14,13 @@ import (
 
 // testNode is a node that stores nothing. It checks each batch's frames and acks it immediately.
 type testNode struct {
-	t       testing.TB
-	id      core.NodeID
-	loop    *Loop
-	address atomic.Pointer[string]
-	clock   core.Clock
-	owner   link.Owner // the node itself, or who has it inside
+	t        testing.TB
+	id       core.NodeID
+	loop     *Loop
+	listener *listener
+	address  atomic.Pointer[string]
+	clock    core.Clock
+	owner    link.Owner // the node itself, or who has it inside
 
 	// These fields are used only by the loop's thread.
 	links  []*link.Link
@@ -49,18 +50,22 @@ func (n *testNode) start(count uint64) {
 			return link.Registration{}, false
 		},
 	}
-	loop, err := Start(Options{Peers: link.NewPeers(self, n.owner), Clock: n.clock,
-		Log: slog.New(slog.DiscardHandler), Listen: "127.0.0.1:0"})
+	loop, err := Start(Options{Peers: link.NewPeers(self, n.owner), Clock: n.clock})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	address := loop.Address().String()
+	if n.listener, err = listen("127.0.0.1:0", nil, slog.New(slog.DiscardHandler)); err != nil {
+		n.t.Fatal(err)
+	}
+	n.listener.serve(func(core.ShardID) *Loop { return loop })
+	address := n.listener.socket.Addr().String()
 	n.address.Store(&address)
 	n.loop = loop
 }
 
 func (n *testNode) stop() {
 	if n.loop != nil {
+		n.listener.close()
 		if err := n.loop.Stop(); err != nil {
 			n.t.Error(err)
 		}
@@ -233,9 +238,7 @@ func TestBusyTimeCountsEvents(t *testing.T) {
 
 func TestPortInUse(t *testing.T) {
 	n := newNode(t, 1, nil)
-	_, err := Start(Options{Peers: link.NewPeers(link.Self{}, n), Clock: n.clock,
-		Listen: *n.address.Load()})
-	if err == nil {
+	if _, err := ConnectNodes(NodesOptions{Listen: *n.address.Load()}); err == nil {
 		t.Fatal("two loops listen on one port")
 	}
 }

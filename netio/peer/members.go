@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -9,23 +8,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// syncLinks updates the links to match the latest metadata.
-func (r *Router) syncLinks() {
-	view := r.options.Mail.Members.Load()
-	if view == r.view {
-		return
+// syncLinks updates the control links to match the latest metadata, and reports whether the
+// metadata has changed.
+func (r *Router) syncLinks() bool {
+	if !r.loadView() {
+		return false
 	}
-	r.view = view
-	self := &r.Peers.Self
-	self.Ping.MetadataEpoch, self.Hello.Epoch = view.Epoch(), 0
-	member := r.isMember(&self.Hello)
-	if r.clocks.members = nil; member {
-		self.Hello.Epoch, r.clocks.members = view.Epoch(), view.Brokers()
+	self := &r.Peers.Self.Hello
+	var members []core.Broker
+	if r.isMember(self) {
+		members = r.view.Brokers()
 	}
-	var id link.ClusterID // zero while the node belongs to no cluster
-	_, _ = hex.Decode(id[:], []byte(view.ClusterID()))
-	joined := id != r.cluster
-	r.cluster, self.Hello.Cluster = id, id
+	r.clocks.setMembers(members)
+	joined := self.Cluster != r.cluster
+	r.cluster = self.Cluster
 	for _, c := range slices.Clone(r.open) {
 		// This node has joined a cluster since it sent its HELLO to the peer, and the peer is still
 		// looking for a cluster. Close the connection, so that the peer reconnects and learns of
@@ -33,38 +29,24 @@ func (r *Router) syncLinks() {
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})
-		} else if refusal := self.Check(c.Peer()); refusal != nil {
-			c.Close(refusal)
 		}
 	}
-	r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool {
-		gone := r.address(l.Node) == "" || l.Shard != link.Control && !member
-		if gone {
-			r.Peers.Remove(l)
-		}
-		return gone
-	})
-	for _, b := range view.Brokers() {
-		if b.ID == r.options.Node || b.Address(core.ListenerNodes) == "" {
-			continue
-		}
-		r.connect(link.Control, b.ID)
-		for shard := 0; member && shard < len(r.shards); shard++ {
-			r.connect(core.ShardID(shard), b.ID)
-		}
+	r.closeRefused()
+	r.removeLinks(func(node core.NodeID) bool { return r.address(node) == "" })
+	for _, node := range r.otherNodes() {
+		r.connect(node)
 	}
 	if len(r.links) > 0 && !r.searching() {
 		for _, s := range r.seeds { // a seed may lead to the same node as a link
 			r.disconnectSeed(s)
 		}
 	}
+	return true
 }
 
-// connect creates a link if it does not exist.
-func (r *Router) connect(shard core.ShardID, node core.NodeID) {
-	if slices.ContainsFunc(r.links, func(l *link.Link) bool {
-		return l.Shard == shard && l.Node == node
-	}) {
+// connect creates the control link to a node if it does not exist.
+func (r *Router) connect(node core.NodeID) {
+	if r.controlLink(node) != nil {
 		return
 	}
 	// If a seed connection to the node is open, reuse it instead of dialing again. The node is
@@ -72,18 +54,16 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	var l *link.Link
 	if i := slices.IndexFunc(r.seeds, func(s *seed) bool {
 		return s.session() != nil && s.session().Peer().Node == node
-	}); i >= 0 && shard == link.Control {
+	}); i >= 0 {
 		l, r.seeds[i].link = r.seeds[i].link, nil
 	} else {
-		l = r.Peers.Add(shard, node)
+		l = r.Peers.Add(link.Control, node)
 	}
-	l.Node, l.Address = node, func() string { return r.address(node) }
-	r.links = append(r.links, l)
-	r.Peers.RequestRedial(node)
+	r.keepLink(l, node)
 }
 
 // broker returns a node's metadata entry, or nil.
-func (r *Router) broker(id core.NodeID) *core.Broker {
+func (r *endpoint) broker(id core.NodeID) *core.Broker {
 	brokers := r.view.Brokers()
 	for i := range brokers {
 		if brokers[i].ID == id {
@@ -94,14 +74,14 @@ func (r *Router) broker(id core.NodeID) *core.Broker {
 }
 
 // address returns a node's cluster address from the metadata, or "".
-func (r *Router) address(id core.NodeID) string {
+func (r *endpoint) address(id core.NodeID) string {
 	if b := r.broker(id); b != nil {
 		return b.Address(core.ListenerNodes)
 	}
 	return ""
 }
 
-func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
+func (r *endpoint) registered(node core.NodeID) (link.Registration, bool) {
 	b := r.broker(node)
 	if b == nil || b.Vacant {
 		return link.Registration{}, false
@@ -111,7 +91,7 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 }
 
 // isMember reports whether the metadata lists the node with this data directory.
-func (r *Router) isMember(node *link.Hello) bool {
+func (r *endpoint) isMember(node *link.Hello) bool {
 	b := r.broker(node.Node)
 	return b != nil && b.DirectoryID == node.DirectoryID
 }
@@ -122,7 +102,7 @@ func (r *Router) isMember(node *link.Hello) bool {
 //
 // This check is also how a node learns that it was decommissioned or replaced while it was down,
 // because Raft no longer sends it anything.
-func (r *Router) checkPeer(peer *link.Hello) *link.Refusal {
+func (r *endpoint) checkPeer(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
 		reason := link.ReasonRetired
 		if peer.Levels.Newest < core.LevelSafeguards {

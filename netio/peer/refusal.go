@@ -57,7 +57,7 @@ func (r *Router) handleRefusal(refusal *link.Refusal) {
 // passed since the first refusal.
 func (r *Router) mayBeReplacement() bool {
 	r.admissionDeadline = cmp.Or(r.admissionDeadline, r.ticks+admissionTicks)
-	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *connection) bool {
+	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *link.Session) bool {
 		return (c.Dialed() || len(r.seeds) == 0) && c.Peer().Epoch > 0
 	})
 }

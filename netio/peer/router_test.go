@@ -33,13 +33,22 @@ func (*routerNode) Kick() {}
 // wire is one direction of a connection.
 type wire struct {
 	core.Conn
-	to    *link.Session
-	bytes []byte
+	to     *link.Session
+	bytes  []byte
+	writes int
+	cut    bool // drops all bytes
 }
 
 func (w *wire) Buffered() int        { return 0 }
 func (w *wire) Close()               {}
-func (w *wire) Write(b []byte) error { w.bytes = append(w.bytes, b...); return nil }
+func (w *wire) Write(b []byte) error { return w.Writev([][]byte{b}) }
+
+func (w *wire) Writev(list [][]byte) error {
+	if w.writes++; !w.cut {
+		w.bytes = append(w.bytes, slices.Concat(list...)...)
+	}
+	return nil
+}
 
 // clusterView is metadata with nodes 1, 2 and so on.
 type clusterView struct {
@@ -68,7 +77,9 @@ func (w *routerNet) start(id core.NodeID, address string, view core.View, seeds 
 	n.mail.Credit = 1 << 20
 	n.mail.Clock = &core.ClusterClock{Machine: &testClock{}, SkewMax: time.Minute}
 	n.mail.Shards = []mail.NodesLink{{Out: ring.NewSPSC[mail.Message](64),
-		In: ring.NewSPSC[mail.Message](64), Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Shard: n}}
+		In: ring.NewSPSC[mail.Message](64), Sent: []*mail.Packets{mail.NewPackets(128)},
+		Received: mail.NewPackets(2), Shard: n, Waker: n}}
+	n.mail.LinkThreads = []mail.Kicker{n}
 	n.mail.Members.Publish(view)
 	n.Router = NewRouter(NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)}, Seeds: seeds,
 		Mail: &n.mail, Log: slog.New(slog.DiscardHandler)})
@@ -85,6 +96,8 @@ func (w *routerNet) pass(ticks int) {
 		for _, n := range w.nodes {
 			n.Tick()
 			n.Peers.Tick(w.now, func(l *link.Link) { w.dial(n, l) })
+			n.Replication[0].Send()
+			n.Replication[0].Peers.Tick(w.now, func(l *link.Link) { w.dial(n, l) })
 		}
 		for slices.ContainsFunc(w.wires, func(c *wire) bool { return len(c.bytes) > 0 }) {
 			for _, c := range w.wires {
@@ -106,11 +119,11 @@ func (w *routerNet) pass(ticks int) {
 func (w *routerNet) dial(from *routerNode, l *link.Link) {
 	to := w.at[l.Address()]
 	if to == nil {
-		from.Peers.Failed(l, syscall.ECONNREFUSED)
+		from.PeersOf(l.Shard).Failed(l, syscall.ECONNREFUSED)
 		return
 	}
 	there, back := &wire{}, &wire{}
-	there.to, back.to = to.Peers.Accept(back), from.Peers.Dialed(l, there)
+	there.to, back.to = to.PeersOf(l.Shard).Accept(back), from.PeersOf(l.Shard).Dialed(l, there)
 	w.wires = append(w.wires, there, back)
 }
 
@@ -179,5 +192,49 @@ func TestRunningNodeIsExpelled(t *testing.T) {
 		if w.pass(5); early || !two.told[mail.MessageExpelled] || one.told[mail.MessageExpelled] {
 			t.Errorf("%s: node 1 was told %v, and node 2 %v", name, one.told, two.told)
 		}
+	}
+}
+
+// connectedPair returns two members whose links are open.
+func connectedPair(t *testing.T) (w *routerNet, one *routerNode) {
+	w = new(routerNet)
+	one = w.start(1, "a", viewOf("1", "a", "b"))
+	w.start(2, "b", viewOf("1", "a", "b"))
+	if w.pass(5); len(one.Replication[0].open) != 2 {
+		t.Fatalf("%d replication links are open, want 2", len(one.Replication[0].open))
+	}
+	return w, one
+}
+
+func TestBacklogLeavesInOneWrite(t *testing.T) {
+	w, one := connectedPair(t)
+	r, sent := one.Replication[0], one.mail.Shards[0].Sent[0]
+	for range 100 {
+		sent.Put(mail.Packet{Kind: mail.PacketBatch, Connection: r.bySession[r.links[0].Session()].id,
+			Entries: []link.Entry{{Bytes: 1000}}, Body: frameOf(1000)})
+	}
+	sent.Flush()
+	for _, c := range w.wires {
+		c.writes = 0
+	}
+	r.Send()
+	writes, bytes := 0, 0
+	for _, c := range w.wires {
+		writes, bytes = writes+c.writes, bytes+len(c.bytes)
+	}
+	if want := 100 * link.BatchCost(1, 1000); writes != 1 || bytes != want {
+		t.Errorf("100 batches left in %d writes of %d bytes in all, want 1 write of %d", writes, bytes, want)
+	}
+}
+
+func TestHeartbeatTimeoutClosesTheReplicationLinks(t *testing.T) {
+	w, one := connectedPair(t)
+	open := slices.Clone(one.Replication[0].open)
+	for _, c := range w.wires {
+		c.cut = true
+	}
+	w.pass(int(link.HeartbeatTimeout/link.PingInterval) + 2)
+	if slices.ContainsFunc(open, (*link.Session).Open) {
+		t.Error("a replication link outlived the heartbeat connection")
 	}
 }

@@ -123,8 +123,7 @@ func (r *Router) findMembers() {
 func (r *Router) hasLinkTo(address string) bool {
 	return slices.ContainsFunc(r.links, func(l *link.Link) bool {
 		moved := slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.node == l.Node })
-		return l.Shard == link.Control && r.address(l.Node) == address && !moved &&
-			!failedWith(l, link.ReasonNode)
+		return r.address(l.Node) == address && !moved && !failedWith(l, link.ReasonNode)
 	})
 }
 
@@ -136,18 +135,11 @@ func (r *Router) handleSeedConnected(s *seed, peer *link.Hello) {
 		r.Peers.Remove(old)
 		r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool { return l == old })
 		s.node = peer.Node
-		r.connect(link.Control, peer.Node)
+		r.connect(peer.Node)
 	} else if peer.Cluster != r.cluster {
 		r.disconnectSeed(s) // before the first ping, which the peer would take as an invitation to join
 		s.retryAt = r.ticks + unknownNodeRetryTicks
 	}
 }
 
-func (r *Router) controlLink(node core.NodeID) *link.Link {
-	for _, l := range r.links {
-		if l.Shard == link.Control && l.Node == node {
-			return l
-		}
-	}
-	return nil
-}
+func (r *Router) controlLink(node core.NodeID) *link.Link { return r.findLink(link.Control, node) }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -21,17 +22,13 @@ import (
 // With TLS, both ends present a certificate from the cluster's own CA. It names a node rather than
 // a host, because addresses change and it is the node ID that must be authenticated.
 
-const (
-	// handshakesMax limits handshakes on accepted connections. The oldest is canceled first.
-	handshakesMax    = 512
-	handshakeTimeout = 5 * time.Second
-)
+const handshakeTimeout = 5 * time.Second
 
-// loopTLS is the TLS state shared by a loop's connections.
-type loopTLS struct {
-	buffers    secure.Buffers                 // loop thread only
-	handshakes core.Queue[context.CancelFunc] // accept goroutine only
-	logged     atomic.Int64                   // the minute of the last warning
+// handshaker runs a node's TLS handshakes. Any goroutine may use it.
+type handshaker struct {
+	store  *secure.Store // this node's certificate and the cluster's CA
+	log    *slog.Logger
+	logged atomic.Int64 // the minute of the last warning
 }
 
 // connTLS is the TLS state of one connection.
@@ -61,32 +58,17 @@ func NodeOf(c *x509.Certificate) (core.NodeID, error) {
 	return core.NodeID(id), nil
 }
 
-// acceptTLS runs the handshake in its own goroutine, so that a silent socket cannot block accepts.
-func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
-	ctx, cancel := context.WithCancel(l.stopping)
-	if l.tls.handshakes.Push(cancel); l.tls.handshakes.Len() > handshakesMax {
-		l.tls.handshakes.Pop()()
-	}
-	l.goroutines.Go(func() {
-		defer cancel()
-		if l.handshake(ctx, socket, c) == nil && l.enroll(socket, c) != nil {
-			socket.Close()
-		}
-	})
-}
-
 // handshake wraps a socket in TLS. On failure, it closes the socket.
-func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
+func (h *handshaker) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	t := &connTLS{trust: l.options.TLS.Current()}
+	t := &connTLS{trust: h.store.Current()}
 	config, side := t.trust.Server.Clone(), secure.Accept
 	config.VerifyConnection = t.verify
 	if c.link != nil {
 		config.InsecureSkipVerify, side = true, secure.Connect // t.verify checks all but the host
 	}
 	if t.Conn, err = side(ctx, socket, config); err == nil {
-		t.Attach(&l.tls.buffers, c.writePlain)
 		c.tls = t
 		return nil
 	}
@@ -94,9 +76,9 @@ func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err err
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
 		err = errors.New("the other node does not use TLS: set cluster.cert-file on all nodes or on none")
 	}
-	if minute := time.Now().Unix() / 60; err != io.EOF && l.stopping.Err() == nil &&
-		l.tls.logged.Swap(minute) != minute {
-		l.log.Warn("a TLS handshake between nodes failed", "remote", c.remote, "error", err)
+	if minute := time.Now().Unix() / 60; err != io.EOF && !errors.Is(err, context.Canceled) &&
+		h.logged.Swap(minute) != minute {
+		h.log.Warn("a TLS handshake between nodes failed", "remote", c.remote, "error", err)
 	}
 	return err
 }
@@ -116,7 +98,7 @@ func (t *connTLS) verify(state tls.ConnectionState) (err error) {
 // decrypt handles incoming data on a TLS connection.
 func (c *conn) decrypt(b []byte) {
 	t := c.tls
-	if newest := c.loop.options.TLS.Current(); newest != t.trust {
+	if newest := c.loop.options.TLS.store.Current(); newest != t.trust {
 		if t.trust = newest; !newest.Trusts(t.chains) {
 			c.session.Close(&link.Refusal{Reason: link.ReasonNode,
 				Text: fmt.Sprintf("the certificate of node %d is no longer trusted", t.node)})

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"sync"
+
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -14,20 +16,38 @@ type announcedToken struct {
 	token       core.StartToken
 }
 
+// tokenTable holds the announced tokens. The control thread writes it, and all threads read it.
+type tokenTable struct {
+	mu     sync.Mutex
+	newest map[core.NodeID]announcedToken
+}
+
+func (t *tokenTable) get(node core.NodeID) announcedToken {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.newest[node]
+}
+
+func (t *tokenTable) set(node core.NodeID, token announcedToken) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.newest[node] = token
+}
+
 // recordToken remembers the token in a member's MessageToken.
 func (r *Router) recordToken(peer *link.Hello, body []byte) {
 	if len(body) != core.StartTokenBytes || !r.isMember(peer) {
 		return
 	}
-	w, token := r.tokens[peer.Node], core.ParseStartToken(body)
+	w, token := r.tokens.get(peer.Node), core.ParseStartToken(body)
 	if token.Value != w.token.Value || token.Renewals > w.token.Renewals {
-		r.tokens[peer.Node] = announcedToken{peer.DirectoryID, token}
+		r.tokens.set(peer.Node, announcedToken{peer.DirectoryID, token})
 	}
 }
 
 // isStaleCopy reports whether a peer's data directory lacks a token that the peer once announced.
-func (r *Router) isStaleCopy(peer *link.Hello) bool {
-	w := r.tokens[peer.Node]
+func (r *endpoint) isStaleCopy(peer *link.Hello) bool {
+	w := r.tokens.get(peer.Node)
 	// The HELLO lists the peer's tokens as of when it connected. If the peer has renewed its token
 	// since, that list lacks the announced token even though the directory is not an old copy. A
 	// renewed token keeps its Value, so compare that too.
@@ -36,4 +56,4 @@ func (r *Router) isStaleCopy(peer *link.Hello) bool {
 }
 
 // AnnouncedToken returns the newest token that a node has announced to this one.
-func (r *Router) AnnouncedToken(node core.NodeID) core.StartToken { return r.tokens[node].token }
+func (r *Router) AnnouncedToken(node core.NodeID) core.StartToken { return r.tokens.get(node).token }

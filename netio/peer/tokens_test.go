@@ -28,7 +28,7 @@ func TestPeersRememberAnAnnouncedToken(t *testing.T) {
 		first.Peers.Self.Hello.History = &core.History{Tokens: []core.StartToken{{Start: 1, Value: 11}}}
 		w.pass(5)
 		announcement := mail.Message{Kind: mail.MessageToken, Body: token.Append(nil)}
-		w.nodes[0].receiveMessage(w.nodes[0].controlConnection(2).Session, &link.Message{
+		w.nodes[0].Message(w.nodes[0].controlConnection(2), &link.Message{
 			Kind: link.MessageKind(mail.MessageToken), Body: announcement.AppendBody(nil)})
 		w.nodes = w.nodes[:1]
 		again := w.start(2, "b", view)

@@ -10,6 +10,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -47,6 +48,21 @@ func handshake(ctx context.Context, socket net.Conn, config *tls.Config,
 
 // State returns the result of the handshake.
 func (c *Conn) State() tls.ConnectionState { return c.tls.ConnectionState() }
+
+// Reader returns a blocking reader of the data that follows the handshake, for use before a loop
+// takes over the socket. A record may be left partly read, and the first Decrypt delivers its rest.
+func (c *Conn) Reader(socket net.Conn) io.Reader { return socketReader{c, socket} }
+
+type socketReader struct {
+	conn   *Conn
+	socket net.Conn
+}
+
+func (r socketReader) Read(p []byte) (int, error) {
+	r.conn.wire.Conn = r.socket
+	defer func() { r.conn.wire.Conn = nil }()
+	return r.conn.tls.Read(p)
+}
 
 // wire is the transport under crypto/tls: the socket during the handshake, and memory afterward.
 //

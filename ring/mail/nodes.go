@@ -21,8 +21,11 @@ type Nodes struct {
 	Clock *core.ClusterClock
 	// LatestTime is the latest wall-clock time that the data directory had seen at startup.
 	LatestTime int64
-	// Kicker wakes the connections' thread.
+	// Kicker wakes the control thread, which sends the messages in the Out rings.
 	Kicker Kicker
+	// LinkThreads wakes each link thread. It has its final length before the connections start and
+	// fill it in.
+	LinkThreads []Kicker
 	// Credit is how many bytes one connection may have in flight to this node.
 	Credit uint32
 }
@@ -34,12 +37,21 @@ type NodesLink struct {
 	In  *ring.SPSC[Message] // other nodes -> shard
 
 	// Replication packets are ordered, and are not lost while the connection is up.
-	Sent, Received *Packets
+	Sent     []*Packets // by link thread
+	Received *Packets   // its producers share a lock
 	// Arena provides the memory for received packets.
 	Arena Arena
 
-	Shard Kicker
+	// Shard may run the shard's turn on the calling thread, whereas Waker only wakes the shard's
+	// thread.
+	Shard, Waker Kicker
 }
+
+// ConnectionID returns the Packet.Connection of a link thread's nth connection.
+func ConnectionID(thread int, n uint64) uint64 { return n*core.ShardsMax + uint64(thread) }
+
+// ThreadOfConnection returns the link thread that runs a connection.
+func ThreadOfConnection(id uint64) int { return int(id % core.ShardsMax) }
 
 // PacketKind is the type of a Packet.
 type PacketKind uint8
@@ -64,7 +76,7 @@ const (
 	PacketAcked
 )
 
-// Packet is a replication message between a shard and the connections' thread. Outgoing data stays
+// Packet is a replication message between a shard and a link thread. Outgoing data stays
 // in the shard's memory, and the shard must keep it until the packet is consumed.
 type Packet struct {
 	Kind    PacketKind

@@ -25,23 +25,24 @@ type replicator interface {
 	Message(*link.Message) error
 }
 
-// peerLinks is a shard's end of its links to other nodes. Another thread owns the sockets.
+// peerLinks is a shard's end of its links to other nodes. Link threads own the sockets.
 //
 // The shard tracks flow-control credit itself, in addition to the connection's session on the other
 // thread. The shard takes credit before the session does and gets it back later. The session
 // therefore has credit for everything that the shard lets through, and both assign the same numbers
 // to batches.
 type peerLinks struct {
-	self  link.Address
-	rings *mail.NodesLink
-	log   *slog.Logger
+	self    link.Address
+	rings   *mail.NodesLink
+	threads []mail.Kicker // the link threads
+	log     *slog.Logger
 
 	dialed   map[core.NodeID]*connection
 	accepted map[link.Address]*connection
 
-	unsent core.Queue[sendBuffer]
+	unsent []core.Queue[sendBuffer] // by link thread
 	spare  []sendBuffer
-	wake   bool // the other thread is waiting for ring space that this turn freed
+	wake   bool // a link thread is waiting for ring space that this turn freed
 
 	// These are passed by pointer, so as local variables they would escape to the heap.
 	batch   link.Batch
@@ -64,9 +65,10 @@ type sendBuffer struct {
 	body    []byte
 }
 
-func newPeerLinks(self link.Address, rings *mail.NodesLink, log *slog.Logger) *peerLinks {
-	return &peerLinks{self: self, rings: rings, log: log, dialed: make(map[core.NodeID]*connection),
-		accepted: make(map[link.Address]*connection)}
+func newPeerLinks(self link.Address, nodes *mail.Nodes, log *slog.Logger) *peerLinks {
+	return &peerLinks{self: self, rings: &nodes.Shards[self.Shard], threads: nodes.LinkThreads,
+		log: log, unsent: make([]core.Queue[sendBuffer], len(nodes.LinkThreads)),
+		dialed: make(map[core.NodeID]*connection), accepted: make(map[link.Address]*connection)}
 }
 
 // SendBatch queues a batch on the link that this shard opened. It is sent at the end of the turn.
@@ -78,9 +80,8 @@ func (l *peerLinks) SendBatch(to link.Address, entries []link.Entry, frames []by
 	}
 	b := l.buffer()
 	b.slab, b.entries = slab, append(b.entries, entries...)
-	b.packet = l.rings.Sent.Put(mail.Packet{Kind: mail.PacketBatch, Peer: to, Connection: c.id,
+	l.putBuffer(b, mail.Packet{Kind: mail.PacketBatch, Peer: to, Connection: c.id,
 		Entries: b.entries, Body: frames})
-	l.unsent.Push(b)
 	return true
 }
 
@@ -102,16 +103,26 @@ func (l *peerLinks) send(c *connection, to link.Address, kind link.MessageKind, 
 	}
 	b := l.buffer()
 	b.body = append(b.body, body...)
-	b.packet = l.rings.Sent.Put(mail.Packet{Kind: mail.PacketMessage, Peer: to, Connection: c.id,
+	l.putBuffer(b, mail.Packet{Kind: mail.PacketMessage, Peer: to, Connection: c.id,
 		Message: kind, Body: b.body})
-	l.unsent.Push(b)
 	return true
 }
 
 // Ack queues the acknowledgement of a batch.
 func (l *peerLinks) Ack(d *replica.Delivery) {
-	l.rings.Sent.Put(mail.Packet{Kind: mail.PacketAck, Connection: d.Connection,
+	l.put(mail.Packet{Kind: mail.PacketAck, Connection: d.Connection,
 		Sequence: d.Sequence, Cost: d.Cost})
+}
+
+// put queues a packet for the link thread that runs its connection, and returns its number.
+func (l *peerLinks) put(p mail.Packet) uint64 {
+	return l.rings.Sent[mail.ThreadOfConnection(p.Connection)].Put(p)
+}
+
+// putBuffer queues a packet, and keeps its memory until the link thread has consumed it.
+func (l *peerLinks) putBuffer(b sendBuffer, p mail.Packet) {
+	b.packet = l.put(p)
+	l.unsent[mail.ThreadOfConnection(p.Connection)].Push(b)
 }
 
 func (l *peerLinks) buffer() (b sendBuffer) {
@@ -121,10 +132,11 @@ func (l *peerLinks) buffer() (b sendBuffer) {
 	return b
 }
 
-// reclaim frees the buffers of packets that have been written to their sockets.
-func (l *peerLinks) reclaim() {
-	for l.unsent.Len() > 0 && l.unsent.Front().packet <= l.rings.Sent.Consumed() {
-		b := l.unsent.Pop()
+// reclaim frees the buffers of packets that a link thread has written to their sockets.
+func (l *peerLinks) reclaim(thread int) {
+	unsent, sent := &l.unsent[thread], l.rings.Sent[thread]
+	for unsent.Len() > 0 && unsent.Front().packet <= sent.Consumed() {
+		b := unsent.Pop()
 		if b.slab != nil {
 			b.slab.Release()
 		}
@@ -136,7 +148,9 @@ func (l *peerLinks) reclaim() {
 
 // receive passes incoming packets to r, up to a turn's limits, and reports whether there were any.
 func (l *peerLinks) receive(r replicator) bool {
-	l.reclaim()
+	for thread := range l.unsent {
+		l.reclaim(thread)
+	}
 	in := l.rings.Received
 	count, bytes := 0, 0
 	for p := in.Peek(); p != nil && count < requestsPerTurn && bytes < bytesPerTurn; p = in.Peek() {
@@ -181,7 +195,7 @@ func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 			l.log.Warn("received an invalid message from another node", "node", int(p.Peer.Node),
 				"error", err)
 		}
-		l.rings.Sent.Put(mail.Packet{Kind: mail.PacketRelease, Peer: p.Peer,
+		l.put(mail.Packet{Kind: mail.PacketRelease, Peer: p.Peer,
 			Connection: p.Connection, Cost: p.Cost})
 	case mail.PacketAcked:
 		c := l.accepted[p.Peer]
@@ -195,15 +209,23 @@ func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 	}
 }
 
-// flush publishes the turn's staged packets, and reports whether to wake the other thread.
-func (l *peerLinks) flush() bool {
-	wake := l.rings.Sent.Flush() || l.wake
+// flush publishes the turn's staged packets, and wakes the link threads that have work.
+func (l *peerLinks) flush() {
+	own := core.LinkThreadOf(l.self.Shard, len(l.threads))
+	for thread, sent := range l.rings.Sent {
+		if sent.Flush() || l.wake && thread == own {
+			l.threads[thread].Kick()
+		}
+	}
 	l.wake = false
-	return wake
 }
 
 // hasWork reports whether a turn would find work.
 func (l *peerLinks) hasWork() bool {
-	sent := l.rings.Sent
-	return l.rings.Received.Len() > 0 || sent.Backlog() > 0 && !sent.Blocked.Load()
+	for _, sent := range l.rings.Sent {
+		if sent.Backlog() > 0 && !sent.Blocked.Load() {
+			return true
+		}
+	}
+	return l.rings.Received.Len() > 0
 }

@@ -117,12 +117,14 @@ func newLinkPair(t *testing.T) *linkPair {
 		}
 		e.nodes.Credit, e.nodes.Shards = testCredit, []mail.NodesLink{{
 			Out: ring.NewSPSC[mail.Message](64), In: ring.NewSPSC[mail.Message](64),
-			Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Arena: e.memory, Shard: e}}
+			Sent: []*mail.Packets{mail.NewPackets(2)}, Received: mail.NewPackets(2),
+			Arena: e.memory, Shard: e, Waker: e}}
+		e.nodes.LinkThreads = []mail.Kicker{e}
 		e.nodes.Members.Publish(members(2))
 		e.nodes.Clock = &core.ClusterClock{Machine: systemClock{time.Now()}, SkewMax: time.Hour}
 		e.router = peer.NewRouter(peer.NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)},
 			Mail: &e.nodes, Log: log})
-		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes.Shards[0], log), e
+		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes, log), e
 	}
 	t.Cleanup(func() { // each asserts that all its slabs were released
 		_, _, _ = slabs.Close(), p.ends[0].memory.Close(), p.ends[1].memory.Close()
@@ -135,13 +137,16 @@ func (p *linkPair) tick(times int) {
 	for range times {
 		p.now += int64(link.PingInterval)
 		for i, e := range p.ends {
-			e.router.Tick()
-			e.router.Peers.Tick(p.now, func(l *link.Link) {
+			dial := func(l *link.Link) {
 				there, back := &pipe{}, &pipe{}
-				there.to, back.to = p.ends[1-i].router.Peers.Accept(back),
-					e.router.Peers.Dialed(l, there)
+				there.to, back.to = p.ends[1-i].router.PeersOf(l.Shard).Accept(back),
+					e.router.PeersOf(l.Shard).Dialed(l, there)
 				p.pipes = append(p.pipes, there, back)
-			})
+			}
+			e.router.Tick()
+			e.router.Peers.Tick(p.now, dial)
+			e.router.Replication[0].Send()
+			e.router.Replication[0].Peers.Tick(p.now, dial)
 		}
 		p.move()
 	}
@@ -155,7 +160,8 @@ func (p *linkPair) move() {
 			e.receive(e)
 			e.flush()
 			e.router.Send()
-			e.router.Flush()
+			e.router.Replication[0].Send()
+			e.router.Replication[0].Flush()
 		}
 		for _, w := range p.pipes {
 			w.to.Receive(w.bytes)

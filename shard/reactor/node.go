@@ -40,6 +40,8 @@ type Node struct {
 	messages [][]*ring.SPSC[mail.Message] // [from][to]
 	// intercept receives messages between shards. It is nil outside simulations.
 	intercept func(mail.Message)
+	// linkThreads replaces core.LinkThreads in a simulation, unless it is 0.
+	linkThreads int
 	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards
 	// them.
 	loops  []*Loop

@@ -94,9 +94,13 @@ func (o *outlet) flush() {
 	}
 }
 
-// flushNodes publishes everything staged for other nodes, with a single kick.
+// flushNodes publishes everything staged for other nodes, with a single kick for each thread.
 func (o *outlet) flushNodes() {
-	if o.peers != nil && (o.peers.flush() || o.remoteStaged) {
+	if o.peers == nil {
+		return
+	}
+	o.peers.flush()
+	if o.remoteStaged {
 		o.remoteStaged = false
 		o.nodes.Shards[o.shard].Out.Publish()
 		o.nodes.Kicker.Kick()

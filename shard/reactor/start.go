@@ -194,24 +194,7 @@ func (n *Node) wire() error {
 		}
 	}
 	if n.options.Cluster != nil {
-		n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
-			LatestTime: n.dataDir.LatestTime(n.clock)}
-		for i := range shards {
-			memory, err := arena.New(n.budget.links)
-			if err != nil {
-				return fmt.Errorf("cannot reserve memory for replication: %w", err)
-			}
-			n.arenas = append(n.arenas, memory)
-			n.nodes.Shards = append(n.nodes.Shards, mail.NodesLink{
-				Out:      ring.NewSPSC[mail.Message](n.slots.messages),
-				In:       ring.NewSPSC[mail.Message](n.slots.messages),
-				Sent:     mail.NewPackets(n.slots.messages),
-				Received: mail.NewPackets(n.slots.messages),
-				Arena:    memory,
-			})
-			link := &n.nodes.Shards[i]
-			link.Shard = inlineKicker{n.wakers[i], &n.loops[i], link.Received}
-		}
+		return n.wireNodes()
 	}
 	return nil
 }

@@ -29,6 +29,8 @@ type StepOptions struct {
 	HoldBytes, CacheBytes                   int64
 	ScheduleBytes                           int64
 	Credit                                  uint32 // of a link
+	// LinkThreads is the number of link threads, at most one per shard.
+	LinkThreads int
 	// NoPoison saves time by not overwriting freed memory.
 	NoPoison bool
 	// Inline lets the caller that kicks a sleeping shard run its turn, as in a node with threads.
@@ -69,7 +71,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	}
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{n, o.NoPoison, o.Inline}
-	n.intercept = o.Intercept
+	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}

@@ -112,8 +112,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		RaiseLevel: n.dataDir.RaiseLevel,
 	}
 	if n.nodes != nil {
-		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, &n.nodes.Shards[id],
-			n.options.Log)
+		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
 	}

@@ -46,16 +46,16 @@ func (n *node) dial(l *link.Link) {
 	n.route(w.delay(n), func() {
 		switch to := w.cluster.nodeAt(address); {
 		case to == nil, w.clock.monotonic < to.rejectsUntil:
-			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
+			n.router.PeersOf(l.Shard).Failed(l, syscall.ECONNREFUSED)
 		case !w.passes(n, to) || !w.passes(to, n):
-			n.route(int64(link.HeartbeatTimeout), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })
+			n.route(int64(link.HeartbeatTimeout), func() { n.router.PeersOf(l.Shard).Failed(l, syscall.ETIMEDOUT) })
 		case to.router == nil:
-			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
+			n.router.PeersOf(l.Shard).Failed(l, syscall.ECONNREFUSED)
 		default:
 			near, far := n.newSocket(), to.newSocket()
 			near.other, far.other = far, near
-			far.session = to.router.Peers.Accept(far)
-			if near.session = n.router.Peers.Dialed(l, near); near.session == nil {
+			far.session = to.router.PeersOf(l.Shard).Accept(far)
+			if near.session = n.router.PeersOf(l.Shard).Dialed(l, near); near.session == nil {
 				near.Close()
 			}
 		}

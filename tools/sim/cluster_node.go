@@ -36,11 +36,10 @@ type membership struct {
 	seeds       []*node // a stranger's seeds; nil for a member
 	clusterName string
 
-	router       *nodes.Router // nil without a process
-	routerKicked bool
-	sockets      []*socket
-	members      *mail.Views
-	view         core.View // the last one seen
+	router  *nodes.Router // nil without a process
+	sockets []*socket
+	members *mail.Views
+	view    core.View // the last one seen
 }
 
 // Now and Monotonic are the node's clocks.
@@ -74,23 +73,33 @@ func (n *node) join(o *reactor.StepOptions) {
 	}
 	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
 	n.config.Cluster.ForceController = int(n.force)
+	if c.seed%4 < 2 { // simulated nodes have too few shards to get several threads by default
+		o.LinkThreads = min(n.config.Broker.Shards, 2)
+	}
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewInterval: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},
 		{Name: core.ListenerNodes, Address: n.address()}}}
 }
 
-// connect simulates the thread of netio/peer.
+// connect simulates the threads of netio/peer.
 func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, DirectoryID: started.DirectoryID,
 		Start: started.Starts, History: started.History, ClusterName: n.clusterName,
 		Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
 		Log: n.log()})
-	between.Kicker, n.routerKicked, n.members = n, false, &between.Members
+	between.Kicker, n.members = &routerThread{node: n, send: n.router.Send}, &between.Members
+	for i, r := range n.router.Replication {
+		between.LinkThreads[i] = &routerThread{node: n, send: r.Send}
+	}
 	var tick func()
 	tick = func() {
 		n.router.Tick()
 		n.router.Peers.Tick(n.Monotonic(), n.dial)
+		for _, r := range n.router.Replication {
+			r.Send()
+			r.Peers.Tick(n.Monotonic(), n.dial)
+		}
 		n.route(int64(link.PingInterval), tick)
 	}
 	n.route(int64(link.PingInterval), tick)
@@ -108,18 +117,25 @@ func (n *node) watchView() {
 	}
 }
 
-// Kick has the router send soon.
-func (n *node) Kick() {
-	if !n.routerKicked {
-		n.routerKicked = true
-		n.route(n.world.between(1e3, 30e3), func() {
-			n.routerKicked = false
-			n.router.Send()
+// routerThread is the control thread or a link thread of one process.
+type routerThread struct {
+	node   *node
+	send   func()
+	kicked bool
+}
+
+// Kick has the thread's router send soon.
+func (t *routerThread) Kick() {
+	if !t.kicked {
+		t.kicked = true
+		t.node.route(t.node.world.between(1e3, 30e3), func() {
+			t.kicked = false
+			t.send()
 		})
 	}
 }
 
-// route schedules an event on the router's thread. It is dropped if the process exits first.
+// route schedules an event on a router's thread. It is dropped if the process exits first.
 func (n *node) route(wait int64, do func()) {
 	router := n.router
 	n.at(n.Monotonic()+wait, func() {
@@ -131,8 +147,11 @@ func (n *node) route(wait int64, do func()) {
 }
 
 func (n *node) routed() {
-	n.router.Flush()
 	n.router.Peers.Redial(n.dial)
+	for _, r := range n.router.Replication {
+		r.Flush()
+		r.Peers.Redial(n.dial)
+	}
 }
 
 // at schedules an event in the node's process. It is delayed while the process is paused.

@@ -475,6 +475,9 @@ func (n *node) ending() {
 	}
 	w.note("stopped", int64(n.id), int64(n.life))
 	if n.router != nil {
+		for _, r := range n.router.Replication {
+			r.Send()
+		}
 		n.router.Send()
 	}
 	w.stoppedClean(n)

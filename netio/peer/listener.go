@@ -1,0 +1,127 @@
+package peer
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// acceptPause is the wait after a failed accept, usually caused by a lack of file descriptors.
+	acceptPause = 100 * time.Millisecond
+
+	// greetingsMax limits the accepted connections that have not finished their TLS handshake and
+	// sent their HELLO. The oldest is closed first.
+	greetingsMax = 512
+)
+
+// listener accepts connections from other nodes. It reads each one's HELLO to learn which link it
+// is, and then gives it to the loop that runs that link.
+type listener struct {
+	socket *net.TCPListener
+	tls    *handshaker // nil without TLS
+	log    *slog.Logger
+
+	stopping   context.Context
+	stop       context.CancelFunc
+	goroutines sync.WaitGroup
+}
+
+// listen binds the address. Connections wait until serve is called.
+func listen(address string, tls *handshaker, log *slog.Logger) (*listener, error) {
+	socket, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen for other nodes on %s: %w", address, err)
+	}
+	l := &listener{socket: socket.(*net.TCPListener), tls: tls, log: log}
+	l.stopping, l.stop = context.WithCancel(context.Background())
+	return l, nil
+}
+
+// serve starts accepting connections. loopOf returns the loop that runs a link.
+func (l *listener) serve(loopOf func(core.ShardID) *Loop) {
+	l.goroutines.Go(func() { l.accept(loopOf) })
+}
+
+// close returns once no more connections will be given to a loop.
+func (l *listener) close() {
+	l.stop()
+	l.socket.Close()
+	l.goroutines.Wait()
+}
+
+// accept accepts connections until the listener is closed. Each is greeted in its own goroutine, so
+// that a silent one cannot block the others.
+func (l *listener) accept(loopOf func(core.ShardID) *Loop) {
+	var greetings core.Queue[context.CancelFunc]
+	for {
+		socket, err := l.socket.AcceptTCP()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			l.warn(err)
+			select {
+			case <-l.stopping.Done():
+			case <-time.After(acceptPause):
+			}
+			continue
+		}
+		ctx, cancel := context.WithCancel(l.stopping)
+		if greetings.Push(cancel); greetings.Len() > greetingsMax {
+			greetings.Pop()()
+		}
+		l.goroutines.Go(func() {
+			defer cancel()
+			defer socket.Close() // a loop works with a duplicate of the descriptor
+			c := &conn{remote: socket.RemoteAddr().String()}
+			if shard, ok := l.greet(ctx, socket, c); ok {
+				if err := loopOf(shard).enroll(socket, c); err != nil {
+					l.warn(err)
+				}
+			}
+		})
+	}
+}
+
+func (l *listener) warn(err error) {
+	l.log.Warn("cannot accept a connection from another node", "error", err)
+}
+
+// greet runs the TLS handshake, reads the HELLO into c.greeting, and returns the link that it names.
+// Anything but a valid HELLO counts as a control link, whose session tells the sender what is
+// wrong. The result is false if the connection broke or stayed silent.
+func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) (core.ShardID, bool) {
+	var stream io.Reader = socket
+	if l.tls != nil {
+		if l.tls.handshake(ctx, socket, c) != nil {
+			return 0, false
+		}
+		stream = c.tls.Reader(socket)
+	}
+	ctx, cancel := context.WithTimeout(ctx, link.HeartbeatTimeout)
+	defer cancel()
+	keepOpen := context.AfterFunc(ctx, func() { socket.Close() })
+	// The buffer also takes what follows an invalid header. Closing a socket with unread data would
+	// reset the connection, and the sender might never see the refusal.
+	var read bytes.Buffer
+	hello, err := link.ReadHello(bufio.NewReader(io.TeeReader(stream, &read)))
+	c.greeting = read.Bytes()
+	if !keepOpen() {
+		return 0, false
+	}
+	if err != nil {
+		return link.Control, errors.Is(err, link.ErrProtocol)
+	}
+	return hello.Link, true
+}
