@@ -57,15 +57,13 @@ type Loop struct {
 	goroutines sync.WaitGroup
 }
 
-// Start starts a loop, which begins to tick.
+// Start starts a loop. It gets its ticks from startTicks.
 func Start(o Options) (*Loop, error) {
 	l := &Loop{peers: o.Peers, options: o}
 	l.stopping, l.stop = context.WithCancel(context.Background())
 	if err := l.startEventLoop(); err != nil {
 		return nil, fmt.Errorf("cannot start a cluster network thread: %w", err)
 	}
-	l.goroutines.Add(1)
-	go l.tick()
 	return l, nil
 }
 
@@ -143,19 +141,25 @@ func (l *Loop) Stop() error {
 	return l.client.Stop()
 }
 
-func (l *Loop) tick() {
-	defer l.goroutines.Done()
-	ticker := time.NewTicker(link.PingInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-l.stopping.Done():
-			return
-		case <-ticker.C:
-			l.tickDue.Store(true)
-			l.Kick()
+// startTicks ticks the loops until stop is called. They share one timer, because waking up for
+// timers is much of an idle node's CPU time.
+func startTicks(loops ...*Loop) (stop func()) {
+	ticker, stopped := time.NewTicker(link.PingInterval), make(chan struct{})
+	go func() {
+		defer ticker.Stop()
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-ticker.C:
+				for _, l := range loops {
+					l.tickDue.Store(true)
+					l.Kick()
+				}
+			}
 		}
-	}
+	}()
+	return func() { close(stopped) }
 }
 
 // kicked handles the event that Kick triggers.

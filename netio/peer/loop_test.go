@@ -14,13 +14,14 @@ import (
 
 // testNode is a node that stores nothing. It checks each batch's frames and acks it immediately.
 type testNode struct {
-	t        testing.TB
-	id       core.NodeID
-	loop     *Loop
-	listener *listener
-	address  atomic.Pointer[string]
-	clock    core.Clock
-	owner    link.Owner // the node itself, or who has it inside
+	t         testing.TB
+	id        core.NodeID
+	loop      *Loop
+	listener  *listener
+	stopTicks func()
+	address   atomic.Pointer[string]
+	clock     core.Clock
+	owner     link.Owner // the node itself, or who has it inside
 
 	// These fields are used only by the loop's thread.
 	links  []*link.Link
@@ -60,7 +61,7 @@ func (n *testNode) start(count uint64) {
 	n.listener.serve(func(core.ShardID) *Loop { return loop })
 	address := n.listener.socket.Addr().String()
 	n.address.Store(&address)
-	n.loop = loop
+	n.loop, n.stopTicks = loop, startTicks(loop)
 }
 
 func (n *testNode) stop() {
@@ -69,6 +70,7 @@ func (n *testNode) stop() {
 		if err := n.loop.Stop(); err != nil {
 			n.t.Error(err)
 		}
+		n.stopTicks()
 		n.loop = nil
 	}
 }

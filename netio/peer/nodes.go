@@ -34,8 +34,9 @@ type NodesOptions struct {
 // in the metadata. It also dials the seed addresses while it knows of no nodes, or while a known
 // node is unreachable.
 type Nodes struct {
-	listener *listener
-	loops    []*Loop // the link threads, and then the control thread
+	listener  *listener
+	loops     []*Loop // the link threads, and then the control thread
+	stopTicks func()
 
 	mu      sync.Mutex
 	busy    time.Duration   // the last result of Busy
@@ -74,6 +75,7 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 		&o.Mail.Kicker); err != nil {
 		return nil, err
 	}
+	n.stopTicks = startTicks(n.loops...)
 	listener.serve(n.loopOf)
 	control.kickLinkThreads() // so that they dial before their first tick
 	return n, nil
@@ -125,5 +127,6 @@ func (n *Nodes) Stop() (err error) {
 	for _, l := range n.loops {
 		err = errors.Join(err, l.Stop())
 	}
+	call(n.stopTicks) // last, because a sleeping loop may need a tick to notice a task
 	return err
 }
