@@ -39,8 +39,8 @@ func headline(r *results) string {
 		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
 			number(r.figure("one-sync", "p50").Median),
 			number(r.figure("one-sync", "p99").Median))},
-	) + fmt.Sprintf("\n\nMedians of short runs on one broker, which shares %d cores (%s) with the client.\n"+
-		"[Performance](docs/performance.md) has the method, replication, and comparisons with Kafka and NATS.",
+	) + fmt.Sprintf("\n\nThe figures are medians of short runs on one broker, which shares %d cores (%s) with the client.\n"+
+		"[Performance](docs/performance.md) covers the test method, replicated topics, and comparisons with Kafka and NATS.",
 		env.Cores, env.CPUModel)
 }
 
