@@ -278,7 +278,7 @@ func (c *Config) resolve(m Machine) {
 		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))
 	}
 	if c.Storage.TailCache == 0 {
-		c.Storage.TailCache = max(tailCacheMin, c.Memory.Limit/tailCacheShare/MiB*MiB)
+		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
 	}
 	if c.Producer.PartitionMax == 0 {
 		c.Producer.PartitionMax = max(partitionMaxMin,

@@ -35,10 +35,10 @@ const (
 
 	tailCacheMin = 8 * MiB
 
-	// tailCacheShare limits the tail cache to 1/16 of memory.limit. A large batch is cached in the
-	// slab that it arrived in, and those slabs get 1/8 of the limit. If the cache held more than
-	// half of them, producers would be rejected for lack of slabs.
-	tailCacheShare = 16
+	// tailCacheShare is the part of memory.limit that the tail cache can have at no cost to other
+	// budgets, and tailCacheShareMax is the most that it can have.
+	tailCacheShare    = 16
+	tailCacheShareMax = 3
 
 	// partitionMaxShare sets the default memory limit of a partition. A shard lets batches and
 	// responses use a quarter of its share of memory.limit, and one partition gets 1/8 of that.
@@ -242,7 +242,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Storage.MinFree }},
 	{"storage.tail-cache", "auto", Domain{Kind: KindSize, Min: int64(tailCacheMin),
 		Max: int64(16 * TiB), Auto: true},
-		"Memory for caching the newest messages, which serves consumers that are caught up. All shards share this amount. `auto` is 1/16 of memory.limit.",
+		"Memory for caching the newest messages, which serves consumers that are caught up. All shards share this amount. `auto` is 1/16 of memory.limit, plus 1/8 of the part above 16 GiB.",
 		func(c *Config) any { return &c.Storage.TailCache }},
 	{"storage.flush-bytes", "1MiB", Domain{Kind: KindSize, Min: int64(64 * KiB),
 		Max: SegmentExtentBytes},

@@ -27,12 +27,12 @@ var relations = append([]Relation{
 				c.Broker.Shards, c.Broker.Reactors, least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
-		"must be at most 1/16 of memory.limit, because large cached batches take memory from incoming batches.",
+		"must be at most 1/3 of memory.limit.",
 		func(c *Config) string {
-			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShare {
+			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShareMax {
 				return ""
 			}
-			return fmt.Sprintf("must be at most 1/16 of memory.limit (%v): lower it, or raise memory.limit",
+			return fmt.Sprintf("must be at most 1/3 of memory.limit (%v): lower it, or raise memory.limit",
 				c.Memory.Limit)
 		}},
 	{"producer.max-batch-bytes", []string{"memory.limit", "broker.shards", "broker.reactors"},

@@ -196,8 +196,8 @@ func TestRelations(t *testing.T) {
 		{"memory.limit=128MB broker.shards=8", "memory.limit"},
 		{"memory.limit=128MB", ""}, // threads are automatic and adapt
 		{"broker.shards=64 broker.reactors=64", ""},
-		{"memory.limit=1GB storage.tail-cache=65MB", "storage.tail-cache"},
-		{"memory.limit=1GB storage.tail-cache=64MB", ""},
+		{"memory.limit=1GB storage.tail-cache=342MB", "storage.tail-cache"},
+		{"memory.limit=1GB storage.tail-cache=341MB", ""},
 		{"producer.max-batch-bytes=4MB replication.factor=3", ""},
 		{"producer.max-batch-bytes=16MB", ""},
 		{"producer.max-batch-bytes=16MB memory.limit=576MB broker.shards=8 broker.reactors=8",

@@ -12,17 +12,20 @@ package core
 //
 // Invariant: Total() <= memory.limit, unless the minimum sizes alone exceed the limit.
 type MemoryPlan struct {
-	// Arenas. Ingest is per pair of a shard and a reactor, and the others are per shard.
+	// Arenas. Each reactor's arena has Ingest bytes for each shard. The others are per shard.
 	Ingest int64 // incoming batches
 	Local  int64 // the tail cache, journal writes and reads
 	Reads  int64 // reads only, in case log tails fill Local
 	Links  int64 // batches from other nodes; 0 on a standalone broker
 
 	// Limits on the use of the arenas, which add nothing to the total.
-	Cache   int64 // per shard: written frames that are kept for readers
+	Cache   int64 // per shard: frames that wait to be written, or are kept for readers
+	History int64 // per shard: older frames that are kept for readers, in addition to Cache
 	Hold    int64 // per shard: unacknowledged batches and unsent responses
 	Burst   int64 // per shard: what durability-none topics may use beyond the cache
 	Windows int64 // per reactor: the flow-control windows of native connections
+	// IngestGuaranteed is the part of Ingest that other shards cannot borrow.
+	IngestGuaranteed int64
 
 	// Heap is the garbage collector's limit. It contains everything below.
 	Heap int
@@ -82,6 +85,10 @@ const (
 	// burstAbove is the part of memory.limit that bursts cannot use, because a small broker's heap
 	// needs it.
 	burstAbove = 1 << 30
+
+	// spareIngestAbove is the memory.limit above which incoming batches can do with an eighth of the
+	// additional memory instead of a quarter. An eighth holds all flow-control windows.
+	spareIngestAbove = 16 * GiB
 )
 
 // Total returns the most memory that the broker uses if every budget is full.
@@ -104,7 +111,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 	p := &MemoryPlan{shards: max(1, c.Broker.Shards), reactors: max(1, c.Broker.Reactors)}
 	p.planArenas(c)
 	limit := int(c.Memory.Limit)
-	p.Heap = max(limit-programBytes-p.arenas(), limit/4)
+	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.shards*int(p.History))/4)
 	p.garbage, p.state = p.Heap/5, max(stateBytesMin, p.Heap/16)
 	p.Connections, p.connectionBytes = c.Network.MaxConnections, plainConnectionBytes
 	if c.TLS.CertFile != "" {
@@ -147,26 +154,38 @@ func PlanMemory(c *Config) *MemoryPlan {
 // free, while a read needs a whole block, so reads of old records would otherwise be rejected for
 // as long as the producer sends.
 //
-// The cache keeps a large batch in its original slab, which belongs to an ingest arena. If the
-// cache could fill those arenas, it would leave no room for the next batch and never need to evict,
-// so producers would be rejected forever. It is therefore limited to half of them.
+// A tail cache above a sixteenth of the limit is paid for by what incoming batches can spare, then
+// by bursts, and then by the heap.
 func (p *MemoryPlan) planArenas(c *Config) {
 	limit, shards, reactors := int64(c.Memory.Limit), int64(p.shards), int64(p.reactors)
 	pairs := shards * reactors
-	p.Ingest = max(minIngestBytes(c, pairs), int64(c.IngestBytes()))
-	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
-	p.Hold = max(localMin, limit/4/shards)
-	p.Cache = min(int64(c.Storage.TailCache)/shards, p.Ingest*reactors/2)
-	p.Reads = max(readsMin, limit/32/shards)
-	p.Local = max(localMin, p.Cache+limit/8/shards-p.Reads)
+	cache := min(int64(c.Storage.TailCache), limit/tailCacheShare)
+	history := int64(c.Storage.TailCache) - cache
+	spared := min(history, int64(spareIngest(c.Memory.Limit)))
+	var part int64 // a fifth of the memory for bursts
 	if c.Cluster.Enabled() {
 		p.Links = max(linksMin, limit/16/shards)
-		return
+	} else {
+		part = max(0, (limit-burstAbove)/16-(history-spared)/5)
 	}
-	part := max(0, limit-burstAbove) / 16 // bursts are mostly large batches, which stay in Ingest
-	p.Ingest = max(p.Ingest, int64(c.IngestBytes())+4*part/pairs)
-	p.Local += part / shards
+	// Bursts are mostly large batches, which stay in Ingest.
+	p.Ingest = max(minIngestBytes(c, pairs), (limit/4-spared+4*part)/pairs)
+	largest := int64(SlabClassBytes(BatchRoomBytes + int(c.LargestBatch())))
+	p.IngestGuaranteed = max(p.Ingest/2, largest)
+	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
+	p.Hold = max(localMin, limit/4/shards)
+	p.Cache, p.History = cache/shards, history/shards
+	p.Reads = max(readsMin, limit/32/shards)
+	p.Local = max(localMin, p.Cache+limit/8/shards-p.Reads) + p.History + part/shards
 	p.Burst = 6 * part / shards
+}
+
+// spareIngest returns the memory that incoming batches can leave to the tail cache.
+func spareIngest(limit Size) Size { return max(0, limit-spareIngestAbove) / 8 }
+
+// defaultTailCache returns the largest tail cache that takes nothing from bursts or the heap.
+func defaultTailCache(limit Size) Size {
+	return max(tailCacheMin, (limit/tailCacheShare+spareIngest(limit))/MiB*MiB)
 }
 
 // minIngestBytes returns the arena size that a reactor-shard pair needs for the largest configured
@@ -179,7 +198,7 @@ func minIngestBytes(c *Config, pairs int64) int64 {
 	return max(slab+SlabClassBytesMax, min(2*slab, int64(c.Memory.Limit)/2/pairs))
 }
 
-// IngestBytes is the least memory that each pair of a shard and a reactor has for incoming batches.
+// IngestBytes is a quarter of memory.limit, divided among the pairs of a shard and a reactor.
 func (c *Config) IngestBytes() Size {
 	return c.Memory.Limit / 4 / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
 }
@@ -190,7 +209,7 @@ func MemoryLimitNeeded(c Config) Size {
 	const step = 16 * MiB
 	for PlanMemory(&c).Total() > int(c.Memory.Limit) {
 		c.Memory.Limit = (c.Memory.Limit/step + 1) * step
-		c.Storage.TailCache = c.Memory.Limit / tailCacheShare
+		c.Storage.TailCache = max(c.Storage.TailCache, defaultTailCache(c.Memory.Limit))
 	}
 	return c.Memory.Limit
 }

@@ -85,13 +85,39 @@ func TestCacheLeavesRoomForBatches(t *testing.T) {
 	}
 }
 
+func TestLargeTailCacheFitsTheLimit(t *testing.T) {
+	for _, variant := range memoryVariants {
+		for limit := 2 * GiB; limit < 1024*GiB; limit += limit / 4 / MiB * MiB {
+			plan := func(cache string) *MemoryPlan {
+				c, accepted := planned(8, fmt.Sprintf("%s memory.limit=%v storage.tail-cache=%s",
+					variant, limit, cache))
+				p := PlanMemory(&c)
+				if !accepted || p.Total() > int(limit) || p.IngestGuaranteed > p.Ingest ||
+					int64(c.Storage.TailCache)-(p.Cache+p.History)*int64(p.shards) > int64(KiB) {
+					t.Fatalf("%s, limit %v, cache %s: accepted is %v, and the plan is %+v",
+						variant, limit, cache, accepted, p)
+				}
+				return p
+			}
+			plan((limit / 3).String())
+			small, auto := plan((limit / 16).String()), plan("auto")
+			if auto.Heap < small.Heap-int(MiB) || auto.Burst < small.Burst {
+				t.Errorf("%s, limit %v: the default cache takes memory from the heap or from bursts", variant, limit)
+			}
+		}
+	}
+	if c, _ := planned(32, "memory.limit=64GiB"); c.Storage.TailCache != 10*GiB {
+		t.Errorf("the default cache for 64 GiB is %v, want 10 GiB", c.Storage.TailCache)
+	}
+}
+
 // A budget that is added to the plan must also be added to its total.
 func TestTotalCountsEveryBudget(t *testing.T) {
 	c, _ := planned(2, "")
 	p := PlanMemory(&c)
 	for field, value := range reflect.ValueOf(p).Elem().Fields() {
 		if !field.IsExported() ||
-			slices.Contains([]string{"Cache", "Hold", "Burst", "Windows", "Heap"}, field.Name) {
+			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap"}, field.Name) {
 			continue
 		}
 		if field.Type == reflect.TypeFor[MemoryBudget]() {

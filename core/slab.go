@@ -11,6 +11,12 @@ type Slab struct {
 	Bytes     []byte
 	allocator SlabAllocator
 	refs      int32
+	// Origin is 1 plus the index of the reactor that allocated the slab, or 0 if no reactor did.
+	Origin uint8
+	// Next lets the allocator link released slabs.
+	Next *Slab
+	// Different shards use adjacent headers at the same time, so each header fills a cache line.
+	_ [8]byte
 }
 
 // SlabAllocator takes back slabs whose last reference was released.
@@ -47,6 +53,9 @@ func (s *Slab) Issue() *Slab {
 	s.refs = 1
 	return s
 }
+
+// ReturnTo changes the allocator that gets the slab back. A source calls it before the handoff.
+func (s *Slab) ReturnTo(allocator SlabAllocator) { s.allocator = allocator }
 
 // Retain adds a reference.
 func (s *Slab) Retain() {

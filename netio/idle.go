@@ -39,6 +39,6 @@ type trimmer interface {
 }
 
 var (
-	_ mail.Arena = (*arena.Arena)(nil)
-	_ trimmer    = (*arena.Arena)(nil)
+	_ mail.Arena = (*arena.Share)(nil)
+	_ trimmer    = (*arena.Share)(nil)
 )

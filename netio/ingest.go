@@ -93,6 +93,9 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	if slab == nil {
 		return r.noSlab(shard)
 	}
+	if size >= core.DirectWriteBytesMin { // the shard copies a smaller batch instead of caching its slab
+		r.makeRoom()
+	}
 	in.slab, in.shard, in.size, in.received, in.recordsCRC = slab, shard, size, 0, 0
 	in.request = mail.Request{
 		Kind:        mail.RequestProduce,
@@ -300,13 +303,4 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 			size, limit),
 		Limit: uint64(limit),
 	}
-}
-
-// noSlab rejects a batch for lack of memory, and asks the shard to free some.
-func (r *Reactor) noSlab(shard core.ShardID) *proto.Error {
-	r.Stats.SlabsRefused++
-	if link := r.links[shard]; !link.OutOfSlabs.Swap(true) {
-		link.Shard.Kick()
-	}
-	return ErrOverloaded
 }

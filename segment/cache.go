@@ -1,22 +1,44 @@
 package segment
 
-// cache enforces the memory budget for closed chunks, which accept no more frames. It evicts them
-// in FIFO order across all of the shard's partitions. Chunks that are durable in a segment stay for
-// readers until the memory is needed. Other chunks are flushed before they are evicted.
+import "github.com/pulsemq/pulsemq/core"
+
+// cache enforces the memory budget for closed chunks, which accept no more frames. Chunks that are
+// durable in a segment (sealed) stay for readers until the memory is needed. Other chunks are
+// flushed before they are evicted.
+//
+// Each closed chunk is in one of three lists, which are FIFO across all of the shard's partitions.
 type cache struct {
-	oldest, newest *chunk
-	bytes          int64 // in closed chunks and open tails
-	tailBytes      int64 // the part of bytes that is in open tails
-	burst          burst // the part of bytes that is exempt from the budget
-	tailCursor     int   // where evictOpen resumes in the active logs
-	evicting       bool
-	evictCursor    *chunk // where evictSealed resumes; nil means the oldest chunk
-	readUntil      int64  // monotonic; readers are assumed to exist until then
+	// A chunk starts in recent. Together with followed, that list is limited to Options.CacheBytes.
+	recent chunkList
+	// followed has the sealed chunks of follower replicas. Consumers read from leaders, so these
+	// chunks are evicted first.
+	followed chunkList
+	// history has sealed chunks that no longer fit in recent, up to Options.HistoryBytes. They don't
+	// count against the budget, so a large history does not let more unwritten data pile up.
+	history chunkList
+	// origins lists, for each reactor, the chunks that are in its slabs.
+	origins [core.ReactorsMax + 1]chunkList
+
+	bytes       int64 // in closed chunks and open tails
+	tailBytes   int64 // the part of bytes that is in open tails
+	burst       burst // the part of bytes that is exempt from the budget
+	tailCursor  int   // where evictOpen resumes in the active logs
+	evicting    bool
+	evictCursor *chunk // where evictSealed resumes; nil means the oldest chunk
+	readUntil   int64  // monotonic; readers are assumed to exist until then
 }
 
 const (
 	// evictScanMax limits the chunks that one eviction examines.
 	evictScanMax = 64
+
+	// followedShare is the part of the budget that followers keep when leaders need memory, so that
+	// a new leader has the newest frames.
+	followedShare = 8
+
+	// historySpareShare is the part of the budget that must be left before the shard's memory
+	// becomes scarce. History gives way below that, so that it never delays an append.
+	historySpareShare = 4
 
 	// evictTailsMax limits how many open tails (buffers that are still collecting small batches)
 	// one eviction flushes to their segments.
@@ -50,13 +72,34 @@ const (
 func (k *cache) add(c *chunk, bytes int64) {
 	c.charged = bytes
 	k.bytes += bytes
-	c.older = k.newest
-	if k.newest != nil {
-		k.newest.newer = c
-	} else {
-		k.oldest = c
+	c.list = &k.recent
+	c.list.push(c, byAge)
+	if c.origin = c.slab.Origin; c.origin != 0 {
+		k.origins[c.origin].push(c, byOrigin)
 	}
-	k.newest = c
+}
+
+// seal records that a chunk is durable in its segment.
+func (k *cache) seal(c *chunk) {
+	k.burst.remove(c)
+	if c.log.following {
+		k.move(c, &k.followed)
+	}
+}
+
+// move makes a closed chunk the newest of another list.
+func (k *cache) move(c *chunk, to *chunkList) {
+	k.unlist(c)
+	c.list = to
+	to.push(c, byAge)
+}
+
+func (k *cache) unlist(c *chunk) {
+	if k.evictCursor == c {
+		k.evictCursor = c.links[byAge].newer
+	}
+	c.list.remove(c, byAge)
+	c.list = nil
 }
 
 // recordRead records that the cache has a reader.
@@ -64,27 +107,20 @@ func (k *cache) recordRead(now int64) { k.readUntil = now + idleCacheNanos }
 
 // remove unlinks a chunk. It also accepts an open chunk, which was never added.
 func (k *cache) remove(c *chunk) {
+	if c.list == nil {
+		return
+	}
 	k.burst.remove(c)
+	k.unlist(c)
+	if c.origin != 0 {
+		k.origins[c.origin].remove(c, byOrigin)
+	}
 	k.bytes -= c.charged
 	c.charged = 0
-	if k.evictCursor == c {
-		k.evictCursor = c.newer
-	}
-	if c.older != nil {
-		c.older.newer = c.newer
-	} else if k.oldest == c {
-		k.oldest = c.newer
-	}
-	if c.newer != nil {
-		c.newer.older = c.older
-	} else if k.newest == c {
-		k.newest = c.older
-	}
-	c.older, c.newer = nil, nil
 }
 
 // budgeted returns the bytes that count against the budget.
-func (k *cache) budgeted() int64 { return k.bytes - k.burst.total() }
+func (k *cache) budgeted() int64 { return k.bytes - k.burst.total() - k.history.bytes }
 
 // overLimit reports whether either of two amounts exceeds twice the budget: the memory in closed
 // chunks that cannot be evicted yet, or the memory in open tails. A few open tails are always

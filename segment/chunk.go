@@ -63,8 +63,10 @@ type chunk struct {
 	snapshot *stateJob // derived state at the chunk's end, to become a .state file
 	points   []chunkPoint
 
-	older, newer *chunk // the store's list of closed chunks in memory, by age
-	charged      int64  // bytes charged to the cache budget
+	list    *chunkList    // the cache's list that has the chunk in byAge; nil while it is open
+	origin  uint8         // the slab's Origin; the chunk is in a byOrigin list unless it is 0
+	links   [2]chunkLinks // indexed by chunkOrder
+	charged int64         // bytes charged to the cache budget
 }
 
 // bytes returns the chunk's size in the segment.

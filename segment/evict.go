@@ -9,15 +9,39 @@ import (
 func (s *tails) enforceBudget() {
 	k := &s.cache
 	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
-		s.evict(over)
+		over -= s.dropOldest(&k.followed, min(over, k.followed.bytes-s.options.CacheBytes/followedShare))
+		s.evictRecent(over, s.options.HistoryBytes > 0)
 		if k.burst.total() > 0 { // a burst can pin the oldest chunks for seconds
 			s.evictSealed(k.budgeted() - s.options.CacheBytes)
 		}
-		return
+	} else if over := k.budgeted() - idleCacheBytes; over > 0 && s.mono >= k.readUntil {
+		s.evictSealed(over - s.dropOldest(&k.followed, over))
 	}
-	if over := k.budgeted() - idleCacheBytes; over > 0 && s.mono >= k.readUntil {
-		s.evictSealed(over)
+	if k.history.bytes > 0 {
+		s.dropOldest(&k.history, s.historyExcess())
 	}
+}
+
+// historyExcess returns how many bytes of history must be evicted.
+func (s *tails) historyExcess() int64 {
+	k := &s.cache
+	over := k.history.bytes - s.options.HistoryBytes
+	if s.mono >= k.readUntil {
+		over = max(over, k.history.bytes+k.budgeted()-idleCacheBytes)
+	}
+	// Slabs are not completely filled, so history uses more memory than it is charged for.
+	if slabs, ok := s.ports.Slabs.(interface{ Spare() int64 }); ok {
+		over = max(over, s.options.CacheBytes/historySpareShare-slabs.Spare())
+	}
+	return over
+}
+
+// dropOldest evicts about n bytes from a list of sealed chunks, and returns how many it freed.
+func (s *tails) dropOldest(list *chunkList, n int64) (freed int64) {
+	for scanned := 0; list.oldest != nil && freed < n && scanned < evictScanMax; scanned++ {
+		freed += s.dropThrough(list.oldest)
+	}
+	return freed
 }
 
 // evictSealed evicts about n bytes of chunks that are already fsynced in their segments. It forces
@@ -28,41 +52,64 @@ func (s *tails) evictSealed(n int64) {
 	k := &s.cache
 	c := k.evictCursor
 	if c == nil {
-		c = k.oldest
+		c = k.recent.oldest
 	}
 	for scanned := 0; c != nil && n > 0 && scanned < idleCacheScanMax; scanned++ {
-		newer := c.newer
+		newer := c.links[byAge].newer
 		if c.state == chunkSealed {
-			// Evict the log's earlier chunks too. They are sealed now, even if they weren't when
-			// the scan passed them.
-			for l := c.log; c.log != nil; {
-				first := l.chunks.at(0)
-				n -= first.charged
-				s.dropFirst(l, first)
-			}
+			n -= s.dropThrough(c)
 		}
 		c = newer
 	}
 	k.evictCursor = c
 }
 
-// evict frees about n bytes of sealed chunks, oldest first, and requests a flush of those that are
-// not sealed yet.
+// evict frees about n bytes because the shard has run out of memory. It starts with the chunks that
+// readers are least likely to need.
 func (s *tails) evict(n int64) {
+	n -= s.dropOldest(&s.cache.followed, n)
+	n -= s.dropOldest(&s.cache.history, n)
+	s.evictRecent(n, false)
+}
+
+// evictOrigin frees about n bytes of one reactor's slabs, oldest first. It requests a flush of the
+// chunks among them that are not sealed yet, and frees newer ones in the meantime.
+func (s *tails) evictOrigin(origin uint8, n int64) {
+	c, flushing := s.cache.origins[origin].oldest, int64(0)
+	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax; scanned++ {
+		newer := c.links[byOrigin].newer
+		if c.state == chunkSealed {
+			n -= c.charged
+			s.dropThrough(c)
+		} else if flushing < n {
+			flushing += c.charged
+			s.logs.requestFlush(c.log, c.lastIndex)
+		}
+		c = newer
+	}
+}
+
+// evictRecent removes about n bytes of sealed chunks from the recent list, oldest first, and
+// requests a flush of those that are not sealed yet. If keep is set, the chunks become history
+// instead of being freed.
+func (s *tails) evictRecent(n int64, keep bool) {
 	k := &s.cache
 	if k.evicting { // reentered when evictOpen closes a chunk
 		return
 	}
 	k.evicting = true
 	defer func() { k.evicting = false }()
-	c := k.oldest
+	c := k.recent.oldest
 	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax; scanned++ {
-		newer := c.newer
+		newer := c.links[byAge].newer
 		n -= c.charged
-		if c.state == chunkSealed {
-			s.dropFirst(c.log, c)
-		} else {
+		switch {
+		case c.state != chunkSealed:
 			s.logs.requestFlush(c.log, c.lastIndex)
+		case keep:
+			k.move(c, &k.history)
+		default:
+			s.dropThrough(c)
 		}
 		c = newer
 	}
@@ -97,6 +144,17 @@ func (s *tails) evictOpen(n int64) {
 		s.release(l)
 		evicted++
 	}
+}
+
+// dropThrough evicts a sealed chunk and the earlier chunks of its log, which are sealed too. It
+// returns the bytes freed.
+func (s *tails) dropThrough(c *chunk) (freed int64) {
+	for l := c.log; c.log != nil; {
+		first := l.chunks.at(0)
+		freed += first.charged
+		s.dropFirst(l, first)
+	}
+	return freed
 }
 
 // dropFirst evicts a log's oldest chunk.

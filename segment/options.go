@@ -39,6 +39,8 @@ type Replicas interface {
 type Options struct {
 	// CacheBytes bounds the slabs that keep written frames for readers.
 	CacheBytes int64
+	// HistoryBytes is additional memory for older frames, once they are durable in their segments.
+	HistoryBytes int64
 	// OpenFiles bounds the segment files held open.
 	OpenFiles int
 	// Appends return core.ErrDiskFull once free space falls below FreeBytesLow, and are accepted

@@ -93,6 +93,10 @@ func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
 func (s *Store) Full() bool { return s.full }
 
 // EvictCache evicts cached entries, oldest first, and flushes some others so that they can be
-// evicted next. It is called when memory for batches runs out, which can happen even if the cache
+// evicted next. It is called when the shard runs out of memory, which can happen even if the cache
 // is under its own limit.
 func (s *Store) EvictCache() { s.tails.evict(evictBatchBytes) }
+
+// EvictBatches is like EvictCache, but frees about n bytes of the large batches that are cached in
+// slabs of one core.Slab.Origin.
+func (s *Store) EvictBatches(origin uint8, n int64) { s.tails.evictOrigin(origin, n) }

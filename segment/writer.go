@@ -428,7 +428,7 @@ func (s *writers) chainWritten(w *writer) {
 				break
 			}
 			c.state = chunkSealed
-			s.tails.cache.burst.remove(c)
+			s.tails.cache.seal(c)
 			l.pending.mark(c.firstIndex, c.lastIndex, frameWritten|frameDurable)
 		}
 		l.sealed = g.end()

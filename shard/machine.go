@@ -47,10 +47,6 @@ type Machine struct {
 
 func (m *Machine) clustered() bool { return m.Options.Cluster != nil }
 
-// EvictCache frees memory that is only cached for readers. It is called when a reactor has no
-// memory for a batch.
-func (m *Machine) EvictCache() { m.Store.EvictCache() }
-
 // sortedByID returns the map's values in ascending order of partition ID.
 func sortedByID[T any](of map[core.PartitionID]T) []T {
 	sorted := make([]T, 0, len(of))

@@ -1,30 +1,32 @@
 package arena
 
 import (
-	"errors"
-	"fmt"
 	"math"
-	"runtime"
-	"unsafe"
+	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/ring"
 )
 
 // reclaimBatch limits the released slabs that one Get reclaims, which bounds its latency. A Get
 // that finds no free slab reclaims all of them.
 const reclaimBatch = 64
 
-// Arena is a core.SlabSource for one thread, its owner. Its slabs are released on one other thread,
-// which is the only one that calls Put.
+// Arena is a core.SlabSource for one thread, its owner. Any other threads can release its slabs.
 type Arena struct {
 	space *space
-	// returnRing returns the page numbers of released slabs to the owner. It has room for every
-	// possible slab, so it is never full. It holds numbers instead of pointers so that the garbage
-	// collector does not scan it.
-	returnRing *ring.SPSC[uint32]
-	batch      [reclaimBatch]uint32
+	// reclaiming lists the slabs that the owner has taken from released, but has not freed yet.
+	reclaiming *core.Slab
+
+	_ [cacheLinePadBytes]byte
+	// released is a stack of slabs, linked by Slab.Next. It cannot fill up, and a thread that stalls
+	// while it pushes a slab delays no other. The owner only ever takes the whole stack, so a push
+	// cannot suffer from the ABA problem.
+	released atomic.Pointer[core.Slab]
+	_        [cacheLinePadBytes]byte
 }
+
+// cacheLinePadBytes separates fields that different threads write.
+const cacheLinePadBytes = 128
 
 var (
 	_ core.SlabSource    = (*Arena)(nil)
@@ -39,28 +41,7 @@ func New(budgetBytes int64) (*Arena, error) {
 		return nil, err
 	}
 	a.space = s
-	if a.returnRing, err = newReturnRing(len(s.blocks)); err != nil {
-		return nil, errors.Join(err, s.close())
-	}
 	return a, nil
-}
-
-// newReturnRing creates the return ring, with room for every slab in the given number of blocks. A
-// large arena's ring is allocated off the heap, where its size would raise the garbage collector's
-// target.
-func newReturnRing(blocks int) (*ring.SPSC[uint32], error) {
-	slots := ring.Slots(blocks * slabsPerBlockMax)
-	if blocks < largeArenaBlocks {
-		return ring.NewSPSC[uint32](slots), nil
-	}
-	mapping, err := reserve(slots * 4)
-	if err != nil {
-		return nil, fmt.Errorf("cannot reserve %d bytes of address space for a memory arena: %w", slots*4, err)
-	}
-	returnRing := ring.NewSPSCIn(unsafe.Slice((*uint32)(unsafe.Pointer(&mapping[0])), slots))
-	// Close must not unmap the ring, because an abandoned arena's slabs may still be released.
-	runtime.AddCleanup(returnRing, func(mapping []byte) { _ = unreserve(mapping) }, mapping)
-	return returnRing, nil
 }
 
 // Get returns a slab of at least n bytes with one reference, or nil when the
@@ -77,22 +58,19 @@ func (a *Arena) Get(n int) *core.Slab {
 // Put returns a slab to the arena. core.Slab calls it on the releasing thread.
 func (a *Arena) Put(slab *core.Slab) {
 	a.space.accountRelease(slab)
-	a.releasePage(a.space.pageOf(slab))
-}
-
-func (a *Arena) releasePage(page uint32) {
-	core.Assert(a.returnRing.Push(page), "the return queue must have room for every slab")
+	for {
+		slab.Next = a.released.Load()
+		if a.released.CompareAndSwap(slab.Next, slab) {
+			return
+		}
+	}
 }
 
 // Discard frees a slab that the owner allocated but never handed off. Owner only.
 func (a *Arena) Discard(slab *core.Slab) {
 	slab.Recall()
 	a.space.outstanding.Add(-int64(len(slab.Bytes)))
-	if len(slab.Bytes) > core.SlabClassBytesMax {
-		a.space.putLarge(a.space.largeOf(slab).page)
-		return
-	}
-	a.space.put(a.space.pageOf(slab))
+	a.space.put(slab)
 }
 
 // Trim reclaims released slabs and gives up to bytesMax of free memory back to the kernel. It
@@ -109,19 +87,20 @@ func (a *Arena) Shrink(now int64) {
 	a.space.shrink(now)
 }
 
-// reclaim frees released slabs until none are left or it has reached about limit, and returns
-// their number.
+// reclaim frees released slabs until none are left or it has reached limit, and returns their
+// number.
 func (a *Arena) reclaim(limit int) int {
 	total := 0
-	for total < limit {
-		n := a.returnRing.PopBatch(a.batch[:])
-		for _, page := range a.batch[:n] {
-			a.space.put(page)
+	for ; total < limit; total++ {
+		if a.reclaiming == nil {
+			if a.released.Load() == nil {
+				break
+			}
+			a.reclaiming = a.released.Swap(nil)
 		}
-		total += n
-		if n < len(a.batch) {
-			break
-		}
+		slab := a.reclaiming
+		a.reclaiming, slab.Next = slab.Next, nil
+		a.space.put(slab)
 	}
 	return total
 }

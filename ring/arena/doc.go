@@ -16,7 +16,7 @@
 // Memory becomes resident on first use. Previously used blocks are allocated first, and Trim
 // returns free blocks to the kernel.
 //
-// An Arena belongs to one thread, which allocates slabs. One other thread returns them through a
-// ring that has room for every possible slab, so a release never blocks. A Local is used by a
-// single thread for both.
+// An Arena belongs to one thread, which allocates slabs. Other threads return them through a
+// lock-free stack, so a release never blocks. Shares divide an Arena among those threads. A Local
+// is used by a single thread for both.
 package arena

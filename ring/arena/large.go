@@ -11,18 +11,10 @@ import (
 // returned to the kernel. A released large slab is kept for the next batch of its size, until the
 // blocks are needed for something else.
 type largeSlab struct {
-	space   *space
 	slab    *core.Slab
 	mapping []byte  // as returned by mmap
 	blocks  []int32 // the blocks whose budget it borrows
-	page    uint32  // its ID in the return ring, after the page numbers of all blocks
 	inUse   bool
-}
-
-// Put returns the slab to its arena. core.Slab calls it.
-func (l *largeSlab) Put(slab *core.Slab) {
-	l.space.accountRelease(slab)
-	l.space.releaser.releasePage(l.page)
 }
 
 // getLarge allocates a slab of whole blocks, or returns nil.
@@ -48,6 +40,7 @@ func (s *space) getLarge(n int) *core.Slab {
 
 func (s *space) issueLarge(l *largeSlab) *core.Slab {
 	l.inUse = true
+	s.usedBlocks += len(l.blocks)
 	s.outstanding.Add(int64(len(l.slab.Bytes)))
 	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(len(l.blocks))*blockBytes))
 	return l.slab.Issue()
@@ -59,7 +52,7 @@ func (s *space) mapLarge(count int) *largeSlab {
 	if err != nil {
 		return nil
 	}
-	l := &largeSlab{space: s, mapping: mapping, blocks: make([]int32, 0, count)}
+	l := &largeSlab{mapping: mapping, blocks: make([]int32, 0, count)}
 	for len(l.blocks) < count {
 		number := s.popNonresident()
 		if number == blockNone {
@@ -73,7 +66,7 @@ func (s *space) mapLarge(count int) *largeSlab {
 		int(uintptr(unsafe.Pointer(unsafe.SliceData(mapping)))%blockBytes)) % blockBytes
 	bytes := mapping[skip : skip+count*blockBytes : skip+count*blockBytes]
 	preferHuge(bytes)
-	l.slab = core.NewSlab(bytes, l)
+	l.slab = core.NewSlab(bytes, s.releaser)
 	at := 0
 	for at < len(s.largeSlabs) && s.largeSlabs[at] != nil {
 		at++
@@ -82,7 +75,6 @@ func (s *space) mapLarge(count int) *largeSlab {
 		s.largeSlabs = append(s.largeSlabs, nil)
 	}
 	s.largeSlabs[at] = l
-	l.page = uint32(len(s.blocks)*slabsPerBlockMax + at)
 	s.resident.Add(int64(count) * blockBytes)
 	return l
 }
@@ -101,7 +93,7 @@ func (s *space) popNonresident() int32 {
 	return s.popNonresident()
 }
 
-// largeOf returns the entry for a large slab that the arena's owner holds.
+// largeOf returns the entry for a large slab.
 func (s *space) largeOf(slab *core.Slab) *largeSlab {
 	for _, l := range s.largeSlabs {
 		if l != nil && l.slab == slab {
@@ -112,10 +104,11 @@ func (s *space) largeOf(slab *core.Slab) *largeSlab {
 }
 
 // putLarge marks a large slab as free.
-func (s *space) putLarge(page uint32) {
-	l := s.largeSlabs[int(page)-len(s.blocks)*slabsPerBlockMax]
-	core.Assert(l != nil && l.inUse, "a slab must be freed only once")
+func (s *space) putLarge(slab *core.Slab) {
+	l := s.largeOf(slab)
+	core.Assert(l.inUse, "a slab must be freed only once")
 	l.inUse = false
+	s.usedBlocks -= len(l.blocks)
 	s.inUse.Add(-int64(len(l.blocks)) * blockBytes)
 }
 
@@ -144,6 +137,3 @@ func (s *space) dropLarge(at int) {
 func (s *space) returnBlocks(l *largeSlab) {
 	s.freeNonresident = append(s.freeNonresident, l.blocks...)
 }
-
-// Scarce reports whether less than a quarter of the budget is left.
-func (l *largeSlab) Scarce() bool { return l.space.scarce() }

@@ -28,10 +28,8 @@ func (l *Local) Get(n int) *core.Slab { return l.space.get(n) }
 // Put returns a slab to the arena. core.Slab calls it.
 func (l *Local) Put(slab *core.Slab) {
 	l.space.accountRelease(slab)
-	l.releasePage(l.space.pageOf(slab))
+	l.space.put(slab)
 }
-
-func (l *Local) releasePage(page uint32) { l.space.put(page) }
 
 // Trim gives up to bytesMax of free memory back to the kernel, and returns the amount.
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
@@ -55,3 +53,6 @@ func (l *Local) Abandon() error { return l.space.teardown(keepAbandoned) }
 
 // Scarce reports whether less than a quarter of the budget is left.
 func (l *Local) Scarce() bool { return l.space.scarce() }
+
+// Spare returns how much more can be allocated before the arena is Scarce.
+func (l *Local) Spare() int64 { return l.space.spare() }

@@ -18,14 +18,15 @@ type space struct {
 	mapping  []byte // as returned by mmap
 	bytes    []byte // the aligned part, divided into blocks
 	base     uintptr
-	releaser releaser // where released slabs are returned
-	poison   bool     // whether to overwrite released slabs
+	releaser core.SlabAllocator // where released slabs are returned
+	poison   bool               // whether to overwrite released slabs
 
 	blocks  []block
 	partial [classCount]int32 // each class's first partly used block
 	// Free blocks, as stacks. Those with resident memory are used first.
 	freeResident, freeNonresident []int32
 	largeSlabs                    []*largeSlab // nil marks a free slot
+	usedBlocks                    int          // blocks that hold a slab in use, or lend their budget to one
 
 	prefaulter *prefaulter // nil in a small arena
 	usage      usage
@@ -38,15 +39,8 @@ type space struct {
 	inUse, resident atomic.Int64
 }
 
-// releaser receives released slabs, on the thread that releases them.
-type releaser interface {
-	core.SlabAllocator
-	// releasePage accepts a released slab, identified by the number of its first page.
-	releasePage(page uint32)
-}
-
 // newSpace reserves budget bytes, rounded down to whole blocks.
-func newSpace(budgetBytes int64, owner releaser) (*space, error) {
+func newSpace(budgetBytes int64, owner core.SlabAllocator) (*space, error) {
 	count := budgetBytes / blockBytes
 	if count < 1 || count > 1<<30 {
 		return nil, fmt.Errorf("a memory arena of %d bytes is too small: the minimum is %d (one huge page)",
@@ -99,10 +93,7 @@ func (s *space) get(n int) *core.Slab {
 		}
 		return s.getLarge(n)
 	}
-	if len(s.blocks) < largeArenaBlocks {
-		n = core.SlabClassBytes(n)
-	}
-	class := classOf(n)
+	class := s.classFor(n)
 	number := s.partial[class]
 	if number == blockNone {
 		if number = s.popFree(); number == blockNone {
@@ -115,6 +106,7 @@ func (s *space) get(n int) *core.Slab {
 			s.resident.Add(blockBytes)
 		}
 		s.blocks[number].carve(class, s.blockBytes(number), s.releaser)
+		s.usedBlocks++
 		s.link(number)
 		s.prefault()
 	}
@@ -128,13 +120,30 @@ func (s *space) get(n int) *core.Slab {
 	return slab.Issue()
 }
 
-// put frees the slab that starts at the given page.
-func (s *space) put(page uint32) {
-	number := int32(page / slabsPerBlockMax)
-	if int(number) >= len(s.blocks) {
-		s.putLarge(page)
+// classFor returns the class that serves a request for n bytes.
+func (s *space) classFor(n int) int {
+	if len(s.blocks) < largeArenaBlocks {
+		n = core.SlabClassBytes(n)
+	}
+	return classOf(n)
+}
+
+// slabBytes returns the size of the slab that serves a request for n bytes.
+func (s *space) slabBytes(n int) int {
+	if n > core.SlabClassBytesMax {
+		return core.SlabClassBytes(n)
+	}
+	return classBytes[s.classFor(n)]
+}
+
+// put frees a slab.
+func (s *space) put(slab *core.Slab) {
+	if len(slab.Bytes) > core.SlabClassBytesMax {
+		s.putLarge(slab)
 		return
 	}
+	page := s.pageOf(slab)
+	number := int32(page / slabsPerBlockMax)
 	b := &s.blocks[number]
 	core.Assert(b.used > 0, "a freed slab must belong to a block that is in use")
 	wasFull := b.full()
@@ -145,6 +154,7 @@ func (s *space) put(page uint32) {
 		if !wasFull {
 			s.unlink(number)
 		}
+		s.usedBlocks--
 		s.freeResident = append(s.freeResident, number)
 	case wasFull:
 		s.link(number)
@@ -209,7 +219,9 @@ func (s *space) teardown(dispose func(mapping []byte) error) error {
 const poisonByte = 0xdb
 
 // scarce reports whether less than a quarter of the budget is left. Any thread may call it.
-func (s *space) scarce() bool { return s.outstanding.Load() > int64(len(s.bytes))/4*3 }
+func (s *space) scarce() bool { return s.spare() < 0 }
+
+func (s *space) spare() int64 { return int64(len(s.bytes))/4*3 - s.outstanding.Load() }
 
 // accountRelease accounts for a released slab, and overwrites it if poison is set.
 func (s *space) accountRelease(slab *core.Slab) {

@@ -36,10 +36,17 @@ type Link struct {
 
 	Arena Arena
 
-	// OutOfSlabs is set by the reactor when the arena has no slab for a batch. On its next turn,
-	// the shard releases some of the arena's slabs from its tail cache. Otherwise, an arena full of
-	// slabs of other sizes would reject batches forever.
-	OutOfSlabs atomic.Bool
+	// Evict is set by the reactor when Arena runs low. It is how many bytes of Arena's slabs the
+	// shard should release from its tail cache in its next turn. Otherwise, cached batches could
+	// keep new ones out forever.
+	Evict atomic.Int64
+}
+
+// AskToEvict sets Evict and wakes the shard, unless an earlier request is still pending.
+func (l *Link) AskToEvict(bytes int64) {
+	if l.Evict.Swap(bytes) == 0 {
+		l.Shard.Kick()
+	}
 }
 
 // Views holds the newest View. The metadata shard publishes it, and every reactor loads it. A View

@@ -126,11 +126,15 @@ func (l *Loop) turn() (worked bool, err error) {
 	m.Tick()
 	l.handleTransferRequest()
 	asked := false
-	for _, link := range l.links {
-		if link.OutOfSlabs.Load() && link.OutOfSlabs.Swap(false) {
-			m.EvictCache()
+	for reactor, link := range l.links {
+		if link.Evict.Load() > 0 {
+			m.Store.EvictBatches(slabOrigin(reactor), link.Evict.Swap(0))
 		}
+		full := link.Requests.Len() == link.Requests.Cap()
 		requests, polls := l.receive(link)
+		if full { // the reactor probably has a backlog, and would otherwise wait for a timer
+			link.Reactor.Kick()
+		}
 		asked, worked = asked || requests > 0, worked || requests > polls
 	}
 	for _, in := range l.messages {
@@ -232,7 +236,7 @@ func (l *Loop) hasInput() bool {
 		return true
 	}
 	for _, link := range l.links {
-		if link.Requests.Len() > 0 || link.OutOfSlabs.Load() {
+		if link.Requests.Len() > 0 || link.Evict.Load() > 0 {
 			return true
 		}
 	}

@@ -80,14 +80,7 @@ type Progress struct {
 	Total      int
 }
 
-const (
-	requestRingSlots = 4096
-	answerRingSlots  = 8192
-	messageRingSlots = 1024
-)
-
-// slots are the sizes of the rings.
-type slots struct{ requests, answers, messages int }
+const messageRingSlots = 1024
 
 // Start recovers the data directory and returns once the node is serving: every partition that can
 // be opened is open, and the first view is published.
@@ -134,8 +127,7 @@ func newNode(o Options) *Node {
 	return &Node{
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
-		budget:   planBudget(o.Config), slots: slots{requestRingSlots, answerRingSlots,
-			messageRingSlots},
+		budget:   planBudget(o.Config), slots: planSlots(o.Config),
 		topicIDs: randomTopicID,
 	}
 }
@@ -167,18 +159,17 @@ func (n *Node) openDataDir(random io.Reader) error {
 func (n *Node) wire() error {
 	shards, reactors := n.options.Config.Broker.Shards, n.options.Config.Broker.Reactors
 	n.loops = make([]*Loop, shards)
-	for range reactors {
+	for reactor := range reactors {
+		shares, err := n.reserveIngest(reactor)
+		if err != nil {
+			return fmt.Errorf("cannot reserve memory for batches: %w", err)
+		}
 		links := make([]*mail.Link, shards)
 		for i := range links {
-			memory, err := arena.New(n.budget.ingest)
-			if err != nil {
-				return fmt.Errorf("cannot reserve memory for batches: %w", err)
-			}
-			n.arenas = append(n.arenas, memory)
 			links[i] = &mail.Link{
 				Requests: ring.NewSPSC[mail.Request](n.slots.requests),
 				Answers:  ring.NewSPSC[mail.Answer](n.slots.answers),
-				Arena:    memory,
+				Arena:    shares[i],
 			}
 			links[i].Shard = inlineKicker{n.wakers[i], &n.loops[i], links[i].Requests}
 		}
@@ -189,7 +180,7 @@ func (n *Node) wire() error {
 		n.messages[from] = make([]*ring.SPSC[mail.Message], shards)
 		for to := range shards {
 			if from != to {
-				n.messages[from][to] = ring.NewSPSC[mail.Message](n.slots.messages)
+				n.messages[from][to] = ring.NewSPSC[mail.Message](n.slots.betweenShards)
 			}
 		}
 	}

@@ -587,8 +587,7 @@ func TestStarvedReactorIsRelieved(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("the arena has no memory for another size, and nobody frees any")
 		}
-		link.OutOfSlabs.Store(true)
-		link.Shard.Kick()
+		link.AskToEvict(16 << 20)
 	}
 	if err := node.Stop(5 * time.Second); err != nil {
 		t.Fatal(err)

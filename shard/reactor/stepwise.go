@@ -35,6 +35,8 @@ type StepOptions struct {
 	Inline bool
 	// BurstBytes is the memory that topics with durability none may use beyond the cache.
 	BurstBytes int64
+	// HistoryBytes is the memory for older frames, in addition to CacheBytes.
+	HistoryBytes int64
 }
 
 // Stepwise is a node without threads: the caller runs each shard's turns and the workers' jobs on
@@ -51,13 +53,20 @@ type Stepwise struct {
 func StartStepwise(o StepOptions) (*Stepwise, error) {
 	n := newNode(o.Options)
 	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
-		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages)}
+		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages),
+		cmp.Or(o.MessageSlots, n.slots.betweenShards)}
+	planned := n.budget
 	n.budget = budget{
 		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
 		burst: cmp.Or(o.BurstBytes, n.budget.burst),
 		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
 		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
 		schedule: o.ScheduleBytes,
+	}
+	n.budget.history = cmp.Or(o.HistoryBytes, planned.history)
+	n.budget.guaranteed, n.budget.shared = planned.guaranteed, planned.shared
+	if o.IngestBytes != 0 { // let shards compete for an arena, however small it is
+		n.budget.guaranteed, n.budget.shared = o.IngestBytes/2, true
 	}
 	n.topicIDs = func() (id core.TopicID) {
 		_, err := io.ReadFull(o.Random, id[:])

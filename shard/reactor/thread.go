@@ -159,6 +159,8 @@ func (n *Node) storeOptions() segment.Options {
 		BurstNanos: int64(min(n.options.Config.Durability.BurstTime,
 			n.options.Config.Broker.ShutdownTimeout/4)),
 		BootID: n.options.BootID,
+
+		HistoryBytes: n.budget.history,
 	}
 }
 

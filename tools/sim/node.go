@@ -117,8 +117,9 @@ func (n *node) start() {
 		},
 		Intercept:    w.messages.interceptor(n),
 		RequestSlots: p.requestSlots, AnswerSlots: p.answerSlots, MessageSlots: p.messageSlots,
-		JobsMax:     p.jobsMax,
-		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
+		JobsMax:      p.jobsMax,
+		HistoryBytes: p.historyBytes(),
+		IngestBytes:  p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
 		CacheBytes: p.cacheBytes, NoPoison: p.light, ScheduleBytes: p.scheduleBytes,
 		Inline: w.seed%2 == 1, BurstBytes: int64(w.seed%5) << 19,
 	}

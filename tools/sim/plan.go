@@ -107,3 +107,6 @@ func (p *plan) config(id core.NodeID) core.Config {
 	}
 	return c
 }
+
+// historyBytes gives half of the plans a cache for older frames.
+func (p *plan) historyBytes() int64 { return int64(p.producers+p.consumers) % 2 * p.cacheBytes }

@@ -1,0 +1,33 @@
+package netio
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/arena"
+)
+
+// evictAfterRejectBytes is how much a shard evicts after one of its batches got no memory. It covers
+// several of the arena's blocks, because a block can serve another size only when it is empty.
+const evictAfterRejectBytes = 16 << 20
+
+// makeRoom asks the shards that hold too much of the reactor's arena to evict cached batches. A
+// shard caches a large batch in the slab that it arrived in, so the cache would otherwise grow
+// until a batch is rejected. It checks every shard, because an idle one can hold the memory that a
+// busy one needs.
+func (r *Reactor) makeRoom() {
+	for _, link := range r.links {
+		if share, ok := link.Arena.(*arena.Share); ok {
+			if excess := share.Excess(); excess > 0 {
+				link.AskToEvict(excess)
+			}
+		}
+	}
+}
+
+// noSlab rejects a batch for lack of memory, and asks the shards to free some.
+func (r *Reactor) noSlab(shard core.ShardID) *proto.Error {
+	r.Stats.SlabsRefused++
+	r.makeRoom()
+	r.links[shard].AskToEvict(evictAfterRejectBytes)
+	return ErrOverloaded
+}
