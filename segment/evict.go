@@ -9,17 +9,23 @@ import (
 func (s *tails) enforceBudget() {
 	k := &s.cache
 	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
-		over -= s.dropOldest(&k.followed, min(over, k.followed.bytes-s.options.CacheBytes/followedShare))
-		s.evictRecent(over, s.options.HistoryBytes > 0)
+		s.evictRecent(over-s.dropFollowed(over, s.options.CacheBytes), s.options.HistoryBytes > 0)
 		if k.burst.total() > 0 { // a burst can pin the oldest chunks for seconds
 			s.evictSealed(k.budgeted() - s.options.CacheBytes)
 		}
 	} else if over := k.budgeted() - idleCacheBytes; over > 0 && s.mono >= k.readUntil {
-		s.evictSealed(over - s.dropOldest(&k.followed, over))
+		s.evictSealed(over - s.dropFollowed(over, idleCacheBytes))
 	}
 	if k.history.bytes > 0 {
 		s.dropOldest(&k.history, s.historyExcess())
 	}
+}
+
+// dropFollowed evicts up to about n bytes of followers' chunks, but leaves them their share of the
+// budget. It returns how many bytes it freed.
+func (s *tails) dropFollowed(n, budget int64) int64 {
+	followed := &s.cache.followed
+	return s.dropOldest(followed, min(n, followed.bytes-budget/followedShare))
 }
 
 // historyExcess returns how many bytes of history must be evicted.
