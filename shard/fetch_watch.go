@@ -17,6 +17,7 @@ type watcher struct {
 	ended   bool
 
 	watches map[core.PartitionID]*watch
+	scratch watch // counts the bytes of a part that is not watched
 	set     fetchSet
 
 	alarm   port.Timer
@@ -74,14 +75,19 @@ func (w *watcher) Expire() {
 	w.machine.Send(w.reactor)
 }
 
-// watch starts watching a part's partition, and stores its current state in the part.
+// watch stores the current state of a part's partition in the part, and starts its watch if it has
+// a WatchID.
 func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
 	t := w.watches[part.Partition]
-	if t == nil {
+	switch {
+	case t != nil:
+		t.stop()
+	case part.WatchID == 0:
+		t = &w.scratch
+	default:
 		t = new(watch)
 		w.watches[part.Partition] = t
 	}
-	t.stop()
 	*t = watch{watcher: w, id: part.WatchID, counted: part.Next, readyBytes: int(part.ReadyBytes)}
 	if p.Retired || p.Shard.Stopping {
 		part.Available, part.HighWatermark, part.LogStartOffset = part.ReadyBytes, -1, -1
@@ -90,7 +96,7 @@ func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
 	if t.count(p); t.counted > p.Replica.LogEndOffset() { // truncated since the read
 		t.available = t.readyBytes
 	}
-	if t.available < t.readyBytes {
+	if t.available < t.readyBytes && t.id != 0 {
 		t.source, t.index = p, len(p.watches)
 		p.watches = append(p.watches, t)
 	}

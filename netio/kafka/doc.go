@@ -19,7 +19,7 @@
 //	batches in flight to a shard         arena           retriable error with a throttle time
 //	requests and batches in flight       per connection  the connection is closed
 //	request bytes, excluding batches     per reactor     the connection is closed
-//	watched partitions                   per reactor     the connection is closed
+//	watched partitions                   per reactor     the connection polls its partitions
 //	items of large requests (memory.go)  per reactor     the request waits
 //	unread responses                     per connection  requests wait, then it is closed
 //	records in a response                per connection  the client fetches the rest later

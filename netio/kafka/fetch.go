@@ -51,6 +51,7 @@ type fetch struct {
 
 	wait     int64
 	deadline int64 // end of the wait, in Reactor.Uptime
+	pollAt   int64 // Reactor.Uptime of the next poll, if the connection has no watches
 	alarmSet bool
 	due      bool // the wait is over
 	lastRead bool // records that arrive from now on are left for the next Fetch
@@ -110,14 +111,15 @@ func (f *fetch) begin(x *exchange) {
 		s.end("malformed request", nil)
 		return
 	}
-	if s.holdFor(x, entryBytes*len(f.parts)); s.ended || !s.watches.charge() {
+	s.call = f // from here on, dropping the watches leaves the parts alone
+	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {
 		return
 	}
+	s.watches.charge()
 	if !s.consuming {
 		s.consuming = true
 		s.reactor.Stats.Consumers++
 	}
-	s.call = f
 	f.resume()
 }
 
@@ -143,6 +145,10 @@ func (f *fetch) resume() {
 	if f.inFlight > 0 {
 		return
 	}
+	polling := f.session.watches.polling
+	if polling {
+		f.poll()
+	}
 	f.due = f.due || r.Uptime() >= f.deadline
 	enough := f.due || f.available >= f.bytesMin
 	switch {
@@ -154,7 +160,7 @@ func (f *fetch) resume() {
 		f.askShards(true)
 	case f.due:
 		f.finish()
-	case f.available > 0 && !f.alarmSet:
+	case f.available > 0 && !f.alarmSet && !polling:
 		f.setAlarm()
 	}
 }

@@ -79,6 +79,7 @@ func (f *fetch) askShards(read bool) {
 func (f *fetch) storeSet(shard core.ShardID) {
 	s := f.session
 	f.inFlight--
+	f.pollAt = s.reactor.Uptime() + pollInterval
 	for i := range f.sets[shard].Parts {
 		result := &f.sets[shard].Parts[i]
 		if result.Outcome == mail.FetchFailed {
@@ -87,7 +88,7 @@ func (f *fetch) storeSet(shard core.ShardID) {
 		f.inFlight--
 		p := &f.parts[uint32(result.ID)]
 		p.highWatermark, p.logStartOffset = result.HighWatermark, result.LogStartOffset
-		w := s.watches.start(p, result)
+		s.watches.start(p, result)
 		switch {
 		case p.preferred != 0:
 			s.redirects.record(p.partition.ID, s.reactor.Uptime())
@@ -95,7 +96,8 @@ func (f *fetch) storeSet(shard core.ShardID) {
 		case result.Batches != nil:
 			f.storeBatches(p, shard, result.Batches)
 		default:
-			f.update(p, w)
+			f.update(p, &watch{available: result.Available, readyBytes: result.ReadyBytes,
+				highWatermark: result.HighWatermark, logStartOffset: result.LogStartOffset})
 			f.skipped = f.skipped ||
 				result.Outcome == mail.FetchWatched && result.BytesMax > 0 && result.Available > 0
 		}

@@ -376,6 +376,90 @@ func TestWatchesAreChargedAndExpire(t *testing.T) {
 	}
 }
 
+// A consumer whose watches don't fit in memory polls instead, until there is memory again.
+func TestFetchPollsWithoutMemoryForWatches(t *testing.T) {
+	const partitions = watchesFree + 1000
+	b := newShardBench(t, 2, partitions)
+	offsets := make([]int64, partitions)
+	budget := &b.reactor.settings.Input.Max
+	*budget = heldCopies * (len(request(1, fetchFrom(12, 500, offsets...))) + entryBytes*partitions)
+	expectBatch := func(number int) {
+		t.Helper()
+		want := make([]int, partitions)
+		want[number] = 1
+		b.expectBatches(want...)
+		offsets[number]++
+	}
+	tick := func(d time.Duration) {
+		b.pass(d)
+		b.reactor.Tick()
+		b.run()
+	}
+
+	b.fetch(fetchAtLeast(1500, offsets...))
+	b.produce(1000, 7)
+	tick(100 * time.Millisecond)
+	if b.expectWaiting(); b.parts != 2*partitions || b.connections() != 0 {
+		t.Errorf("%d parts in two polls, and %d shards have watches", b.parts, b.connections())
+	}
+	tick(400 * time.Millisecond)
+	expectBatch(7)
+
+	b.fetch(fetchFrom(12, 500, offsets...))
+	b.produce(10, partitions-1)
+	tick(100 * time.Millisecond)
+	expectBatch(partitions - 1)
+	if b.reactor.held != 0 || b.session.fetch.parts != nil {
+		t.Errorf("%d bytes are charged, and %d parts are kept", b.reactor.held, cap(b.session.fetch.parts))
+	}
+
+	*budget = heldCopies * heldBytesMax
+	tick(time.Duration(watchLifetime))
+	b.fetch(fetchFrom(12, 500, offsets...))
+	b.produce(10, 3)
+	expectBatch(3) // without a tick
+}
+
+// Watches give up their memory to another connection's request, at any step of a Fetch. No
+// connection is closed, and the Fetch still gets its records.
+func TestWatchesYieldToRequests(t *testing.T) {
+	const partitions = watchesFree + 100
+	for _, step := range []string{"between fetches", "sets in flight", "waiting"} {
+		b := newShardBench(t, 2, partitions)
+		m := fetchFrom(12, 500, make([]int64, partitions)...)
+		switch step {
+		case "between fetches":
+			b.fetch(fetchAtLeast(0, make([]int64, partitions)...))
+			b.response()
+		case "sets in flight":
+			b.receive(request(1, m))
+		case "waiting":
+			b.fetch(m)
+		}
+		socket, consumer := b.socket, b.session
+		b.open()
+		if !b.session.hold(heldBytesMax-b.reactor.held+1) || consumer.ended {
+			t.Fatalf("%s: a connection was closed", step)
+		}
+		b.socket.Close()
+		b.socket, b.session = socket, consumer
+		b.reactor.Flush()
+		if b.run(); b.connections() != 0 {
+			t.Errorf("%s: %d shards still have watches", step, b.connections())
+		}
+		if step == "between fetches" {
+			b.fetch(m)
+		}
+		b.produce(10, 5)
+		b.pass(100 * time.Millisecond)
+		b.reactor.Tick()
+		b.run()
+		if got := batchCounts(b.response()); got[5] != 1 || b.reactor.held != 0 {
+			t.Errorf("%s: got %d batches, and %d bytes are still charged", step, got[5], b.reactor.held)
+		}
+	}
+}
+
 // Clients size their buffers by max_bytes, so only a response's first batch may exceed it. That
 // batch comes from the first partition, so that a client that rotates them starves none.
 func TestFetchKeepsToItsBytes(t *testing.T) {

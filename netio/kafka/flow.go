@@ -51,9 +51,10 @@ func (s *session) addUnacked(bytes int) {
 }
 
 // hold accounts for memory that a request uses until its response. If the budget is exhausted, hold
-// closes connections of the principal that holds the most. It returns false if this one is closed.
+// drops watches, and then closes connections of the principal that holds the most. It returns false
+// if this connection is closed.
 func (s *session) hold(bytes int) bool {
-	if s.held+bytes > heldBytesFree && !s.reactor.canHold(bytes) && !s.ended {
+	if s.held+bytes > heldBytesFree && !s.reactor.canHold(bytes) && !s.ended && !s.reactor.shedWatches(bytes) {
 		s.shedHeld(bytes)
 	}
 	if s.ended {
@@ -66,6 +67,19 @@ func (s *session) hold(bytes int) bool {
 // canHold reports whether the budget for pending requests has room.
 func (r *reactor) canHold(bytes int) bool {
 	return heldCopies*(r.held+bytes) <= min(r.settings.Input.Max, r.heldLoan.Limit())
+}
+
+// shedWatches makes connections poll instead of watching partitions, until there is memory for another
+// pending request of the given size. It reports whether there is.
+func (r *reactor) shedWatches(bytes int) bool {
+	for each := range r.Sessions() {
+		if s, ok := each.(*session); ok && s.watches.held > 0 {
+			if s.watches.startPolling(); r.canHold(bytes) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // shedHeld frees memory for another pending request of the given size, by closing connections. It

@@ -19,20 +19,28 @@ const (
 	// requests, with watchBytes each. That covers the reactor's and the shard's memory.
 	watchesFree = 2000
 	watchBytes  = 256
+
+	// pollInterval is the minimum time between two polls by a Fetch without watches. It is shorter
+	// than the reactor's tick, so the Fetch polls on every tick.
+	pollInterval = int64(50 * time.Millisecond)
 )
 
 // watches mirrors the watches that the shards keep for a connection (see mail.FetchPart). They
 // outlive the Fetch that started them, so if a client keeps fetching 100 partitions of which one is
 // busy, the shards hear only about the busy one.
+//
+// If there is no memory for its watches, a connection polls for one watchLifetime instead. It then
+// has no entries, and fetchPart.watch is meaningless.
 type watches struct {
 	session  *session
 	all      []watch
 	index    map[core.PartitionID]int32 // into all
-	created  int64                      // Reactor.Uptime of the first entry
-	shards   uint64                     // one bit per shard that has watches
+	created  int64                      // Reactor.Uptime of the first entry, or when polling began
+	shards   uint64                     // one bit per shard that has state for the watches
 	held     int                        // their share of session.held
 	lastID   uint64
 	previous int32 // the entry that find returned last
+	polling  bool
 }
 
 // watch is what a connection knows about one partition.
@@ -53,6 +61,9 @@ type watch struct {
 // attach links a part that is about to be added to the Fetch with its partition's entry. If the
 // Fetch already lists the partition, attach returns that part.
 func (w *watches) attach(p *fetchPart) (earlier *fetchPart) {
+	if w.polling {
+		return nil
+	}
 	p.watch = w.find(p.partition.ID)
 	f, entry := &w.session.fetch, &w.all[p.watch]
 	if entry.fetch == f.serial {
@@ -80,26 +91,43 @@ func (w *watches) find(id core.PartitionID) int32 {
 	return i
 }
 
-// charge accounts for new entries. It returns false if that has closed the connection.
-func (w *watches) charge() bool {
-	more := watchBytes*(len(w.all)-watchesFree) - w.held
-	if more <= 0 {
-		return true
+// charge accounts for new entries. If they would leave less than half of the budget free for
+// requests, the connection polls instead.
+func (w *watches) charge() {
+	s, more := w.session, watchBytes*(len(w.all)-watchesFree)-w.held
+	switch {
+	case more <= 0:
+	case s.reactor.canHold(s.reactor.held + 2*more):
+		w.held += more
+		s.releaseHeld(-more)
+	default:
+		w.startPolling()
 	}
-	w.held += more
-	return w.session.hold(more)
 }
 
-// renew forgets a part's watch, and returns the ID for the one that replaces it.
+// startPolling drops the watches to free their memory. A Fetch may be in progress.
+func (w *watches) startPolling() {
+	w.drop()
+	w.polling, w.created = true, w.session.reactor.Uptime()
+}
+
+// renew forgets a part's watch, and returns the ID for the one that replaces it. It returns 0 if the
+// connection is polling.
 func (w *watches) renew(p *fetchPart, shard core.ShardID) uint64 {
-	w.all[p.watch].id = 0
 	w.shards |= 1 << shard
+	if w.polling {
+		return 0
+	}
+	w.all[p.watch].id = 0
 	w.lastID++
 	return watchIDBit | w.lastID
 }
 
 // start records the watch that a shard has started for a part.
-func (w *watches) start(p *fetchPart, result *mail.FetchPart) *watch {
+func (w *watches) start(p *fetchPart, result *mail.FetchPart) {
+	if w.polling {
+		return
+	}
 	entry := &w.all[p.watch]
 	entry.id, entry.epoch, entry.offset = result.WatchID, result.LeaderEpoch, result.Offset
 	if result.Batches != nil { // without them, the client doesn't move, even if a gap was skipped
@@ -107,7 +135,6 @@ func (w *watches) start(p *fetchPart, result *mail.FetchPart) *watch {
 	}
 	entry.available, entry.readyBytes = result.Available, result.ReadyBytes
 	entry.highWatermark, entry.logStartOffset = result.HighWatermark, result.LogStartOffset
-	return entry
 }
 
 // signal handles a shard's report of available bytes.
@@ -127,20 +154,54 @@ func (w *watches) signal(a *mail.Answer) {
 	}
 }
 
-// expire drops the watches if their lifetime is over and no Fetch is using them.
+// expire drops the watches, or stops polling, if the lifetime is over and no Fetch is in progress.
 func (w *watches) expire() {
 	s := w.session
-	if w.index == nil || s.reactor.Uptime()-w.created < watchLifetime || s.call == call(&s.fetch) {
-		return
+	if (w.index != nil || w.polling) && s.reactor.Uptime()-w.created >= watchLifetime &&
+		s.call != call(&s.fetch) {
+		w.drop()
 	}
+}
+
+// drop forgets all watches and releases their memory.
+func (w *watches) drop() {
+	s, f := w.session, &w.session.fetch
+	s.releaseHeld(w.held)
+	*w = watches{session: s, lastID: w.lastID, shards: w.shards}
+	switch {
+	case s.call != call(f):
+		w.unwatch()
+		f.shrink()
+	case f.inFlight == 0 || f.single():
+		w.unwatch()
+	default: // a shard would discard its set without responding, so fetch.poll calls unwatch later
+	}
+}
+
+// unwatch has the shards end their watches.
+func (w *watches) unwatch() {
+	s := w.session
 	for shard := range core.ShardID(s.reactor.Shards()) {
 		if w.shards&(1<<shard) != 0 {
 			s.conn.Submit(shard, &mail.Request{Kind: mail.RequestUnwatch})
 		}
 	}
-	s.releaseHeld(w.held)
-	*w = watches{session: s, lastID: w.lastID}
-	s.fetch.shrink()
+	w.shards = 0
+}
+
+// poll stands in for the watches of a polling connection: it periodically marks the waiting parts as
+// unknown, so that their shards are asked again. No set may be in flight.
+func (f *fetch) poll() {
+	f.session.watches.unwatch()
+	if f.lastRead || f.session.reactor.Uptime() < f.pollAt {
+		return
+	}
+	for i := range f.parts {
+		if p := &f.parts[i]; p.state == partWatched {
+			p.state = partUnknown
+			f.unknown++
+		}
+	}
 }
 
 // readyBytes returns the bytes with which a part ends the wait on its own. Waiting for more than
@@ -150,6 +211,9 @@ func (f *fetch) readyBytes(p *fetchPart) uint32 { return uint32(max(min(f.bytesM
 // useWatch reports whether a watch covers a part, and if so copies its state. A Fetch that doesn't
 // wait uses no watches, because it would miss records whose signal is still on its way.
 func (f *fetch) useWatch(p *fetchPart) bool {
+	if f.session.watches.polling {
+		return false
+	}
 	w := &f.session.watches.all[p.watch]
 	if w.id == 0 || w.offset != p.offset || w.epoch != p.leaderEpoch() ||
 		w.readyBytes != f.readyBytes(p) || len(f.parts) == 1 || p.preferred != 0 || f.wait == 0 {

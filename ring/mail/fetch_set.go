@@ -19,7 +19,7 @@ type FetchSet struct {
 // bytes or can no longer serve the partition, so that the reactor reads it.
 type FetchPart struct {
 	ID          uint64 // of the part's AnswerError
-	WatchID     uint64 // of its AnswerWatch
+	WatchID     uint64 // of its AnswerWatch; if 0, the shard sets Available but starts no watch
 	Partition   core.PartitionID
 	Offset      core.Offset
 	LeaderEpoch core.LeaderEpoch
