@@ -57,7 +57,7 @@ var Table = []*Alarm{down, {
 	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s holds acknowledged messages that the other nodes have lost",
 	Meaning: "a replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them",
-	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. The other possible cause is raising the topic's durability to `sync` after an unclean election. In that case, see docs/operations/cluster.md before you replace the node.",
+	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. This alert can also fire if the topic's durability was raised to `sync` after an unclean election. In that case, see docs/operations/cluster.md before you replace the node.",
 	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
@@ -207,7 +207,7 @@ var Table = []*Alarm{down, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
-	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They don't block the queue. If you don't need them, `pulsectl queue discard GROUP --topic TOPIC` previews discarding them.",
+	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They don't block the queue. If you don't need them, run `pulsectl queue discard GROUP --topic TOPIC` to see what would be discarded.",
 	Next:    "Review them with `pulsectl queue describe %s`. Set dead.letter.topic on the topic so that future failures can be replayed.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
@@ -216,7 +216,7 @@ var Table = []*Alarm{down, {
 	Summary: "Queue group %s is keeping old messages on disk",
 	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
 	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
-	Next:    "Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge %s`.",
+	Next:    "Start its workers. If the jobs are no longer needed, run `pulsectl queue purge %s` to see what would be dropped.",
 	when: []condition{
 		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
 		{highest, "pulsemq_group_size", 1, "==", 0}},
@@ -282,7 +282,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "ScrubLate", Severity: Watch, Scope: Node, Page: "operations/recovery.md",
 	Summary: "The scrubber on node %s is behind schedule",
-	Meaning: "some stored data has not been checked for corruption in more than twice storage.scrub-interval",
+	Meaning: "some stored data has gone more than two scrub intervals (storage.scrub-interval) without a corruption check",
 	Check:   "`pulsectl scrub status` shows the scrubber's progress.",
 	Next:    "Raise storage.scrub-rate.",
 	when:    positive("pulsemq_scrub_late"),

@@ -45,8 +45,9 @@ firing. With ` + "`--strict`" + `, it also exits with 3 for a warning. In JSON, 
 The [console](console.md) and the [HTTP API](api.md) show the same alerts. For Prometheus, load
 [deploy/prometheus/rules.yaml](../../deploy/prometheus/rules.yaml), where each name has the prefix PulseMQ.
 
-Alerts cover the first 1,000 topics and groups by name. The rest are combined under the name "(others)". A broker
-keeps the history for its alerts in memory, so periods such as "the last hour" start over when it restarts.
+The first 1,000 topics and 1,000 groups, sorted by name, get their own alerts. The rest are combined under the name
+"(others)". A broker keeps the history for its alerts in memory, so periods such as "the last hour" start over when it
+restarts.
 
 | Alert | Severity | Summary |
 |---|---|---|
