@@ -42,6 +42,7 @@ type BrokerConfig struct {
 	Shards          int
 	Reactors        int
 	PinThreads      bool
+	OptimizeFor     OptimizeFor
 	ShutdownTimeout time.Duration
 }
 
@@ -266,13 +267,13 @@ func (c *Config) resolve(m Machine) {
 	switch {
 	case c.Broker.Shards == 0 && c.Broker.Reactors == 0:
 		c.Broker.Shards = max(1, threads/2)
-		c.Broker.Reactors = max(1, threads-c.Broker.Shards)
 	case c.Broker.Shards == 0:
 		c.Broker.Shards = max(1, threads-c.Broker.Reactors)
-	case c.Broker.Reactors == 0:
-		c.Broker.Reactors = max(1, threads-c.Broker.Shards)
 	}
 	c.Broker.Shards = min(c.Broker.Shards, ShardsMax)
+	if c.Broker.Reactors == 0 {
+		c.Broker.Reactors = max(1, min(threads, m.CPUs-c.reservedCPUs(m.CPUs))-c.Broker.Shards)
+	}
 	c.Broker.Reactors = min(c.Broker.Reactors, ReactorsMax)
 	if c.Memory.Limit == 0 {
 		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))

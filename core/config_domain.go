@@ -275,6 +275,8 @@ func store(target any, v value) {
 		*p = v.text
 	case *Durability:
 		*p = Durability(v.number)
+	case *OptimizeFor:
+		*p = OptimizeFor(v.number)
 	case *DiskChoice:
 		*p = DiskChoice(v.number)
 	case *AnonymousAccess:
@@ -322,6 +324,8 @@ func load(target any) value {
 	case *string:
 		return value{text: *p}
 	case *Durability:
+		return value{number: int64(*p)}
+	case *OptimizeFor:
 		return value{number: int64(*p)}
 	case *DiskChoice:
 		return value{number: int64(*p)}

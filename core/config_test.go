@@ -103,7 +103,7 @@ func TestDefaultsAreValidOnEveryMachine(t *testing.T) {
 		}
 	}
 	c := DefaultConfig(testMachine)
-	if c.Broker.Shards != 4 || c.Broker.Reactors != 4 || c.Memory.Limit != 8*GiB ||
+	if c.Broker.Shards != 4 || c.Broker.Reactors != 3 || c.Memory.Limit != 8*GiB ||
 		c.Storage.TailCache != 512*MiB {
 		t.Errorf("8 processors, 16 GiB: %+v %+v %v", c.Broker, c.Memory, c.Storage.TailCache)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/netio/wake"
 )
@@ -21,10 +22,15 @@ type loop struct {
 	roundEvents  int         // socket events since the last turn
 	lastFD       int         // descriptor of the last event
 	singleClient bool        // the last event was small and on the same socket as the one before
+	waited       bool        // the loop has waited for the next event, which is likely to come alone
 	cpu          int         // CPU to pin to, or -1 for any
+	optimizeFor  core.OptimizeFor
+	gatherUntil  time.Time // see gatherTime
 
 	// used to pick the loop for a new connection
 	connections atomic.Int64
+	load        recentLoad
+
 	// nanoseconds since the previous tick, or 0 if no tick is due
 	tickDue                               atomic.Int64
 	drainDue                              atomic.Bool
@@ -49,12 +55,24 @@ const (
 	// client with small requests, and is long enough to include an fsync on a fast disk.
 	spinAfterResponse = 100 * time.Microsecond
 	spinForFsync      = 250 * time.Microsecond
+
+	// waitedMin is the shortest wait that shows that no event was ready when the wait began.
+	waitedMin = 10 * time.Microsecond
+
+	// With core.OptimizeCPU, a loop whose load is below gatherLevelMax reads its sockets only
+	// once per gatherTime. The requests that arrive meanwhile share their wakeups and one fsync.
+	gatherTime     = 8 * time.Millisecond
+	gatherLevelMax = busyLevels / 5
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
 func (l *loop) spin() time.Duration {
 	switch {
-	case l.cpu < 0 || l.roundEvents > spinRoundMax:
+	case l.cpu < 0 || l.optimizeFor == core.OptimizeCPU:
+		return 0
+	case l.optimizeFor == core.OptimizeLatency:
+		return wake.SpinForever
+	case l.roundEvents > spinRoundMax:
 		return 0
 	case l.singleClient:
 		return spinForFsync
@@ -71,7 +89,36 @@ func (l *loop) received(fd, bytes int) {
 	l.reactor.kickLater = l.roundEvents > 1 && bytes <= smallEventBytes
 	l.scheduleTurn(l.reactor.Flush())
 	l.reactor.kickLater = false
-	l.wake.Kick()
+}
+
+// serve ends a round. It runs a turn, and another for each kick, until gnet has an event to deliver
+// or the loop has slept. The loop must be watching its waker.
+func (l *loop) serve() {
+	for kicked := true; kicked; {
+		l.turn()
+		l.busySince(l.lastTurnAt.Load())
+		began := time.Now()
+		kicked = l.wake.AwaitKick(l.gatherTimeLeft(began)) || l.wake.Await(l.events, l.spin())
+		// A loop that gathers requests expects many events at once, and must read them all.
+		l.waited = time.Since(began) >= waitedMin && l.optimizeFor != core.OptimizeCPU
+		l.roundEvents = 0
+	}
+	// When a full socket becomes writable, gnet writes its buffered output without a callback. The
+	// event that ended the wait may be of that kind, so another turn must follow it.
+	if wake.CanWait && len(l.reactor.blocked) > 0 {
+		l.wake.Kick()
+	}
+}
+
+// gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
+func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
+	if l.optimizeFor != core.OptimizeCPU || len(l.reactor.blocked) > 0 {
+		return 0
+	}
+	if l.roundEvents > 0 && l.load.level.Load() < gatherLevelMax {
+		l.gatherUntil = now.Add(gatherTime)
+	}
+	return l.gatherUntil.Sub(now)
 }
 
 // turn handles a wake-up.
@@ -104,6 +151,7 @@ func (l *loop) tick(since int64) {
 		l.reactor.RecordSuspend(late)
 	}
 	l.lastTickAt = now
+	l.load.update(l.reactor.Stats.BusyNanos, now)
 	l.scheduleTurn(l.reactor.Tick())
 }
 

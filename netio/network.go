@@ -21,6 +21,7 @@ type network struct {
 	gnet.BuiltinEventEngine
 	log    *slog.Logger
 	client *gnet.Client // nil before start
+	loops  []*loop
 }
 
 // start starts the gnet loops and binds each to its reactor. Each loop needs a descriptor through
@@ -38,7 +39,7 @@ func (n *network) start(loops []*loop) error {
 	if err := client.Start(); err != nil {
 		return fmt.Errorf("cannot start the reactors: %w", err)
 	}
-	n.client = client
+	n.client, n.loops = client, loops
 	taken := make(map[gnet.EventLoop]bool)
 	for _, l := range loops {
 		if err := l.wake.Enroll(client, l); err != nil {
@@ -55,6 +56,9 @@ func (n *network) stop() error {
 	if n.client == nil {
 		return nil
 	}
+	for _, l := range n.loops {
+		l.wake.BeginTask()
+	}
 	return n.client.Stop()
 }
 
@@ -65,6 +69,8 @@ func (n *network) enroll(conn net.Conn, s *socket) error {
 	if local, ok := conn.LocalAddr().(*net.TCPAddr); ok {
 		local.Zone, conn.RemoteAddr().(*net.TCPAddr).Zone = "", ""
 	}
+	s.loop.wake.BeginTask()
+	defer s.loop.wake.EndTask()
 	done, err := s.loop.events.Enroll(gnet.NewContext(context.Background(), s), conn)
 	if err != nil {
 		return err
@@ -106,12 +112,13 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	switch at := c.Context().(type) {
 	case *loop:
-		at.wake.Consume(c)
-		at.turn()
-		at.busySince(at.lastTurnAt.Load())
-		at.wake.Wait(at.events, at.spin())
-		at.roundEvents = 0
+		at.wake.ConsumeAndWatch(c)
+		at.serve()
 	case *socket:
+		// Under load, the loop kicks itself, so that the round ends after gnet's other events. An
+		// event that comes alone ends its round directly, which saves three system calls.
+		alone := at.loop.waited && at.loop.wake.Watch()
+		at.loop.waited = false
 		began := at.loop.reactor.clock.Monotonic()
 		b, _ := c.Next(-1)  // returns all buffered bytes and cannot fail
 		if at.conn.paused { // gnet re-enables reads whenever a write blocks
@@ -120,6 +127,11 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 		at.stream.received(b)
 		at.loop.received(c.Fd(), len(b))
 		at.loop.busySince(began)
+		if alone {
+			at.loop.serve()
+		} else {
+			at.loop.wake.Kick()
+		}
 		if at.closed {
 			return gnet.Close
 		}

@@ -104,8 +104,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		l := &loop{
 			reactor: NewReactor(ReactorOptions{Index: i, Settings: settings, Clock: o.Clock,
 				Views: o.Views, Links: links, Security: o.Security, Memory: o.Memory}),
-			wake: w,
-			cpu:  -1,
+			wake: w, cpu: -1, optimizeFor: o.Config.Broker.OptimizeFor,
 		}
 		for i := range s.listeners {
 			l.factories = append(l.factories, s.listeners[i].NewFactory(l.reactor))
@@ -158,8 +157,7 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// admit checks a new connection against the limits and hands it to the loop with the fewest
-// connections.
+// admit checks a new connection against the limits and hands it to the least loaded loop.
 func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	remote := conn.RemoteAddr().(*net.TCPAddr)
 	key := limitKeyOf(remote)
@@ -190,12 +188,7 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 // newSocket assigns a loop to a connection that limits has already counted.
 func (s *Server) newSocket(listener int, remote string, limits *connectionLimits,
 	key limitKey) *socket {
-	at := s.loops[0]
-	for _, l := range s.loops[1:] {
-		if l.connections.Load() < at.connections.Load() {
-			at = l
-		}
-	}
+	at := leastLoaded(s.loops)
 	at.connections.Add(1)
 	c := &socket{loop: at, listener: listener, remote: remote, limits: limits, address: key}
 	c.stream = c

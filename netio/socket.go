@@ -96,7 +96,8 @@ func (s *socket) Buffered() int {
 // Remote is the client's address.
 func (s *socket) Remote() string { return s.remote }
 
-// Close ends the connection now. It must not be called during the connection's own event.
+// Close ends the connection now. It must not be called while the connection's bytes are being
+// received.
 func (s *socket) Close() {
 	if !s.closed {
 		_ = s.loop.events.Close(s.events)

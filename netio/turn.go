@@ -14,7 +14,8 @@ const (
 	answersPerBatch = 64
 
 	// blockedPollInterval is the interval, in nanoseconds, for polling a full ring or a blocked
-	// socket. For sockets, it backs off to blockedPollInterval << blockedPollShiftMax.
+	// socket. For sockets, it backs off to blockedPollInterval << blockedPollShiftMax. On
+	// Linux, the loop also runs a turn as soon as a blocked socket becomes writable.
 	blockedPollInterval = int64(1e6)
 	blockedPollShiftMax = 5
 )

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
-	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/kafka"
@@ -30,6 +29,7 @@ type broker struct {
 	clock    core.Clock
 	share    descriptors
 	memory   memory
+	layout   layout
 	folder   *disk.Dir
 	progress *startProgress
 	node     *reactor.Node
@@ -106,8 +106,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 func (b *broker) start(ctx context.Context) error {
 	began := time.Now()
 	b.clock = core.NewSystemClock()
-	allowed, quota := config.Processors()
-	shardCPUs, reactorCPUs := processors(&b.config.Broker, allowed, quota)
+	b.layout = layOutThreads(b.config, b.log)
 	health := admin.NewHealth(b.alive)
 	if b.config.Cluster.Enabled() {
 		health.Cluster = &b.probes
@@ -132,7 +131,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	node, err := b.startNode(ctx, reactor.Options{
 		Config: b.config, Disks: reactor.NewDirDisks(b.folder, b.log), Clock: b.clock,
-		Log: b.log, CPUs: shardCPUs,
+		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool,
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
@@ -158,7 +157,8 @@ func (b *broker) start(ctx context.Context) error {
 		Listeners: listeners,
 		Security:  &b.security.Security,
 		Memory:    b.memory.pool,
-		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log, CPUs: reactorCPUs,
+		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log,
+		CPUs: b.layout.reactors,
 	})
 	if err != nil {
 		return err

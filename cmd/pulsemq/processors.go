@@ -1,30 +1,68 @@
 package main
 
 import (
+	"log/slog"
+	"os"
 	"runtime"
 
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// unpinnedThreads is the number of threads that the Go scheduler needs in addition to the pinned
-// ones, so that the garbage collector never waits for a pinned thread.
-const unpinnedThreads = 2
+// layout says where the broker's event loops run, and how shards wait for work.
+type layout struct {
+	// These hold the CPU of each thread, or nil if the kernel decides.
+	shards, reactors, links []int
+	spin                    reactor.Spin
+}
 
-// processors assigns the available CPUs to shards, from the last down, and to reactors, from the
-// first up. If pinning is off or there are too few CPUs, both results are nil and the kernel
-// decides.
+// layOutThreads plans the layout for this host, and raises GOMAXPROCS to fit it.
+func layOutThreads(c *core.Config, log *slog.Logger) layout {
+	allowed, quota := config.Processors()
+	cpus := runtime.GOMAXPROCS(0) // unlike len(allowed), this reflects a quota
+	runtime.GOMAXPROCS(max(cpus, maxProcs(c, cpus)))
+	l := planLayout(c, config.ReadTopology(os.DirFS("/"), allowed), quota)
+	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
+		log.Warn("broker.optimize-for=latency has no effect, because threads are not pinned: it needs broker.pin-threads, no CPU quota, and a CPU for each shard and reactor",
+			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))
+	}
+	return l
+}
+
+// planLayout pins threads if each can have its own CPU. Only pinned threads spin.
 //
-// They are also nil under a CPU quota. A quota does not reserve particular CPUs, so two containers
-// could pin themselves to the same ones.
-func processors(broker *core.BrokerConfig, allowed []int, quota bool) (shards, reactors []int) {
-	if need := broker.Shards + broker.Reactors + unpinnedThreads; runtime.GOMAXPROCS(0) < need {
-		runtime.GOMAXPROCS(need)
+// Nothing is pinned under a CPU quota. A quota does not reserve particular CPUs, so two containers
+// could pin themselves to the same ones, and spinning would use up the quota.
+func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
+	b := &c.Broker
+	free := topology.CPUs() - b.Shards - b.Reactors
+	if !b.PinThreads || quota || free < 0 {
+		return layout{}
 	}
-	if !broker.PinThreads || quota || broker.Shards+broker.Reactors > len(allowed) {
-		return nil, nil
+	links := c.LinkThreads()
+	if free -= links; free < 0 {
+		links = 0
 	}
-	for i := range broker.Shards {
-		shards = append(shards, allowed[len(allowed)-1-i])
+	cpus := topology.Place(b.Shards, links, b.Reactors)
+	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2]}
+	switch {
+	case free <= 0 || b.OptimizeFor == core.OptimizeCPU:
+		l.spin = reactor.SpinNever
+	case b.OptimizeFor == core.OptimizeLatency:
+		l.spin = reactor.SpinAlways
+	default:
+		l.spin = reactor.SpinAdaptive
 	}
-	return shards, append(reactors, allowed[:broker.Reactors]...)
+	return l
+}
+
+// maxProcs returns a GOMAXPROCS at which no event loop has to wait for the Go scheduler. The loops
+// and the background workers may all run at once, and a garbage collection takes another quarter.
+func maxProcs(c *core.Config, cpus int) int {
+	threads := c.Broker.Shards + c.Broker.Reactors + c.LinkThreads() + reactor.WorkersFor(cpus)
+	if c.Cluster.Enabled() {
+		threads++ // for pings and Raft
+	}
+	return (4*threads + 2) / 3
 }

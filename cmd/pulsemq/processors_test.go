@@ -1,28 +1,65 @@
 package main
 
 import (
-	"slices"
+	"fmt"
+	"strings"
 	"testing"
+	"testing/fstest"
 
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-func TestThreadsRunWhereTheProcessMay(t *testing.T) {
-	for name, c := range map[string]struct {
-		allowed          []int
-		quota, pin       bool
-		shards, reactors []int
+func TestThreadLayout(t *testing.T) {
+	const cluster = "cluster.listen=127.0.0.1:9190"
+	for _, c := range []struct {
+		cpus     int
+		settings string
+		quota    bool
+		threads  string // shards + reactors + replication threads
+		pinned   string
+		spin     reactor.Spin
+		procs    int
 	}{
-		"some of many": {allowed: []int{2, 3, 8, 9}, pin: true, shards: []int{9, 8},
-			reactors: []int{2}},
-		"too few":            {allowed: []int{2, 3}, pin: true},
-		"a quota":            {allowed: []int{0, 1, 2, 3, 4, 5, 6, 7}, pin: true, quota: true},
-		"pinning turned off": {allowed: []int{0, 1, 2, 3}},
+		{1, "", false, "1+1+0", "0+0+0", reactor.SpinNever, 4},
+		{2, "", false, "1+1+0", "1+1+0", reactor.SpinNever, 4},
+		{2, cluster, false, "1+1+1", "1+1+0", reactor.SpinNever, 7},
+		{2, "broker.optimize-for=latency", false, "1+1+0", "1+1+0", reactor.SpinNever, 4},
+		{4, cluster, false, "2+2+1", "2+2+0", reactor.SpinNever, 11},
+		{8, "", false, "4+3+0", "4+3+0", reactor.SpinAdaptive, 15},
+		{8, cluster, false, "4+2+1", "4+2+1", reactor.SpinAdaptive, 16},
+		{8, cluster + " broker.reactors=3 broker.shards=4", false, "4+3+1", "4+3+1", reactor.SpinNever, 18},
+		{32, "", false, "16+13+0", "16+13+0", reactor.SpinAdaptive, 60},
+		{32, cluster, false, "16+9+4", "16+9+4", reactor.SpinAdaptive, 62},
+		{32, "broker.optimize-for=latency", false, "16+13+0", "16+13+0", reactor.SpinAlways, 60},
+		{32, "broker.optimize-for=cpu", false, "16+13+0", "16+13+0", reactor.SpinNever, 60},
+		{32, "broker.optimize-for=latency", true, "16+13+0", "0+0+0", reactor.SpinNever, 60},
+		{32, "broker.pin-threads=false", false, "16+13+0", "0+0+0", reactor.SpinNever, 60},
+		{32, "broker.shards=31", false, "31+1+0", "31+1+0", reactor.SpinNever, 64},
+		// The number of shards is the same as in 0.2, so that an upgrade migrates no journals.
+		{32, cluster + " broker.reactors=8", false, "24+8+6", "24+8+0", reactor.SpinNever, 74},
+		{32, "memory.limit=192MiB", false, "2+2+0", "2+2+0", reactor.SpinAdaptive, 27},
 	} {
-		shards, reactors := processors(&core.BrokerConfig{Shards: 2, Reactors: 1,
-			PinThreads: c.pin}, c.allowed, c.quota)
-		if !slices.Equal(shards, c.shards) || !slices.Equal(reactors, c.reactors) {
-			t.Errorf("%s: shards on %v, reactors on %v", name, shards, reactors)
+		var settings []core.Setting
+		for setting := range strings.FieldsSeq(c.settings) {
+			key, value, _ := strings.Cut(setting, "=")
+			settings = append(settings, core.Setting{Key: key, Value: value})
+		}
+		cfg, errs := core.ParseConfig(settings, core.Machine{CPUs: c.cpus, MemoryBytes: 128 * core.GiB})
+		if errs != nil {
+			t.Fatalf("%+v: %v", c, errs)
+		}
+		allowed := make([]int, c.cpus)
+		for i := range allowed {
+			allowed[i] = i
+		}
+		l := planLayout(&cfg, config.ReadTopology(fstest.MapFS{}, allowed), c.quota)
+		got := c
+		got.threads = fmt.Sprintf("%d+%d+%d", cfg.Broker.Shards, cfg.Broker.Reactors, cfg.LinkThreads())
+		got.pinned = fmt.Sprintf("%d+%d+%d", len(l.shards), len(l.reactors), len(l.links))
+		if got.spin, got.procs = l.spin, maxProcs(&cfg, c.cpus); got != c {
+			t.Errorf("\n got %+v\nwant %+v", got, c)
 		}
 	}
 }

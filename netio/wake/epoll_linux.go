@@ -14,6 +14,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/blocking"
 )
 
+// CanWait is true if Await itself waits for events, instead of leaving that to gnet.
+const CanWait = true
+
 // epollOf returns the epoll descriptor of a gnet event loop, which gnet does not export (ADR 5). It
 // returns -1 if the loop has no such field.
 func epollOf(loop any) int {

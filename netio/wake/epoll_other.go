@@ -8,6 +8,9 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
+// CanWait is true if Await itself waits for events, instead of leaving that to gnet.
+const CanWait = false
+
 // checkEpoll has nothing to check, because this build does not use the epoll descriptor.
 func checkEpoll(any, int) error { return nil }
 

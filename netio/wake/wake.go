@@ -19,15 +19,28 @@ import (
 // run only after Wait returns.
 const waitMax = 5 * time.Millisecond
 
+// forever is the timeout for a poll without a limit.
+const forever = -time.Millisecond
+
+// The bits of Waker.state. If kicked is set without watched, one byte has been or is about to be
+// written to the socket pair, and the bit is cleared only after that byte is read.
+const (
+	kicked  uint32 = 1 << iota
+	watched        // the loop will check for a kick before it sleeps or returns to gnet
+)
+
 // Waker wakes a gnet event loop by writing to a socket pair, one end of which is registered with
 // the loop. gnet's own ways of waking a loop (Execute, Wake, AsyncWrite) allocate each time.
 type Waker struct {
-	pending atomic.Bool
+	state  atomic.Uint32
+	tasks  atomic.Int32 // see BeginTask
+	writes atomic.Uint64
 	// file is the end of the socket pair that Kick writes to. An os.File makes that write safe
 	// against a concurrent Close. It is in blocking mode, because Go's poller would otherwise watch
 	// it and wake a thread for every byte that is read.
-	file *os.File
-	peer net.Conn // until it is given to the loop
+	file   *os.File
+	peer   net.Conn     // until it is given to the loop
+	readFD atomic.Int32 // the loop's copy of peer
 
 	// These fields are used only by the loop's thread.
 	epoll    int
@@ -62,6 +75,7 @@ func (w *Waker) Enroll(client *gnet.Client, context any) error {
 	if err != nil {
 		return err
 	}
+	w.readFD.Store(int32(conn.Fd()))
 	return checkEpoll(conn.EventLoop(), conn.Fd())
 }
 
@@ -70,9 +84,16 @@ var wakeByte = []byte{1}
 // Kick triggers an event on the loop's end of the pair. Any thread may call it. While a kick is
 // pending, it costs only an atomic load.
 func (w *Waker) Kick() {
-	if w.pending.Load() || !w.pending.CompareAndSwap(false, true) {
-		return
+	if !w.Pending() && w.state.Or(kicked) == 0 {
+		w.write()
 	}
+}
+
+// Writes returns how many kicks have needed a write to the socket pair. Any thread may call it.
+func (w *Waker) Writes() uint64 { return w.writes.Load() }
+
+func (w *Waker) write() {
+	w.writes.Add(1)
 	// The socket cannot be full, because at most one byte is in flight. If it is closed, there is
 	// no loop to wake.
 	_, _ = w.file.Write(wakeByte)
@@ -82,7 +103,7 @@ func (w *Waker) Kick() {
 // after that check triggers another kick.
 func (w *Waker) Consume(c gnet.Conn) {
 	_, _ = c.Discard(-1)
-	w.pending.Store(false)
+	w.state.Store(0)
 }
 
 // Wait is called at the end of an event. If the loop is busy, Wait blocks until the next event.
@@ -107,7 +128,7 @@ func (w *Waker) Wait(loop gnet.EventLoop, spin time.Duration) {
 }
 
 // Pending reports whether a kick is pending.
-func (w *Waker) Pending() bool { return w.pending.Load() }
+func (w *Waker) Pending() bool { return w.state.Load()&kicked != 0 }
 
 // Close closes both sockets.
 func (w *Waker) Close() {

@@ -56,15 +56,15 @@ type Loop struct {
 	memory  []*arena.Local // the shard's own
 	yield   ring.Yielder
 	clock   core.Clock
-	spin    ring.Spinner
+	spin    Spin
+	spinner ring.Spinner
 
 	// owner is held by the thread that runs turns: the shard's own, unless it is parked.
 	owner   sync.Mutex
-	parked  atomic.Bool
-	wakesAt int64 // monotonic, the end of the park
+	parked  atomic.Bool // other threads may run turns
+	wakesAt int64       // monotonic, the end of the park
 
-	spinLimit atomic.Int64 // maximum spin time; benchmarks change it
-	workedAt  int64        // monotonic, of the last turn with work
+	workedAt int64 // monotonic, of the last turn with work
 
 	links []*mail.Link // by reactor
 	// One ring from each other shard; nil at this shard's index.
@@ -246,17 +246,12 @@ func (l *Loop) hasInput() bool {
 
 // park spins for a while and then parks until there may be work.
 func (l *Loop) park() error {
-	l.spin.Limit = time.Duration(l.spinLimit.Load())
-	start := l.clock.Monotonic()
-	now := start
-	for ; now-start < int64(l.spin.Time()); now = l.clock.Monotonic() {
-		if l.hasInput() || l.driver.Pending() > 0 && l.reap() {
-			l.spin.Succeeded()
-			return nil
-		}
+	start, timeout := l.clock.Monotonic(), l.parkTimeout()
+	if l.spinForWork(start, timeout) {
+		return nil
 	}
-	timeout := l.parkTimeout()
-	if timeout == 0 {
+	now := l.clock.Monotonic()
+	if timeout -= now - start; timeout <= 0 {
 		return nil
 	}
 	l.waker.PrepareToPark()
@@ -273,16 +268,17 @@ func (l *Loop) park() error {
 	if err != nil {
 		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
 	}
-	l.spin.Parked(time.Duration(l.clock.Monotonic() - start))
+	l.spinner.Parked(time.Duration(l.clock.Monotonic() - start))
 	return nil
 }
 
 // lend lets other threads run turns while the shard's thread is parked, at most until the given
-// time.
+// time. A shard that can spin runs all its turns itself, so that a reactor never works for several
+// shards in a row while their CPUs are idle.
 func (l *Loop) lend(until int64) {
 	l.wakesAt = until
 	l.owner.Unlock()
-	l.parked.Store(true)
+	l.parked.Store(l.spin == SpinNever)
 }
 
 // reclaim takes the loop back, after any inline turn in progress has finished.

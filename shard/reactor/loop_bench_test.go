@@ -15,19 +15,16 @@ import (
 )
 
 // BenchmarkLoop measures the throughput and latency of single-record sync produces through the
-// rings, for several spin limits.
+// rings, for each way of spinning.
 func BenchmarkLoop(b *testing.B) {
-	for _, spin := range []time.Duration{0, 50 * time.Microsecond, spinLong} {
+	for _, spin := range []Spin{SpinNever, SpinAdaptive, SpinAlways} {
 		for _, window := range []int{1, 16, 512} {
 			b.Run(fmt.Sprintf("spin=%v/window=%d", spin, window), func(b *testing.B) {
 				dataDir, err := disk.Open(b.TempDir(), core.DiskAuto)
 				if err != nil {
 					b.Fatal(err)
 				}
-				node, reactors := startNode(b, NewDirDisks(dataDir, nil), testConfig(1, 1), nil)
-				// It is safe to set the spin limit this late: the loop is idle until the first
-				// request, and reads the limit in its next turn.
-				node.loops[0].spinLimit.Store(int64(spin))
+				node, reactors := startSpinning(b, NewDirDisks(dataDir, nil), spin)
 				benchmarkLoop(b, node, reactors[0], window)
 				if err := node.Stop(10 * time.Second); err != nil {
 					b.Fatal(err)

@@ -35,6 +35,8 @@ type Options struct {
 	Log    *slog.Logger
 	// CPUs lists the CPU for each shard. nil leaves scheduling to the kernel.
 	CPUs []int
+	// Spin says how idle shards wait for work.
+	Spin Spin
 	// Progress receives startup progress, from several threads. It may be nil.
 	Progress func(Progress)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
@@ -118,7 +120,7 @@ func start(o Options) (*Node, error) {
 		n.release()
 		return nil, err
 	}
-	n.pool = NewPool(max(1, runtime.NumCPU()/2))
+	n.pool = NewPool(WorkersFor(runtime.NumCPU()))
 	if err := n.launch(); err != nil {
 		return nil, err
 	}

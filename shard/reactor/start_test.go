@@ -75,6 +75,10 @@ func startNode(t testing.TB, disks Disks, config *core.Config, log *bytes.Buffer
 	if err != nil {
 		t.Fatal(err)
 	}
+	return node, attachReactors(t, node)
+}
+
+func attachReactors(t testing.TB, node *Node) []*testReactor {
 	var reactors []*testReactor
 	for i, links := range node.Links {
 		r := &testReactor{t: t, node: node, index: i, kicked: make(chan struct{}, 1),
@@ -84,7 +88,7 @@ func startNode(t testing.TB, disks Disks, config *core.Config, log *bytes.Buffer
 		}
 		reactors = append(reactors, r)
 	}
-	return node, reactors
+	return reactors
 }
 
 func tryStart(disks Disks, config *core.Config, log *bytes.Buffer) (*Node, error) {

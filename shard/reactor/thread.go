@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"math"
-	"runtime"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -124,7 +123,9 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		links: links, messages: in, out: out,
 	}
 	loop.owner.Lock()
-	loop.spinLimit.Store(int64(spinMax(runtime.NumCPU(), shards+reactors)))
+	if loop.spin = n.options.Spin; loop.spin != SpinNever {
+		loop.spinner.Limit = spinLong
+	}
 	if core.ShardOf(core.MetadataPartition, shards) == id {
 		n.progress(Progress{Shard: id, Stage: "metadata"})
 		if err := m.OpenMetadata(); err != nil {

@@ -26,6 +26,9 @@ type shardJob struct {
 	workers *Workers
 }
 
+// WorkersFor returns the size of the worker pool for a number of CPUs.
+func WorkersFor(cpus int) int { return max(1, cpus/2) }
+
 // NewPool starts the workers.
 func NewPool(workers int) *Pool { return newPool(workers, jobsMax) }
 

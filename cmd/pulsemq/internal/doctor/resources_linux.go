@@ -3,9 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"math"
-	"path"
 	"strconv"
 	"strings"
 
@@ -21,18 +19,10 @@ func (h *host) checkCPUs() Check {
 	if len(cpus) == 0 {
 		return skipped("unknown")
 	}
-	cores, nodes := make(map[string]bool), make(map[string]bool)
-	for _, cpu := range cpus {
-		dir := fmt.Sprintf("sys/devices/system/cpu/cpu%d/", cpu)
-		cores[cmp.Or(h.read(dir+"topology/thread_siblings_list"), dir)] = true
-		links, _ := fs.Glob(h.root, dir+"node[0-9]*") // the pattern is valid
-		for _, link := range links {
-			nodes[path.Base(link)] = true
-		}
-	}
+	topology := config.ReadTopology(h.root, cpus)
 	b := &h.config.Broker
 	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", count(len(cpus), "CPU"),
-		count(len(cores), "core"), count(max(len(nodes), 1), "NUMA node"), count(b.Shards, "shard"),
+		count(topology.Cores(), "core"), count(len(topology), "NUMA node"), count(b.Shards, "shard"),
 		count(b.Reactors, "reactor"))
 	switch threads := b.Shards + b.Reactors; {
 	case len(cpus) == 1:
@@ -40,9 +30,9 @@ func (h *host) checkCPUs() Check {
 	case threads > len(cpus):
 		return warning(detail, fmt.Sprintf(
 			"Lower broker.shards and broker.reactors to a total of at most %d.", len(cpus)))
-	case len(nodes) > 1:
+	case len(topology) > 1:
 		return warning(detail,
-			"The broker ignores NUMA. For the lowest latency, confine it to one node with numactl or a cpuset.")
+			"Messages cross between NUMA nodes. For the lowest latency, confine the broker to one node with numactl or a cpuset.")
 	}
 	return ok(detail)
 }

@@ -1,0 +1,96 @@
+package wake
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/panjf2000/gnet/v2"
+	"golang.org/x/sys/unix"
+)
+
+// While a loop watches its Waker, a kick only sets a flag, and no system call is made. The loop
+// starts watching with Watch or ConsumeAndWatch. Before it returns to gnet, it must call Await until
+// that returns false.
+
+// SpinForever makes Await spin until something happens, instead of sleeping.
+const SpinForever = time.Duration(1<<63 - 1)
+
+// Watch starts watching. It returns false if a kick is pending, because gnet is about to deliver
+// that kick as an event.
+func (w *Waker) Watch() bool { return w.state.CompareAndSwap(0, watched) }
+
+// ConsumeAndWatch is like Consume, and also starts watching.
+func (w *Waker) ConsumeAndWatch(c gnet.Conn) {
+	_, _ = c.Discard(-1)
+	w.state.Store(watched)
+}
+
+// Await waits for a kick or an event. It spins for at most the given time, and less if recent spins
+// found nothing.
+//
+// It returns true if it has consumed a kick. The loop is then still watching, and must check for
+// work. Otherwise, the loop has stopped watching and must return to gnet, which delivers the event
+// or kick. Events take precedence, so that a stream of kicks cannot starve the sockets.
+func (w *Waker) Await(loop gnet.EventLoop, spin time.Duration) (gotKick bool) {
+	began := time.Now()
+	if spin != SpinForever {
+		w.spin.Limit = cmp.Or(spin, w.spin.Limit)
+		spin = min(spin, w.spin.Time())
+	}
+	for now := began; w.tasks.Load() == 0; now = time.Now() {
+		if !w.Pending() {
+			w.yield.Idle(now.UnixNano())
+		}
+		if now.Sub(began) >= spin && w.state.CompareAndSwap(watched, 0) {
+			w.poll(loop, forever)
+			w.spin.Parked(time.Since(began))
+			return false
+		}
+		if w.poll(loop, 0) {
+			w.spin.Succeeded()
+			break
+		}
+		if w.state.CompareAndSwap(watched|kicked, watched) {
+			w.spin.Succeeded()
+			return true
+		}
+	}
+	if w.state.And(^watched)&kicked != 0 {
+		w.write()
+	}
+	return false
+}
+
+// AwaitKick is like Await, but it ignores events, never spins, and gives up after the timeout. The
+// loop is still watching afterward.
+func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
+	if timeout <= 0 || w.tasks.Load() > 0 {
+		return false
+	}
+	w.yield.Idle(time.Now().UnixNano())
+	if w.state.CompareAndSwap(watched, 0) {
+		fd := w.readFD.Load()
+		fds := [1]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}
+		_, _ = unix.Poll(fds[:], int((timeout + time.Millisecond - 1).Milliseconds()))
+		if w.Watch() {
+			return false
+		}
+		var b [1]byte
+		for { // the kicking thread may not have written its byte yet
+			if _, err := unix.Read(int(fd), b[:]); err != unix.EAGAIN && err != unix.EINTR {
+				break
+			}
+			_, _ = unix.Poll(fds[:], -1)
+		}
+	}
+	w.state.Store(watched)
+	return true
+}
+
+// BeginTask must be called before work is given to gnet itself, such as a new connection or the
+// request to stop, and EndTask after that work is done. Await does not wait in between. gnet runs
+// such tasks after the events that it noticed along with them, and would otherwise be stuck in one.
+func (w *Waker) BeginTask() { w.tasks.Add(1) }
+
+// EndTask ends what BeginTask began.
+func (w *Waker) EndTask() { w.tasks.Add(-1) }
