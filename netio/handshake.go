@@ -53,9 +53,11 @@ type handshake struct {
 }
 
 func newHandshakes(security *Security, limit int, log *slog.Logger) *handshakes {
+	// GOMAXPROCS reflects a CPU quota, but the broker raises it well above the number of CPUs.
+	cpus := min(runtime.GOMAXPROCS(0), runtime.NumCPU()+2)
 	h := &handshakes{security: security, log: log, limit: limit,
 		waiting: make(map[limitKey][]*handshake),
-		tokens:  make(chan struct{}, handshakesPerCPU*runtime.GOMAXPROCS(0))}
+		tokens:  make(chan struct{}, handshakesPerCPU*cpus)}
 	h.config = &tls.Config{GetConfigForClient: h.awaitToken}
 	return h
 }

@@ -91,8 +91,8 @@ func (l *loop) received(fd, bytes int) {
 	l.reactor.kickLater = false
 }
 
-// serve ends a round. It runs a turn, and another for each kick, until gnet has an event to deliver
-// or the loop has slept. The loop must be watching its waker.
+// serve ends a round. It runs a turn, and another for each kick, until gnet has an event to
+// deliver. The loop must be watching its waker.
 func (l *loop) serve() {
 	for kicked := true; kicked; {
 		l.turn()

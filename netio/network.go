@@ -128,6 +128,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 		at.loop.received(c.Fd(), len(b))
 		at.loop.busySince(began)
 		if alone {
+			at.loop.wake.Clear() // an inline turn may have kicked the loop
 			at.loop.serve()
 		} else {
 			at.loop.wake.Kick()

@@ -47,12 +47,9 @@ func TestBusyAndIdleConnectionsAreSpreadEvenly(t *testing.T) {
 func TestBusyReactorGetsFewerConnectionsForAWhile(t *testing.T) {
 	loops := []*loop{{}, {}}
 	tick := func(busy time.Duration) {
-		for l := &loops[0].load; ; {
-			before := l.share
-			if l.update(l.busy+int64(busy), l.now+int64(tickInterval)); l.now > int64(tickInterval) &&
-				max(l.share-before, before-l.share) < 0.001 {
-				return
-			}
+		l := &loops[0].load
+		for range 10 {
+			l.update(l.busy+int64(busy), l.now+int64(tickInterval))
 		}
 	}
 	open := func() int64 {

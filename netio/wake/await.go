@@ -22,8 +22,12 @@ func (w *Waker) Watch() bool { return w.state.CompareAndSwap(0, watched) }
 // ConsumeAndWatch is like Consume, and also starts watching.
 func (w *Waker) ConsumeAndWatch(c gnet.Conn) {
 	_, _ = c.Discard(-1)
-	w.state.Store(watched)
+	w.Clear()
 }
+
+// Clear consumes any kick that arrived while the loop was watching. The loop must check for work
+// afterward.
+func (w *Waker) Clear() { w.state.Store(watched) }
 
 // Await waits for a kick or an event. It spins for at most the given time, and less if recent spins
 // found nothing.
@@ -83,7 +87,7 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 			_, _ = unix.Poll(fds[:], -1)
 		}
 	}
-	w.state.Store(watched)
+	w.Clear()
 	return true
 }
 

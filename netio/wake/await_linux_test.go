@@ -41,6 +41,7 @@ func (l *testLoop) OnTraffic(c gnet.Conn) gnet.Action {
 		if l.received.Add(int64(n)); !l.Watch() {
 			return gnet.None
 		}
+		l.Clear()
 	}
 	until := time.Now().Add(time.Duration(l.gather.Load()))
 	for l.turn(); l.AwaitKick(time.Until(until)) || l.Await(l.events, l.spin); {
