@@ -51,7 +51,7 @@ func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 		Node: b.config.Broker.NodeID, DirectoryID: n.DirectoryID, Start: n.Starts,
 		History: n.History, ClusterName: b.config.Cluster.Name,
 		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,
-		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes,
+		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes, CPUs: b.layout.links,
 	})
 	return err
 }
