@@ -119,6 +119,7 @@ type StorageConfig struct {
 	ClockJumpMax       time.Duration
 	ScrubRate          Size          // per second, total for all shards
 	ScrubInterval      time.Duration // if unlimited, scrub only on request
+	QueueDelayMax      time.Duration
 }
 
 // DurabilityConfig sets the default guarantee of an acknowledgment.

@@ -268,6 +268,10 @@ var keys = append([]Key{
 		Max: int64(tenYears), Unlimited: true},
 		"Minimum time between the starts of two scrubber passes. With `unlimited`, the scrubber runs only when you run `pulsectl scrub start`.",
 		func(c *Config) any { return &c.Storage.ScrubInterval }},
+	{"storage.max-queue-delay", "400us", Domain{Kind: KindDuration, Min: int64(100 * time.Microsecond),
+		Max: int64(time.Second), Unlimited: true},
+		"Target for how long large writes and reads may delay a small `sync` message at the disk. A higher value gives bulk traffic more throughput while small producers are active. `unlimited` turns disk scheduling off.",
+		func(c *Config) any { return &c.Storage.QueueDelayMax }},
 
 	{"durability.mode", "sync", Domain{Kind: KindChoice, Choices: durabilityNames[:]},
 		"When the broker acknowledges a message: after fsync (`sync`), after the write but shortly before fsync (`batch`), or once it is in memory (`none`). Default for the topic setting durability.",

@@ -90,7 +90,7 @@ func newBench(t rigT, partitions, records, size int) *bench {
 		o.store.CacheBytes = 64 << 20
 		o.store.StateBytes = 1 << 60
 	})
-	b.r.store.ports.Disk = &b.disk
+	b.r.useDisk(&b.disk)
 	for i := range partitions {
 		id := core.PartitionID(16 + i)
 		b.logs = append(b.logs, b.r.store.CreateLog(rigIdentity(id),

@@ -32,6 +32,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		s.stats.Busy++
 		return err
 	}
+	s.noteBatch(l, e.Level, int(e.Bytes))
 	s.stats.Appends++
 	s.stats.AppendBytes += uint64(e.Bytes)
 	s.accountAppend(l, e.Level, int64(e.Bytes))

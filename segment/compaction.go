@@ -161,7 +161,7 @@ func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool
 // submitPass submits a pass over a log to a worker.
 func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	l.compaction.at = c.mono + c.options.CompactNanos
-	job.Files, job.Clock, job.Dir, job.Salt = c.ports.FS, c.steady.Clock(c.ports.Clock), l.id.dir(),
+	job.Files, job.Clock, job.Dir, job.Salt = c.bulkFiles, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
 	job.Stopped, job.OnDone = c.stop.Load, c.passDone

@@ -43,7 +43,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	case s.full:
 		return nil, core.ErrDiskFull
 	}
-	r.copy = &Copy{store: s, log: l, dataDir: transfer.Writer{Files: s.ports.FS,
+	r.copy = &Copy{store: s, log: l, dataDir: transfer.Writer{Files: s.bulkFiles,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
 		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil

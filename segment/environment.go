@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 )
 
@@ -18,6 +19,11 @@ type environment struct {
 	ports   Ports
 	options Options
 	log     *slog.Logger
+
+	bulk      *bulk.Queue // for large reads and writes
+	bulkFiles core.FS     // for large reads and writes on workers
+	// smallWaiting is set when a small batch needs an fsync, until the next journal group has one.
+	smallWaiting bool
 
 	wall   int64            // timestamp for stored data, as of the last Tick
 	mono   int64            // as passed to the last Flush or Tick

@@ -33,6 +33,7 @@ func (s *Store) Flush(now int64) {
 		len(s.journal.free) == 0 && s.journal.recycler.file != nil ||
 		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
 	s.writers.start()
+	s.bulk.Flush()
 	if s.stopping {
 		s.stopStep()
 	}

@@ -58,6 +58,7 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 	switch h.Kind {
 	case format.FrameData:
 		c.maxTimestamp = max(c.maxTimestamp, format.PayloadMaxTimestamp(payload))
+		s.noteBatch(l, level, len(payload))
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil && start > l.start {
 			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})

@@ -458,6 +458,7 @@ func (j *journal) issue(g *journalGroup) {
 		g.waiting = 2
 	}
 	j.position += int64(end)
+	j.protectSmall(g)
 	st := &j.stats
 	st.JournalGroups++
 	st.JournalBytes += uint64(end)

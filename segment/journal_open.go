@@ -295,7 +295,7 @@ func (p *filePreparer) step() {
 		add(core.DiskOp{Kind: core.DiskSync})
 	}
 	p.waiting, p.failed, p.busy = n, nil, true
-	if !j.ports.Disk.Submit(&p.ops[0]) {
+	if !j.bulk.Submit(p.class(), &p.ops[0]) {
 		p.busy = false
 	}
 }

@@ -125,6 +125,7 @@ type Log struct {
 	unsynced      int64 // bytes appended and not durable
 	unsyncedSince int64 // monotonic; 0 if there are none
 	usedAt        int64 // monotonic time of the last append or read
+	readUntil     int64 // monotonic; the log is assumed to have a reader until then
 
 	states     logStates
 	retention  logRetention

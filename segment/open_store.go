@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -16,10 +17,16 @@ func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options 
 	if ports.Log == nil {
 		ports.Log = slog.New(slog.DiscardHandler)
 	}
+	if ports.Device == nil {
+		ports.Device = new(bulk.Device)
+	}
 	s := newStore(&environment{
 		dataDir: folder, shard: shard, ports: ports, options: options.withDefaults(),
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
+
+		bulk:      bulk.NewQueue(ports.Device, ports.Disk, ports.Clock),
+		bulkFiles: ports.Device.Files(ports.FS, ports.Clock),
 	})
 	s.clock.start()
 	s.saltState = folder.Salt()

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 )
 
 // Ports are a store's external dependencies.
@@ -16,6 +17,7 @@ type Ports struct {
 	// ReadSlabs is an optional reserve for reads, used when Slabs is exhausted.
 	ReadSlabs core.SlabSource
 	Log       *slog.Logger // nil discards
+	Device    *bulk.Device // shared by all shards; nil never limits bulk I/O
 	Replicas  Replicas     // sets the terms and log starts
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level

@@ -39,6 +39,7 @@ func (s *Store) Read(r *Read) bool {
 	i, cached := l.cached(r.Offset)
 	if !r.Internal {
 		s.tails.cache.recordRead(s.mono)
+		r.Log.readUntil = s.mono + idleCacheNanos
 		if cached {
 			s.stats.ReadsCached++
 		} else {

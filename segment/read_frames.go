@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -54,6 +55,7 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 		r.finish(r.fromMemory())
 	default:
 		s.tails.cache.recordRead(s.mono)
+		l.readUntil = s.mono + idleCacheNanos
 		s.logs.activate(l)
 		// Compaction would remove the entries that this replica is about to request.
 		l.postponeCompaction(s.mono + catchUpNanos)
@@ -173,7 +175,7 @@ func (r *frameRead) fetch(n int) {
 	if r.slab = r.reads.slab(n); r.slab != nil {
 		r.op = core.DiskOp{Kind: core.DiskRead, File: r.segment.file, Buf: r.slab.Bytes[:n],
 			Offset: start, Owner: r}
-		if r.reads.ports.Disk.Submit(&r.op) {
+		if r.reads.bulk.Submit(bulk.Read, &r.op) {
 			return
 		}
 	}

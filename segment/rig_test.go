@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -41,6 +43,8 @@ type rigOptions struct {
 	shard   core.ShardID
 	said    *slog.Logger
 	files   func(core.FS) core.FS // what the store sees instead of the disk's blocking view
+
+	delayMax time.Duration // of the disk scheduler
 }
 
 type rigClock struct{ wall, mono int64 }
@@ -91,6 +95,7 @@ func newRig(t rigT, change func(*rigOptions)) *rig {
 	o := rigOptions{dataDir: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
+	o.delayMax = 400 * time.Microsecond
 	o.store.RetainNanos = 1 // each tick looks for old segments
 	if change != nil {
 		change(&o)
@@ -125,6 +130,8 @@ func (r *rig) tryStart() error {
 		Replicas: rigReplicas{}, Disk: r.driver, FS: files, Clock: r.clock, Workers: &r.workers,
 		Slabs: r.options.slabs,
 		Log:   r.options.said,
+
+		Device: bulk.NewDevice(r.options.delayMax),
 	}, r.options.store)
 	return err
 }
@@ -185,6 +192,7 @@ func (r *rig) reap() {
 	for _, op := range r.ops[:n] {
 		op.Owner.Complete(op)
 	}
+	r.store.bulk.Flush() // so that the driver has an operation pending until a chain has finished
 	jobs := r.workers.jobs
 	r.workers.jobs = nil
 	for _, j := range jobs {

@@ -230,7 +230,7 @@ func (d *recordingDisk) Submit(op *core.DiskOp) bool {
 func TestDurableBytesAreNeverRewritten(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 256 << 10 })
 	disk := &recordingDisk{Disk: r.store.ports.Disk, t: t, written: map[string]int64{}}
-	r.store.ports.Disk = disk
+	r.useDisk(disk)
 	owners := r.serve(16, 17, 18)
 	for i := range 300 {
 		o := owners[i%3]

@@ -370,7 +370,7 @@ func (w *writer) add(op core.DiskOp) {
 
 func (s *writers) submitChain(w *writer) {
 	w.waiting = w.n
-	w.stalled = !s.ports.Disk.Submit(&w.ops[0])
+	w.stalled = !s.submitWrites(w.log, &w.ops[0])
 	if w.stalled {
 		s.logs.kick(w.log)
 	}
@@ -434,6 +434,9 @@ func (s *writers) chainWritten(w *writer) {
 		l.sealed = g.end()
 		// Do this before notifying the owner, whose appends may evict these chunks.
 		s.snapshots.writeIfSealed(l)
+	}
+	if w.sync && len(w.chunks) > 0 && w.chunks[0].direct {
+		s.tails.evictUnread(l, len(w.chunks))
 	}
 	s.files.release(g)
 	w.release()

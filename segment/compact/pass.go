@@ -171,6 +171,9 @@ func (c *Pass) Run() {
 	c.keys, c.producers, c.payload = nil, nil, nil
 }
 
+// LongRunning marks the pass as a job that can occupy a worker for minutes.
+func (c *Pass) LongRunning() {}
+
 // Done calls OnDone.
 func (c *Pass) Done() { c.OnDone(c) }
 

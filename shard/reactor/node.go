@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/shard"
 )
@@ -35,6 +36,7 @@ type Node struct {
 	budget   budget
 	slots    slots
 	pool     *Pool
+	device   *bulk.Device
 	wakers   []waker
 	nodes    *mail.Nodes                  // nil without a cluster
 	messages [][]*ring.SPSC[mail.Message] // [from][to]

@@ -15,6 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -137,6 +138,7 @@ func newNode(o Options) *Node {
 		budget:   planBudget(o.Config), slots: slots{requestRingSlots, answerRingSlots,
 			messageRingSlots},
 		topicIDs: randomTopicID,
+		device:   bulk.NewDevice(o.Config.Storage.QueueDelayMax),
 	}
 }
 

@@ -17,8 +17,13 @@ const (
 // Pool is the bounded worker pool of a node.
 type Pool struct {
 	queue   chan shardJob
+	long    chan shardJob // for long-running jobs
 	waiting sync.WaitGroup
 }
+
+// longJob is a job that can run for minutes, such as a compaction pass. These jobs have their own
+// workers, a quarter as many as the others, so they never delay a state file or an index load.
+type longJob interface{ LongRunning() }
 
 // shardJob is a job and the shard to hand it back to.
 type shardJob struct {
@@ -31,16 +36,21 @@ func NewPool(workers int) *Pool { return newPool(workers, jobsMax) }
 
 func newPool(workers, queueMax int) *Pool {
 	p := &Pool{queue: make(chan shardJob, queueMax)}
+	if workers == 0 { // a stepwise node runs all jobs itself
+		return p
+	}
 	for range workers {
-		p.waiting.Add(1)
-		go p.work()
+		p.waiting.Go(func() { work(p.queue) })
+	}
+	p.long = make(chan shardJob, queueMax)
+	for range max(workers/4, 1) {
+		p.waiting.Go(func() { work(p.long) })
 	}
 	return p
 }
 
-func (p *Pool) work() {
-	defer p.waiting.Done()
-	for j := range p.queue {
+func work(queue chan shardJob) {
+	for j := range queue {
 		j.run()
 	}
 }
@@ -53,6 +63,9 @@ func (j shardJob) run() {
 // Close waits for the accepted jobs to finish. No shard may submit jobs afterward.
 func (p *Pool) Close() {
 	close(p.queue)
+	if p.long != nil {
+		close(p.long)
+	}
 	p.waiting.Wait()
 }
 
@@ -77,8 +90,12 @@ func (w *Workers) Submit(job core.Job) bool {
 	if w.inFlight >= jobsPerShardMax {
 		return false
 	}
+	queue := w.pool.queue
+	if _, long := job.(longJob); long && w.pool.long != nil {
+		queue = w.pool.long
+	}
 	select {
-	case w.pool.queue <- shardJob{job, w}:
+	case queue <- shardJob{job, w}:
 		w.inFlight++
 		return true
 	default:

@@ -1,0 +1,147 @@
+package bulk
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"syscall"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+// fixture is a queue on an in-memory disk with one open file. Its bulk I/O is limited.
+type fixture struct {
+	node      // only its clock is used
+	fs        *mem.FS
+	driver    *mem.Driver
+	queue     *Queue
+	file      core.FileID
+	completed []*core.DiskOp
+}
+
+func newFixture(options mem.DriverOptions, window int64) *fixture {
+	f := &fixture{fs: mem.New()}
+	f.now, f.device, f.driver = probeNanos, NewDevice(delayDefault), f.fs.Driver(options)
+	f.device.Protect(f.now)
+	f.queue = NewQueue(f.device, f.driver, f)
+	f.queue.window.bytes, f.queue.window.nextProbe = window, probePeriod
+	f.file = f.run(core.DiskOp{Kind: core.DiskCreate, Path: "a"})[0].File
+	return f
+}
+
+func (f *fixture) Complete(op *core.DiskOp) { f.completed = append(f.completed, op) }
+
+func (f *fixture) submit(ops []core.DiskOp) {
+	for i := range ops {
+		ops[i].Owner, ops[i].File = f, f.file
+		if i > 0 {
+			ops[i-1].Next = &ops[i]
+		}
+	}
+	f.queue.Submit(Write, &ops[0])
+}
+
+// run runs a chain, and anything submitted earlier, to the end.
+func (f *fixture) run(ops ...core.DiskOp) []core.DiskOp {
+	f.completed = nil
+	f.submit(ops)
+	var out [4]*core.DiskOp
+	for f.driver.Pending() > 0 {
+		for _, op := range out[:f.driver.Reap(out[:])] {
+			op.Owner.Complete(op)
+		}
+		f.queue.Flush()
+	}
+	return ops
+}
+
+func aligned(bytes int) []byte { return core.HeapSlabs{}.Get(bytes).Bytes[:bytes] }
+
+func TestSplitChainsCompleteInOrderAndStopAtAFailure(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		f := newFixture(mem.DriverOptions{Reorder: true, Seed: seed}, windowMin+random.Int64N(mib))
+		ops, want := []core.DiskOp{{Kind: core.DiskAllocate, Length: 4 * kib}}, []byte{}
+		for range 1 + random.IntN(10) {
+			buf := aligned((1 + random.IntN(40)) * 4 * kib)
+			for i := 0; i < len(buf); i += 512 {
+				buf[i] = byte(random.Uint32())
+			}
+			ops = append(ops, core.DiskOp{Kind: core.DiskWrite, Buf: buf, Offset: int64(len(want))})
+			want = append(want, buf...)
+		}
+		fault := f.fs.Inject(&mem.Fault{Skip: random.IntN(2 * len(ops))})
+		ops = f.run(append(ops, fsync)...)
+		f.fs.ClearFaults()
+
+		failures := 0
+		for i := range ops {
+			switch op := &ops[i]; {
+			case len(f.completed) != len(ops) || f.completed[i] != op:
+				t.Fatalf("seed %d: want each of %d operations to complete once, in order", seed, len(ops))
+			case failures > 0 && op.Err == core.ErrDiskCanceled:
+			case failures == 0 && errors.Is(op.Err, syscall.EIO):
+				failures++
+			case failures > 0 || op.Err != nil || op.N != len(op.Buf):
+				t.Fatalf("seed %d: operation %d returned %d, %v after %d failures", seed, i, op.N, op.Err,
+					failures)
+			}
+		}
+		if failures != fault.Hits() || f.queue.inFlight != 0 || f.queue.waiting != 0 {
+			t.Fatalf("seed %d: %d of %d failures reported, %d bytes in flight, %d chains waiting", seed,
+				failures, fault.Hits(), f.queue.inFlight, f.queue.waiting)
+		}
+		past := f.run(core.DiskOp{Kind: core.DiskRead, Buf: aligned(len(want) + 256*kib)})[0]
+		if failures == 0 && (past.Err != nil || !bytes.Equal(past.Buf[:past.N], want)) {
+			t.Fatalf("seed %d: read %d bytes, %v; want the %d bytes written", seed, past.N, past.Err,
+				len(want))
+		}
+	}
+}
+
+func TestChainsWaitWhileTheDriverIsFull(t *testing.T) {
+	f := newFixture(mem.DriverOptions{OpsMax: 2}, mib)
+	for range 7 {
+		f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(128 * kib)}, fsync})
+	}
+	if f.run(core.DiskOp{Kind: core.DiskWrite, Buf: aligned(128 * kib)}); len(f.completed) != 15 {
+		t.Errorf("%d operations completed, want 15", len(f.completed))
+	}
+}
+
+func TestNothingIsHeldOnceSmallProducersStop(t *testing.T) {
+	f := newFixture(mem.DriverOptions{}, windowMin)
+	for range 4 {
+		f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(windowMin)}})
+	}
+	if got := f.driver.Pending(); got != 1 {
+		t.Fatalf("%d writes are at the disk while it is limited, want 1", got)
+	}
+	f.now += protectNanos
+	if f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(mib)}}); f.driver.Pending() != 5 {
+		t.Errorf("%d writes are at the disk after the limit has expired, want 5", f.driver.Pending())
+	}
+}
+
+// instantDisk lets a test complete the last submitted operation.
+type instantDisk struct{ op *core.DiskOp }
+
+func (d *instantDisk) Submit(op *core.DiskOp) bool { d.op = op; return true }
+
+func TestQueueDoesNotAllocate(t *testing.T) {
+	clock, disk, device := &node{}, &instantDisk{}, NewDevice(delayDefault)
+	device.Protect(0)
+	q, op := NewQueue(device, disk, clock), link(func() {}, write(mib))
+	allocations := testing.AllocsPerRun(10, func() {
+		for q.Submit(Write, op); disk.op != nil; q.Flush() {
+			part := disk.op
+			disk.op, part.N = nil, len(part.Buf)
+			part.Owner.Complete(part)
+		}
+	})
+	if allocations != 0 || op.N != mib {
+		t.Errorf("%v allocations and %d bytes per write, want 0 and %d", allocations, op.N, mib)
+	}
+}

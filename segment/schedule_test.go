@@ -1,0 +1,152 @@
+package segment
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+// useDisk makes an idle store submit its operations to another disk.
+func (r *rig) useDisk(disk core.Disk) {
+	r.store.ports.Disk = disk
+	r.store.bulk = bulk.NewQueue(r.store.ports.Device, disk, r.clock)
+}
+
+// slowRig returns a store on a disk that moves 200 MB per second.
+func slowRig(t *testing.T, delayMax time.Duration, journalFileBytes int64) (*rig, *mem.Device) {
+	device := &mem.Device{Bandwidth: 200e6, Latency: 30e3, SyncLatency: 50e3}
+	r := newRig(t, func(o *rigOptions) {
+		o.delayMax, o.store.CacheBytes = delayMax, 8<<20
+		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = journalFileBytes, 4*journalFileBytes
+	})
+	r.options.driver = mem.DriverOptions{Clock: r.clock, Device: device}
+	r.start()
+	return r, device
+}
+
+// runFor runs turns of 20 µs, and calls load before each.
+func (r *rig) runFor(d time.Duration, load func()) {
+	for end := r.clock.mono + int64(d); r.clock.mono < end; r.clock.advance(20e3) {
+		load()
+		r.turn()
+	}
+}
+
+// smallLatency returns the median latency of a small producer during 60 ms of another load.
+func (r *rig) smallLatency(small *rigOwner, load func()) time.Duration {
+	var latencies []int64
+	sentAt := int64(0)
+	r.runFor(60*time.Millisecond, func() {
+		load()
+		if small.log.durable == small.log.end {
+			if sentAt != 0 {
+				latencies = append(latencies, r.clock.mono-sentAt)
+			}
+			sentAt = r.clock.mono
+			small.append(1, 256)
+		}
+	})
+	slices.Sort(latencies)
+	return time.Duration(latencies[len(latencies)/2])
+}
+
+// bulkWriter keeps a batch of 256 KiB in flight on each log.
+func bulkWriter(t *testing.T, logs []*rigOwner) func() {
+	batch := valueBatch(make([]byte, 256<<10))
+	return func() {
+		for _, o := range logs {
+			if o.log.durable < o.log.end {
+				continue
+			}
+			if err := o.tryAppendBatch(batch, 1, core.DurabilitySync); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// coldReader fills the logs beyond the cache, and then keeps reading the start of each.
+func coldReader(t *testing.T, r *rig, logs []*rigOwner) func() {
+	r.runFor(100*time.Millisecond, bulkWriter(t, logs))
+	reads := make([]rigRead, len(logs))
+	return func() {
+		for i := range reads {
+			if read := &reads[i]; read.Log == nil || read.done {
+				read.Release()
+				*read = rigRead{Read: Read{Log: logs[i].log, Limit: 1, BytesMax: 1 << 20, Owner: read}}
+				if r.store.Read(&read.Read) {
+					t.Fatalf("the read did not go to the disk: %v", read.Err)
+				}
+			}
+		}
+	}
+}
+
+func TestBulkIODoesNotDecideASmallProducersLatency(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		journalFileBytes int64
+		start            func(*rig, []*rigOwner) func()
+	}{
+		{"segment writes", 1 << 20, func(_ *rig, logs []*rigOwner) func() { return bulkWriter(t, logs) }},
+		{"cold reads", 1 << 20, func(r *rig, logs []*rigOwner) func() { return coldReader(t, r, logs) }},
+		{"zeroing the journal", 8 << 20, func(*rig, []*rigOwner) func() { return func() {} }},
+	} {
+		measure := func(delayMax time.Duration) (time.Duration, int64) {
+			r, device := slowRig(t, delayMax, c.journalFileBytes)
+			logs := r.serve(2, 3, 4, 5, 6)
+			load := c.start(r, logs[1:])
+			before := device.BytesRead + device.BytesWritten
+			return r.smallLatency(logs[0], load), device.BytesRead + device.BytesWritten - before
+		}
+		freeLatency, freeBytes := measure(core.DurationUnlimited)
+		latency, bytes := measure(400 * time.Microsecond)
+		if latency > time.Millisecond || freeLatency < 3*time.Millisecond || bytes < freeBytes/10*7 {
+			t.Errorf("%s: p50 %v and %d bytes moved, unscheduled %v and %d; want at most 1ms with 70%% of the bytes, and unscheduled at least 3ms",
+				c.name, latency, bytes, freeLatency, freeBytes)
+		}
+	}
+}
+
+func TestBulkWriterAloneIsNotLimited(t *testing.T) {
+	writes := func(delayMax time.Duration) int64 {
+		r, device := slowRig(t, delayMax, 1<<20)
+		r.runFor(50*time.Millisecond, bulkWriter(t, r.serve(2, 3, 4, 5)))
+		return device.Writes
+	}
+	if got, want := writes(400*time.Microsecond), writes(core.DurationUnlimited); got != want {
+		t.Errorf("the disk saw %d writes, want %d as without scheduling", got, want)
+	}
+}
+
+func TestReaderOfAnotherPartitionDoesNotMakeABulkWriterFillTheCache(t *testing.T) {
+	r := newRig(t, nil)
+	logs := r.serve(1, 2)
+	logs[0].append(1, 256)
+	r.settle()
+	logs[0].check(0)
+	batch, writer := valueBatch(make([]byte, 1<<20)), logs[1]
+	fill := func(mebibytes int) int64 {
+		for range mebibytes {
+			if err := writer.tryAppendBatch(batch, 1, core.DurabilitySync); err != nil {
+				t.Fatal(err)
+			}
+			writer.history = nil
+			r.settle()
+		}
+		return r.store.Stats().CacheBytes
+	}
+	if got := fill(72); got > idleCacheBytes+2<<20 {
+		t.Fatalf("the cache holds %d bytes without a reader, want about %d", got, idleCacheBytes)
+	}
+	if _, err := writer.read(71, 72, 2<<20); err != nil {
+		t.Fatal(err)
+	}
+	if got := fill(8); got < idleCacheBytes+6<<20 {
+		t.Errorf("the cache holds %d bytes with a reader, want it to grow beyond %d", got, idleCacheBytes)
+	}
+}
