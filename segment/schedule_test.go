@@ -36,11 +36,11 @@ func (r *rig) runFor(d time.Duration, load func()) {
 	}
 }
 
-// smallLatency returns the median latency of a small producer during 60 ms of another load.
+// smallLatency returns the median latency of a small producer during 150 ms of another load.
 func (r *rig) smallLatency(small *rigOwner, load func()) time.Duration {
 	var latencies []int64
 	sentAt := int64(0)
-	r.runFor(60*time.Millisecond, func() {
+	r.runFor(150*time.Millisecond, func() {
 		load()
 		if small.log.durable == small.log.end {
 			if sentAt != 0 {
@@ -94,7 +94,7 @@ func TestBulkIODoesNotDecideASmallProducersLatency(t *testing.T) {
 	}{
 		{"segment writes", 1 << 20, func(_ *rig, logs []*rigOwner) func() { return bulkWriter(t, logs) }},
 		{"cold reads", 1 << 20, func(r *rig, logs []*rigOwner) func() { return coldReader(t, r, logs) }},
-		{"zeroing the journal", 8 << 20, func(*rig, []*rigOwner) func() { return func() {} }},
+		{"zeroing the journal", 16 << 20, func(*rig, []*rigOwner) func() { return func() {} }},
 	} {
 		measure := func(delayMax time.Duration) (time.Duration, int64) {
 			r, device := slowRig(t, delayMax, c.journalFileBytes)
