@@ -19,10 +19,10 @@
 //	+--------+------+------+--------+----------+------~-----+------~
 //	   u32      u8     u8     u16       u32
 //
-// All integers are big-endian. length counts the bytes after the length field, and size is the size
-// of the head. The checksum is the CRC32C of the first 8 bytes and the head. Only BATCH and MESSAGE
-// have a body. The storage frames in a BATCH have their own checksums. The head of a MESSAGE
-// contains the checksum of its body.
+// All integers are big-endian. The length field is the number of bytes that follow it. The size
+// field is the number of bytes in the head. The checksum is the CRC32C of the first 8 bytes and the
+// head. Only BATCH and MESSAGE have a body. The storage frames in a BATCH have their own checksums.
+// The head of a MESSAGE contains the checksum of its body.
 //
 //	1 HELLO    magic "PMQN" | cluster 16 | node u32 | directory ID 16 | start u64
 //	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32

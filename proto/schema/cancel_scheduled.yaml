@@ -8,7 +8,7 @@ doc: |-
   that were stored before the request and are not yet due. The broker responds when the cancellation is durable, and
   does not report whether anything matched. [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 request:
-  doc: Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
+  doc: Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total at most 64 KiB.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
     - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}

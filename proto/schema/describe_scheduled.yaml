@@ -12,8 +12,8 @@ doc: |-
   creating it, use DESCRIBE_TOPIC.
 
   To schedule a message, PRODUCE it to the schedule topic with the header `mq-deliver-at` or `mq-delay`, and set the
-  batch's [attributes bit](behaviour.md#attributes-of-messages). The header `mq-deliver-partition` selects the target
-  partition as a decimal number. Without it, the broker partitions by key.
+  batch's [attributes bit](behaviour.md#attributes-of-messages). To choose the target partition, put its number (in
+  decimal) in the header `mq-deliver-partition`. Without that header, the broker partitions by key.
 request:
   doc: Selects a page.
   fields:
@@ -35,12 +35,12 @@ response:
     - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Distinguishes null from empty in `messages`. Absent if all of its lists are empty.'}
 structs:
   - name: scheduled_transit
-    doc: The due times of the messages that are being moved to their topic. To wait until they have all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is set and is at or before the saved time.
+    doc: The due times of the messages that are being moved to their topic. To wait for these messages, save to_ms and poll the first page. They have all arrived once from_ms and next_due_ms are each either unset or later than the saved time.
     fields:
       - {name: from_ms, type: i64, doc: 'When the earliest message was due, in Unix milliseconds.'}
       - {name: to_ms, type: i64, doc: 'The end of the range, in Unix milliseconds.'}
   - name: scheduled_nulls
-    doc: Distinguishes null from empty fields, because `messages` encodes both with length 0. By default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as zero-based indexes in ascending order.
+    doc: Distinguishes null fields from empty ones. Both are encoded with length 0 in `messages`. By default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as zero-based indexes in ascending order.
     fields:
       - {name: empty_keys, type: '[]u32', doc: 'Indexes of the messages whose key is empty rather than null.'}
       - {name: null_values, type: '[]u32', doc: 'Indexes of the messages whose value is null.'}

@@ -8,7 +8,7 @@ doc: |-
   group's members have had. The group is created if it does not exist.
 
   The group must be empty, unless you set `force` to remove its members. Removed members can rejoin. Once the new epoch
-  has been used in a partition, that partition rejects commits with their old epochs.
+  has been used in a partition, that partition rejects commits that carry an older epoch.
 request:
   doc: Names the group.
   fields:

@@ -4,7 +4,8 @@ version: 1
 answered: true
 errors: [UNKNOWN_GROUP, UNKNOWN_MEMBER, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Leaves a group. The member's partitions are reassigned immediately, so it must stop reading and commit first.
+  Leaves a group. The member must first stop reading and commit its offsets, because its partitions are reassigned
+  immediately.
 request:
   doc: Identifies the member.
   fields:

@@ -4,8 +4,8 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
-  Looks up offsets by position or timestamp in several partitions. If this broker does not lead a partition, that
-  partition's item has the error NOT_LEADER.
+  Looks up offsets in one or more partitions: the earliest offset, the latest offset, or an offset by timestamp. If this
+  broker does not lead a partition, that partition's item has the error NOT_LEADER.
 enums:
   - name: offset_kind
     type: u8
