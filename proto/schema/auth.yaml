@@ -6,9 +6,9 @@ errors: [INVALID_REQUEST]
 examples: The SCRAM frames are the exchange in RFC 7677, section 3, with user name "user" and password "pencil".
 doc: |-
   Authenticates the connection. If the [HELLO](hello.md) response lists authentication mechanisms, a client that has
-  credentials sends AUTH next. If the list is empty, the client continues without authentication. The client's
-  configuration determines the mechanism, and the broker's list never does. The client sends one AUTH at a time until a
-  response has `done` set. AUTH does not count against the [request window](flow-control.md).
+  credentials sends AUTH next. If the list is empty, the client continues without authentication. The client always uses
+  the mechanism that it is configured for, and never picks one from the broker's list. The client sends one AUTH at a
+  time until a response has `done` set. AUTH does not count against the [request window](flow-control.md).
 
   **TLS.** An `mqs://` address means TLS 1.2 or 1.3 from the first byte, for every broker in the cluster, with no
   fallback. A plaintext client on a TLS port gets one plaintext ERROR frame that explains the problem. A TLS client that
