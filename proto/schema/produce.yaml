@@ -5,7 +5,7 @@ answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, CORRUPT_BATCH, BATCH_TOO_LARGE, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION, INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE, UNKNOWN_PRODUCER, DUPLICATE_SEQUENCE, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Appends one record batch to one partition. The fixed fields come first so that the broker can route the request before
-  the batch has arrived. With acks 0, success has no response, but a failure still returns an ERROR.
+  the batch has arrived. When acks is 0, the broker responds only if the request fails, with an ERROR.
 
   Requests for one partition on one connection take effect in the order they were sent. If an idempotent producer's
   batch is rejected, its later batches are also rejected, with OUT_OF_ORDER_SEQUENCE, which preserves the order. Without

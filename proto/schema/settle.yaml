@@ -4,10 +4,10 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Acks, nacks, rejects, extends or releases ranges of leased records. The broker responds after the outcome is fsynced,
-  regardless of the topic's durability. If a record is no longer leased to the member under the given attempt number,
-  the broker skips the record and reports LEASE_LOST. Records can be settled on a different connection from the one that
-  leased them.
+  Applies an outcome (ack, nack, reject, extend or release) to ranges of leased records. The broker responds after the
+  outcome is fsynced, regardless of the topic's durability. If a record is no longer leased to the member under the
+  given attempt number, the broker skips the record and reports LEASE_LOST. Records can be settled on a different
+  connection from the one that leased them.
 
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
   the broker leases it again. Until then, `extend` also restores the lease, provided that the member has a LEASE
