@@ -126,7 +126,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 	for code, n := range failures {
 		// INTERNAL is always exported, so that an alert cannot miss its first occurrence.
 		if n > 0 || proto.Code(code) == proto.CodeInternal {
-			p.counter("pulsemq_request_failures_total", "Errors sent to clients by code.",
+			p.counter("pulsemq_request_failures_total", "Errors sent to clients, labeled by error code.",
 				float64(n), label{"code", proto.Code(code).String()})
 		}
 	}

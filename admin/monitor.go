@@ -179,7 +179,7 @@ func (m *Monitor) past(q report.HistoryQuery) (h report.History, err error) {
 	const day = 24 * 60 * 60
 	if len(q.Series) > report.SeriesMax || q.Seconds < 1 || q.Seconds > day {
 		return h, proto.CodeInvalidRequest.Errorf(
-			"cannot return %d series for %d seconds: the limits are %d series and 1 to %d seconds",
+			"the query asks for %d series over %d seconds: request at most %d series, over 1 to %d seconds",
 			len(q.Series), q.Seconds, report.SeriesMax, day)
 	}
 	for _, name := range q.Series {

@@ -70,7 +70,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "ClockSkew", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "The clock on node %s differs from the other nodes' clocks",
-	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids leading partitions",
+	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader",
 	Check:   "Compare the nodes' clocks, for example with `timedatectl`.",
 	Next:    "Fix the node's time synchronization (NTP). No restart is needed.",
 	when:    positive("pulsemq_clock_skew_seconds"),
@@ -123,9 +123,9 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Retention will soon delete unfinished jobs of queue group %s",
-	Meaning: "the group's unfinished jobs have reached 75% of a size or age limit at which retention deletes them",
+	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and will be deleted at 100%",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
-	Next:    "Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep.",
+	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs past the age limit (retention.ms), set retention.unfinished=keep.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, {
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
@@ -247,7 +247,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "A certificate on node %s expires soon",
-	Meaning: "the node's certificate or a CA certificate expires within 7 days (or, if it is short-lived, within a quarter of its lifetime)",
+	Meaning: "the node's certificate or a CA certificate has less than 7 days left (for a short-lived certificate, less than a quarter of its lifetime)",
 	Check:   "The node logs the subject and the expiry date of the certificate that expires first.",
 	Next:    "Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart.",
 	when:    positive("pulsemq_certificate_expiring"),

@@ -23,7 +23,7 @@ type Closed struct {
 
 func (a *API) brokerRoutes() {
 	route(a, view, operation("GET /overview", "getOverview",
-		"Get alerts and the metrics of nodes, topics and groups"), getOverview)
+		"Get node, topic and group metrics, along with alerts"), getOverview)
 	register(a, view, alsoAnswers[Health](a, operation("GET /health", "getHealth",
 		"Get the active alerts (503 if any is critical)"), 503, "application/json"), getHealth)
 	route(a, view, operation("GET /history", "getHistory", "Get the recent history of metrics"),

@@ -72,7 +72,7 @@ func (a *API) clusterRoutes() {
 	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/move", "movePartition",
 		"Move a partition's replicas"), movePartition)
 	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/transfer-leader",
-		"transferLeader", "Transfer leadership to another replica and wait for it"), transferLeader)
+		"transferLeader", "Transfer leadership to another replica and wait until the transfer completes"), transferLeader)
 }
 
 func (a *API) nodeRoute(verb, summary string, change func(uint32) pulsemq.ClusterChange) {

@@ -71,7 +71,7 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 		return m, nil
 	case len(q.members) >= queueMembersMax:
 		return nil, pulsemq.ErrOverloaded.Errorf(
-			"one user can lease from at most %d combinations of group and topic at a time", queueMembersMax)
+			"a user can lease jobs from at most %d group/topic pairs at a time", queueMembersMax)
 	case q.members == nil:
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
 	}

@@ -46,7 +46,7 @@ func (a *API) queueRoutes() {
 	route(a, view, operation("GET /queues", "listQueues", "List the queue groups and their depth"),
 		listQueues)
 	route(a, all, creation("POST /queues", "createQueue",
-		"Create a topic with retries, its dead-letter topic and a queue group"), createQueue)
+		"Create a queue: a topic with retries enabled, a dead-letter topic and a queue group"), createQueue)
 	route(a, view, operation("GET /groups/{group}/retries", "listRetries",
 		"List the jobs that are waiting for a retry, with their last errors"), listRetries)
 	route(a, all, operation("POST /groups/{group}/retry", "retryNow", "Retry waiting jobs now"),

@@ -140,7 +140,7 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	switch {
 	case b.All && key+b.ID != "", !b.All && (key == "") == (b.ID == ""),
 		b.Key != "" && b.KeyBase64 != nil:
-		return Cancelled{}, operate.Inputf("set exactly one of key, key_base64, id and all")
+		return Cancelled{}, operate.Inputf("set exactly one of these fields: key, key_base64, id, all")
 	case b.All && b.Execute:
 		return Cancelled{Executed: true}, c.Admin().CancelAllScheduled(ctx, in.Topic)
 	case b.All:

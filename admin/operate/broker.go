@@ -65,7 +65,7 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	}
 	for i := range answers {
 		if errors.Is(answers[i].err, context.Canceled) {
-			answers[i].err = fmt.Errorf("no response within %v after the other nodes responded", stragglerWait)
+			answers[i].err = fmt.Errorf("no response within %v after the first node responded", stragglerWait)
 		}
 	}
 	return answers, nil

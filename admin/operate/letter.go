@@ -64,7 +64,7 @@ func (f *LetterFilter) position() (partition uint32, offset int64, ok bool) {
 func NewLetterFilter(name, value string) (LetterFilter, error) {
 	if header, is := strings.CutPrefix(name, "header."); (!is || header == "") &&
 		!slices.Contains(letterFields, name) {
-		return LetterFilter{}, Inputf("the filter name must be one of %s or header.NAME",
+		return LetterFilter{}, Inputf("the filter name must be header.NAME or one of: %s",
 			strings.Join(letterFields, ", "))
 	}
 	f := LetterFilter{name, value}
