@@ -68,7 +68,7 @@ type Memory struct {
 }
 
 func (m Memory) String() string {
-	return fmt.Sprintf("heap %.1f MiB, resident %.1f MiB, including payload of up to %.1f MiB, %d groups",
+	return fmt.Sprintf("heap %.1f MiB, resident %.1f MiB (up to %.1f MiB of it is payload), %d groups",
 		float64(m.Heap)/(1<<20), float64(m.Resident)/(1<<20), float64(m.Payload)/(1<<20), m.Groups)
 }
 

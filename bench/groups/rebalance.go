@@ -94,7 +94,7 @@ func (r *readers) settled(ctx context.Context, members int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("the group is not stable: %d partitions are unassigned, %d of %d members are reading, with %d to %d partitions each",
+			return fmt.Errorf("the group is not stable: %d partitions are unassigned; %d of %d members are reading, and each has between %d and %d partitions",
 				free, reading, members, least, most)
 		}
 	}

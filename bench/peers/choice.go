@@ -114,7 +114,7 @@ func (s *Settings) complete(c choice) (errs []error) {
 			}
 		}
 	}
-	need("-programs", s.Programs, "make build builds them", "pulsemq", "pulsebench")
+	need("-programs", s.Programs, "run `make build` first", "pulsemq", "pulsebench")
 	if s.Iggy != "" {
 		s.Iggy, err = filepath.Abs(s.Iggy)
 		errs = append(errs, err)
@@ -122,7 +122,7 @@ func (s *Settings) complete(c choice) (errs []error) {
 			"iggy-bench")
 	}
 	if s.Kafka.clients != "" {
-		need("-kafka", s.Kafka.clients, "tools/kafka/install DIR java installs it", "kafka")
+		need("-kafka", s.Kafka.clients, "install it with `tools/kafka/install DIR java`", "kafka")
 		need("-kafka", ".", "run this from the root of the repository", "tools/kafka/run-kafka")
 	}
 	return errs

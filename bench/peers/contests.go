@@ -64,7 +64,7 @@ func contests(s Settings) []Contest {
 			brokers(sustainedPartitions, "disk", "disk-sync"),
 			[]Floor{{"none", "disk", rateTimes, 0.95}, {"sync", "disk-sync", rateTimes, 0.95},
 				batchP99}},
-		{"clients", "256 B messages through one producer of each broker's client at its defaults",
+		{"clients", "256 B messages, one producer, each broker's own client with default settings",
 			shape(0, 1, 0), single(4, "none", "batch", "sync", "kafka", "kafka-flush"),
 			[]Floor{{"none", "kafka", rateTimes, 3}, {"sync", "kafka-flush", rateTimes, 5}}},
 	}

@@ -61,8 +61,8 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags.StringVar(&c.streams, "streams", "1,8,128",
 		"stream `counts` to try for JetStream, and partition counts for a PulseMQ cluster")
 	flags.StringVar(&c.contests, "contests", "",
-		"`names` of the contests to run, optionally with brokers, as in burst:none+iggy "+
-			"(default: the NATS contests, or the short ones with -iggy or -kafka)")
+		"`names` of the contests to run; to pick a contest's brokers, add their keys, as in burst:none+iggy "+
+			"(default: the NATS contests, or the short contests if -iggy or -kafka is set)")
 	flags.StringVar(&c.peers, "peers", "",
 		"`keys` of the brokers to measure (default: all): "+strings.Join(peerKeys, ","))
 	flags.StringVar(&c.burst, "burst", "4000000000", "payload `size` of the burst contest")
@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareDir())) }()
 	flags.StringVar(&s.Kafka.clients, "kafka", "", "`directory` created by tools/kafka/install")
 	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
-		"JVM warmup for Kafka and its client, once per batch size")
+		"how long to warm up the JVMs of Kafka and its client for each batch size")
 	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
 	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
 	dir := flags.String("out", "", "`directory` for peers.md and peers.json")

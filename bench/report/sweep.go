@@ -114,7 +114,7 @@ func (s *Sweep) WriteTable(w io.Writer) error {
 		knee += " or more (higher rates do not fit on the disk)"
 	}
 	_, err := fmt.Fprintf(w,
-		"%s; to pass, a step must achieve %.0f%% with p99 under %s ms for %g s\n", knee,
+		"%s; to pass, a step must achieve %.0f%% of the offered rate with p99 under %s ms for %g s\n", knee,
 		100*s.AchievedMin, millis(s.P99Max), s.StepSeconds)
 	return err
 }

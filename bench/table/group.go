@@ -160,7 +160,7 @@ func (t *Table) lives(ctx context.Context, row *report.Row, end string, expire t
 func measureScrape(ctx context.Context, t *Table, row *report.Row) error {
 	load := groups.Scrape{Partitions: t.IdlePartitions, Groups: max(t.IdlePartitions/10, 1),
 		Each: min(t.IdlePartitions, 100), Pages: t.Runs}
-	row.Workload = fmt.Sprintf("/metrics with %d partitions, and %d groups with offsets in %d each",
+	row.Workload = fmt.Sprintf("/metrics with %d partitions, and %d groups that each have offsets in %d partitions",
 		load.Partitions, load.Groups, load.Each)
 	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name,
 		fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))

@@ -153,7 +153,7 @@ func measureMixedBulk(ctx context.Context, t *Table, row *report.Row) error {
 	m.addTo(row)
 	row.Add("bulk writer", report.UnitBytes, rates, nil)
 	row.Add(figureBulkKept, report.UnitShare, kept, thresholdOf(row.Name, figureBulkKept))
-	row.Notes = append(row.Notes, "the bulk writer's records are counted by offset, not read back")
+	row.Notes = append(row.Notes, "the bulk writer's records are not read back; their count comes from the offsets")
 	return broker.Stop()
 }
 

@@ -63,7 +63,7 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add("knee", report.UnitRecords, []float64{sweep.Knee}, nil)
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("the saturation point is the highest rate at which the broker kept up with %.0f%% of the load, with p99 under %g ms, for %g s. Latency was measured at half that rate, in runs of %v",
+		fmt.Sprintf("the saturation point is the highest rate at which the broker handled %.0f%% of the offered load and kept p99 under %g ms for %g s. Latency was measured at half that rate, in runs of %v",
 			100*sweep.AchievedMin, sweep.P99Max, sweep.StepSeconds, openTimes*t.Duration))
 	if sweep.Omitted {
 		row.Notes = append(row.Notes,

@@ -77,7 +77,7 @@ func rows() []Row {
 		{Name: "scheduled-backlog", workload: "messages scheduled over a day, then kill -9",
 			measure: measureScheduledBacklog, ownBroker: true},
 		{Name: "scheduled-accuracy",
-			workload: "delay at the consumer when 50,000 scheduled messages are due per second",
+			workload: "how late scheduled messages reach the consumer when 50,000 are due each second",
 			measure:  measureScheduledAccuracy, ownBroker: true},
 		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
 			measure: measureOpenLoop},

@@ -79,7 +79,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 		result.Workload.LatencyOf = "from a FETCH's scheduled time to the end of its response"
 	}
 	if w.SDK {
-		result.Workload.LatencyOf = "one call of Poll, from its scheduled time"
+		result.Workload.LatencyOf = "from a Poll call's scheduled time until it returns"
 	}
 	if w.Queue != "" {
 		result.Workload.LatencyOf = "from receiving a message until its ack is on disk"

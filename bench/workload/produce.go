@@ -28,7 +28,7 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	result.Latency = report.LatencyOf(sent.Latency)
 	result.Workload.LatencyOf = "from a batch's scheduled send time to its acknowledgment"
 	if w.SDK {
-		result.Workload.LatencyOf = "from a record's scheduled send time to its result"
+		result.Workload.LatencyOf = "from a record's scheduled send time until the SDK reports the result"
 	}
 	if w.Acks == proto.AcksNone {
 		result.Latency = nil

@@ -182,7 +182,7 @@ func (b *batch) results(yield func(receiver, Result) bool) {
 
 // warnUnreported logs failures that the application would otherwise never hear of.
 func (c *clientConfig) warnUnreported(topic string, messages int, err error) {
-	c.warn("pulsemq: messages that were sent without a callback have failed", "topic", topic,
+	c.warn("pulsemq: failed to deliver messages that were sent without a callback", "topic", topic,
 		"messages", messages, "error", err)
 }
 

@@ -141,7 +141,7 @@ func (c *clientConfig) validate() error {
 		}
 	}
 	if c.reconnectMax < c.reconnectMin {
-		faults = append(faults, fmt.Errorf("ClientReconnect max is %v; it must be at least min (%v)",
+		faults = append(faults, fmt.Errorf("the max argument of ClientReconnect is %v; it must not be less than min (%v)",
 			c.reconnectMax, c.reconnectMin))
 	}
 	if c.dial == nil {
