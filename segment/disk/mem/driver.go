@@ -25,6 +25,8 @@ type DriverOptions struct {
 	Clock core.Clock
 	// LatencyMin and LatencyMax bound the time that each operation takes.
 	LatencyMin, LatencyMax int64
+	// Device, if set, adds the time that operations spend on a disk of finite speed. It needs a Clock.
+	Device *Device
 	// Park waits on Waker when nothing is pending. If Waker is nil, Park returns immediately, which
 	// suits simulations.
 	Waker core.Waker
@@ -101,6 +103,9 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 	}
 	d.chains = append(d.chains, chain)
 	d.pending += count
+	if d.options.Device != nil {
+		d.dueAt(chain, d.now()) // takes its place in the device's queue
+	}
 	return true
 }
 
@@ -173,6 +178,9 @@ func (d *Driver) dueAt(chain *pendingChain, now int64) int64 {
 		if !chain.failed {
 			op := chain.ops[0].op
 			chain.due += d.fs.delay(op.Kind, d.pathOf(op))
+			if device := d.options.Device; device != nil {
+				chain.due += device.Start(op.Kind, len(op.Buf), now) - now
+			}
 		}
 	}
 	return chain.due
