@@ -106,6 +106,7 @@ type AdminConfig struct {
 // StorageConfig configures the data directory and how it is written, read and maintained.
 type StorageConfig struct {
 	DataDir            string
+	JournalDir         string // empty if the journal is in DataDir
 	Disk               DiskChoice
 	SegmentSize        Size
 	SegmentTime        time.Duration

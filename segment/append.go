@@ -27,6 +27,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		err = s.appendDirect(l, e)
 	} else if err = s.appendTail(l, e); err == nil {
 		e.Slab.Release()
+		s.journal.load.waiting++
 	}
 	if err != nil {
 		s.stats.Busy++
@@ -190,9 +191,7 @@ func (s *Store) openTerm(l *Log) error {
 // appendFrame adds one complete frame without records to the tail.
 func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	flags uint8) error {
-	if c := l.chunks.last(); c != nil && c.frameOpen {
-		s.tails.closeFrame(c)
-	}
+	s.tails.closeOpenFrame(l)
 	c := s.tails.chunk(l, format.FrameHeaderBytes+len(payload))
 	if c == nil {
 		return ErrStoreBusy
@@ -240,12 +239,14 @@ func (l *Log) updateEpochs(base core.Offset) {
 }
 
 // appendTail copies a small batch to the partition's tail, its in-memory write buffer. The small
-// batches of one turn of the shard's loop are collected in one log entry (frame).
+// batches of one journal group are collected in one log entry (frame). The frame gets the append
+// time of its last batch, so that no batch expires early.
 func (s *Store) appendTail(l *Log, e *Entry) error {
 	batch := e.batch()
 	c := l.chunks.last()
 	if c != nil && c.frameOpen && (c.frameUsed+len(batch) > c.limit ||
-		c.frameUsed-c.used-format.FrameHeaderBytes+len(batch) > core.GatherFrameBytesMax) {
+		c.frameUsed-c.used-format.FrameHeaderBytes+len(batch) > core.GatherFrameBytesMax ||
+		e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > holdNanosMax) {
 		s.tails.closeFrame(c)
 	}
 	if c == nil || !c.frameOpen {
@@ -253,7 +254,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 			return ErrStoreBusy
 		}
 		c.frameOpen, c.frameUsed, c.frameCRC = true, c.used+format.FrameHeaderBytes, 0
-		c.frameTime, c.frameBase = e.AppendTime, l.end
+		c.frameBase = l.end
 		l.index++
 		l.updateEpochs(l.end)
 		if c.lastIndex < c.firstIndex || c.empty() {
@@ -276,6 +277,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 		c.frameCRC = proto.CRCCombine(c.frameCRC, e.crc(batch), len(batch))
 	}
 	c.frameUsed += len(batch)
+	c.frameTime = e.AppendTime
 	c.maxTimestamp = max(c.maxTimestamp, e.MaxTimestamp)
 	c.level = max(c.level, e.Level)
 	l.end += core.Offset(e.Span)

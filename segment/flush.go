@@ -7,11 +7,7 @@ func (s *Store) Flush(now int64) {
 	if s.journal.err != nil {
 		return
 	}
-	for _, l := range s.logs.placing {
-		if c := l.chunks.last(); c != nil && c.frameOpen {
-			s.tails.closeFrame(c)
-		}
-	}
+	s.closeFrames()
 	if s.HasPendingCallbacks() {
 		s.logs.notifyClosed()
 		s.reads.notifyFrameReads()

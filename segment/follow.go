@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -33,9 +34,7 @@ func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, e
 // StepDown stops a replicated log from accepting local appends. Existing entries are kept.
 func (s *Store) StepDown(l *Log) {
 	l.following = true
-	if c := l.chunks.last(); c != nil && c.frameOpen {
-		s.tails.closeFrame(c)
-	}
+	s.tails.closeOpenFrame(l)
 }
 
 // AppendReplicated appends a copy of a frame from another replica. The caller must have verified
@@ -58,6 +57,10 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 	switch h.Kind {
 	case format.FrameData:
 		c.maxTimestamp = max(c.maxTimestamp, format.PayloadMaxTimestamp(payload))
+		s.journal.load.waiting++
+		if _, rest, err := proto.NextBatch(payload); err == nil && len(rest) > 0 {
+			s.journal.load.waiting++ // it only matters that there are several
+		}
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil && start > l.start {
 			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})

@@ -81,6 +81,8 @@ type journal struct {
 	*environment
 	logs  *logLists
 	tails *tails
+	// gather closes the open frames, and takes out those that bypass the journal.
+	gather func()
 
 	live     []*journalFile // oldest first; the last one is written to
 	free     []*journalFile
@@ -92,6 +94,7 @@ type journal struct {
 
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
+	load        groupLoad
 
 	spareGroups    []*journalGroup // idle groups, for reuse
 	inFlight       int
@@ -156,8 +159,9 @@ func (j *journal) issueDue() {
 	if g := j.stalled; g != nil && !j.submit(g) {
 		return
 	}
-	for j.err == nil && !j.syncing && !j.shouldLinger() && j.inFlight < journalGroupsMax &&
-		(j.inFlight == 0 || !j.needsSync()) {
+	// Spacing is checked once, because frames that overflow a group must not wait again.
+	spaced := j.mono < j.spacedUntil()
+	for j.err == nil && !spaced && !j.busy() && !j.shouldLinger() {
 		g := j.buildGroup()
 		if g == nil {
 			break
@@ -322,7 +326,7 @@ func (j *journal) addLog(g *journalGroup, l *Log) bool {
 	if l.placed >= l.index {
 		return true
 	}
-	if l.replica != nil && l.replica.queuedCheckpoints > 0 {
+	if l.replica != nil && l.replica.queuedCheckpoints > 0 || l.writesBacklog() {
 		return false
 	}
 	if l.recordNeeded {
@@ -435,6 +439,7 @@ func (j *journal) issue(g *journalGroup) {
 	core.Assert(!g.sync || j.inFlight == 0, "a journal write with an fsync must wait for earlier writes to complete")
 	j.sequence++
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
+	j.load = groupLoad{previous: j.load.waiting}
 	g.sequence = j.sequence
 	end := int(format.AlignUp(int64(g.used)))
 	clear(g.slab.Bytes[g.used:end])
@@ -529,6 +534,7 @@ func (g *journalGroup) finish() {
 	if g.sync {
 		j.synced = max(j.synced, g.sequence)
 		// Start the next write now, so that it overlaps with this group's acks.
+		j.gather()
 		j.issueDue()
 		j.syncedTo(g.sequence)
 	}

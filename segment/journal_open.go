@@ -19,6 +19,10 @@ const restartSequences = 16
 // the groups discarded now are never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
+	j.gather = func() {
+		s.closeFrames()
+		s.placeDirect()
+	}
 	j.recycler.journal, j.preparer.journal = j, j
 	for _, f := range r.Files {
 		file := &journalFile{
@@ -74,7 +78,7 @@ func (j *journal) dropSurplus() error {
 
 // syncLive makes a file's accepted groups durable, and repairs its header if that is corrupt.
 func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile) error {
-	open, err := j.ports.FS.Open(f.Path)
+	open, err := j.dataDir.JournalFS().Open(f.Path)
 	if err != nil {
 		return err
 	}
@@ -130,7 +134,7 @@ func (j *journal) startFile() error {
 	j.free = append(j.free[:0], j.free[1:]...)
 	f.generation++
 	f.salt = j.nextSalt()
-	open, err := j.ports.FS.Open(f.path)
+	open, err := j.dataDir.JournalFS().Open(f.path)
 	if err != nil {
 		return err
 	}
@@ -155,7 +159,7 @@ func (j *journal) startFile() error {
 // writeRestart writes and syncs the first group of this run.
 func (j *journal) writeRestart(last uint64) error {
 	s, f := j, j.current
-	open, err := s.ports.FS.Open(f.path)
+	open, err := s.dataDir.JournalFS().Open(f.path)
 	if err != nil {
 		return err
 	}

@@ -113,8 +113,9 @@ type Log struct {
 	// reserveIndex is the index of the last frame that may use the journal's reserved space (see
 	// reserveBytes). Earlier frames may use it too, because a log's frames are written in order.
 	reserveIndex core.Index
-	largeBytes   int   // size of the frames after placed that are in direct chunks
-	dirtyBytes   int64 // size of closed chunks not yet handed to the writer
+	largeBytes   int        // size of the frames after placed that are in direct chunks
+	backlogIndex core.Index // last frame of the latest backlog of small batches that bypassed the journal
+	dirtyBytes   int64      // size of closed chunks not yet handed to the writer
 	tail         logTail
 	writing      logWriting
 

@@ -7,36 +7,61 @@ const (
 	// their segments later, without an fsync for each batch.
 	directFilesMax = 8
 
-	// directBytesMin is a threshold on the bytes that one partition appends in one iteration of the
-	// shard's event loop. At or above it, batches go directly to the segment regardless of
+	// directBytesMin is a threshold on the bytes of one partition that wait for the journal, in
+	// batches of any size. At or above it, they go directly to the segment regardless of
 	// directFilesMax. Writing them to the journal as well would cost more than the extra fsync, and
-	// the fsyncs of different files run in parallel.
+	// the fsyncs of different files run in parallel. More bytes wait when the disk is slow, so a
+	// saturated disk gets most data only once.
 	directBytesMin = 192 << 10
 )
 
-// placeDirect decides whether the pending large batches go to the journal or directly to their
-// segments. The choice depends on how many segment files the direct writes would have to fsync.
+// writesBacklog reports whether a backlog of small batches is on its way to the segment. Later frames
+// can't be acknowledged before it, so they wait and may become the next backlog.
+func (l *Log) writesBacklog() bool {
+	return l.writtenIndex < l.backlogIndex && l.backlogIndex <= l.placed
+}
+
+// hasDirectBacklog reports whether so much of a log waits for the journal that it should go directly
+// to the segment. That never applies while the segment may be unwritable, or to frames that may use
+// the journal's reserved space, because the journal works even on a full disk.
+func (s *Store) hasDirectBacklog(l *Log) bool {
+	if l.unsynced < directBytesMin || l.state != logServing || s.full || l.placed < l.reserveIndex ||
+		l.writing.createFailed || l.writing.retryAt != 0 {
+		return false
+	}
+	bytes := 0
+	for i := l.placed + 1; l.pending.has(i) && bytes < directBytesMin; i++ {
+		bytes += int(l.pending.at(i).bytes)
+	}
+	return bytes >= directBytesMin
+}
+
+// placeDirect decides whether pending batches go to the journal or directly to their segments. For
+// large batches, the choice depends on how many segment files the direct writes would have to fsync.
 func (s *Store) placeDirect() {
-	large, files := 0, 0
+	files := 0
 	for _, l := range s.logs.placing {
-		if l.largeBytes > 0 {
-			large++
+		if l.largeBytes > 0 || s.hasDirectBacklog(l) {
 			files++
 		}
 	}
-	if large == 0 {
+	if files == 0 {
 		return
 	}
 	kept := s.logs.placing[:0]
 	for _, l := range s.logs.placing {
+		backlog := s.hasDirectBacklog(l)
+		if l.largeBytes == 0 && (!backlog || l.writesBacklog()) {
+			kept = append(kept, l)
+			continue
+		}
 		tooLarge := l.largeBytes > s.journal.frameBytesMax()
-		ready := l.largeBytes == 0 || l.segmentReady() || s.diskLagging(l)
+		ready := l.segmentReady() || s.diskLagging(l)
 		if !ready { // start creating the segment, and use the journal until it exists
 			l.writing.flushIndex = max(l.writing.flushIndex, l.index)
 			s.logs.kick(l)
 		}
-		if l.largeBytes == 0 || l.opening != 0 ||
-			!tooLarge && (!ready || files > directFilesMax && l.largeBytes < directBytesMin) {
+		if l.opening != 0 || !tooLarge && (!ready || files > directFilesMax && !backlog) {
 			kept = append(kept, l)
 			continue
 		}
@@ -46,6 +71,9 @@ func (s *Store) placeDirect() {
 		s.stats.DirectFrames += uint64(l.index - l.placed)
 		for i := l.chunks.findIndex(l.placed + 1); i < l.chunks.len(); i++ {
 			l.chunks.at(i).bypass = true
+		}
+		if l.largeBytes == 0 {
+			l.backlogIndex = l.index
 		}
 		l.placed, l.largeBytes, l.placeSync = l.index, 0, false
 		l.writing.flushIndex = max(l.writing.flushIndex, l.index)

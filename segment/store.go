@@ -30,6 +30,7 @@ type Store struct {
 	scrubber     scrubber
 
 	replay       *startup // until Start
+	closedAt     int64    // monotonic, when Flush last closed all open frames
 	activeNext   int      // where Tick resumes in the active logs
 	dropping     []*Log
 	installing   []*Copy                   // finished copies that wait for their logs to quiesce

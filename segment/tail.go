@@ -106,6 +106,13 @@ func (s *tails) freeChunk(c *chunk) {
 	s.pool = append(s.pool, c)
 }
 
+// closeOpenFrame closes the log's last frame if it is still collecting batches.
+func (s *tails) closeOpenFrame(l *Log) {
+	if c := l.chunks.last(); c != nil && c.frameOpen {
+		s.closeFrame(c)
+	}
+}
+
 // closeFrame finishes the frame that is collecting batches by writing its header.
 func (s *tails) closeFrame(c *chunk) {
 	l := c.log

@@ -112,6 +112,7 @@ func (s *writers) startOne(l *Log) {
 	if g := l.active(); g != nil && g.releasingExtent {
 		return // kicked again once the space is released
 	}
+	s.tails.closeOpenFrame(l) // or its chunk could not be written, and nothing would kick the log again
 	n := l.writableChunks()
 	wanted := false
 	if n > 0 {

@@ -95,7 +95,8 @@ func (m *Machine) Busy() bool {
 
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.
 func (m *Machine) ParkTimeout(limit int64) int64 {
-	return m.Wheel.Wait(m.Ports.Clock.Monotonic(), limit)
+	now := m.Ports.Clock.Monotonic()
+	return min(m.Wheel.Wait(now, limit), max(m.Store.FlushDue(), now)-now)
 }
 
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no

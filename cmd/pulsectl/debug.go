@@ -3,13 +3,16 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
@@ -62,6 +65,7 @@ torn.`,
 
 func newDebugVerify(s *session) *cobra.Command {
 	var force bool
+	var journalDir string
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
 		Short: "Check a data directory for corruption",
@@ -71,7 +75,10 @@ against each other. A torn write left by a crash is reported, but does not count
 corruption. The command exits with 1 if it finds corruption.
 
 It refuses a directory that a broker is using, because writes in progress would look
-corrupt. Use --force to read it anyway.`,
+corrupt. Use --force to read it anyway.
+
+If the broker uses storage.journal-dir, the command finds that directory by itself. To verify
+a copy, give the copy of the journal directory with --journal-dir.`,
 		Example: `  pulsectl debug verify ./data
   pulsectl debug verify ./data -o json`,
 		Args: oneArgument("DIR"),
@@ -84,10 +91,21 @@ corrupt. Use --force to read it anyway.`,
 				return err
 			}
 			defer folder.Close()
+			journal, err := openJournalDir(folder, journalDir, force)
+			if err != nil {
+				return err
+			}
+			if journal != folder {
+				defer journal.Close()
+			}
 			report := inspect.NewReport(s.out, s.output == outputJSON)
 			files := newReadFiles(folder.FS())
+			journalFiles := core.FS(files)
+			if journal != folder {
+				journalFiles = journal.FS()
+			}
 			stop := s.progress(files.progress)
-			summary, err := inspect.Verify(files, report)
+			summary, err := inspect.VerifyWithJournal(files, journalFiles, report)
 			stop()
 			if err := errors.Join(err, report.Flush()); err != nil {
 				return err
@@ -99,5 +117,35 @@ corrupt. Use --force to read it anyway.`,
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "verify the directory even if a broker is using it")
+	cmd.Flags().StringVar(&journalDir, "journal-dir", "",
+		"`directory` of the journal, if it is not where the broker last used it")
 	return cmd
+}
+
+// openJournalDir opens the directory that holds a data directory's journal, which may be the data
+// directory itself. If path is not empty, it replaces the path that the data directory records.
+func openJournalDir(dataDir *posix.Dir, path string, force bool) (*posix.Dir, error) {
+	var layout format.Layout
+	id, _, err := format.ReadIdentity(dataDir.FS())
+	if err == nil {
+		layout, err = format.ReadLayout(dataDir.FS(), id)
+	}
+	known := err == nil // otherwise the report describes what is wrong with meta/
+	if known && layout.JournalDir.Path == "" && path != "" {
+		return nil, fmt.Errorf("%s holds its own journal; leave out --journal-dir", dataDir.Path())
+	}
+	if path = cmp.Or(path, layout.JournalDir.Path); path == "" {
+		return dataDir, nil
+	}
+	dir, err := posix.OpenDir(path, posix.DirOptions{Lock: !force})
+	if err == nil && known {
+		if _, err = layout.JournalDir.Check(dir.FS(), id); err != nil {
+			_ = dir.Close()
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the journal directory %q: %w; give the right one with --journal-dir",
+			path, err)
+	}
+	return dir, nil
 }

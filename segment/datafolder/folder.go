@@ -24,6 +24,13 @@ type Options struct {
 	Shards int
 	// JournalBytes is the size of one shard's journal. JournalFileBytes is the size of each file.
 	JournalBytes, JournalFileBytes int64
+	// JournalDir is the absolute path of the directory for the journal, or "" for the data directory.
+	JournalDir string
+	// OpenJournalDir opens a journal directory. It may be called repeatedly for the same path. If it
+	// is nil, the journal can only be in the data directory.
+	OpenJournalDir func(path string) (core.FS, error)
+	// Path is the data directory's absolute path, which is recorded in the journal directory.
+	Path string
 	// Rand generates the identity and the salts. If it is nil, crypto/rand is used.
 	Rand io.Reader
 	Log  *slog.Logger
@@ -45,6 +52,7 @@ const (
 // Dir is an open data directory: its identity, its shard layout and the list of journal files.
 type Dir struct {
 	fs   core.FS
+	path string
 	log  *slog.Logger
 	rand io.Reader
 
@@ -58,6 +66,9 @@ type Dir struct {
 	shards   int
 	journals [][]format.JournalFile // per shard
 
+	journalFS  core.FS
+	journalDir format.JournalDir // its tokens are under mu
+
 	clock clockStart // under mu
 
 	// JournalFiles is the intended number of journal files per shard. There can be more after a
@@ -68,27 +79,28 @@ type Dir struct {
 // Shards is the number of shards of the layout.
 func (d *Dir) Shards() int { return d.shards }
 
-// Layout numbers the shard layout; it rises when the number of shards changes.
+// Layout numbers the shard layout; it rises when the number of shards changes or the journal moves.
 func (d *Dir) Layout() uint32 { return d.layout }
 
 // Journal returns the location of a shard's journal.
 func (d *Dir) Journal(shard core.ShardID) *replay.Location {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &replay.Location{Files: d.fs, DirectoryID: d.DirectoryID, Layout: d.layout, Shard: shard,
+	return &replay.Location{Files: d.journalFS, DirectoryID: d.DirectoryID, Layout: d.layout, Shard: shard,
 		Listed: d.journals[shard]}
 }
 
 // Open opens a data directory, creating it at the first startup, and moves the journals if the
-// number of shards changed. It blocks. If a crash interrupts a step, the next startup repeats or
-// finishes it.
+// number of shards or the journal directory changed. It blocks. If a crash interrupts a step, the
+// next startup repeats or finishes it.
 func Open(files core.FS, o Options) (*Dir, error) {
 	if err := o.applyDefaults(); err != nil {
 		return nil, err
 	}
-	d := &Dir{fs: files, log: o.Log, rand: o.Rand,
+	d := &Dir{fs: files, path: o.Path, journalFS: files, log: o.Log, rand: o.Rand,
 		JournalFiles: int(o.JournalBytes / o.JournalFileBytes)}
-	if _, err := format.ReadLevel(d.fs); err != nil {
+	level, err := format.ReadLevel(d.fs)
+	if err != nil {
 		return nil, err
 	}
 	identity, err := format.FileExists(d.fs, format.IdentityPath)
@@ -106,12 +118,18 @@ func Open(files core.FS, o Options) (*Dir, error) {
 		if err := d.create(identity, &o); err != nil {
 			return nil, fmt.Errorf("cannot create the data directory: %w", err)
 		}
-		return d, nil
+		return d, d.RenewJournalToken(false)
 	}
 	if err := d.loadIdentity(); err != nil {
 		return nil, err
 	}
 	if err := d.loadLayout(); err != nil {
+		return nil, err
+	}
+	if err := d.checkJournalMove(&o, level); err != nil {
+		return nil, err
+	}
+	if err := d.findJournal(&o); err != nil {
 		return nil, err
 	}
 	if err := d.repairMeta(); err != nil {
@@ -126,11 +144,18 @@ func Open(files core.FS, o Options) (*Dir, error) {
 	if err := d.removeOtherLayouts(); err != nil {
 		return nil, err
 	}
-	if d.shards != o.Shards {
-		if err := d.changeShards(&o); err != nil {
+	if d.journalDir.Path != o.JournalDir {
+		if err := d.changeLayout(&o); err != nil {
+			return nil, fmt.Errorf("cannot move the journal: %w", err)
+		}
+	} else if d.shards != o.Shards {
+		if err := d.changeLayout(&o); err != nil {
 			return nil, fmt.Errorf("cannot change from %d shards to %d: %w", d.shards, o.Shards,
 				err)
 		}
+	}
+	if err := d.RenewJournalToken(false); err != nil {
+		return nil, err
 	}
 	if err := files.MakeDir(format.TopicsDir); err != nil {
 		return nil, err
@@ -160,6 +185,9 @@ func (o *Options) applyDefaults() error {
 			format.ErrLayout,
 			o.JournalBytes, o.JournalFileBytes, n, journalFilesMin, journalFilesMax)
 	}
+	if o.OpenJournalDir == nil {
+		o.OpenJournalDir = func(string) (core.FS, error) { return nil, errors.ErrUnsupported }
+	}
 	if o.Rand == nil {
 		o.Rand = rand.Reader
 	}
@@ -176,6 +204,13 @@ func (d *Dir) checkUnused(identity, layout bool) error {
 	if layout {
 		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",
 			format.ErrLayout, format.IdentityPath, format.LayoutPath)
+	}
+	isJournalDir, err := format.FileExists(d.fs, format.JournalIDPath)
+	if err != nil {
+		return err
+	}
+	if isJournalDir {
+		return errors.New("it is a broker's journal directory (storage.journal-dir); set storage.data-dir to that broker's data directory")
 	}
 	entries, err := d.fs.List(format.TopicsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -215,6 +250,9 @@ func (d *Dir) create(identity bool, o *Options) error {
 	if err := d.removeOtherLayouts(); err != nil {
 		return err
 	}
+	if err := d.claimJournalDir(o); err != nil {
+		return err
+	}
 	if err := d.fitJournalToDisk(o); err != nil {
 		return err
 	}
@@ -244,7 +282,7 @@ const journalDiskShare = 4
 // fitJournalToDisk makes new journals smaller than requested on a small disk, to leave room for
 // records. The number of files stays the same, so later startups find as many as they expect.
 func (d *Dir) fitJournalToDisk(o *Options) error {
-	_, free, err := d.fs.Space()
+	_, free, err := d.journalFS.Space()
 	if err != nil {
 		return err
 	}
@@ -266,7 +304,7 @@ func (d *Dir) fitJournalToDisk(o *Options) error {
 func (d *Dir) createJournals(layout uint32, journals [][]format.JournalFile) error {
 	for shard := range journals {
 		dir := format.ShardDir(layout, core.ShardID(shard))
-		if err := d.fs.MakeDir(dir); err != nil {
+		if err := d.journalFS.MakeDir(dir); err != nil {
 			return err
 		}
 		for i, listed := range journals[shard] {
@@ -274,20 +312,20 @@ func (d *Dir) createJournals(layout uint32, journals [][]format.JournalFile) err
 				return err
 			}
 		}
-		if err := d.fs.SyncDir(dir); err != nil {
+		if err := d.journalFS.SyncDir(dir); err != nil {
 			return err
 		}
 	}
-	if err := d.fs.SyncDir(format.LayoutDir(layout)); err != nil {
+	if err := d.journalFS.SyncDir(format.LayoutDir(layout)); err != nil {
 		return err
 	}
-	return d.fs.SyncDir(".")
+	return d.journalFS.SyncDir(".")
 }
 
 func (d *Dir) createJournal(layout uint32, shard core.ShardID, listed format.JournalFile,
 	zero bool) error {
 	name := format.JournalPath(layout, shard, listed.Number)
-	f, err := d.fs.Create(name)
+	f, err := d.journalFS.Create(name)
 	if err != nil {
 		return err
 	}
@@ -348,27 +386,39 @@ func (d *Dir) loadIdentity() (err error) {
 
 func (d *Dir) loadLayout() error {
 	l, err := format.ReadLayout(d.fs, d.DirectoryID)
-	d.layout, d.shards, d.journals = l.Number, len(l.Journals), l.Journals
+	d.layout, d.shards, d.journals, d.journalDir = l.Number, len(l.Journals), l.Journals, l.JournalDir
 	return err
 }
 
 func (d *Dir) saveLayout() error {
-	l := format.Layout{Number: d.layout, Journals: d.journals}
+	l := format.Layout{Number: d.layout, Journals: d.journals, JournalDir: d.journalDir}
 	return d.saveMeta(format.LayoutPath, l.Number, l.Body())
 }
 
-// removeOtherLayouts cleans up after an interrupted change of the shard count. It removes a new
+// removeOtherLayouts cleans up after an interrupted change of the layout. It removes a new
 // layout that was never activated, or an old one that was left over.
 func (d *Dir) removeOtherLayouts() error {
-	entries, err := d.fs.List(".")
+	if d.journalDir.Path != "" {
+		if err := removeLayouts(d.journalFS, d.layout); err != nil {
+			return err
+		}
+	}
+	return removeLayouts(d.fs, d.layout)
+}
+
+const layoutPrefix = "layout-"
+
+// removeLayouts removes the journals of all layouts but one. If keep is 0, it removes all of them.
+func removeLayouts(files core.FS, keep uint32) error {
+	entries, err := files.List(".")
 	if err != nil {
 		return err
 	}
 	removed := false
 	for _, e := range entries {
-		if e.IsDir && strings.HasPrefix(e.Name, "layout-") &&
-			(d.layout == 0 || e.Name != format.LayoutDir(d.layout)) {
-			if err := d.fs.RemoveAll(path.Clean(e.Name)); err != nil {
+		if e.IsDir && strings.HasPrefix(e.Name, layoutPrefix) &&
+			(keep == 0 || e.Name != format.LayoutDir(keep)) {
+			if err := files.RemoveAll(path.Clean(e.Name)); err != nil {
 				return err
 			}
 			removed = true
@@ -377,5 +427,5 @@ func (d *Dir) removeOtherLayouts() error {
 	if !removed {
 		return nil
 	}
-	return d.fs.SyncDir(".")
+	return files.SyncDir(".")
 }

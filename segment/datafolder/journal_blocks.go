@@ -25,7 +25,7 @@ type blockOwner interface {
 // disableCopyOnWrite arranges for a new, empty journal file to be overwritten in place. Failures
 // are reported when the shard opens the file.
 func (d *Dir) disableCopyOnWrite(name string) {
-	if owner, ok := d.fs.(blockOwner); ok {
+	if owner, ok := d.journalFS.(blockOwner); ok {
 		_ = owner.OwnBlocks(name)
 	}
 }
@@ -33,7 +33,7 @@ func (d *Dir) disableCopyOnWrite(name string) {
 // UnshareJournal gives a shard's journal files their own blocks before anything is written to them.
 // Failures are logged, and the journal is then used as it is.
 func (d *Dir) UnshareJournal(shard core.ShardID) {
-	owner, ok := d.fs.(blockOwner)
+	owner, ok := d.journalFS.(blockOwner)
 	if !ok {
 		return
 	}
@@ -59,7 +59,7 @@ func (d *Dir) UnshareJournal(shard core.ShardID) {
 
 // replaceJournal replaces a journal file with a copy that is overwritten in place.
 func (d *Dir) replaceJournal(owner blockOwner, name string) error {
-	old, err := d.fs.OpenRead(name)
+	old, err := d.journalFS.OpenRead(name)
 	if err != nil {
 		return err
 	}
@@ -69,20 +69,20 @@ func (d *Dir) replaceJournal(owner blockOwner, name string) error {
 		return err
 	}
 	temp := name + format.TempSuffix
-	if err := d.fs.RemoveAll(temp); err != nil { // left by an interrupted attempt
+	if err := d.journalFS.RemoveAll(temp); err != nil { // left by an interrupted attempt
 		return err
 	}
 	if err := d.copyJournal(owner, old, temp, size); err != nil {
-		return errors.Join(err, d.fs.RemoveAll(temp))
+		return errors.Join(err, d.journalFS.RemoveAll(temp))
 	}
-	if err := d.fs.Rename(temp, name); err != nil {
+	if err := d.journalFS.Rename(temp, name); err != nil {
 		return err
 	}
-	return d.fs.SyncDir(path.Dir(name))
+	return d.journalFS.SyncDir(path.Dir(name))
 }
 
 func (d *Dir) copyJournal(owner blockOwner, old core.File, temp string, size int64) error {
-	f, err := d.fs.Create(temp)
+	f, err := d.journalFS.Create(temp)
 	if err != nil {
 		return err
 	}

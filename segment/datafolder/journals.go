@@ -14,13 +14,13 @@ func (d *Dir) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, e
 		listed.Number = max(listed.Number, l.Number+1)
 	}
 	name := format.JournalPath(d.layout, shard, listed.Number)
-	if err := d.fs.RemoveAll(name); err != nil { // unlisted leftover of an interrupted attempt
+	if err := d.journalFS.RemoveAll(name); err != nil { // unlisted leftover of an interrupted attempt
 		return listed, err
 	}
 	if err := d.createJournal(d.layout, shard, listed, true); err != nil {
 		return listed, err
 	}
-	if err := d.fs.SyncDir(format.ShardDir(d.layout, shard)); err != nil {
+	if err := d.journalFS.SyncDir(format.ShardDir(d.layout, shard)); err != nil {
 		return listed, err
 	}
 	d.journals[shard] = append(d.journals[shard], listed)
@@ -42,5 +42,5 @@ func (d *Dir) DropJournal(shard core.ShardID, number uint32) error {
 	if err := d.saveLayout(); err != nil {
 		return err
 	}
-	return d.fs.RemoveAll(format.JournalPath(d.layout, shard, number))
+	return d.journalFS.RemoveAll(format.JournalPath(d.layout, shard, number))
 }

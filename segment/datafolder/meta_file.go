@@ -3,6 +3,7 @@ package datafolder
 import (
 	"bytes"
 	"errors"
+	"path"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -32,14 +33,16 @@ func (d *Dir) RaiseLevel(level core.Level) error {
 }
 
 // PutFile replaces a file in meta/ atomically: it writes a temporary file, syncs it and renames it.
-func (d *Dir) PutFile(name string, b []byte) error {
-	if err := format.WriteFile(d.fs, name+format.TempSuffix, b, true); err != nil {
+func (d *Dir) PutFile(name string, b []byte) error { return putFile(d.fs, name, b) }
+
+func putFile(files core.FS, name string, b []byte) error {
+	if err := format.WriteFile(files, name+format.TempSuffix, b, true); err != nil {
 		return err
 	}
-	if err := d.fs.Rename(name+format.TempSuffix, name); err != nil {
+	if err := files.Rename(name+format.TempSuffix, name); err != nil {
 		return err
 	}
-	return d.fs.SyncDir(format.MetaDir)
+	return files.SyncDir(path.Dir(name))
 }
 
 // repairMeta makes each file of meta/ and its copy the same.

@@ -1,6 +1,7 @@
 package datafolder
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,16 +11,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// changeShards moves the journals to a layout with a different number of shards. It copies each
-// journal write (group) from the old journals to the journals of the partitions' new shards. Frames
-// are copied unchanged, including their generation. The new layout is complete and synced before
-// the layout file is replaced, and only then is the old layout removed. A crash at any point leaves
-// one layout intact, and the remaining steps are repeated.
+// changeLayout moves the journals to a layout with a different number of shards or directory. It
+// copies each journal write (group) from the old journals to the journals of the partitions' new
+// shards. Frames are copied unchanged, including their generation. The new layout is complete and
+// synced before the layout file is replaced, and only then is the old layout removed. A crash at any
+// point leaves one layout intact, and the remaining steps are repeated.
 //
 // The frames can't be written to segments instead, because a segment's path needs the topic, and a
 // frame identifies only its partition. The mapping from partitions to topics is in the metadata
 // log, which is itself in one of these journals.
-func (d *Dir) changeShards(o *Options) error {
+func (d *Dir) changeLayout(o *Options) error {
 	var sources []*replay.Journal
 	needed := make([]int64, o.Shards)
 	clean := true
@@ -32,7 +33,7 @@ func (d *Dir) changeShards(o *Options) error {
 			if f.Unreadable != nil {
 				// Data that is unreadable now may be readable later. The old journals are removed
 				// after the copy, so anything not copied would be lost.
-				return fmt.Errorf("part of the journal is unreadable, so the number of shards cannot change; start with %d shards as before: %w",
+				return fmt.Errorf("part of the journal is unreadable, so it cannot be copied; start with %d shards and the same storage.journal-dir as before: %w",
 					d.shards, f.Unreadable)
 			}
 		}
@@ -63,7 +64,16 @@ func (d *Dir) changeShards(o *Options) error {
 	}
 	next := &Dir{fs: d.fs, log: d.log, rand: d.rand, DirectoryID: d.DirectoryID,
 		ClusterID: d.ClusterID, layout: layout, shards: o.Shards, journals: journals,
-		JournalFiles: d.JournalFiles}
+		JournalFiles: d.JournalFiles, path: d.path, journalFS: d.journalFS, journalDir: d.journalDir}
+	moves := d.journalDir.Path != o.JournalDir
+	if moves {
+		if err := next.claimJournalDir(o); err != nil {
+			return err
+		}
+		if err := next.checkJournalSpace(); err != nil {
+			return err
+		}
+	}
 	if err := next.createJournals(layout, journals); err != nil {
 		return err
 	}
@@ -73,7 +83,15 @@ func (d *Dir) changeShards(o *Options) error {
 	if err := next.saveLayout(); err != nil { // the switch
 		return err
 	}
-	d.log.Info("the number of shards changed", "from", d.shards, "to", o.Shards, "layout", layout)
+	if d.shards != o.Shards {
+		d.log.Info("the number of shards changed", "from", d.shards, "to", o.Shards, "layout", layout)
+	}
+	if moves {
+		d.log.Info("the journal moved", "from", cmp.Or(d.journalDir.Path, d.path),
+			"to", cmp.Or(o.JournalDir, d.path))
+		d.releaseJournalDir()
+		d.journalFS, d.journalDir = next.journalFS, next.journalDir
+	}
 	d.layout, d.shards, d.journals = layout, o.Shards, journals
 	return d.removeOtherLayouts()
 }
@@ -217,7 +235,7 @@ func (c *journalCopy) next() error {
 	if c.at == len(list) {
 		return fmt.Errorf("the new journal of shard %d is too small", c.shard)
 	}
-	f, err := c.dir.fs.Open(format.JournalPath(c.dir.layout, c.shard, list[c.at].Number))
+	f, err := c.dir.journalFS.Open(format.JournalPath(c.dir.layout, c.shard, list[c.at].Number))
 	if err != nil {
 		return err
 	}

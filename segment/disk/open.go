@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -22,6 +23,8 @@ type Dir struct {
 	posix  *posix.Dir
 	wanted core.DiskChoice
 	choice Choice
+
+	journalDirs map[string]*posix.Dir // by path
 }
 
 // Open opens and locks a broker's data directory, creating it if it is missing. The error wraps
@@ -103,4 +106,4 @@ func (b Limits) withDefaults() Limits {
 }
 
 // Close releases the lock. The drivers must be closed first.
-func (f *Dir) Close() error { return f.posix.Close() }
+func (f *Dir) Close() error { return errors.Join(f.closeJournalDirs(""), f.posix.Close()) }

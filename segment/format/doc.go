@@ -28,6 +28,7 @@
 //	segment.index [header 4096][entries, end, next offset, last index, max timestamp][entry 36]...[crc]
 //	segment.state [header 4096][index, term, generation, position, offsets][epoch table][owner's part][crc]
 //	journal.jnl   [header 4096][group header 64|frames|zeros to 4 KiB]...[stale groups or zeros]
+//	journal-id    [header 4096][token 8|stopped 1|path of the data directory][crc]
 //
 // The header of a segment written by compaction records the range of indexes that it covers.
 // compact.Pass describes how it replaces the older segments.

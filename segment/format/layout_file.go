@@ -35,12 +35,14 @@ type JournalFile struct {
 
 // Layout assigns a node's journal files to its shards. In meta/layout it is encoded as the number
 // of shards (u32), then each shard's file count (u32) followed by each file's number (u32) and size
-// (u64).
+// (u64). A JournalDir follows if the journal is outside the data directory (feature level 5).
 type Layout struct {
-	// Number rises when the number of shards changes.
+	// Number rises when the number of shards changes or the journal moves.
 	Number uint32
 	// Journals are the files of each shard.
 	Journals [][]JournalFile
+	// JournalDir is where those files are.
+	JournalDir JournalDir
 }
 
 // Body returns the contents of meta/layout, without the header and checksum.
@@ -52,6 +54,10 @@ func (l *Layout) Body() []byte {
 			b = binary.BigEndian.AppendUint32(b, f.Number)
 			b = binary.BigEndian.AppendUint64(b, uint64(f.Bytes))
 		}
+	}
+	if j := &l.JournalDir; j.Path != "" {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, j.Token), j.NextToken)
+		b = append(b, j.Path...)
 	}
 	return b
 }
@@ -103,7 +109,10 @@ func ReadLayout(files core.FS, directoryID [16]byte) (l Layout, err error) {
 		}
 		l.Journals = append(l.Journals, list)
 	}
-	if len(b) != 0 {
+	if len(b) > 16 && b[16] == '/' {
+		l.JournalDir = JournalDir{Token: binary.BigEndian.Uint64(b),
+			NextToken: binary.BigEndian.Uint64(b[8:]), Path: string(b[16:])}
+	} else if len(b) != 0 {
 		return l, bad
 	}
 	return l, nil

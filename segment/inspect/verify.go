@@ -64,7 +64,12 @@ func (s *VerifySummary) text() string {
 //
 // Verify returns an error if it can't read the directory. Corruption is in the report and summary.
 func Verify(files core.FS, r *Report) (VerifySummary, error) {
-	v := &verifier{files: files, report: r, journal: map[core.PartitionID]*journalState{},
+	return VerifyWithJournal(files, files, r)
+}
+
+// VerifyWithJournal is like Verify, for a data directory whose journal is in another directory.
+func VerifyWithJournal(files, journalFiles core.FS, r *Report) (VerifySummary, error) {
+	v := &verifier{files: files, journalFiles: journalFiles, report: r, journal: map[core.PartitionID]*journalState{},
 		corruptJournal: map[core.ShardID]bool{}, floors: map[core.ShardID]uint64{}}
 	v.sum.Line = "summary"
 	err := v.run()
@@ -80,6 +85,7 @@ func Verify(files core.FS, r *Report) (VerifySummary, error) {
 
 type verifier struct {
 	files            core.FS
+	journalFiles     core.FS
 	report           *Report
 	sum              VerifySummary
 	directoryID      [16]byte
@@ -140,7 +146,7 @@ func (v *verifier) run() error {
 	if err := v.checkMeta(); err != nil {
 		return err
 	}
-	top, err := v.files.List(".")
+	top, err := v.journalFiles.List(".")
 	if err != nil {
 		return err
 	}
@@ -305,7 +311,7 @@ func (v *verifier) checkListedJournals() {
 	for shard, list := range layout.Journals {
 		for _, l := range list {
 			name := format.JournalPath(layout.Number, core.ShardID(shard), l.Number)
-			if ok, err := format.FileExists(v.files, name); err == nil && !ok {
+			if ok, err := format.FileExists(v.journalFiles, name); err == nil && !ok {
 				v.report.corruptf(name, "is missing, although %s lists it", format.LayoutPath)
 			}
 		}
@@ -337,7 +343,7 @@ func ParseLayoutDir(name string) (uint32, bool) {
 
 // checkLayout checks the journals of all shards of a layout.
 func (v *verifier) checkLayout(dir string, layout uint32) error {
-	shards, err := v.files.List(dir)
+	shards, err := v.journalFiles.List(dir)
 	if err != nil {
 		return err
 	}
@@ -368,7 +374,7 @@ type journalEnds struct {
 
 func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 	dir := format.ShardDir(layout, shard)
-	entries, err := v.files.List(dir)
+	entries, err := v.journalFiles.List(dir)
 	if err != nil {
 		return err
 	}
@@ -431,7 +437,7 @@ func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
 	first := map[string]uint64{}
 	for _, e := range entries {
-		if f, err := v.files.OpenRead(path.Join(dir, e.Name)); err == nil {
+		if f, err := v.journalFiles.OpenRead(path.Join(dir, e.Name)); err == nil {
 			if s := &v.journals; s.Open(f, e.Size, nil) == nil && s.Next() {
 				first[e.Name] = s.Group.Sequence
 			}
@@ -444,7 +450,7 @@ func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
 }
 
 func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[]journalEnds) error {
-	f, err := v.files.OpenRead(name)
+	f, err := v.journalFiles.OpenRead(name)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// requestsPerTurn and bytesPerTurn limit what a turn takes from one reactor, so that a flood of
-	// requests does not delay completions and responses.
+	// requestsPerTurn and bytesPerTurn limit what a turn takes from all reactors together, so that a
+	// flood of requests does not delay completions and responses.
 	requestsPerTurn = 512
 	bytesPerTurn    = 4 << 20
 
@@ -35,6 +35,9 @@ const (
 	// runtime first searches for other work to run.
 	parkQuietMax  = int64(time.Second)
 	parkQuietTime = 3 * time.Second
+
+	// groupSpacing is the minimum time between a loaded shard's journal groups (ADR 73).
+	groupSpacing = int64(250 * time.Microsecond)
 
 	// trimIdle is how long a shard is idle before it returns free memory to the kernel,
 	// trimBytesPerPark at a time.
@@ -66,7 +69,8 @@ type Loop struct {
 	spinLimit atomic.Int64 // maximum spin time; benchmarks change it
 	workedAt  int64        // monotonic, of the last turn with work
 
-	links []*mail.Link // by reactor
+	links    []*mail.Link // by reactor
+	nextLink int          // the reactor whose requests are taken next
 	// One ring from each other shard; nil at this shard's index.
 	messages []*ring.SPSC[mail.Message]
 	out      *outlet
@@ -125,14 +129,13 @@ func (l *Loop) turn() (worked bool, err error) {
 	}
 	m.Tick()
 	l.handleTransferRequest()
-	asked := false
 	for _, link := range l.links {
 		if link.OutOfSlabs.Load() && link.OutOfSlabs.Swap(false) {
 			m.EvictCache()
 		}
-		requests, polls := l.receive(link)
-		asked, worked = asked || requests > 0, worked || requests > polls
 	}
+	requests, polls := l.receiveRequests()
+	asked, worked := requests > 0, requests > polls
 	for _, in := range l.messages {
 		if in == nil {
 			continue
@@ -189,24 +192,21 @@ func (l *Loop) reap() (found bool) {
 //
 // The polls result counts the fetches and group requests, which idle consumers also send. If they
 // cause real work, it shows up later as a disk operation or as returned batches.
-func (l *Loop) receive(link *mail.Link) (count, polls int) {
-	bytes := 0
-	for count < requestsPerTurn && bytes < bytesPerTurn {
+func (l *Loop) receive(link *mail.Link, budget *turnBudget) (count, polls int) {
+	for ; count < requestsPerBatch && !budget.spent(); count++ {
 		r := link.Requests.Peek()
 		if r == nil {
 			break
 		}
 		switch r.Kind {
 		case mail.RequestProduce:
-			bytes += int(r.Bytes)
+			budget.bytes -= int(r.Bytes)
 		case mail.RequestFetch, mail.RequestGroup:
 			polls++
 		}
 		l.machine.Receive(r)
 		link.Requests.Advance()
-		if count++; count%requestsPerBatch == 0 {
-			link.Requests.Free()
-		}
+		budget.requests--
 	}
 	link.Requests.Free()
 	return count, polls

@@ -32,6 +32,8 @@ type Node struct {
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
 	dataDir  *datafolder.Dir
+	spacing  int64 // between journal groups
+	renewing sync.WaitGroup
 	budget   budget
 	slots    slots
 	pool     *Pool
@@ -88,9 +90,13 @@ func (n *Node) Stop(limit time.Duration) error {
 		l.stop(deadline)
 	}
 	<-n.finished
+	n.renewing.Wait()
 	n.pool.Close()
 	n.release()
-	return n.Err()
+	if err := n.Err(); err != nil {
+		return err
+	}
+	return n.dataDir.RenewJournalToken(true)
 }
 
 // release frees the resources that Node.wire allocated. The threads must have ended.

@@ -15,7 +15,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 )
@@ -122,6 +121,7 @@ func start(o Options) (*Node, error) {
 	if err := n.launch(); err != nil {
 		return nil, err
 	}
+	n.renewing.Go(n.renewJournalToken)
 	return n, nil
 }
 
@@ -136,18 +136,14 @@ func newNode(o Options) *Node {
 		finished: make(chan struct{}),
 		budget:   planBudget(o.Config), slots: slots{requestRingSlots, answerRingSlots,
 			messageRingSlots},
-		topicIDs: randomTopicID,
+		topicIDs: randomTopicID, spacing: groupSpacing,
 	}
 }
 
 // openDataDir opens or creates the data directory. random generates its identity, and nil selects
 // crypto/rand.
 func (n *Node) openDataDir(random io.Reader) error {
-	config := n.options.Config
-	dataDir, err := datafolder.Open(n.options.Disks.FS(), datafolder.Options{
-		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
-		JournalFileBytes: int64(config.Storage.JournalFileSize), Log: n.options.Log, Rand: random,
-	})
+	dataDir, err := n.openDirs(random)
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory: %w", err)
 	}

@@ -29,6 +29,9 @@ type StepOptions struct {
 	HoldBytes, CacheBytes                   int64
 	ScheduleBytes                           int64
 	Credit                                  uint32 // of a link
+	// Spaced keeps a loaded shard's journal groups apart, as in a node with threads. It needs a clock
+	// that advances.
+	Spaced bool
 	// NoPoison saves time by not overwriting freed memory.
 	NoPoison bool
 	// Inline lets the caller that kicks a sleeping shard run its turn, as in a node with threads.
@@ -66,6 +69,9 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	}
 	if err := n.openDataDir(o.Random); err != nil {
 		return nil, err
+	}
+	if !o.Spaced {
+		n.spacing = 0
 	}
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{n, o.NoPoison, o.Inline}

@@ -155,6 +155,7 @@ func (n *Node) storeOptions() segment.Options {
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
 		LingerNanos:    parkBusyMax,
+		SpacingNanos:   n.spacing,
 		BurstBytes:     n.budget.burst,
 		BurstNanos: int64(min(n.options.Config.Durability.BurstTime,
 			n.options.Config.Broker.ShutdownTimeout/4)),

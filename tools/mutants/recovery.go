@@ -184,6 +184,13 @@ var recovery = []mutant{
 		Tests: []string{"TestShardCountChangeCrashes"},
 	},
 	{
+		Name:  "journal-dir-token",
+		Rule:  "A journal directory that is older or newer than its data directory is refused.",
+		Find:  "		err = ErrJournalStale\n",
+		Put:   "		err = nil\n",
+		Tests: []string{"TestWrongJournalDirIsRefused"},
+	},
+	{
 		Name:  "quarantine-frames",
 		Rule:  "Frames of a partition that has no recorded deletion are kept aside, never dropped.",
 		Find:  "		if !p.Opened && !p.OpenFailed && len(p.Frames) > 0 && !known(id) {\n",

@@ -41,6 +41,9 @@ type Dir struct {
 	pool      filePool
 
 	reclaimer reclaimer
+
+	redirectPrefix string
+	redirectTo     *Dir // may be nil
 }
 
 // OpenDir opens and locks a data directory. The error wraps ErrLocked if another process holds
@@ -81,6 +84,10 @@ func (f *Dir) DirectErr() error { return f.directErr }
 
 // Path returns the directory's path as it was given.
 func (f *Dir) Path() string { return f.dir }
+
+// Redirect makes drivers open the files below subdir in another directory, under the same paths. It
+// doesn't affect FS or other path operations. Call it before any driver is in use.
+func (f *Dir) Redirect(subdir string, to *Dir) { f.redirectPrefix, f.redirectTo = subdir+"/", to }
 
 // Close releases the lock. Files that are still open stay usable.
 func (f *Dir) Close() error {

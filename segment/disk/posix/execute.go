@@ -3,6 +3,7 @@ package posix
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -17,6 +18,9 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 	op.N = 0
 	switch op.Kind {
 	case core.DiskOpen, core.DiskCreate:
+		if f.redirectTo != nil && strings.HasPrefix(op.Path, f.redirectPrefix) {
+			return f.redirectTo.Execute(op, file)
+		}
 		flag := os.O_RDWR
 		if op.Kind == core.DiskCreate {
 			flag |= os.O_CREATE | os.O_EXCL

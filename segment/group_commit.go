@@ -1,0 +1,68 @@
+package segment
+
+import (
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// A journal group costs an fsync, and each frame in it costs a header and a message to every
+// follower. Under load, the store therefore spaces its groups, and keeps frames open until the next
+// group starts. A request that is alone waits for neither (ADR 73).
+
+// holdNanosMax is how long frames stay open while the journal is busy. They are replicated after
+// that, so that the followers can commit them even if the leader's disk is slow.
+const holdNanosMax = 2e6
+
+// groupLoad counts the small batches that share a journal group.
+type groupLoad struct {
+	waiting  int // appended since the last group was issued
+	previous int // in the last group
+}
+
+// shared reports whether requests arrive fast enough to share groups. It is also true for the first
+// request after a shared group, because more are likely to follow.
+func (g *groupLoad) shared() bool { return g.waiting > 1 || g.previous > 1 }
+
+// spacedUntil returns the monotonic time before which the next group should not start, or 0 if it
+// has no reason to wait.
+func (j *journal) spacedUntil() int64 {
+	if !j.load.shared() || j.stopping || j.logs.journalSync || len(j.logs.checkpoints) > 0 ||
+		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
+		return 0
+	}
+	return j.issuedAt + j.options.SpacingNanos
+}
+
+// busy reports whether the next group has to wait for operations in flight.
+func (j *journal) busy() bool {
+	return j.syncing || j.inFlight >= journalGroupsMax || j.inFlight > 0 && j.needsSync()
+}
+
+// closeFrames closes the open frames, which lets them be written and replicated. If the next group
+// can't start yet, it leaves them open for more batches.
+func (s *Store) closeFrames() {
+	j := s.journal
+	hold := j.load.shared() && !s.stopping && s.mono-s.closedAt < holdNanosMax &&
+		(s.mono < j.spacedUntil() || j.busy())
+	if !hold {
+		s.closedAt = s.mono
+	}
+	for _, l := range s.logs.placing {
+		// With durability none, batches are visible at once, and readers need closed frames.
+		if hold && l.options.Durability != core.DurabilityNone {
+			continue
+		}
+		s.tails.closeOpenFrame(l)
+	}
+}
+
+// FlushDue returns the monotonic time at which Flush must be called to start a group that is
+// waiting only for Options.SpacingNanos. It returns math.MaxInt64 if there is none.
+func (s *Store) FlushDue() int64 {
+	j := s.journal
+	if at := j.spacedUntil(); s.mono < at && len(s.logs.placing) > 0 && !j.busy() && !j.shouldLinger() {
+		return at
+	}
+	return math.MaxInt64
+}

@@ -1,0 +1,162 @@
+package segment
+
+import (
+	"math"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+const testSpacing = 250e3
+
+// newSpacedLeader returns a leader with an idle journal, and a pointer to the number of frames that
+// it has passed on for replication.
+func newSpacedLeader(t *testing.T) (*rigReplica, *int) {
+	r := newReplica(t, func(o *rigOptions) { o.store.SpacingNanos = testSpacing })
+	r.lead(1)
+	r.write(2, 10)
+	r.tick(testSpacing)
+	replicated := new(int)
+	r.closed = func([]byte) { *replicated++ }
+	return r, replicated
+}
+
+// appendTurn appends small batches and ends the turn, without completing any disk operation.
+func (r *rigReplica) appendTurn(batches int) {
+	r.t.Helper()
+	for range batches {
+		if err := r.tryAppend(10); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.store.Flush(r.clock.mono)
+}
+
+func (r *rigReplica) finishIO() {
+	for r.driver.Pending() > 0 {
+		r.reap()
+	}
+}
+
+func TestLoneRequestIsNotDelayed(t *testing.T) {
+	r, replicated := newSpacedLeader(t)
+	before := r.store.stats.JournalGroups
+	for i := 1; i <= 3; i++ { // the clock stands still
+		r.appendTurn(1)
+		if groups := int(r.store.stats.JournalGroups - before); groups != i || *replicated != i {
+			t.Fatalf("%d requests led to %d groups and %d replicated frames", i, groups, *replicated)
+		}
+		r.finishIO()
+	}
+	r.appendTurn(1)
+	if r.appendTurn(1); *replicated != 5 {
+		t.Errorf("%d of 5 frames were replicated: a lone request waits for the leader's disk", *replicated)
+	}
+}
+
+func TestFramesCloseOncePerGroup(t *testing.T) {
+	r, replicated := newSpacedLeader(t)
+	before, start := r.store.stats.JournalGroups, r.clock.mono
+	expect := func(when string, want int) {
+		t.Helper()
+		if groups := int(r.store.stats.JournalGroups - before); groups != want || *replicated != want {
+			t.Fatalf("%s: %d groups and %d replicated frames, want %d of each", when, groups, *replicated, want)
+		}
+	}
+	r.appendTurn(2)
+	expect("with an idle journal", 1)
+	for range 5 {
+		r.clock.advance(10e3)
+		r.appendTurn(1)
+	}
+	expect("during the fsync", 1)
+	r.finishIO()
+	r.appendTurn(1)
+	expect("after the fsync", 1)
+	if due := r.store.FlushDue(); due != start+testSpacing {
+		t.Fatalf("the next group is due after %d ns, want %v", due-start, testSpacing)
+	}
+	last := r.clock.wall
+	r.closed = func(frame []byte) {
+		*replicated++
+		if h := format.DecodeFrameHeader(frame); h.Span != 6 || h.AppendTime != last {
+			t.Errorf("the frame has %d records and the time %d, want 6 and the last batch's %d",
+				h.Span, h.AppendTime, last)
+		}
+	}
+	r.clock.advance(r.store.FlushDue() - r.clock.mono)
+	r.appendTurn(0)
+	expect("when the next group is due", 2)
+	if r.finishIO(); r.log.DurableOffset() != r.log.EndOffset() || r.store.FlushDue() != math.MaxInt64 {
+		t.Errorf("durable up to %d of %d, next group due at %d", r.log.DurableOffset(), r.log.EndOffset(),
+			r.store.FlushDue())
+	}
+}
+
+// The followers must be able to commit while the leader's disk hangs.
+func TestFramesAreReplicatedWhileTheJournalHangs(t *testing.T) {
+	r, replicated := newSpacedLeader(t)
+	r.appendTurn(2)
+	r.appendTurn(2)
+	r.clock.advance(holdNanosMax)
+	if r.appendTurn(0); *replicated != 2 {
+		t.Errorf("%d frames were replicated, want 2", *replicated)
+	}
+}
+
+// Recycling and eviction request a flush only once, so an open frame must not make it miss.
+func TestOpenFrameDoesNotBlockAFlush(t *testing.T) {
+	r, _ := newSpacedLeader(t)
+	r.appendTurn(2)
+	index := r.log.LastIndex()
+	r.store.logs.requestFlush(r.log, index)
+	r.appendTurn(2)
+	r.until("the flush", func() bool { return r.log.sealed.Index >= index })
+}
+
+func TestBacklogOfSmallBatchesBypassesTheJournal(t *testing.T) {
+	const batchBytes = 26_000
+	for _, c := range []struct {
+		name    string
+		batches int
+		full    bool
+		direct  bool
+	}{
+		{"below the threshold", directBytesMin/batchBytes - 1, false, false},
+		{"above the threshold", directBytesMin/batchBytes + 1, false, true},
+		{"on a full disk", directBytesMin/batchBytes + 1, true, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(t, nil)
+			o := r.serve(16)[0]
+			for range 20 { // the log's buffers grow to their full size
+				o.append(1, batchBytes)
+			}
+			r.store.logs.requestFlush(o.log, o.log.index)
+			r.settle()
+			before := r.store.Stats()
+			for range 5 {
+				for range c.batches {
+					o.append(1, batchBytes)
+				}
+				r.store.full = c.full
+				r.until("the ack", func() bool { return o.log.DurableOffset() == o.log.EndOffset() })
+				r.store.full = false
+			}
+			after := r.store.Stats()
+			if direct := after.JournalBytes == before.JournalBytes; direct != c.direct {
+				t.Errorf("the journal got %d bytes", after.JournalBytes-before.JournalBytes)
+			}
+			written, payload := after.Written-before.Written, after.AppendBytes-before.AppendBytes
+			if c.direct && float64(written) > 1.03*float64(payload) {
+				t.Errorf("%d bytes were written for %d, want less than 3%% of overhead", written, payload)
+			}
+			r.crash(1, dropAll)
+			recovered := r.open(16)
+			if r.store.Start(); recovered.sum != o.sum {
+				t.Errorf("after a power failure the log ends at %d, want %d", recovered.log.EndOffset(),
+					o.log.EndOffset())
+			}
+		})
+	}
+}
