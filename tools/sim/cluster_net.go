@@ -38,6 +38,7 @@ type socket struct {
 	arrived int // bytes of out that have arrived
 	moving  bool
 	closed  bool
+	writes  int64 // system calls
 }
 
 // dial connects a link, or reports the failure to it.
@@ -69,18 +70,16 @@ func (n *node) newSocket() *socket {
 }
 
 // Write queues p.
-func (s *socket) Write(p []byte) error {
-	if !s.closed {
-		s.out = append(s.out, p...)
-		s.move()
-	}
-	return nil
-}
+func (s *socket) Write(p []byte) error { return s.Writev([][]byte{p}) }
 
 // Writev queues the slices.
 func (s *socket) Writev(ps [][]byte) error {
+	s.writes++
 	for _, p := range ps {
-		_ = s.Write(p)
+		if !s.closed {
+			s.out = append(s.out, p...)
+			s.move()
+		}
 	}
 	return nil
 }

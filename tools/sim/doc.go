@@ -11,4 +11,7 @@
 //
 // The same seed always produces the same trace. A failed run prints the failure, the last events,
 // and how to reproduce it.
+//
+// With -load, a run has no faults, 16 shards and 16 reactors per node, and disks of finite speed. It
+// prints how many turns, fsyncs and writes each message costs.
 package main

@@ -32,6 +32,8 @@ func main() {
 	jobs := flag.Bool("jobs", false, "runs are about idle queue groups, retention, replays and snoozes")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
 	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
+	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
+	load := loadFlags()
 	var kinds, only []string
 	for _, f := range clusterFaults {
 		kinds = append(kinds, f.name)
@@ -53,6 +55,10 @@ func main() {
 	if *withKafka && *nodes == 1 {
 		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
 		os.Exit(2)
+	}
+	if *loaded {
+		load.nodes = *nodes
+		os.Exit(simulateLoad(load, max(*seed, 1), os.Stdout))
 	}
 	// Little memory stays live between runs. The ballast keeps the heap from being repeatedly
 	// released to the kernel.

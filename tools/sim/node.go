@@ -55,6 +55,9 @@ type node struct {
 	refused  int          // the life whose start last refused a partition
 	rules    []*mem.Fault // disk fault rules
 
+	device         *mem.Device // the speed of its disk in a load run; otherwise nil
+	turns, wakeups int64       // of its shards
+
 	membership
 }
 
@@ -84,7 +87,7 @@ func (d disks) Driver(core.Waker) (core.DiskDriver, error) {
 	w := d.node.world
 	driver := d.node.files.Driver(mem.DriverOptions{
 		Clock: w.clock, Reorder: w.plan.reorder, Seed: w.random.Uint64(), LatencyMin: 5e3,
-		LatencyMax: w.plan.diskLatencyMax,
+		LatencyMax: w.plan.diskLatencyMax, Device: d.node.device,
 	})
 	d.node.drivers = append(d.node.drivers, driver)
 	return driver, nil
@@ -112,6 +115,7 @@ func (n *node) start() {
 		Options: reactor.Options{Config: &n.config, Disks: disks{n}, Clock: n, Log: n.log()},
 		Random:  w.source(), Kicked: func(id core.ShardID) {
 			if n.life == life {
+				n.wakeups++
 				n.turnAt(id, w.clock.monotonic+w.between(500, 20e3))
 			}
 		},
@@ -122,7 +126,9 @@ func (n *node) start() {
 		CacheBytes: p.cacheBytes, NoPoison: p.light, ScheduleBytes: p.scheduleBytes,
 		Inline: w.seed%2 == 1, BurstBytes: int64(w.seed%5) << 19,
 	}
+	options.Spaced = true
 	n.join(&options)
+	w.load.configure(&n.config, &options)
 	step, err := reactor.StartStepwise(options)
 	if err != nil {
 		w.note("start failed: "+err.Error(), int64(n.id), int64(n.life))
@@ -189,6 +195,7 @@ func (n *node) turnAt(id core.ShardID, at int64) {
 // turn is one turn of a shard.
 func (n *node) turn(id core.ShardID) {
 	w := n.world
+	n.turns++
 	sleep, ended, err := n.step.Turn(id)
 	if err != nil {
 		n.died(err)
@@ -206,7 +213,7 @@ func (n *node) turn(id core.ShardID) {
 		n.ready()
 	}
 	at := w.clock.monotonic + w.between(500, 10e3)
-	if n.busyTurns[id]++; w.cluster != nil && n.busyTurns[id] > 32 {
+	if n.busyTurns[id]++; w.cluster != nil && w.load == nil && n.busyTurns[id] > 32 {
 		// The shard is polling a full ring or queue, which may last for seconds, so back off.
 		at += min(n.busyTurns[id]*2e3, 1e6)
 	}

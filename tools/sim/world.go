@@ -36,6 +36,7 @@ type world struct {
 	queues    *queues   // nil if the seed has none
 	messages  *messages // nil if messages between shards are reliable
 	cluster   *cluster  // nil: there is one node
+	load      *loadRun  // nil in a run with faults
 
 	builder  proto.BatchBuilder
 	attempts int64
