@@ -4,7 +4,7 @@ import "testing"
 
 func TestUnknownKeySuggestsKeysWithItsWords(t *testing.T) {
 	for given, want := range map[string]string{
-		"storage.dir":    `; did you mean "storage.data-dir"?`,
+		"storage.dir":    `; did you mean "storage.data-dir" or "storage.journal-dir"?`,
 		"data_dir":       `; did you mean "storage.data-dir"?`,
 		"port":           `; did you mean "network.port" or "kafka.port" or "admin.port"?`,
 		"memory":         `; did you mean "memory.limit"?`,

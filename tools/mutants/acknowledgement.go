@@ -113,8 +113,8 @@ var acknowledgement = []mutant{
 	{
 		Name: "journal-sync-group-alone",
 		Rule: "A group that needs a sync is issued after its predecessors have ended.",
-		Find: "j.inFlight < journalGroupsMax && (j.inFlight == 0 || !j.needsSync()) {",
-		Put:  "j.inFlight < journalGroupsMax {",
+		Find: "j.inFlight >= journalGroupsMax || j.inFlight > 0 && j.needsSync()",
+		Put:  "j.inFlight >= journalGroupsMax",
 		Tests: []string{
 			"TestSyncGroupsWaitForUnsyncedOnes",
 		},
