@@ -40,11 +40,11 @@ func (j *journal) busy() bool {
 }
 
 // closeFrames closes the open frames, which lets them be written and replicated. If the next group
-// can't start yet, it leaves them open for more batches.
+// can't start yet, it leaves them open for more batches, unless a lookup by time has to search them.
 func (s *Store) closeFrames() {
 	j := s.journal
-	hold := j.load.shared() && !s.stopping && s.mono-s.closedAt < holdNanosMax &&
-		(s.mono < j.spacedUntil() || j.busy())
+	hold := j.load.shared() && !s.stopping && len(s.lookups.waiting) == 0 &&
+		s.mono-s.closedAt < holdNanosMax && (s.mono < j.spacedUntil() || j.busy())
 	if !hold {
 		s.closedAt = s.mono
 	}

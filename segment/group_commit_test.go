@@ -114,6 +114,20 @@ func TestOpenFrameDoesNotBlockAFlush(t *testing.T) {
 	r.until("the flush", func() bool { return r.log.sealed.Index >= index })
 }
 
+// A frame that is still open has no header yet, and must not pass for an expired one.
+func TestRetentionKeepsAnOpenFrame(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) { o.log.RetentionNanos = 1e9 })
+	o := r.serve(16)[0]
+	o.append(1, 10)
+	r.settle()
+	r.clock.advance(2e9)
+	o.append(1, 10)
+	r.tick(1)
+	if start := o.log.StartOffset(); start != 1 {
+		t.Errorf("the log starts at %d, want 1: only the first record has expired", start)
+	}
+}
+
 func TestBacklogOfSmallBatchesBypassesTheJournal(t *testing.T) {
 	const batchBytes = 26_000
 	for _, c := range []struct {

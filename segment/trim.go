@@ -48,6 +48,7 @@ func (s *Store) applyRetention(l *Log) {
 	if l.openNeeded && l.index == 0 {
 		return
 	}
+	s.tails.closeOpenFrame(l) // retention reads the append time from the frame's header
 	s.retention.rollByAge(l)
 	if len(l.trims) == 0 && !l.following {
 		start := l.start
