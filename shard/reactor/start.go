@@ -16,7 +16,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bulk"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 )
@@ -118,6 +117,7 @@ func start(o Options) (*Node, error) {
 	if err := n.launch(); err != nil {
 		return nil, err
 	}
+	n.renewing.Go(n.renewJournalToken)
 	return n, nil
 }
 
@@ -131,19 +131,15 @@ func newNode(o Options) *Node {
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
 		budget:   planBudget(o.Config), slots: planSlots(o.Config),
-		topicIDs: randomTopicID,
-		device:   bulk.NewDevice(o.Config.Storage.QueueDelayMax),
+		topicIDs: randomTopicID, spacing: groupSpacing,
+		device: bulk.NewDevice(o.Config.Storage.QueueDelayMax),
 	}
 }
 
 // openDataDir opens or creates the data directory. random generates its identity, and nil selects
 // crypto/rand.
 func (n *Node) openDataDir(random io.Reader) error {
-	config := n.options.Config
-	dataDir, err := datafolder.Open(n.options.Disks.FS(), datafolder.Options{
-		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
-		JournalFileBytes: int64(config.Storage.JournalFileSize), Log: n.options.Log, Rand: random,
-	})
+	dataDir, err := n.openDirs(random)
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory: %w", err)
 	}
