@@ -134,7 +134,6 @@ func (l *Loop) turn() (worked bool, err error) {
 			m.Store.EvictBatches(slabOrigin(reactor), link.Evict.Swap(0))
 		}
 	}
-	}
 	requests, polls := l.receiveRequests()
 	asked, worked := requests > 0, requests > polls
 	for _, in := range l.messages {
