@@ -50,7 +50,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 				name, m.otherTopic(topic.Name), m.otherTopic(topic.Name))
 		}
 		if steps == deadLetterPathMax {
-			return configErr("this would create a chain of more than %d dead-letter topics; use a topic later in the chain",
+			return configErr("this would create a chain of more than %d dead-letter topics; choose a topic closer to the end of the chain",
 				deadLetterPathMax)
 		}
 		if topic, ok = m.byName.get(next); !ok {

@@ -303,7 +303,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	votes, alone := m.votes(c.Node)
 	if alone > 0 {
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d cannot be replaced: it has the only replica of %d partitions, which would be lost; delete their topics first",
+			"node %d cannot be replaced: %d partitions have no replica on any other node and would be lost; delete their topics first",
 			c.Node, alone)
 	}
 	switch {

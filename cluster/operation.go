@@ -106,7 +106,7 @@ func (m *Metadata) checkRemovable(node core.NodeID, rules Rules) (err *proto.Err
 		if down := slices.DeleteFunc(slices.Clone(a.Voters),
 			rules.Up); 2*len(down) >= len(a.Voters) {
 			err = proto.CodeInvalidRequest.Errorf(
-				"node %d cannot be removed or replaced: a partition of topic %s is on nodes %v, but nodes %v are down, so there is no majority to copy from. Restart those nodes with their data, or see pulsectl cluster abandon",
+				"node %d cannot be removed or replaced: a partition of topic %s has no majority of replicas to copy from (replicas: %v; down: %v). Restart the nodes that are down with their data, or see pulsectl cluster abandon",
 				node, core.Quote(topic.Name), a.Voters, down)
 		}
 		return err == nil

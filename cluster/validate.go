@@ -226,7 +226,7 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	}
 	room := core.PartitionsPerNodeMax - m.partitions
 	if added := int(count) - before; added > room {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker already has %d of at most %d, so only %d more fit",
+		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker already has %d and its limit is %d, so only %d more fit",
 			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room)
 		err.Limit = uint64(before + room)
 		return err
@@ -243,7 +243,7 @@ func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 }
 
 func errFewerPartitions(topic *core.Topic, count uint32) *proto.Error {
-	err := proto.CodeInvalidPartitionCount.Errorf("topic %s has %d partitions and cannot be reduced to %d: the number must be %d to %d",
+	err := proto.CodeInvalidPartitionCount.Errorf("topic %s cannot shrink from %d to %d partitions: the partition count must be between %d and %d",
 		core.Quote(topic.Name), len(topic.Partitions), count, len(topic.Partitions),
 		core.PartitionsPerTopicMax)
 	err.Limit = core.PartitionsPerTopicMax

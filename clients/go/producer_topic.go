@@ -125,7 +125,7 @@ func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 		t.checking = false
 		t.mu.Unlock()
 		if err == nil && meta.ID == was {
-			err = ErrUnknownTopic.Errorf("topic %q is in the cluster metadata, but the partition leader does not recognize the topic",
+			err = ErrUnknownTopic.Errorf("topic %q is in the cluster metadata, but is unknown to the partition leader",
 				t.name)
 		}
 		if err != nil {

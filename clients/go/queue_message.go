@@ -168,7 +168,7 @@ func delayFault(outcome proto.Settlement, d time.Duration) error {
 			nackDelayMax)
 	case outcome == proto.SettlementExtend && d != 0 &&
 		(d < leaseTimeoutMin || d > leaseTimeoutMax):
-		return ErrInvalidTimeout.Errorf("the Extend duration is %v; it must be between %v and %v, or 0 to reuse the current lease duration",
+		return ErrInvalidTimeout.Errorf("the Extend duration is %v; it must be between %v and %v, or 0 to renew the lease for its previous duration",
 			d, leaseTimeoutMin, leaseTimeoutMax)
 	}
 	return nil

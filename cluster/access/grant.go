@@ -38,7 +38,7 @@ var grantable = [...]Rights{
 func GrantProblem(g *Grant) string {
 	switch {
 	case !g.Resource.Valid() || !grantable[g.Resource].Has(g.Right):
-		return fmt.Sprintf("%v is not a permission on a %v: topics have see, produce, consume and manage; groups have see, join and manage; the cluster has operate, manage and secure",
+		return fmt.Sprintf("%v is not a permission on a %v: the valid permissions are see, produce, consume and manage on a topic; see, join and manage on a group; and operate, manage and secure on the cluster",
 			g.Right, g.Resource)
 	case g.Resource == proto.ResourceCluster && (g.Name != "" || g.Prefix):
 		return "a grant on the cluster cannot have a name"

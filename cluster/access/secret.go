@@ -85,7 +85,7 @@ func (d *draft) setSecret(e *Entry, c *proto.AccessChange) *proto.Error {
 		for _, v := range s.AllVerifiers() {
 			was := old.Verifier(v.Mechanism)
 			if was != nil && (!bytes.Equal(was.Salt, v.Salt) || was.Iterations != v.Iterations) {
-				return invalid("the old and new passwords of %s must use the same salt and iteration count; get them with DESCRIBE_ACCESS",
+				return invalid("the old and new passwords of %s must use the same salt and iteration count; get the current values with DESCRIBE_ACCESS",
 					e.Name)
 			}
 		}

@@ -37,7 +37,7 @@ var ErrMessage = errors.New("malformed metadata message")
 
 // ErrTailLost reports that this node is missing entries that it acknowledged. Its disk was wiped,
 // was restored from an older copy or lost fsynced data. The node must stop and be replaced.
-var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged: its disk was wiped, was restored from an older copy or lost fsynced data. Start the node with its newest data directory, or run pulsectl cluster replace and start it with an empty directory")
+var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged: its disk lost fsynced data, was wiped, or was restored from an older copy. Start the node with its newest data directory, or run pulsectl cluster replace and start it with an empty directory")
 
 func appendToken(kind byte, token Token) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(token))

@@ -383,7 +383,7 @@ func (s *Session) handleHello(head []byte) (err error) {
 	if s.dialed {
 		s.peer.Link = s.shard
 	} else if s.shard = s.peer.Link; s.shard != Control && int(s.shard) >= s.peer.Shards {
-		return fmt.Errorf("%w: the other node opened the link of shard %d, but its shard count is %d", ErrProtocol, s.shard, s.peer.Shards)
+		return fmt.Errorf("%w: the other node opened a link for shard %d, but it has only %d shards", ErrProtocol, s.shard, s.peer.Shards)
 	}
 	if s.certNode != 0 && s.peer.Node != s.certNode {
 		return &Refusal{Reason: ReasonNode,

@@ -263,7 +263,7 @@ func appendLogStart(b []byte, s logStart) []byte {
 
 func parseLogStart(b []byte) (logStart, []byte, error) {
 	if len(b) < logStartBytes {
-		return logStart{}, nil, fmt.Errorf("%w: a message with the log start offset is truncated (%d bytes)", errMessage, len(b))
+		return logStart{}, nil, fmt.Errorf("%w: a log-start-offset message is truncated (%d bytes)", errMessage, len(b))
 	}
 	a, _, _ := parsePromiseRequest(b)
 	return logStart{a, core.Index(binary.BigEndian.Uint64(b[12:])),

@@ -27,7 +27,7 @@ pulsebench ceiling and compare start this server automatically.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if loops < 1 || loops > 64 || partitions < 1 || partitions > 1<<16 || records < 0 ||
 				records > 1<<40 {
-				return usagef("--loops %d must be 1 to 64, --partitions %d must be 1 to 65536, and --records %d must be 0 to 2^40",
+				return usagef("--loops must be 1 to 64 (got %d), --partitions must be 1 to 65536 (got %d), and --records must be 0 to 2^40 (got %d)",
 					loops, partitions, records)
 			}
 			return ceiling.Serve(cmd.Context(), s.err,

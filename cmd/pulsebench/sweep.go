@@ -103,11 +103,11 @@ func addSweeper(cmd *cobra.Command, sw *table.Sweeper) {
 func validateSweeper(sw *table.Sweeper) error {
 	if sw.From <= 0 || sw.From > 1e12 || sw.Precision <= 0 || sw.Precision > 1 || sw.Steps < 1 ||
 		sw.Steps > 1000 {
-		return usagef("--from %v must be positive, --precision %v must be above 0 and at most 1, and --steps %d must be 1 to 1000",
+		return usagef("--from must be positive (got %v), --precision must be above 0 and at most 1 (got %v), and --steps must be 1 to 1000 (got %d)",
 			sw.From, sw.Precision, sw.Steps)
 	}
 	if sw.Achieved <= 0 || sw.Achieved > 1 || sw.P99 <= 0 || sw.StepDuration <= 0 {
-		return usagef("--achieved %v must be above 0 and at most 1, and --p99-max %v and --step-duration %v must be positive",
+		return usagef("--achieved must be above 0 and at most 1 (got %v), --p99-max must be positive (got %v), and --step-duration must be positive (got %v)",
 			sw.Achieved, sw.P99, sw.StepDuration)
 	}
 	if sw.Scout < 0 || sw.Scout > sw.StepDuration {

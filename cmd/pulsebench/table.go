@@ -91,7 +91,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"`size` of the log that the fetch-cold, fetch-sdk, mixed-cold, group and objects rows read (the mixed-compaction and cluster-rebuild rows use 1/4 of this size, and the queue row uses 1/16)")
+		"log `size` for the rows fetch-cold, fetch-sdk, mixed-cold, group and objects; mixed-compaction and cluster-rebuild use 1/4 of this size, and queue uses 1/16")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
 		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,
@@ -99,7 +99,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.IntVar(&t.RestartPartitions, "restart-partitions", restartPartitions,
 		"partitions for the restart row")
 	flags.Int64Var(&t.RestartJournal, "restart-journal", restartJournal,
-		"number of unbatched records that the restart row sends to fill the journal just before it kills the broker")
+		"for the restart row, the number of unbatched records sent to fill the journal just before the broker is killed")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
 		"partitions for the idle-partitions, cluster-idle and group-scrape rows")
 	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault,

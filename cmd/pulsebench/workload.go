@@ -76,7 +76,7 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 	flags.IntVar(&w.InFlight, "in-flight", inFlightDefault,
 		"requests in flight per connection; with --sdk, batches in flight per partition (default: set by the SDK)")
 	flags.DurationVar(&w.Duration, "duration", durationDefault,
-		"duration of the run; with --records, there is no time limit unless you set this")
+		"duration of the run; with --records, the default is no time limit")
 	flags.Int64Var(&w.Records, "records", 0,
 		"stop after this `number` of records, rounded up to whole batches; --duration can end the run earlier")
 	flags.StringVar(&w.jsonFile, "json", "",
@@ -162,7 +162,7 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	between("connections", w.Connections, 1, connectionsMax)
 	between("in-flight", w.InFlight, 1, load.InFlightMax)
 	if int64(w.BatchRecords)*int64(w.RecordBytes) > 1<<30 {
-		fault("--batch-records %d of --record-size %s: a batch must be smaller than 1 GiB",
+		fault("--batch-records %d times --record-size %s is too large: a batch must be smaller than 1 GiB",
 			w.BatchRecords, w.recordSize)
 	}
 	var err error
