@@ -141,7 +141,7 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		return
 	case r.Kind == mail.MessageCountGroups:
 		answer = m.answerGroupCount(p, r)
-	case !p.coordinator().Exists(r.Group):
+	case !p.coordinator().CheckClaim(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}
 	m.AnswerRPC(r.From, r.RequestID, answer)

@@ -7,8 +7,11 @@ doc: |-
   Returns a new epoch for resetting a group's offsets with COMMIT_OFFSET. The epoch is higher than any epoch that the
   group's members have had. The group is created if it does not exist.
 
-  The group must be empty, unless you set `force` to remove its members. Removed members can rejoin. Once the new epoch
-  has been used in a partition, that partition rejects commits with their old epochs.
+  The group must be empty, unless you set `force` to remove its members. Once the new epoch has been used in a
+  partition, that partition rejects commits with their old epochs.
+
+  If members were removed, JOIN_GROUP returns PARTITION_UNAVAILABLE for the next 2 seconds, so that they cannot claim a
+  partition before its offset is reset. Each seek restarts the 2 seconds, for up to 30 seconds in total.
 request:
   doc: Names the group.
   fields:

@@ -83,9 +83,14 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	}
 }
 
-// Exists reports whether a group exists. A group that is being deleted counts as existing only
-// while the deletion can still be canceled.
-func (c *Coordinator) Exists(group string) bool {
+// CheckClaim reports whether the group of a claim exists. A group that is being deleted counts as
+// existing only while the deletion can still be canceled. If joins are paused, the claim shows that
+// the offset reset is still in progress.
+func (c *Coordinator) CheckClaim(group string) bool {
 	e := c.ByName[group]
-	return e != nil && (e.deletion == nil || !e.deletion.certain)
+	if e == nil {
+		return false
+	}
+	e.joinPause.extend(c.shard().Now)
+	return e.deletion == nil || !e.deletion.certain
 }

@@ -130,6 +130,7 @@ func TestClassicGroupGoesNative(t *testing.T) {
 	b := n.join("b", joinRequest("", "range"))
 	n.Send(new(n.GroupRequest("g", &proto.FenceGroupRequest{Group: "g", Force: true})))
 	expect(t, "who waited at the fence", b().ErrorCode, unknownMember)
+	n.pass(2 * time.Second) // joins are paused after the fence
 	joined := n.Join("g", "x", "", "orders")
 	n.Own(n.topic.Partitions[0].ID, "g", joined.Assignment.Topics[0].Partitions[0].OwnerEpoch)
 	expect(t, "committed", n.committed(), 0)

@@ -153,7 +153,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := validateJoin(b); err != nil {
 		return err
 	}
-	e, err := c.getOrCreate(b.Group, Kind(b.Kind))
+	e, err := c.groupToJoin(b.Group, Kind(b.Kind))
 	if err != nil {
 		return err
 	}
@@ -269,6 +269,9 @@ func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.
 	}
 	if len(e.Members) > 0 && !b.Force {
 		return notEmpty(e)
+	}
+	if now := c.shard().Now; len(e.Members) > 0 || e.joinPause.active(now) {
+		e.joinPause.start(now)
 	}
 	epoch := e.Fence(c.stampMillis())
 	c.Changed(e)

@@ -62,6 +62,7 @@ type groupState struct {
 	dirty       bool       // in coordinator.dirty
 	heartbeats  map[*Member]*heartbeat
 	deletion    *deletion
+	joinPause   joinPause
 	// neededAt is when a queue group's expiry was last canceled because its state was still needed.
 	// It is in milliseconds of the steady clock.
 	neededAt         int64
