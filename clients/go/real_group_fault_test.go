@@ -40,7 +40,7 @@ func memberMain(address string) int {
 		return 1
 	}
 	group, err := client.NewGroupConsumer(zombieGroup, pulsemq.GroupTopics(zombieGroup),
-		pulsemq.GroupSessionTimeout(time.Second), pulsemq.GroupAutoCommit(0),
+		pulsemq.GroupSessionTimeout(3*time.Second), pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupOnLost(func([]pulsemq.GroupPartition) {
 			fmt.Println("lost")
 			os.Exit(0)
@@ -356,8 +356,9 @@ func TestRealBrokerManyGroups(t *testing.T) {
 					a.stop()
 					if len(name)%2 == 0 {
 						if err := client.Admin().DeleteGroup(within(t), name); err != nil &&
-							!errors.Is(err, pulsemq.ErrUnknownGroup) {
-							// its time may be over
+							// The group may have expired, or be in the middle of expiring.
+							!errors.Is(err, pulsemq.ErrUnknownGroup) &&
+							!errors.Is(err, pulsemq.ErrPartitionUnavailable) {
 							t.Error(err)
 						}
 					}

@@ -95,6 +95,8 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 				return other.called("assigned 0@0") || other.called("assigned 0@3")
 			})
 			other.sees(want)
+			// The member leaves first, so the other one may take over before this callback.
+			eventually(t, func() bool { return len(a.callbacks()) > 1 })
 			if lost := map[bool]string{true: "lost 0@0",
 				false: "lost 0@3"}[inHand]; !slices.Equal(a.callbacks(),
 				[]string{"assigned 0@0", lost}) {
@@ -344,7 +346,8 @@ func TestRealBrokerGroupClose(t *testing.T) {
 		second := openApp(t, client, "static", "static", long,
 			pulsemq.GroupInstance("host-2")).run(nil)
 		eventually(t, func() bool {
-			return len(partitionsOf(first)) == 2 && len(partitionsOf(second)) == 2
+			return len(partitionsOf(first)) == 2 && len(partitionsOf(second)) == 2 &&
+				len(second.callbacks()) > 0 // the callback runs after the assignment is visible
 		})
 		had, stays, epoch := partitionsOf(first), partitionsOf(second), epochOf(t, client, "static")
 		calls := len(second.callbacks())

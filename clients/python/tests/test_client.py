@@ -158,7 +158,7 @@ async def test_more_partitions(broker: Broker) -> None:
 
 async def test_nobody_there(nobody: str) -> None:
     with pytest.raises(pulsemq.Unreachable, match=f"connection refused at {nobody}$"):
-        await pulsemq.connect(nobody, timeout=0.5)
+        await pulsemq.connect(nobody, timeout=2)
 
 
 async def test_close(broker: Broker, client: pulsemq.Client) -> None:

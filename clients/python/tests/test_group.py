@@ -131,18 +131,25 @@ async def test_stuck_application_leaves(client: pulsemq.Client) -> None:
     """Who asks for no record loses its partitions to others, and gets some when it comes back."""
     await fill(client, 0, 4)
     told: list[str] = []
+    log = Log()
+
+    def note(what: str) -> None:
+        told.append(what)
+        log.changed.set()
+
     stuck = client.group_consumer(
         "billing",
         "orders",
         session_timeout=5,
         poll_interval=1,
-        on_assigned=lambda _: told.append("assigned"),
-        on_lost=lambda _: told.append("lost"),
+        on_assigned=lambda _: note("assigned"),
+        on_lost=lambda _: note("lost"),
     )
     async with stuck, asyncio.timeout(LONG):
         await anext(stuck)
         other = Member(client, Log())
         await other.until_owned(4)
+        await log.until(lambda: len(told) > 1)  # the other member may take over first
         assert told == ["assigned", "lost"]
         await other.consumer.close()
         await fill(client, 4, 8)
