@@ -66,7 +66,9 @@ func runPause(ctx context.Context, s *env) error {
 		var before int
 		if err := eventually(ctx, length, func() error {
 			_, before = c.counts()
-			time.Sleep(length / 10)
+			for range 20 { // one long sleep could pass while this whole process is descheduled
+				time.Sleep(length / 200)
+			}
 			if _, now := c.counts(); now != before {
 				return fmt.Errorf("messages are still being acknowledged")
 			}

@@ -55,9 +55,14 @@ func runSteady(ctx context.Context, s *env) error {
 	if err := createAndDelete(ctx, c, loops); err != nil {
 		return err
 	}
-	if removed, err := b.metric("pulsemq_segments_removed_total"); err != nil ||
-		removed < float64(rolls/2) {
-		return fmt.Errorf("%v segments were removed after %d rolls (%v)", removed, rolls, err)
+	if err := eventually(ctx, 30*time.Second, func() error { // retention runs in the background
+		if removed, err := b.metric("pulsemq_segments_removed_total"); err != nil ||
+			removed < float64(rolls/2) {
+			return fmt.Errorf("%v segments were removed after %d rolls (%v)", removed, rolls, err)
+		}
+		return nil
+	}); err != nil {
+		return err
 	}
 	// Files of segments on their way out are closed in a moment: what counts is what stays.
 	var after usage
