@@ -137,6 +137,17 @@ func TestStallCountsForEveryRequestDue(t *testing.T) {
 	}
 }
 
+func TestSenderThatStartsAfterTheEndSendsOneRequest(t *testing.T) {
+	for _, rate := range []float64{0, 1000} {
+		b := newBench(t, 8, rate)
+		b.now = int64(2 * time.Second) // the schedule ended after one
+		b.sendDue(t)
+		if sent := b.answerAll(t); sent != 1 || !b.finished(b.now) {
+			t.Errorf("rate %v: %d requests were sent, want 1 and then the end of the run", rate, sent)
+		}
+	}
+}
+
 // Requests that could not be sent before the end count as delayed too.
 func TestWhatWasNeverSentCounts(t *testing.T) {
 	b := newBench(t, 1, 1000)
