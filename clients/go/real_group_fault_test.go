@@ -340,7 +340,10 @@ func (b *broker) heap(t *testing.T) int64 {
 func TestRealBrokerManyGroups(t *testing.T) {
 	t.Parallel()
 	lives := count(t, "GROUP_LIVES", 300)
-	b := realBroker(t, "--set", "offsets.retention=1s", "--set", "admin.pprof=true")
+	// The first metrics sample allocates the chart history, which would look like a leak if it fell
+	// between the two measurements.
+	b := realBroker(t, "--set", "offsets.retention=1s", "--set", "admin.pprof=true",
+		"--set", "admin.sample-interval=1h")
 	client := connect(t, b)
 	groupTopic(t, client, "t", 2, 4)
 	live := func(from, to int) {
