@@ -25,8 +25,11 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	failed := slices.Clone(g.atHand.astray)
 	g.countProcessed()
 	g.atHand.alive()
+	// This needs the same lock as the errors above. A partition that was lost in between would
+	// neither be committed nor reported.
+	commits := g.uncommitted(nil)
 	g.mu.Unlock()
-	return errors.Join(errors.Join(failed...), g.commit(ctx, nil))
+	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))
 }
 
 // CommitRecord commits a message and all earlier ones in its partition, and waits until the commit
@@ -126,15 +129,25 @@ func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, err
 
 // commit commits the processed offsets of the given partitions, or of all if none are given.
 func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
-	var commits []commit
 	g.mu.Lock()
+	commits := g.uncommitted(keys)
+	g.mu.Unlock()
+	return g.sendCommits(ctx, commits)
+}
+
+// uncommitted returns the commits that the given partitions need, or that all need if none are
+// given. The caller must hold the lock.
+func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
 			p.processed > p.committed {
 			commits = append(commits, commit{key, p.owner, p.processed, p.epoch})
 		}
 	}
-	g.mu.Unlock()
+	return commits
+}
+
+func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error {
 	if len(commits) == 0 {
 		return nil
 	}

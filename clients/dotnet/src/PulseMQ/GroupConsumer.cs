@@ -129,6 +129,11 @@ public sealed class GroupConsumer : IGroupConsumer
         }
 
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
+        lock (cluster.Loop.Gate)
+        {
+            owned &= !handout.LostUncommitted;
+        }
+
         if (!owned)
         {
             throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");

@@ -16,6 +16,10 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     /// <summary>Whether a callback runs.</summary>
     public bool Withheld { get; set; }
 
+    /// <summary>Whether a partition of the last poll was lost before it was committed.</summary>
+    public bool LostUncommitted =>
+        AtHand.Any(owned => owned.Lost && owned.Processed.Offset > owned.Committed);
+
     public TimeSpan Absence => polling ? TimeSpan.Zero : Deadline.Now - activeAt;
 
     public async ValueTask<List<ConsumerRecord>> Poll(

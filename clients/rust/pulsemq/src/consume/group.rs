@@ -122,11 +122,12 @@ impl GroupConsumer {
     /// Commits every message returned so far, including the current one, and waits until the commit
     /// is durable.
     pub async fn commit(&self) -> Result<()> {
-        let owned = self.group.state().update(|state| {
+        // One lock covers both steps, so a partition that is lost is either committed or reported.
+        let (owned, commits) = self.group.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
-            state.process_at_hand()
+            (state.process_at_hand(), uncommitted(state, &state.select(|_| true)))
         });
-        self.group.commit(&self.group.all()).await?;
+        self.group.send_commits(commits).await?;
         let lost = || ErrorKind::Refused(Code::STALE_EPOCH).because("the partition was reassigned");
         owned.then_some(()).ok_or_else(lost)
     }
@@ -142,6 +143,30 @@ impl GroupConsumer {
     pub async fn close_within(&self, timeout: Duration) {
         self.lifetime.close(timeout).await;
     }
+}
+
+type Commit = (PartitionId, Place, CommitOffsetItem);
+
+/// Returns the commits that the given partitions need.
+fn uncommitted(state: &State, ids: &[PartitionId]) -> Vec<Commit> {
+    let mut commits = Vec::new();
+    for id in ids {
+        if let Some(p) = state.partitions.get(id)
+            && p.committed.is_some_and(|done| done < p.processed.offset)
+        {
+            let (topic_id, partition) = p.place.key();
+            let item = CommitOffsetItem {
+                topic_id,
+                partition,
+                owner_epoch: p.owner_epoch,
+                offset: p.processed.offset,
+                last_epoch: p.processed.epoch,
+                ..Default::default()
+            };
+            commits.push((*id, p.place.clone(), item));
+        }
+    }
+    commits
 }
 
 impl Owner for Arc<Group> {
@@ -233,22 +258,14 @@ impl Group {
     }
 
     async fn commit(self: &Arc<Self>, ids: &[PartitionId]) -> Result<()> {
+        let commits = uncommitted(&self.state().lock(), ids);
+        self.send_commits(commits).await
+    }
+
+    async fn send_commits(self: &Arc<Self>, due: Vec<Commit>) -> Result<()> {
         let mut commits = JoinSet::new();
-        for id in ids {
-            if let Some(p) = self.state().lock().partitions.get(id)
-                && p.committed.is_some_and(|done| done < p.processed.offset)
-            {
-                let (topic_id, partition) = p.place.key();
-                let item = CommitOffsetItem {
-                    topic_id,
-                    partition,
-                    owner_epoch: p.owner_epoch,
-                    offset: p.processed.offset,
-                    last_epoch: p.processed.epoch,
-                    ..Default::default()
-                };
-                commits.spawn(self.clone().commit_one(*id, p.place.clone(), item));
-            }
+        for (id, place, item) in due {
+            commits.spawn(self.clone().commit_one(id, place, item));
         }
         let mut outcome = Ok(());
         while let Some(done) = commits.join_next().await {

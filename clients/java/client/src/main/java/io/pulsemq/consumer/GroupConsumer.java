@@ -130,7 +130,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   public void commit() {
     boolean owned = handout.markAll();
     commitMarked();
-    if (!owned) {
+    if (!owned || handout.lostUncommitted()) {
       throw new MqException(
           Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
     }

@@ -81,9 +81,20 @@ final class Handout {
   boolean markAll() {
     synchronized (fetcher) {
       offsets.owned().values().forEach(Handout::markGiven);
-      return atHand.stream()
-          .allMatch(each -> !each.lost && offsets.owned().get(each.ownership.partition()) == each);
+      return atHand.stream().allMatch(this::isOwned);
     }
+  }
+
+  /** Returns whether a partition of the last poll was lost before its offset was committed. */
+  boolean lostUncommitted() {
+    synchronized (fetcher) {
+      return atHand.stream()
+          .anyMatch(each -> !isOwned(each) && each.processed.offset() > each.committed);
+    }
+  }
+
+  private boolean isOwned(GroupOffsets.Progress progress) {
+    return !progress.lost && offsets.owned().get(progress.ownership.partition()) == progress;
   }
 
   void mark(ConsumerRecord record) {
