@@ -148,7 +148,8 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 // None keeps the buffer of a record. go test -v shows what each takes; the bound leaves room for
 // what else the broker allocates meanwhile.
 func TestIdleConnectionsAreSmall(t *testing.T) {
-	s := prepare(t).start("security.admin-port=protected", "admin.pprof=true", "memory.limit=1GiB")
+	s := prepare(t).start("security.admin-port=protected", "admin.pprof=true", "memory.limit=1GiB",
+		"admin.sample-interval=1h") // the first sample allocates the chart history
 	heap := func() float64 {
 		s.get("/debug/pprof/heap?gc=1", "ops", secret) // pools take two collections
 		return s.figure("/debug/pprof/heap?gc=1&debug=1", "# HeapAlloc =")
