@@ -270,10 +270,11 @@ func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.
 	if len(e.Members) > 0 && !b.Force {
 		return notEmpty(e)
 	}
-	if now := c.shard().Now; len(e.Members) > 0 || e.joinPause.active(now) {
-		e.joinPause.start(now)
-	}
+	pause := len(e.Members) > 0 || e.joinPause.active(c.shard().Now)
 	epoch := e.Fence(c.stampMillis())
+	if pause {
+		e.joinPause.start(epoch, c.shard().Now)
+	}
 	c.Changed(e)
 	c.reply(r, e, &proto.FenceGroupResponse{Epoch: epoch}, nil)
 	return nil

@@ -81,7 +81,13 @@ type groupReply struct {
 }
 
 // Committed sends the response.
-func (a *groupReply) Committed() { a.group.coordinator.answer(a) }
+func (a *groupReply) Committed() {
+	c := a.group.coordinator
+	if fence, ok := a.body.(*proto.FenceGroupResponse); ok {
+		a.group.joinPause.restart(fence.Epoch, c.shard().Now)
+	}
+	c.answer(a)
+}
 
 // Failed responds with an error, because the group's state could not be stored.
 func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refuse(&a.request, err) }

@@ -27,9 +27,22 @@ var errJoinsPaused = &proto.Error{Code: proto.CodePartitionUnavailable,
 
 // joinPause is the time during which a group accepts no members. Its times are monotonic, and the
 // zero value is no pause.
-type joinPause struct{ until, limit int64 }
+type joinPause struct {
+	epoch        int64 // of the fence that started it
+	until, limit int64
+}
 
-func (p *joinPause) start(now int64) { p.until, p.limit = now+joinPauseTime, now+joinPauseMax }
+func (p *joinPause) start(epoch, now int64) {
+	*p = joinPause{epoch: epoch, until: now + joinPauseTime, limit: now + joinPauseMax}
+}
+
+// restart starts the pause again when its fence gets a response, so that a slow fsync of the
+// group's record does not use up the client's time.
+func (p *joinPause) restart(epoch, now int64) {
+	if p.epoch == epoch {
+		p.start(epoch, now)
+	}
+}
 
 func (p *joinPause) active(now int64) bool { return p.until != 0 && now < p.until }
 

@@ -71,6 +71,19 @@ func TestForcedResetKeepsMembersOutUntilItIsDone(t *testing.T) {
 	}
 }
 
+func TestSlowFenceKeepsMembersOut(t *testing.T) {
+	n := newKafkaNode(t, 1)
+	n.Join("g", "a", "", "orders")
+	n.Send(new(n.GroupRequest("g", &proto.FenceGroupRequest{Group: "g", Force: true})))
+	n.Clock.Advance(3 * time.Second) // before the group's record is durable
+	n.RunUntilIdle()
+	if answers := n.Answers(); len(answers) != 1 || answers[0].Err != nil {
+		t.Fatalf("the fence got %+v", answers)
+	}
+	shardtest.WantCode(t, n.One(n.nativeJoin(proto.GroupKindStream)).Err,
+		proto.CodePartitionUnavailable)
+}
+
 func TestFenceOfAnEmptyGroupDoesNotDelayJoins(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.seek(0, n.forceFence())
