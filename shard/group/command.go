@@ -153,7 +153,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := validateJoin(b); err != nil {
 		return err
 	}
-	e, err := c.getOrCreate(b.Group, Kind(b.Kind))
+	e, err := c.groupToJoin(b.Group, Kind(b.Kind))
 	if err != nil {
 		return err
 	}
@@ -270,7 +270,11 @@ func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.
 	if len(e.Members) > 0 && !b.Force {
 		return notEmpty(e)
 	}
+	pause := len(e.Members) > 0 || e.joinPause.active(c.shard().Now)
 	epoch := e.Fence(c.stampMillis())
+	if pause {
+		e.joinPause.start(epoch, c.shard().Now)
+	}
 	c.Changed(e)
 	c.reply(r, e, &proto.FenceGroupResponse{Epoch: epoch}, nil)
 	return nil
