@@ -88,7 +88,7 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	var prune bool
 	cmd := &cobra.Command{
 		Use:     verb,
-		Short:   "Apply principals from a YAML file (new users need user rotate for a password)",
+		Short:   "Apply principals from a YAML file (set new users' passwords with user rotate)",
 		Example: "  pulsectl access " + verb + " -f access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -66,7 +66,7 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 			h = c.Health()
 		case passing(err):
 			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers +
-				"; a node that is waiting for its peers opens only its admin port, so check /readyz there for the reason"}}
+				"; if a node is waiting for its peers, only its admin port is open (check /readyz on that port to see why)"}}
 		default:
 			return err
 		}

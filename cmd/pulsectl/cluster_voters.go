@@ -13,7 +13,7 @@ import (
 func newClusterVoters(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "voters",
-		Short: "Show the metadata quorum and the failures it can survive",
+		Short: "Show the metadata quorum and how many failures it can survive",
 		Long: `The voters elect the controller. Without a majority of them, leaders cannot fail over and
 topics cannot change. The controller chooses the voters and spreads them across racks.
 

@@ -48,7 +48,7 @@ func (s *session) serveConsole(ctx context.Context, port uint16) error {
 	routes := api.New(api.Options{Anonymous: core.AnonymousAll,
 		Connect: func(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
 			if login != (api.Login{}) {
-				return nil, operate.Inputf("pulsectl console uses the credentials from its command line, so you cannot sign in here")
+				return nil, operate.Inputf("you cannot sign in here: this console uses the credentials that pulsectl console was started with")
 			}
 			return s.connect(ctx)
 		}})

@@ -196,7 +196,7 @@ func replayReceivers(t *operate.ReplayTarget) string {
 	if t.AllGroups {
 		list("In %s, these queue groups would each run every message: %s.\n", t.QueueGroups)
 	} else {
-		list("In %s, each message would run only in the queue group in which it failed: %s.\n",
+		list("Each message replayed to %s would run only in the queue group in which it failed: %s.\n",
 			t.QueueGroups)
 	}
 	list("Warning: these queue groups no longer consume %s: %s. To reach other groups, add --all-groups.\n",

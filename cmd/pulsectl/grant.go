@@ -80,7 +80,7 @@ type grantWords struct {
 
 func (w *grantWords) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.on, "on", "",
-		"resource type: topic, group or cluster (default: topic, if the permission applies to topics)")
+		"resource type: topic, group or cluster (default: group for join, cluster for operate and secure, otherwise topic)")
 }
 
 func (w grantWords) readAll(rights string, name []string, group string) ([]*access.Grant, error) {

@@ -76,7 +76,7 @@ func (g *heldGroup) rerunText() string {
 	if g.Rerun == 0 {
 		return ""
 	}
-	return fmt.Sprintf("If workers use this name again, up to %s will run again.\n",
+	return fmt.Sprintf("If workers reuse this group name, up to %s will run again.\n",
 		counted(g.Rerun, "finished job"))
 }
 

@@ -134,7 +134,7 @@ func (s *session) warnOfUnconsumedTopic(ctx context.Context, a *pulsemq.Admin, g
 	if err == nil &&
 		!slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic == topic }) {
 		fmt.Fprintf(s.err,
-			"pulsectl: queue group %q does not consume %s yet, so retention can delete jobs before the group has finished them; start a worker, or run: pulsectl queue create %[2]s --group %[1]q\n",
+			"pulsectl: queue group %q does not consume %s yet, so retention can delete its unfinished jobs. To prevent that, start a worker or run: pulsectl queue create %[2]s --group %[1]q\n",
 			group, topic)
 	}
 }

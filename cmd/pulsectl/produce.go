@@ -116,7 +116,7 @@ reports which lines were not stored.
 	flags.StringVar(&delimiter, "delimiter", "",
 		`CSV delimiter, \t for a tab (default: detected from the header row, one of , ; \t |)`)
 	flags.StringVar(&f.nullValue, "null-value", "",
-		"send values equal to this text as null, which deletes the key in a compacted topic")
+		"text that stands for a null value (in a compacted topic, a null value deletes the key)")
 	flags.Uint32VarP(&f.partition, "partition", "p", 0,
 		"partition for every message (default: chosen by key, or spread evenly)")
 	flags.StringArrayVarP(&f.headers, "header", "H", nil,

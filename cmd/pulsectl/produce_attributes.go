@@ -81,7 +81,7 @@ func (s *session) warnOfUnusedPriority(ctx context.Context, a *pulsemq.Admin, m 
 	for _, c := range d.Config {
 		levels, _ := strconv.Atoi(c.Value)
 		if c.Key == proto.TopicConfigQueuePriorities && int(m.Priority) >= levels {
-			fmt.Fprintf(s.err, "pulsectl: priority %d counts as %d, because topic %s has %s; set queue.priorities=%d to use it\n",
+			fmt.Fprintf(s.err, "pulsectl: priority %d counts as %d, because topic %s has %s; to use this priority, set queue.priorities=%d on the topic\n",
 				m.Priority, levels-1, m.Topic, counted(levels, "priority level"), m.Priority+1)
 		}
 	}

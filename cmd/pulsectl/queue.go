@@ -232,6 +232,6 @@ func (s *session) queueHolds(list []queuePartition) {
 		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
 	}) {
 		fmt.Fprintln(s.out,
-			"\nA window is full: in one or more partitions, workers are as far past the oldest unfinished message as queue.window.max allows. Newer messages there wait until older ones are finished, or until you raise that limit.")
+			"\nA window is full: in one or more partitions, workers have reached the limit on how far they can run ahead of the oldest unfinished message (queue.window.max). Newer messages in those partitions wait until older ones are finished, or until you raise that limit.")
 	}
 }

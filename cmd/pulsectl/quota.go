@@ -78,7 +78,7 @@ func defaultsFor(p *access.Policy, name string) quotaText {
 func (t quotaText) checkUnlimited(defaults quotaText) error {
 	for i, limit := range defaults.values() {
 		if t.values()[i] == noQuota && limit != "" {
-			return fmt.Errorf("%s cannot be %s, because the default quota is %s: give a higher limit, or %q to use the default",
+			return fmt.Errorf("%s cannot be %s, because the default quota is %s: specify a higher limit instead, or %q to use the default quota",
 				quotaNames[i], noQuota, limit, defaultQuota)
 		}
 	}
@@ -103,7 +103,7 @@ func parseQuota[T uint32 | uint64, N ~int64](to *T, name, text string,
 	case text == noQuota, text == defaultQuota:
 		*to = 0
 	case err != nil || n <= 0:
-		return fmt.Errorf("%s %q: must be an amount greater than 0, %s or %s", name, text, noQuota,
+		return fmt.Errorf("%s %q: must be \"%s\", \"%s\" or an amount greater than 0", name, text, noQuota,
 			defaultQuota)
 	default:
 		*to = T(n)

@@ -165,7 +165,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
 	if brokers, _ := client.Admin().Brokers(ctx); len(brokers) > 1 {
 		fmt.Fprintf(s.err,
-			"pulsectl: the admin socket reaches only 1 of %d nodes, so the others will appear down; use --brokers HOST:PORT unless you are managing users or grants\n",
+			"pulsectl: the admin socket reaches only 1 of %d nodes, so the others will appear down; use the socket only to manage users and grants, and use --brokers HOST:PORT for everything else\n",
 			len(brokers))
 	}
 }

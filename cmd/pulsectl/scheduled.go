@@ -62,7 +62,7 @@ func newScheduledDescribe(s *session) *cobra.Command {
 			return err
 		}
 		if !d.TransitFrom.IsZero() {
-			fmt.Fprintf(s.err, "pulsectl: additional messages are already due (since %s) and are being delivered to the topic\n",
+			fmt.Fprintf(s.err, "pulsectl: other messages are already due and are being delivered to the topic (the earliest was due at %s)\n",
 				dueText(d.TransitFrom))
 		}
 		if s.output == outputJSON {

@@ -36,7 +36,7 @@ This command runs locally and does not contact a broker. Brokers do not need ca.
 				return usagef("--valid %q: must be a positive duration, such as 90d", valid)
 			case names[0] == "" || strings.EqualFold(names[0], "ca") ||
 				strings.Contains(names[0], "/"):
-				return usagef("%q cannot be the first NAME: it is used as a file name, so it cannot be empty or \"ca\", and it cannot contain a slash",
+				return usagef("%q cannot be the first NAME: the first NAME is used as a file name, so it must not be empty, be \"ca\" or contain a slash",
 					names[0])
 			case (client || node) && len(names) > 1:
 				return usagef("--client and --node take exactly one NAME")
