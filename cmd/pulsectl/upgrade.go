@@ -89,7 +89,7 @@ func newUpgradeStatus(s *session) *cobra.Command {
 				if err := u.obstacle(); err != nil {
 					fmt.Fprintln(s.out, err)
 				} else if u.Ready > u.Finalized {
-					fmt.Fprintf(s.out, "ready: %v; run pulsectl upgrade finalize to enable it\n",
+					fmt.Fprintf(s.out, "ready: %v; run pulsectl upgrade finalize to enable this level\n",
 						core.Level(u.Ready))
 				}
 				var rows [][]string

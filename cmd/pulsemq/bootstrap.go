@@ -38,7 +38,7 @@ func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Nod
 			return nil, err
 		}
 	}
-	b.log.Info("the other seeds are empty, so this broker bootstraps the cluster with its data")
+	b.log.Info("the other seeds have no data, so this broker bootstraps the cluster with its own data")
 	o.Cluster.Bootstrap = true
 	return reactor.Start(o)
 }

@@ -82,7 +82,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		}
 		err = errors.Join(err, b.stop())
 		if stopped && err == nil {
-			log.Info("stopped during startup; the next startup will begin again")
+			log.Info("stopped during startup; the next startup will start over")
 		}
 		return err
 	}

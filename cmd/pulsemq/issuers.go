@@ -34,7 +34,7 @@ func addExtraIssuers(logins *login.Authenticator, path string, log *slog.Logger)
 	var issuers map[string]map[string]string
 	decoder := yaml.NewDecoder(file)
 	if err := decoder.Decode(&issuers); err != nil && err != io.EOF {
-		return fmt.Errorf("the file must map each issuer's name to its settings, with lists written as comma-separated text: %w", err)
+		return fmt.Errorf("the file must map each issuer's name to its settings (write lists as comma-separated text): %w", err)
 	}
 	if decoder.Decode(new(any)) != io.EOF {
 		return errors.New("the file must contain only one YAML document")

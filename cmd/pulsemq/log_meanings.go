@@ -41,7 +41,7 @@ var meanings = map[string]string{
 	"a state file is damaged; an older one and the log stand in for it":                               "a partition's snapshot is corrupt, so its state is rebuilt from an older snapshot; nothing is lost",
 
 	"the wall clock was set: ages go on by the monotonic clock":                                               "the system clock jumped, and retention ignores the jump",
-	"the wall clock moved while the broker was down, and nothing vouches for it: ages do not count that time": "retention ignores the broker's downtime, because it was long and the system clock may not be synchronized",
+	"the wall clock moved while the broker was down, and nothing vouches for it: ages do not count that time": "the broker seems to have been down for a long time, but the system clock may not be synchronized, so retention ignores the downtime",
 
 	"fewer connections are served than network.max-connections allows: file descriptors are limited": "the file descriptor limit is too low for network.max-connections; raise ulimit -n",
 }

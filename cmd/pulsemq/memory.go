@@ -67,7 +67,7 @@ func heapNeeded() int {
 // warnOfSmallMemory reports a limit that is valid, but smaller than the sum of the minimum budgets.
 func warnOfSmallMemory(c *core.Config, log *slog.Logger) {
 	if needed := core.MemoryLimitNeeded(*c); needed > c.Memory.Limit {
-		log.Warn("the broker can exceed memory.limit under heavy load: raise it to the needed size, or lower broker.shards, broker.reactors or network.max-connections",
+		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower broker.shards, broker.reactors or network.max-connections",
 			"memory_limit", c.Memory.Limit.String(), "needed", needed.String(),
 			"shards", c.Broker.Shards, "reactors", c.Broker.Reactors)
 	}

@@ -134,7 +134,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	if s.TLS != nil && c.Cluster.Enabled() {
 		// The other nodes' certificates most likely come from the same CA as this one.
 		if err := s.verifyChain("", s.TLS.Current().Chain()); err != nil {
-			s.log.Warn("this node does not trust the CA of its own certificate, so its HTTP API and console may report other nodes as down",
+			s.log.Warn("this node does not trust the CA that signed its own certificate, so its HTTP API and console may report other nodes as down",
 				"error", err.Error())
 		}
 	}

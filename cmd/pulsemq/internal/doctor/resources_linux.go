@@ -62,7 +62,7 @@ func (h *host) checkCPUQuota() Check {
 	if cpus := len(h.allowedCPUs()); cpus > 0 && quota >= float64(cpus) {
 		return ok(detail + ", which covers all allowed CPUs; threads are not pinned")
 	}
-	return warning(detail+"; the kernel pauses the broker whenever it has used them up",
+	return warning(detail+"; the kernel pauses the broker whenever it uses up this quota",
 		"Remove the CPU limit, or assign whole CPUs (docker --cpuset-cpus, Kubernetes' static CPU policy).")
 }
 

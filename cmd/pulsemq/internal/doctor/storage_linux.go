@@ -65,7 +65,7 @@ func (h *host) checkDataDir() Check {
 			"Free up space. The broker rejects writes below storage.min-free (%v).", storage.MinFree))
 	case !d.exists && d.free/journalShare < journals:
 		return warning(detail, fmt.Sprintf(
-			"Provide %s, or the journals will be smaller than storage.journal-size.",
+			"Provide %s of free space, or the journals will be smaller than storage.journal-size.",
 			size(journalShare*journals)))
 	}
 	return ok(detail)
@@ -148,7 +148,7 @@ func (h *host) checkBandwidth() Check {
 	}
 	detail := fmt.Sprintf("%.0f MB/s in a short burst of writes", speed.WriteMegabytesPerSecond)
 	if speed.WriteMegabytesPerSecond < writeSlowMBPerSec {
-		return warning(detail, "Small batches get half of this. If you need more, use a faster disk.")
+		return warning(detail, "With small batches, expect half of this throughput. If you need more, use a faster disk.")
 	}
 	return ok(detail)
 }
