@@ -36,7 +36,7 @@ var relations = append([]Relation{
 				c.Memory.Limit)
 		}},
 	{"producer.max-batch-bytes", []string{"memory.limit", "broker.shards", "broker.reactors"},
-		"must be small enough that memory.limit has room for (shards x reactors) batches of this size.",
+		"must be small enough that one batch for each shard-reactor pair (shards x reactors) fits in memory.limit.",
 		func(c *Config) string {
 			slab := Size(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 			least := slab * Size(c.Broker.Shards*c.Broker.Reactors)

@@ -189,7 +189,7 @@ var securityKeys = []Key{
 		"PEM file with the private key for tls.cert-file. `auto` means not set.",
 		func(c *Config) any { return &c.TLS.KeyFile }},
 	{"tls.ca-file", "auto", fileDomain,
-		"PEM file with the CAs that the HTTP API trusts when it connects to other brokers. They must sign those brokers' tls.cert-file. `auto` uses the system's CAs.",
+		"PEM file with the CAs that the HTTP API trusts when it connects to other brokers. Each broker's certificate (tls.cert-file) must be signed by one of these CAs. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.TLS.CAFile }},
 	{"tls.min-version", "1.2", choiceOf("1.2", "1.3"),
 		"Minimum TLS version that the broker accepts.",
@@ -214,7 +214,7 @@ var securityKeys = []Key{
 		"How the admin port is secured. `protected` uses the same TLS and authentication as the client port, and `open` uses neither. `auto` is `protected` unless admin.host is a loopback address.",
 		func(c *Config) any { return &c.Security.AdminPort }},
 	{"security.metrics-token-file", "auto", fileDomain,
-		"File with a Bearer token that lets a scraper read /metrics, and nothing else, without a user account. The token needs at least 20 characters. The file is reread for each scrape. `auto` means not set.",
+		"File with a Bearer token for scraping /metrics without a user account. The token grants no other access and must have at least 20 characters. The file is reread for each scrape. `auto` means not set.",
 		func(c *Config) any { return &c.Security.MetricsTokenFile }},
 
 	{"oidc.issuer", "auto", urlDomain,
@@ -250,7 +250,7 @@ var securityKeys = []Key{
 		func(c *Config) any { return &c.OIDC.ExtraIssuersFile }},
 	{"oidc.console-client-id", "auto", Domain{Kind: KindText, Noun: "name", Auto: true,
 		Check: textProblem},
-		"Client ID of the console at oidc.issuer. Setting it enables [single sign-on](operations/identity-providers.md#single-sign-on-for-the-console). `auto` turns single sign-on off.",
+		"Client ID under which the console is registered with the identity provider (oidc.issuer). Setting it enables [single sign-on](operations/identity-providers.md#single-sign-on-for-the-console). `auto` turns single sign-on off.",
 		func(c *Config) any { return &c.OIDC.ConsoleClientID }},
 	{"oidc.console-secret-file", "auto", fileDomain,
 		"File with the client secret for oidc.console-client-id. It is reread each time it is used. `auto` is for a public client, which has no secret.",
@@ -284,7 +284,7 @@ var securityRelations = []Relation{
 	needs("cluster.ca-file", "cluster.cert-file"),
 	needs("cluster.crl-file", "cluster.ca-file"),
 	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
-		"must be a loopback address if tls.cert-file is set, unless you set cluster.cert-file or network.plaintext.",
+		"must be a loopback address if you set tls.cert-file without cluster.cert-file or network.plaintext.",
 		func(c *Config) string {
 			if !c.TLS.Enabled() || !c.NodesExposed() {
 				return ""

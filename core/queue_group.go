@@ -114,7 +114,7 @@ var queueGroupKeys = []QueueGroupKey{
 		"Percentage of deliveries that must fail for the circuit breaker to open and stop deliveries.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPercent }},
 	{"breaker.deliveries", Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax},
-		"How many deliveries must finish before the circuit breaker can open.",
+		"Sample size of the circuit breaker: how many finished deliveries it uses to calculate the failure percentage.",
 		func(c *QueueGroupConfig) any { return &c.BreakerDeliveries }},
 	{"breaker.pause.ms", Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond),
 		Max: int64(Day), Millis: true},

@@ -32,7 +32,7 @@ func (c TopicConfig) SizeErrors(defaults TopicConfig, level Level) ConfigErrors 
 	case c.MessageBytesMax > defaults.MessageBytesMax:
 		return ConfigErrors{{Key: "max.message.bytes", Value: c.MessageBytesMax.String(),
 			Problem: fmt.Sprintf(
-				"must be at most the broker's producer.max-batch-bytes (%v) until you run pulsectl upgrade finalize",
+				"must be at most the broker's producer.max-batch-bytes (%v); to allow a larger value, run pulsectl upgrade finalize",
 				defaults.MessageBytesMax)}}
 	case c.SegmentBytes < c.MessageBytesMax+segmentRoomBytes:
 		return ConfigErrors{{Key: "segment.bytes", Value: c.SegmentBytes.String(),

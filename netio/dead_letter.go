@@ -60,7 +60,7 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 		source := c.reactor.view.TopicByName(string(value))
 		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.mayDeadLetter(source.Name) {
 			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
-				", which is named in the "+proto.HeaderTopic+" header of a message that you sent to its dead-letter topic")
+				": you sent a message to that topic's dead-letter topic, and the message's "+proto.HeaderTopic+" header names it as the source")
 		}
 	}
 	return nil

@@ -106,7 +106,7 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 		operation := m.Creations[i].Operation
 		rights, e := rightsFor(t.resource, operation, requested[t])
 		if e != nil && operation == kmsg.ACLOperationCreate && s.isProducer(t, requested[t]) {
-			s.reactor.log.Warn("ignored a Create ACL for a producer: to create topics, it needs the manage permission",
+			s.reactor.log.Warn("ignored a Create ACL for a producer: creating topics requires the manage permission",
 				"principal", t.principal, "topic", t.acl(operation).ResourceName)
 			continue
 		}

@@ -129,7 +129,7 @@ func (s *session) reassignedFactor(t kmsg.AlterPartitionAssignmentsRequestTopic,
 		return 0, nil
 	case !mayChange:
 		return 0, proto.CodeInvalidReplicationFactor.Errorf(
-			"the request does not allow changing the replication factor from %d to %d", current,
+			"this would change the replication factor from %d to %d, but the request sets AllowReplicationFactorChange to false", current,
 			factor)
 	case len(changed) != len(topic.Partitions):
 		return 0, errReassignedFactor
@@ -144,9 +144,9 @@ func (s *session) reassignedFactor(t kmsg.AlterPartitionAssignmentsRequestTopic,
 
 var (
 	errReassignedReplicas = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
-		Text: "the replicas must be one or more different brokers of this cluster"}
+		Text: "the replica list must contain one or more brokers of this cluster, without duplicates"}
 	errReassignedFactor = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
-		Text: "all partitions of a topic have the same number of replicas: to change it, reassign all of them in one request"}
+		Text: "all partitions of a topic must have the same number of replicas: to change that number, reassign every partition in one request"}
 )
 
 // distinctNodes reports whether a list is not empty and names nodes of the cluster, each once.

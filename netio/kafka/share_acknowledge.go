@@ -129,4 +129,4 @@ func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto
 }
 
 var errAcknowledgements = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "invalid acknowledgment: list each partition once, with batches in ascending order and one valid type per batch or per record"}
+	Text: "invalid acknowledgment: list each partition once and its batches in ascending order; each batch needs either one valid acknowledgment type or one for each record"}
