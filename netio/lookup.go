@@ -82,7 +82,7 @@ func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
 	if reason == "" || e.Code != proto.CodeUnknownTopic && e.Code != proto.CodeInvalidPartition {
 		return e
 	}
-	return proto.CodeNotLeader.Errorf("node %d does not know the topic or partition, but its metadata may be out of date because %s; try another node",
+	return proto.CodeNotLeader.Errorf("node %d cannot find the topic or partition; its metadata may be out of date because %s; try another node",
 		r.settings.NodeID, reason)
 }
 

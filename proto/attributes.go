@@ -57,7 +57,7 @@ func (a *Attributes) Validate() error {
 	case min(a.DeliverAt, a.Delay, a.ExpiresAt) < 0,
 		max(a.DeliverAt, a.Delay, a.ExpiresAt) > AttributeMsMax:
 		return CodeInvalidRequest.Errorf(
-			"delivery time %d, delay %d and expiry time %d must each be 0 to %d milliseconds",
+			"the delivery time (%d), delay (%d) and expiry time (%d) must each be between 0 and %d milliseconds",
 			a.DeliverAt, a.Delay, a.ExpiresAt, int64(AttributeMsMax))
 	}
 	return nil

@@ -76,7 +76,7 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	// Without a producer ID, epoch and sequence are ignored. Several clients leave them at 0.
 	if id != ProducerIDNone && (id < 0 || epoch < 0 || sequence < 0) {
 		return batchErrorf(CodeCorruptBatch, batchProducerIDAt,
-			"producer ID %d, epoch %d and sequence %d must not be negative, unless the ID is -1",
+			"the producer ID (%d), epoch (%d) and sequence (%d) must not be negative, unless the ID is -1 (no producer ID)",
 			id, epoch,
 			sequence)
 	}

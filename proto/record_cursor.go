@@ -63,7 +63,7 @@ var recordProblemTexts = [...]string{
 	problemLength:        "the record's length does not match its content",
 	problemAttributes:    "the record's attributes must be 0",
 	problemNegative:      "a length field is less than -1",
-	problemHeaders:       "the number of headers is negative or larger than the record",
+	problemHeaders:       "the number of headers is negative or too large for the record's size",
 	problemHeaderKey:     "a header's key is null",
 	problemOffsetDelta:   "offset deltas must count up from 0 without gaps",
 	problemOffsetOutside: "the offset delta is outside the batch",

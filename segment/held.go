@@ -50,7 +50,7 @@ func (s *Store) listHeld() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("cannot list the journal data that an earlier startup saved: %w", err)
+		return fmt.Errorf("cannot list the journal data saved during an earlier startup: %w", err)
 	}
 	for _, e := range entries {
 		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.TempSuffix))

@@ -223,7 +223,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	case s.window.bytes > 0 && s.window.bytes+bytes > s.window.enforced:
 		s.end(h.RequestID, &proto.Error{
 			Code: proto.CodeWindowExceeded,
-			Text: fmt.Sprintf("a request of %d bytes with %d bytes already in flight exceeds the window of %d bytes; wait for responses (HELLO and CREDIT announce the limit)",
+			Text: fmt.Sprintf("this request (%d bytes) plus the %d bytes already in flight exceeds the window of %d bytes; wait for responses (HELLO and CREDIT announce the limit)",
 				bytes, s.window.bytes, s.window.enforced),
 			Limit: uint64(s.window.enforced),
 		})

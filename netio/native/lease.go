@@ -50,7 +50,7 @@ func (a *leaseAdditions) build(sub *subscription, i int, q *mail.Request) *proto
 		return proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment",
 			add.OwnerEpoch)
 	case add.StartOffset < -1:
-		return proto.CodeInvalidRequest.Errorf("invalid start_offset %d: must be an offset, or -1 if this request should not start the group on this partition",
+		return proto.CodeInvalidRequest.Errorf("invalid start_offset %d: must be an offset, or -1 to set no starting offset for the group",
 			add.StartOffset)
 	}
 	q.Kind, q.Version, q.Wait = mail.RequestLease, 1, a.timeout

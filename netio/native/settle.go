@@ -58,13 +58,13 @@ func validateSettle(m *proto.SettleRequest) *proto.Error {
 		postpones := r.Outcome == proto.SettlementNack || r.Outcome == proto.SettlementRelease
 		switch {
 		case r.BaseOffset < next || r.NextOffset <= r.BaseOffset:
-			return invalid("range %d (from %d up to but not including %d) is invalid: ranges must be non-empty and ascending, so this one must start at %d or later",
+			return invalid("range %d: invalid offsets [%d, %d); a range must not be empty, and this one must start at %d or later because ranges must be in ascending order",
 				i, r.BaseOffset, r.NextOffset, next)
 		case !r.Outcome.Valid():
 			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard) or 6 (retry)",
 				i, uint8(r.Outcome))
 		case m.MemberID == "" && mail.NeedsLease(m.MemberID, r):
-			return invalid("member_id is empty, but range %d has the outcome %s: only discard, retry and reject (with attempt 0) work without a member ID",
+			return invalid("member_id is empty, but range %d has the outcome %s: the only outcomes that work without a member ID are discard, retry, and a reject whose attempt is 0",
 				i,
 				r.Outcome)
 		case r.DelayMs != 0 && !postpones && r.Outcome != proto.SettlementExtend:

@@ -127,7 +127,7 @@ func (c *clockMonitor) tick() {
 	ahead := c.clock.Correction()
 	switch skewed := ahead != 0; {
 	case skewed && !c.skewed:
-		c.log.Error("this node's clock differs from the other nodes' clocks; it uses their time and gives up leadership until the clock is fixed",
+		c.log.Error("this node's clock differs from the other nodes' clocks; until it is fixed, this node uses their time and gives up leadership",
 			"ahead_seconds", ahead/1e9)
 	case !skewed && c.skewed:
 		c.log.Info("this node's clock agrees with the other nodes' clocks again")

@@ -119,6 +119,6 @@ func (r *endpoint) checkPeer(peer *link.Hello) *link.Refusal {
 		return nil
 	}
 	return &link.Refusal{Reason: link.ReasonRemoved,
-		Text: fmt.Sprintf("node %d refused the connection: its metadata shows that either it or node %d is not a cluster member",
+		Text: fmt.Sprintf("node %d refused the connection: according to its metadata, one of the two nodes (itself or node %d) is not a cluster member",
 			r.options.Node, peer.Node)}
 }

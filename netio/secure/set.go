@@ -55,7 +55,7 @@ func (s *Set) readCAs(text []byte) (err error) {
 func (s *Set) readRevocations(text []byte) error {
 	lists, err := parseAll(text, "X509 CRL", x509.ParseRevocationList)
 	if err != nil && strings.Contains(err.Error(), "unsupported crl version") {
-		return fmt.Errorf("%w: version 2 is required, which openssl ca -gencrl writes if its configuration sets crlnumber",
+		return fmt.Errorf("%w: the revocation list must be version 2; set crlnumber in the OpenSSL configuration and run openssl ca -gencrl again",
 			err)
 	}
 	s.revoked = make(map[serial]bool)

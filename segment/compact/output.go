@@ -243,7 +243,7 @@ func (c *Pass) verify(f core.File, o *Output, size int64,
 	}
 	if len(c.scanner.Holes) > 0 || c.scanner.Torn || o.Index.LastIndex != end.Index ||
 		o.Index.NextOffset != end.NextOffset {
-		return fmt.Errorf("compaction: %s failed verification: it ends at index %d, offset %d and has %d gaps, but should end at index %d, offset %d",
+		return fmt.Errorf("compaction: %s failed verification: it ends at index %d, offset %d (%d gaps found); expected it to end at index %d, offset %d",
 			o.Path(), o.Index.LastIndex, o.Index.NextOffset, len(c.scanner.Holes), end.Index,
 			end.NextOffset)
 	}

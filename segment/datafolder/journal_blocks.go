@@ -52,7 +52,7 @@ func (d *Dir) UnshareJournal(shard core.ShardID) {
 		}
 	}
 	if lastErr != nil {
-		d.log.Warn("this file system needs free space to overwrite the journal; the broker will exit if the disk fills up",
+		d.log.Warn("on this file system, overwriting the journal requires free space; the broker will exit if the disk fills up",
 			"shard", int(shard), "error", lastErr)
 	}
 }

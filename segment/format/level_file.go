@@ -31,7 +31,7 @@ func ReadLevel(files core.FS) (core.Level, error) {
 	}
 	level := core.Level(binary.BigEndian.Uint16(body))
 	if level > core.LevelNewest {
-		return level, fmt.Errorf("%w: it is at %v, but release %s supports up to level %d; start a newer release (nothing was changed)",
+		return level, fmt.Errorf("%w: it uses feature %v, but release %s supports up to level %d; start a newer release (nothing was changed)",
 			ErrLevel, level, core.Release, core.LevelNewest)
 	}
 	return level, nil

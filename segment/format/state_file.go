@@ -237,7 +237,7 @@ func LoadState(files core.FS, name string, want *FileHeader, base core.Offset) (
 		return nil, err
 	}
 	if h.BaseOffset != base {
-		return nil, fmt.Errorf("%w: a file with base offset %d is stored under the name of offset %d", ErrFileForeign,
+		return nil, fmt.Errorf("%w: the file's header has base offset %d, but its name indicates %d", ErrFileForeign,
 			h.BaseOffset, base)
 	}
 	return s, nil

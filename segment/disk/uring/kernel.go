@@ -79,7 +79,7 @@ func newKernel(submissions, completions int) (*kernel, error) {
 	k := &kernel{fd: fd, flags: params.Flags}
 	const needed = featureNoDrop | featureExtArg | iouring.IORING_FEAT_SINGLE_MMAP
 	if params.Features&needed != needed {
-		err = fmt.Errorf("this kernel's io_uring is older than Linux 5.11 (features %#x)",
+		err = fmt.Errorf("this kernel's io_uring lacks required features (it has %#x); use Linux 5.11 or later",
 			params.Features)
 	} else {
 		err = k.mapQueues(&params)
