@@ -75,7 +75,7 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // credentials, and topic names need a permission.
 func withoutTopics(problems []string) (public []string) {
 	for _, problem := range problems {
-		problem, _, _ = strings.Cut(problem, ", starting with ")
+		problem, _, _ = strings.Cut(problem, "; the first is ")
 		public = append(public, problem)
 	}
 	return public

@@ -72,7 +72,7 @@ func (c *StopCheck) Partition(topic string, number uint32, replicas, left int) {
 func (c *StopCheck) Finish() {
 	if c.partitions > 0 {
 		c.Problems = append(c.Problems, fmt.Sprintf(
-			"%s would not have a majority of replicas in sync, starting with %s",
+			"%s would not have a majority of replicas in sync; the first is %s",
 			plural(c.partitions, "partition"), c.first))
 	}
 }

@@ -15,7 +15,7 @@ func TestCanStop(t *testing.T) {
 	}{
 		"a healthy cluster": {func(*ClusterState) {}, 1, ""},
 		"another replica lags": {func(c *ClusterState) { c.Partitions[0].Followers[1].InSync = false }, 2,
-			"1 partition would not have a majority of replicas in sync, starting with partition 0 of orders"},
+			"1 partition would not have a majority of replicas in sync; the first is partition 0 of orders"},
 		"its own replica lags": {func(c *ClusterState) { c.Partitions[0].Followers[1].InSync = false }, 3, ""},
 		"another voter is down": {func(c *ClusterState) { c.Nodes[2].Up, c.Partitions = false, nil }, 2,
 			"1 of 3 voters would be left"},

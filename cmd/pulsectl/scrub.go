@@ -210,7 +210,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	}
 	stop()
 	if len(skipped) > 0 {
-		fmt.Fprintf(s.err, "pulsectl: warning: could not check %s, starting with %s. A replica is skipped if it is out of sync, if its leader changes or is down, or if the cluster is below feature level 5\n",
+		fmt.Fprintf(s.err, "pulsectl: warning: could not check %s; the first is %s. A replica is skipped if it is out of sync, if its leader changes or is down, or if the cluster is below feature level 5\n",
 			counted(len(skipped), "replica"), skipped[0])
 	}
 	if len(found) == 0 {
