@@ -4,7 +4,8 @@ package proto
 
 import "encoding/binary"
 
-// CancelScheduledRequest lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
+// CancelScheduledRequest selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that
+// total at most 64 KiB.
 type CancelScheduledRequest struct {
 	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte

@@ -52,7 +52,7 @@ func (m *CreditRequest) Decode(b []byte) error {
 	return r.finish("CREDIT request")
 }
 
-// CreditPush replaces the connection's window. A smaller window applies from the next request, not to requests
+// CreditPush replaces the connection's window. A smaller window applies only to new requests, not to those
 // already in flight.
 type CreditPush struct {
 	// Maximum payload bytes of requests in flight.

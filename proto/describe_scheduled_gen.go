@@ -196,9 +196,9 @@ func (m *DescribeScheduledResponse) Decode(b []byte) error {
 	return r.finish("DESCRIBE_SCHEDULED response")
 }
 
-// ScheduledTransit is the due times of the messages that are being moved to their topic. To wait until they have
-// all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is set and is
-// at or before the saved time.
+// ScheduledTransit is the due times of the messages that are being moved to their topic. To wait for these
+// messages, save to_ms and poll the first page. They have all arrived once from_ms and next_due_ms are each
+// either unset or later than the saved time.
 type ScheduledTransit struct {
 	// When the earliest message was due, in Unix milliseconds.
 	FromMs int64
@@ -226,7 +226,7 @@ func (m *ScheduledTransit) decode(r *reader) {
 	r.skipTags("scheduled_transit")
 }
 
-// ScheduledNulls distinguishes null from empty fields, because `messages` encodes both with length 0. By
+// ScheduledNulls distinguishes null fields from empty ones. Both are encoded with length 0 in `messages`. By
 // default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as
 // zero-based indexes in ascending order.
 type ScheduledNulls struct {

@@ -75,7 +75,7 @@ groups:
           severity: critical
         annotations:
           summary: "The clock on node {{ $labels.instance }} differs from the other nodes' clocks"
-          description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids leading partitions. Fix the node's time synchronization (NTP). No restart is needed."
+          description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. Fix the node's time synchronization (NTP). No restart is needed."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_lag_records{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_lag_records{group!~"dlq-replay\\..*"} offset 1m) > 0
@@ -114,7 +114,7 @@ groups:
           severity: critical
         annotations:
           summary: "Retention will soon delete unfinished jobs of queue group {{ $labels.group }}"
-          description: "The group's unfinished jobs have reached 75% of retention.bytes, or 75% of retention.ms if the topic has retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
+          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and will be deleted at 100%. Start or add workers, or raise the topic's retention. To keep unfinished jobs past the age limit (retention.ms), set retention.unfinished=keep."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
@@ -212,7 +212,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
-          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge GROUP`."
+          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, run `pulsectl queue purge GROUP` to see what would be dropped."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -244,7 +244,7 @@ groups:
           severity: warning
         annotations:
           summary: "A certificate on node {{ $labels.instance }} expires soon"
-          description: "The node's certificate or a CA certificate expires within 7 days (or, if it is short-lived, within a quarter of its lifetime). Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart."
+          description: "The node's certificate or a CA certificate has less than 7 days left (for a short-lived certificate, less than a quarter of its lifetime). Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart."
       - alert: PulseMQIssuerKeysUnavailable
         expr: |
           sum by (job, instance) (pulsemq_oidc_keys_failing) > 0
@@ -284,7 +284,7 @@ groups:
           severity: warning
         annotations:
           summary: "The scrubber on node {{ $labels.instance }} is behind schedule"
-          description: "Some stored data has not been checked for corruption in more than twice storage.scrub-interval. Raise storage.scrub-rate."
+          description: "Some stored data has gone more than two scrub intervals (storage.scrub-interval) without a corruption check. Raise storage.scrub-rate."
       - alert: PulseMQUpgradeNotFinal
         expr: |
           sum by (job, instance) (pulsemq_feature_levels_ahead) > 0

@@ -4004,7 +4004,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Get alerts and the metrics of nodes, topics and groups
+      summary: Get node, topic and group metrics, along with alerts
       tags:
         - overview
   /api/v1/principals/{principal}:
@@ -4133,7 +4133,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Create a topic with retries, its dead-letter topic and a queue group
+      summary: "Create a queue: a topic with retries enabled, a dead-letter topic and a queue group"
       tags:
         - queues
   /api/v1/quotas:
@@ -4783,7 +4783,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Transfer leadership to another replica and wait for it
+      summary: Transfer leadership to another replica and wait until the transfer completes
       tags:
         - topics
   /api/v1/topics/{topic}/replicas:

@@ -28,8 +28,8 @@ export function writeCreditRequest(w: Writer, m: CreditRequest): void {
 }
 
 /**
- * Replaces the connection's window. A smaller window applies from the next request, not to
- * requests already in flight.
+ * Replaces the connection's window. A smaller window applies only to new requests, not to those
+ * already in flight.
  */
 export interface CreditPush {
   /** Maximum payload bytes of requests in flight. */

@@ -4,7 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.</summary>
+/// <summary>
+/// Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
+/// at most 64 KiB.
+/// </summary>
 public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 {
     /// <summary>The ID of the schedule topic, from METADATA.</summary>

@@ -5,8 +5,8 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Replaces the connection's window. A smaller window applies from the next request, not to
-/// requests already in flight.
+/// Replaces the connection's window. A smaller window applies only to new requests, not to those
+/// already in flight.
 /// </summary>
 public sealed record CreditPush : IMessage<CreditPush>
 {

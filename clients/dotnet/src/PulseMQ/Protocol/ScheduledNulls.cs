@@ -5,7 +5,7 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Distinguishes null from empty fields, because `messages` encodes both with length 0. By
+/// Distinguishes null fields from empty ones. Both are encoded with length 0 in `messages`. By
 /// default, a zero-length key is null and a zero-length value is empty. These lists give the
 /// exceptions, as zero-based indexes in ascending order.
 /// </summary>

@@ -5,9 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The due times of the messages that are being moved to their topic. To wait until they have all
-/// arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is
-/// set and is at or before the saved time.
+/// The due times of the messages that are being moved to their topic. To wait for these messages,
+/// save to_ms and poll the first page. They have all arrived once from_ms and next_due_ms are
+/// each either unset or later than the saved time.
 /// </summary>
 public sealed record ScheduledTransit : IStructure<ScheduledTransit>
 {

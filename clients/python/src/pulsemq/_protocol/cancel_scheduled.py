@@ -10,7 +10,8 @@ _L1 = Struct(">I")
 
 
 class CancelScheduledRequest(Message):
-    """Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
+    """Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that
+    total at most 64 KiB.
 
     topic_id: The ID of the schedule topic, from METADATA.
     matches: The keys and IDs to cancel.

@@ -45,8 +45,8 @@ class CreditRequest(Message):
 
 
 class CreditPush(Message):
-    """Replaces the connection's window. A smaller window applies from the next request, not to
-    requests already in flight.
+    """Replaces the connection's window. A smaller window applies only to new requests, not to
+    those already in flight.
 
     window_bytes: Maximum payload bytes of requests in flight.
     window_requests: Maximum number of requests in flight.

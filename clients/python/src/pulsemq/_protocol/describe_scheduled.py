@@ -164,9 +164,9 @@ class DescribeScheduledResponse(Message):
 
 
 class ScheduledTransit(Structure):
-    """The due times of the messages that are being moved to their topic. To wait until they
-    have all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or
-    next_due_ms is set and is at or before the saved time.
+    """The due times of the messages that are being moved to their topic. To wait for these
+    messages, save to_ms and poll the first page. They have all arrived once from_ms and
+    next_due_ms are each either unset or later than the saved time.
 
     from_ms: When the earliest message was due, in Unix milliseconds.
     to_ms: The end of the range, in Unix milliseconds.
@@ -197,8 +197,8 @@ class ScheduledTransit(Structure):
 
 
 class ScheduledNulls(Structure):
-    """Distinguishes null from empty fields, because `messages` encodes both with length 0. By
-    default, a zero-length key is null and a zero-length value is empty. These lists give
+    """Distinguishes null fields from empty ones. Both are encoded with length 0 in `messages`.
+    By default, a zero-length key is null and a zero-length value is empty. These lists give
     the exceptions, as zero-based indexes in ascending order.
 
     empty_keys: Indexes of the messages whose key is empty rather than null.

@@ -6,7 +6,8 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
+/// Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
+/// at most 64 KiB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledRequest {
     /// The ID of the schedule topic, from METADATA.

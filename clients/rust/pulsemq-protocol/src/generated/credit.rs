@@ -39,8 +39,8 @@ impl Message for CreditRequest {
     const ANSWER: bool = false;
 }
 
-/// Replaces the connection's window. A smaller window applies from the next request, not to
-/// requests already in flight.
+/// Replaces the connection's window. A smaller window applies only to new requests, not to those
+/// already in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreditPush {
     /// Maximum payload bytes of requests in flight.

@@ -120,9 +120,9 @@ impl Message for DescribeScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// The due times of the messages that are being moved to their topic. To wait until they have all
-/// arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is
-/// set and is at or before the saved time.
+/// The due times of the messages that are being moved to their topic. To wait for these messages,
+/// save to_ms and poll the first page. They have all arrived once from_ms and next_due_ms are
+/// each either unset or later than the saved time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledTransit {
     /// When the earliest message was due, in Unix milliseconds.
@@ -148,7 +148,7 @@ impl Structure for ScheduledTransit {
     }
 }
 
-/// Distinguishes null from empty fields, because `messages` encodes both with length 0. By
+/// Distinguishes null fields from empty ones. Both are encoded with length 0 in `messages`. By
 /// default, a zero-length key is null and a zero-length value is empty. These lists give the
 /// exceptions, as zero-based indexes in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,8 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
+ * Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
+ * at most 64 KiB.
  *
  * @param topicId The ID of the schedule topic, from METADATA.
  * @param matches The keys and IDs to cancel.

@@ -5,8 +5,8 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Replaces the connection's window. A smaller window applies from the next request, not to
- * requests already in flight.
+ * Replaces the connection's window. A smaller window applies only to new requests, not to those
+ * already in flight.
  *
  * @param windowBytes Maximum payload bytes of requests in flight.
  * @param windowRequests Maximum number of requests in flight.

@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The due times of the messages that are being moved to their topic. To wait until they have all
- * arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is
- * set and is at or before the saved time.
+ * The due times of the messages that are being moved to their topic. To wait for these messages,
+ * save to_ms and poll the first page. They have all arrived once from_ms and next_due_ms are
+ * each either unset or later than the saved time.
  *
  * @param fromMs When the earliest message was due, in Unix milliseconds.
  * @param toMs The end of the range, in Unix milliseconds.
