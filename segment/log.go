@@ -21,7 +21,7 @@ func (id LogIdentity) String() string {
 		return fmt.Sprintf("topic %s partition %d (id %d, topic id %s)", id.Name, id.Number,
 			id.Partition, id.Topic)
 	}
-	return fmt.Sprintf("partition %d (topic %s, number %d)", id.Partition, id.Topic, id.Number)
+	return fmt.Sprintf("partition id %d (topic id %s, partition %d)", id.Partition, id.Topic, id.Number)
 }
 
 func (id LogIdentity) dir() string { return format.PartitionDir(id.Topic, id.Number) }

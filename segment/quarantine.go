@@ -51,7 +51,7 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 			return err
 		}
 		s.stats.Quarantined++
-		s.log.Error("quarantined data of a partition that is not in the metadata",
+		s.log.Error("quarantined the data of a partition that is not in the metadata",
 			"partition", uint64(id), "file", name, "bytes", len(b))
 	}
 	return nil

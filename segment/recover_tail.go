@@ -86,7 +86,7 @@ func (r *recovery) finish() error {
 		}
 	} else if !s.replay.Clean && (l.index > 0 || len(r.journal.Generations) > 0) {
 		if l.term >= core.TermMax || l.generation == ^core.Generation(0) {
-			return fmt.Errorf("%w: the log is at term %d (the limit is %d) and generation %d", ErrTermsExhausted, l.term,
+			return fmt.Errorf("%w: the log's term is %d (the limit is %d), and its generation is %d", ErrTermsExhausted, l.term,
 				core.TermMax, l.generation)
 		}
 		l.generation++

@@ -80,7 +80,7 @@ func ParsePiece(b []byte) (*Piece, error) {
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
 	if flags&^(pieceCompacted|pieceState) != 0 || n > int64(len(rest)) ||
 		flags&pieceState == 0 && n != int64(len(rest)) {
-		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (%d of %d bytes are log entries)", ErrPiece, flags, n,
+		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
 	}
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{

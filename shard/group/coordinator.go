@@ -291,6 +291,6 @@ func (c *Coordinator) existing(name string) (*groupState, *proto.Error) {
 }
 
 func notEmpty(e *groupState) *proto.Error {
-	return proto.CodeGroupNotEmpty.Errorf("group %s still has consumers (%d, including %s): stop them first",
+	return proto.CodeGroupNotEmpty.Errorf("group %s still has consumers (%d in total, including %s): stop them first",
 		core.Quote(e.Name), len(e.Members), core.Quote(e.Members[0].ID))
 }

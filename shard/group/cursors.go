@@ -182,7 +182,7 @@ func (cs *Cursors) Receive(request mail.Request) {
 
 func StaleOwner(group string, p *port.Partition, epoch, owner int64) *proto.Error {
 	if owner < epoch {
-		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: owner epoch %d has not claimed the partition, so nothing was changed. Claim the partition with FETCH_OFFSETS first; if you already did, the group has since been deleted",
+		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: the partition has not been claimed with owner epoch %d, so nothing was changed. Claim the partition with FETCH_OFFSETS first; if you already did, the group has since been deleted",
 			core.Quote(group), p.Number, p.Topic.Name, epoch)
 	}
 	return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: the partition was reassigned (epoch %d was replaced by epoch %d); nothing was changed",

@@ -12,7 +12,7 @@ var (
 	errGroupBeingDeleted = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "the group is being deleted: try again in a moment"}
 	errDeposedCoordinator = &proto.Error{Code: proto.CodePartitionUnavailable,
-		Text: "this node is no longer the group's coordinator (the member has a newer assignment): look up the coordinator again"}
+		Text: "this node is no longer the group's coordinator (the member's assignment is newer than this node's): look up the coordinator again"}
 	ErrGroupsTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 		Text: fmt.Sprintf("topic %s is internal and cannot be used for messages", core.GroupsTopic)}
 	errOverloadedGroups = port.Overloaded("too many group requests are waiting for the disk")

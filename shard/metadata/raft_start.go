@@ -20,7 +20,7 @@ func (rn *raftNode) open() error {
 	options := &rn.shard.Options
 	if options.Cluster == nil {
 		if rn.startCount > 0 {
-			return errors.New("this data directory belongs to a cluster node: set cluster.listen to its previous value")
+			return errors.New("this data directory belongs to a cluster node: set cluster.listen to the address that the node used before")
 		}
 		return nil
 	}

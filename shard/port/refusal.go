@@ -37,7 +37,7 @@ var (
 
 func Overloaded(text string) *proto.Error {
 	return &proto.Error{Code: proto.CodeOverloaded,
-		Text: text + "; the request had no effect, try again shortly", WaitMs: overloadWaitMillis}
+		Text: text + "; the request had no effect, so try again shortly", WaitMs: overloadWaitMillis}
 }
 
 // StorageError converts a store error to a protocol error.
@@ -64,6 +64,6 @@ func StorageError(err error) *proto.Error {
 			NextOffset: int64(corrupt.Next)}
 		return e
 	}
-	return proto.CodeStorageError.Errorf("disk error: %v; nothing was acknowledged, try again",
+	return proto.CodeStorageError.Errorf("disk error: %v; nothing was acknowledged, so try again",
 		err)
 }

@@ -79,7 +79,7 @@ func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 // reportLost sets LEASE_LOST if the outcome did not take effect for the whole range.
 func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
 	if lost := r.NextOffset - r.BaseOffset - int64(result.Settled); lost > 0 {
-		result.Error = *proto.CodeLeaseLost.Errorf("lease lost: %d of the jobs from offset %d up to but not including %d are no longer leased to this worker for attempt %d",
+		result.Error = *proto.CodeLeaseLost.Errorf("lease lost: %d of the jobs at offsets [%d, %d) are no longer leased to this worker for attempt %d",
 			lost, r.BaseOffset, r.NextOffset, r.Attempt)
 	}
 }

@@ -26,7 +26,7 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 		size, empty = size+len(m.Value), empty || len(m.Value) == 0
 	}
 	if empty || len(matches) > proto.CancelMatchesMax || size > proto.CancelBytesMax {
-		return proto.CodeInvalidRequest.Errorf("cannot cancel messages by %d keys and IDs totaling %d bytes: give 1 to %d non-empty values totaling at most %d bytes",
+		return proto.CodeInvalidRequest.Errorf("the cancel request lists %d keys and IDs totaling %d bytes, but it must list 1 to %d non-empty values totaling at most %d bytes",
 			len(matches), size, proto.CancelMatchesMax, proto.CancelBytesMax)
 	}
 	if w.table.Cancels.Bytes+size+len(matches)*state.CancelBytesExtra > cancelBytesMax {

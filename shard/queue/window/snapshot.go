@@ -177,7 +177,7 @@ func Restore(b []byte) (*Window, error) {
 			d.reason, d.text = r.reason()
 		}
 		if n == 0 || n > int64(w.high-i) {
-			r.fail(fmt.Errorf("invalid run of %d records with %d records remaining", n, w.high-i))
+			r.fail(fmt.Errorf("a run has an invalid length of %d records (the window has %d left)", n, w.high-i))
 		}
 		for ; n > 0 && r.err == nil; n-- {
 			if d.state == Settled && i == w.low {

@@ -24,7 +24,7 @@ func Caveat(text string) string {
 	anyDay := func(field string) bool { return field == "*" || field == "?" || field == "*/1" }
 	switch {
 	case starStep.MatchString(day) && !anyDay(weekday), starStep.MatchString(weekday) && !anyDay(day):
-		return "the schedule runs when either the day or the weekday matches, although crontab would require both for this expression"
+		return "the schedule runs when either the day or the weekday matches; crontab would run this expression only when both match"
 	case day == "?" && numberedDay.MatchString(weekday) && !zeroDay.MatchString(weekday):
 		return "weekday 1 is Monday here, but Sunday in Quartz and EventBridge: use names such as MON to be sure"
 	}

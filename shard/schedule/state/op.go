@@ -117,7 +117,7 @@ var errOp = errors.New("a stored operation on scheduled messages is malformed")
 func (o *Ops) next() (x op, err error) {
 	b := (*o)[1:]
 	if x.kind = (*o)[0]; x.kind == 0 || int(x.kind) >= len(opNumbers) {
-		return x, fmt.Errorf("this build cannot read a stored operation of kind %d on scheduled messages",
+		return x, fmt.Errorf("stored scheduler state: this build cannot read operations of kind %d",
 			x.kind)
 	}
 	count := opNumbers[x.kind]
