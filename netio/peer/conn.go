@@ -2,6 +2,7 @@ package peer
 
 import (
 	"net"
+	"slices"
 	"syscall"
 	"unsafe"
 
@@ -24,13 +25,14 @@ type conn struct {
 	tls      *connTLS // nil without TLS
 	session  *link.Session
 	remote   string
-	greeting []byte // what the listener has read, until the session gets it
+	greeting greeting // of an accepted connection
 	closed   bool
 }
 
 var _ core.Conn = (*conn)(nil)
 
-// opened starts the session. It returns false if there are too many or the link was removed.
+// opened starts the session. It returns false if there are too many connections, the link was
+// removed, or a newer connection has replaced this one.
 func (c *conn) opened(socket gnet.Conn) bool {
 	c.socket = socket
 	if c.tls != nil {
@@ -38,8 +40,10 @@ func (c *conn) opened(socket gnet.Conn) bool {
 	}
 	if c.link != nil {
 		c.session = c.loop.peers.Dialed(c.link, c)
-	} else {
-		c.session = c.loop.peers.Accept(c)
+	} else if !c.superseded() {
+		if c.session = c.loop.peers.Accept(c); c.session != nil {
+			c.loop.accepted = append(c.loop.accepted, c)
+		}
 	}
 	if c.session == nil {
 		return false
@@ -48,13 +52,34 @@ func (c *conn) opened(socket gnet.Conn) bool {
 		c.session.SetCertNode(c.tls.node)
 	}
 	if c.link == nil {
-		c.session.Receive(c.greeting)
-		if c.greeting = nil; c.tls != nil && !c.closed {
-			c.decrypt(nil) // the rest of the greeting's last record
-		}
-		c.session.Flush()
+		c.receiveGreeting()
 	}
 	return true
+}
+
+// superseded reports whether a connection that was accepted later is open for the same link. The
+// listener greets connections concurrently, so they can reach the loop in any order. After this
+// process was paused, for example, attempts that the peer has long abandoned are waiting together
+// with its current one, and they must not replace it.
+func (c *conn) superseded() bool {
+	return slices.ContainsFunc(c.loop.accepted, func(other *conn) bool {
+		return other.greeting.from == c.greeting.from && other.greeting.number > c.greeting.number &&
+			other.session.Open()
+	})
+}
+
+// receiveGreeting passes the data that the listener has read to the session.
+func (c *conn) receiveGreeting() {
+	data := c.greeting.data
+	c.greeting.data = nil
+	if c.tls != nil && !c.checkTrust() {
+		return
+	}
+	c.session.Receive(data)
+	if c.tls != nil && !c.closed {
+		c.decrypt(nil) // the rest of the last TLS record
+	}
+	c.session.Flush()
 }
 
 // onTraffic handles incoming data.

@@ -37,6 +37,13 @@ type listener struct {
 	goroutines sync.WaitGroup
 }
 
+// greeting is what the listener knows about a connection when it gives it to a loop.
+type greeting struct {
+	number uint64       // counts the accepted connections
+	from   link.Address // the node and link in the HELLO; node 0 if the HELLO is invalid
+	data   []byte       // the bytes read so far, until the session gets them
+}
+
 // listen binds the address. Connections wait until serve is called.
 func listen(address string, tls *handshaker, log *slog.Logger) (*listener, error) {
 	socket, err := net.Listen("tcp", address)
@@ -64,7 +71,7 @@ func (l *listener) close() {
 // that a silent one cannot block the others.
 func (l *listener) accept(loopOf func(core.ShardID) *Loop) {
 	var greetings core.Queue[context.CancelFunc]
-	for {
+	for number := uint64(0); ; number++ {
 		socket, err := l.socket.AcceptTCP()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -84,9 +91,9 @@ func (l *listener) accept(loopOf func(core.ShardID) *Loop) {
 		l.goroutines.Go(func() {
 			defer cancel()
 			defer socket.Close() // a loop works with a duplicate of the descriptor
-			c := &conn{remote: socket.RemoteAddr().String()}
-			if shard, ok := l.greet(ctx, socket, c); ok {
-				if err := loopOf(shard).enroll(socket, c); err != nil {
+			c := &conn{remote: socket.RemoteAddr().String(), greeting: greeting{number: number}}
+			if l.greet(ctx, socket, c) {
+				if err := loopOf(c.greeting.from.Shard).enroll(socket, c); err != nil {
 					l.warn(err)
 				}
 			}
@@ -98,14 +105,14 @@ func (l *listener) warn(err error) {
 	l.log.Warn("cannot accept a connection from another node", "error", err)
 }
 
-// greet runs the TLS handshake, reads the HELLO into c.greeting, and returns the link that it names.
-// Anything but a valid HELLO counts as a control link, whose session tells the sender what is
-// wrong. The result is false if the connection broke or stayed silent.
-func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) (core.ShardID, bool) {
+// greet runs the TLS handshake and reads the HELLO into c.greeting. A connection with an invalid
+// HELLO goes to the control thread, which tells the sender what is wrong. greet returns false if
+// the connection broke or stayed silent.
+func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) bool {
 	var stream io.Reader = socket
 	if l.tls != nil {
 		if l.tls.handshake(ctx, socket, c) != nil {
-			return 0, false
+			return false
 		}
 		stream = c.tls.Reader(socket)
 	}
@@ -116,12 +123,14 @@ func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) (core.Sh
 	// reset the connection, and the sender might never see the refusal.
 	var read bytes.Buffer
 	hello, err := link.ReadHello(bufio.NewReader(io.TeeReader(stream, &read)))
-	c.greeting = read.Bytes()
+	c.greeting.data = read.Bytes()
 	if !keepOpen() {
-		return 0, false
+		return false
 	}
 	if err != nil {
-		return link.Control, errors.Is(err, link.ErrProtocol)
+		c.greeting.from.Shard = link.Control
+		return errors.Is(err, link.ErrProtocol)
 	}
-	return hello.Link, true
+	c.greeting.from = link.Address{Node: hello.Node, Shard: hello.Link}
+	return true
 }

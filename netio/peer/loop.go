@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -50,7 +51,8 @@ type Loop struct {
 	busy         atomic.Int64 // nanoseconds spent handling events
 	recentEvents int          // recent events, halved on each tick; loop thread only
 
-	current *conn // whose event is being handled; loop thread only
+	current  *conn   // whose event is being handled; loop thread only
+	accepted []*conn // the inbound connections; loop thread only
 
 	stopping   context.Context
 	stop       context.CancelFunc
@@ -282,6 +284,7 @@ func (e *eventHandler) dispatch(c *conn, do func()) gnet.Action {
 func (e *eventHandler) OnClose(socket gnet.Conn, _ error) gnet.Action {
 	if c, ok := socket.Context().(*conn); ok {
 		c.closed = true
+		e.loop.accepted = slices.DeleteFunc(e.loop.accepted, func(other *conn) bool { return other == c })
 		if c.session != nil {
 			c.session.Lost()
 			e.loop.flush()

@@ -82,7 +82,7 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 }
 
 // ownLinkThread names the calling thread, and pins it if it has a CPU. A node's only link thread
-// stays anonymous unless it is pinned, to avoid the cost of thread.Own.
+// gets no name unless it is pinned, to avoid the cost of thread.Own.
 func ownLinkThread(o *NodesOptions, i int) {
 	if len(o.CPUs) == 0 && len(o.Mail.LinkThreads) == 1 {
 		return
@@ -121,7 +121,7 @@ func (n *Nodes) Busy() time.Duration {
 }
 
 // Stop sends the messages that the shards have queued, and closes every connection. The control
-// links close last, because other nodes take that as the end of this one.
+// links close last, because other nodes then consider this node down.
 func (n *Nodes) Stop() (err error) {
 	n.listener.close()
 	for _, l := range n.loops {

@@ -34,9 +34,8 @@ type socketNode struct {
 
 func (*socketNode) Kick() {}
 
-// nodeCertificates returns the certificates of nodes 1 and 2.
-func nodeCertificates(t *testing.T) (stores [2]*secure.Store) {
-	dir := t.TempDir()
+// nodeCertificates creates a CA and the certificates of nodes 1 and 2 in dir.
+func nodeCertificates(t *testing.T, dir string) (stores [2]*secure.Store) {
 	ca, err := secure.OpenCA(dir)
 	for i := 0; i < len(stores) && err == nil; i++ {
 		name := fmt.Sprint("node-", i+1)
@@ -181,7 +180,7 @@ func (n *socketNode) send(from, to, size int) {
 
 func forEachTransport(t *testing.T, test func(*testing.T, [2]*secure.Store)) {
 	t.Run("plain", func(t *testing.T) { test(t, [2]*secure.Store{}) })
-	t.Run("TLS", func(t *testing.T) { test(t, nodeCertificates(t)) })
+	t.Run("TLS", func(t *testing.T) { test(t, nodeCertificates(t, t.TempDir())) })
 }
 
 func TestEveryShardReachesEveryShardOfANodeWithAnotherShardCount(t *testing.T) {
@@ -246,11 +245,7 @@ func TestDataAfterHelloIsNotLost(t *testing.T) {
 	forEachTransport(t, func(t *testing.T, stores [2]*secure.Store) {
 		const size = 10 << 10
 		n := startSocketNode(t, 1, 8, stores[0])
-		socket, err := net.Dial("tcp", n.address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer socket.Close()
+		socket := n.dial()
 		if stores[1] != nil {
 			config := stores[1].Current().Server.Clone()
 			config.InsecureSkipVerify, config.VerifyConnection = true, nil

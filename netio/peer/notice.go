@@ -12,7 +12,7 @@ const noticesMax = 4 * link.NodesMax
 // notice tells a link thread what another thread has learned about a node.
 type notice struct {
 	node core.NodeID
-	// silent means that the node's heartbeat has timed out. Otherwise the node has just connected.
+	// silent is true if the node's heartbeat has timed out, and false if it has just connected.
 	silent bool
 }
 

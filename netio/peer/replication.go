@@ -29,7 +29,7 @@ type ReplicationRouter struct {
 type connection struct {
 	*link.Session
 	id uint64
-	// slab holds the incoming frame. It comes from the arena of the shard to.
+	// slab holds the incoming frame. It comes from the arena of the destination shard, to.
 	slab *core.Slab
 	to   core.ShardID
 }
@@ -72,8 +72,8 @@ func (r *ReplicationRouter) syncLinks() {
 }
 
 // Send sends the packets that the shards have queued, with one write per link. It takes at most one
-// full ring buffer from a shard, which wakes the thread again when it queues more. Call Send when
-// the thread is woken.
+// full ring buffer from each shard. A shard wakes the thread again when it queues more. Call Send
+// when the thread is woken.
 func (r *ReplicationRouter) Send() {
 	r.syncLinks()
 	r.handleNotices()

@@ -95,17 +95,23 @@ func (t *connTLS) verify(state tls.ConnectionState) (err error) {
 	return err
 }
 
-// decrypt handles incoming data on a TLS connection.
-func (c *conn) decrypt(b []byte) {
+// checkTrust closes the connection and returns false if the certificates were reloaded and the
+// peer's is no longer trusted.
+func (c *conn) checkTrust() bool {
 	t := c.tls
 	if newest := c.loop.options.TLS.store.Current(); newest != t.trust {
 		if t.trust = newest; !newest.Trusts(t.chains) {
 			c.session.Close(&link.Refusal{Reason: link.ReasonNode,
 				Text: fmt.Sprintf("the certificate of node %d is no longer trusted", t.node)})
-			return
+			return false
 		}
 	}
-	if t.Decrypt(b, c.session) != nil {
+	return true
+}
+
+// decrypt handles incoming data on a TLS connection.
+func (c *conn) decrypt(b []byte) {
+	if c.checkTrust() && c.tls.Decrypt(b, c.session) != nil {
 		c.Close()
 	}
 }
