@@ -40,7 +40,7 @@ func memberMain(address string) int {
 		return 1
 	}
 	group, err := client.NewGroupConsumer(zombieGroup, pulsemq.GroupTopics(zombieGroup),
-		pulsemq.GroupSessionTimeout(time.Second), pulsemq.GroupAutoCommit(0),
+		pulsemq.GroupSessionTimeout(3*time.Second), pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupOnLost(func([]pulsemq.GroupPartition) {
 			fmt.Println("lost")
 			os.Exit(0)
@@ -340,7 +340,10 @@ func (b *broker) heap(t *testing.T) int64 {
 func TestRealBrokerManyGroups(t *testing.T) {
 	t.Parallel()
 	lives := count(t, "GROUP_LIVES", 300)
-	b := realBroker(t, "--set", "offsets.retention=1s", "--set", "admin.pprof=true")
+	// The first metrics sample allocates the chart history, which would look like a leak if it fell
+	// between the two measurements.
+	b := realBroker(t, "--set", "offsets.retention=1s", "--set", "admin.pprof=true",
+		"--set", "admin.sample-interval=1h")
 	client := connect(t, b)
 	groupTopic(t, client, "t", 2, 4)
 	live := func(from, to int) {
@@ -356,8 +359,9 @@ func TestRealBrokerManyGroups(t *testing.T) {
 					a.stop()
 					if len(name)%2 == 0 {
 						if err := client.Admin().DeleteGroup(within(t), name); err != nil &&
-							!errors.Is(err, pulsemq.ErrUnknownGroup) {
-							// its time may be over
+							// The group may have expired, or be in the middle of expiring.
+							!errors.Is(err, pulsemq.ErrUnknownGroup) &&
+							!errors.Is(err, pulsemq.ErrPartitionUnavailable) {
 							t.Error(err)
 						}
 					}
