@@ -24,9 +24,15 @@ func (r *Reactor) makeRoom() {
 	}
 }
 
-// noSlab rejects a batch for lack of memory, and asks the shards to free some.
-func (r *Reactor) noSlab(shard core.ShardID) *proto.Error {
+// noSlab rejects a batch that got no slab of n bytes, and asks the shards to free some memory.
+func (r *Reactor) noSlab(shard core.ShardID, n int) *proto.Error {
 	r.Stats.SlabsRefused++
+	if share, ok := r.links[shard].Arena.(*arena.Share); ok && share.Crowded(n) {
+		for _, link := range r.links {
+			link.AskToEvict(evictAfterRejectBytes)
+		}
+		return ErrOverloaded
+	}
 	r.makeRoom()
 	r.links[shard].AskToEvict(evictAfterRejectBytes)
 	return ErrOverloaded

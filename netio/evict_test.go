@@ -53,3 +53,48 @@ func TestCachedBatchesAreEvictedBeforeOneIsRejected(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// An idle shard caches less than its guarantee, but has slabs in so many blocks that the other
+// shard's largest batch doesn't fit.
+func TestIdleShardMakesRoomForAnotherShardsLargestBatch(t *testing.T) {
+	const arenaBytes, largest = 64 << 20, 14 << 20
+	r, _, links := testReactor(2)
+	memory, err := arena.New(arenaBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, share := range memory.Divide(2, arenaBytes/4, 1) {
+		links[i].Arena = share
+	}
+	busy, idle := links[0], links[1]
+	var cached, evicted []*core.Slab
+	for range 26 { // the shards take turns, so they share each block
+		cached = append(cached, idle.Arena.Get(512<<10))
+		for range 3 {
+			evicted = append(evicted, busy.Arena.Get(512<<10))
+		}
+	}
+	for _, slab := range evicted {
+		slab.Release()
+	}
+	if busy.Arena.Get(largest) != nil {
+		t.Fatal("the batch fits without an eviction")
+	}
+	if e := r.noSlab(0, largest); e != ErrOverloaded {
+		t.Fatalf("got %v, want OVERLOADED", e)
+	}
+	for bytes := idle.Evict.Swap(0); bytes > 0 && len(cached) > 0; cached = cached[1:] {
+		bytes -= int64(len(cached[0].Bytes))
+		cached[0].Release()
+	}
+	slab := busy.Arena.Get(largest)
+	if slab == nil {
+		t.Fatal("the retry got no memory either")
+	}
+	for _, slab := range append(cached, slab) {
+		slab.Release()
+	}
+	if err := memory.Close(); err != nil {
+		t.Error(err)
+	}
+}

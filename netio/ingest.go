@@ -91,7 +91,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
-		return r.noSlab(shard)
+		return r.noSlab(shard, core.BatchRoomBytes+size)
 	}
 	if size >= core.DirectWriteBytesMin { // the shard copies a smaller batch instead of caching its slab
 		r.makeRoom()
@@ -219,7 +219,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	}
 	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
-		return r.noSlab(shard)
+		return r.noSlab(shard, len(b))
 	}
 	copy(slab.Bytes[start:], b)
 	q := r.nextRequest(shard)

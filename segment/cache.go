@@ -10,8 +10,8 @@ import "github.com/pulsemq/pulsemq/core"
 type cache struct {
 	// A chunk starts in recent. Together with followed, that list is limited to Options.CacheBytes.
 	recent chunkList
-	// followed has the sealed chunks of follower replicas. Consumers read from leaders, so these
-	// chunks are evicted first.
+	// followed has the sealed chunks of follower replicas. Most consumers read from leaders, so
+	// these chunks are evicted first.
 	followed chunkList
 	// history has sealed chunks that no longer fit in recent, up to Options.HistoryBytes. They don't
 	// count against the budget, so a large history does not let more unwritten data pile up.
@@ -36,8 +36,8 @@ const (
 	// a new leader has the newest frames.
 	followedShare = 8
 
-	// historySpareShare is the part of the budget that must be left before the shard's memory
-	// becomes scarce. History gives way below that, so that it never delays an append.
+	// History is evicted when the shard's arena is within 1/historySpareShare of the budget of
+	// becoming scarce, so that it never delays an append.
 	historySpareShare = 4
 
 	// evictTailsMax limits how many open tails (buffers that are still collecting small batches)

@@ -12,8 +12,8 @@ const (
 	// can tie up one block of each class, which must be a small part of the arena.
 	SharedBytesMin = 32 * blockBytes
 
-	// A few slabs can also keep many blocks from serving other classes, so bytes are not the only
-	// limit. When less than 1/evictBlocksShare of the blocks are free, every share has an Excess.
+	// A block serves only one size class until it is empty, so blocks can run out before bytes
+	// do. When less than 1/evictBlocksShare of the blocks are free, every share has an Excess.
 	// The last 1/reservedBlocksShare are only for guaranteed memory.
 	evictBlocksShare    = 8
 	reservedBlocksShare = 16
@@ -91,10 +91,24 @@ func (s *Share) Discard(slab *core.Slab) {
 	s.arena.Discard(slab)
 }
 
-// Scarce reports whether less than a quarter of the share's quota is left.
+// Scarce reports whether less than a quarter of the share's quota is left. Every quota includes the
+// free part of the pool, so shares that grow together would fill the arena before that happens. When
+// the pool runs low, a share's quota therefore counts as an equal part at most.
 func (s *Share) Scarce() bool {
 	held := s.held.Load()
-	return held > s.quota(held)/4*3
+	limit := s.quota(held)
+	if s.borrowed.Load() > s.pool/8*5 {
+		limit = min(limit, s.equal)
+	}
+	return held > limit/4*3
+}
+
+// Crowded reports whether other shares may be using the blocks that a slab of n bytes needs. A slab
+// of many blocks may not fit even though no share has an Excess, because a block is in use as long
+// as any of its slabs is.
+func (s *Share) Crowded(n int) bool {
+	shared := s.equal < int64(len(s.arena.space.bytes))
+	return shared && n > blockBytes && s.fewerBlocksFree(s.reserved+(n+blockBytes-1)/blockBytes)
 }
 
 // Excess returns how many bytes of cached slabs the share's thread should release, or 0. A share

@@ -175,3 +175,21 @@ func TestShareAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations, want none", n)
 	}
 }
+
+// Appends wait when a share is scarce. That slows the producers down before a batch is refused.
+func TestSharesThatGrowTogetherAreScarceBeforeOneIsRefused(t *testing.T) {
+	const each, slab = 16 << 20, 256 << 10
+	for _, count := range []int{2, 4, 8, 15} {
+		shares := divided(t, count, each)
+		afterScarce := 0
+		for n := 0; shares[n%count].Get(slab) != nil; n++ {
+			if shares[n%count].Scarce() {
+				afterScarce += slab
+			}
+		}
+		if want := count * each / 10; afterScarce < want {
+			t.Errorf("%d shares got %d bytes after they became scarce, want at least %d",
+				count, afterScarce, want)
+		}
+	}
+}
