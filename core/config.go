@@ -107,6 +107,7 @@ type AdminConfig struct {
 // StorageConfig configures the data directory and how it is written, read and maintained.
 type StorageConfig struct {
 	DataDir            string
+	JournalDir         string // empty if the journal is in DataDir
 	Disk               DiskChoice
 	SegmentSize        Size
 	SegmentTime        time.Duration
@@ -120,6 +121,7 @@ type StorageConfig struct {
 	ClockJumpMax       time.Duration
 	ScrubRate          Size          // per second, total for all shards
 	ScrubInterval      time.Duration // if unlimited, scrub only on request
+	QueueDelayMax      time.Duration
 }
 
 // DurabilityConfig sets the default guarantee of an acknowledgment.

@@ -7,11 +7,7 @@ func (s *Store) Flush(now int64) {
 	if s.journal.err != nil {
 		return
 	}
-	for _, l := range s.logs.placing {
-		if c := l.chunks.last(); c != nil && c.frameOpen {
-			s.tails.closeFrame(c)
-		}
-	}
+	s.closeFrames()
 	if s.HasPendingCallbacks() {
 		s.logs.notifyClosed()
 		s.reads.notifyFrameReads()
@@ -33,6 +29,7 @@ func (s *Store) Flush(now int64) {
 		len(s.journal.free) == 0 && s.journal.recycler.file != nil ||
 		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
 	s.writers.start()
+	s.bulk.Flush()
 	if s.stopping {
 		s.stopStep()
 	}

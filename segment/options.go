@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 )
 
 // Ports are a store's external dependencies.
@@ -16,6 +17,7 @@ type Ports struct {
 	// ReadSlabs is an optional reserve for reads, used when Slabs is exhausted.
 	ReadSlabs core.SlabSource
 	Log       *slog.Logger // nil discards
+	Device    *bulk.Device // shared by all shards; nil never limits bulk I/O
 	Replicas  Replicas     // sets the terms and log starts
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level
@@ -58,6 +60,9 @@ type Options struct {
 	// LingerNanos is the minimum time between two journal groups that contain only frames with
 	// durability none. If it is set, the caller must call Flush that often after an append.
 	LingerNanos int64
+	// SpacingNanos is the minimum time between the starts of two journal groups while several
+	// requests share each group. If it is set, the caller must call Flush at Store.FlushDue.
+	SpacingNanos int64
 	// BurstBytes is the extra memory, beyond CacheBytes, that topics with durability none may use
 	// when data arrives faster than the disk writes it. BurstNanos limits that backlog by the time
 	// the disk needs to write it. 0 disables bursts.

@@ -112,6 +112,7 @@ func (s *writers) startOne(l *Log) {
 	if g := l.active(); g != nil && g.releasingExtent {
 		return // kicked again once the space is released
 	}
+	s.tails.closeOpenFrame(l) // or its chunk could not be written, and nothing would kick the log again
 	n := l.writableChunks()
 	wanted := false
 	if n > 0 {
@@ -370,7 +371,7 @@ func (w *writer) add(op core.DiskOp) {
 
 func (s *writers) submitChain(w *writer) {
 	w.waiting = w.n
-	w.stalled = !s.ports.Disk.Submit(&w.ops[0])
+	w.stalled = !s.submitWrites(w.log, &w.ops[0])
 	if w.stalled {
 		s.logs.kick(w.log)
 	}
@@ -434,6 +435,9 @@ func (s *writers) chainWritten(w *writer) {
 		l.sealed = g.end()
 		// Do this before notifying the owner, whose appends may evict these chunks.
 		s.snapshots.writeIfSealed(l)
+	}
+	if w.sync && len(w.chunks) > 0 && w.chunks[0].direct {
+		s.tails.evictUnread(l, len(w.chunks))
 	}
 	s.files.release(g)
 	w.release()

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/shard"
 )
@@ -32,9 +33,12 @@ type Node struct {
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
 	dataDir  *datafolder.Dir
+	spacing  int64 // between journal groups
+	renewing sync.WaitGroup
 	budget   budget
 	slots    slots
 	pool     *Pool
+	device   *bulk.Device
 	wakers   []waker
 	nodes    *mail.Nodes                  // nil without a cluster
 	messages [][]*ring.SPSC[mail.Message] // [from][to]
@@ -90,9 +94,13 @@ func (n *Node) Stop(limit time.Duration) error {
 		l.stop(deadline)
 	}
 	<-n.finished
+	n.renewing.Wait()
 	n.pool.Close()
 	n.release()
-	return n.Err()
+	if err := n.Err(); err != nil {
+		return err
+	}
+	return n.dataDir.RenewJournalToken(true)
 }
 
 // release frees the resources that Node.wire allocated. The threads must have ended.

@@ -83,6 +83,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	store, err := segment.OpenStore(n.dataDir, id, segment.Ports{
 		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
 		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Standalone{},
+		Device: n.device,
 		Level: func() core.Level {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()
@@ -155,6 +156,7 @@ func (n *Node) storeOptions() segment.Options {
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
 		LingerNanos:    parkBusyMax,
+		SpacingNanos:   n.spacing,
 		BurstBytes:     n.budget.burst,
 		BurstNanos: int64(min(n.options.Config.Durability.BurstTime,
 			n.options.Config.Broker.ShutdownTimeout/4)),
