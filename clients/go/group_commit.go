@@ -25,8 +25,8 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	failed := slices.Clone(g.atHand.astray)
 	g.countProcessed()
 	g.atHand.alive()
-	// This needs the same lock as the errors above. A partition that was lost in between would
-	// neither be committed nor reported.
+	// Collect the offsets without releasing the lock. Otherwise, a partition that is lost in
+	// between would be neither committed nor reported.
 	commits := g.uncommitted(nil)
 	g.mu.Unlock()
 	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))

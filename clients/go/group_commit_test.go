@@ -1,0 +1,42 @@
+package pulsemq
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// The partition is lost as soon as Commit has marked its records as processed and released the lock.
+// Commit must still send their offset or report the loss. The broker does not have the topic, so
+// both are errors.
+func TestCommitFailsIfThePartitionIsLostAsItBegins(t *testing.T) {
+	key, part := partKey{"t", 0}, &groupPart{}
+	g := &GroupConsumer{client: connect(t, fake(t, 1)), group: "g", atHand: newAtHand(),
+		owned: map[partKey]*groupPart{key: part}}
+	g.atHand.handed[key] = handedOut{offset: 3}
+
+	// A sync.Mutex is granted in order of arrival once its waiters have waited for a millisecond.
+	// These goroutines keep it that busy, so one of them runs whenever Commit releases it.
+	var rivals sync.WaitGroup
+	var turns atomic.Int64
+	var done atomic.Bool
+	defer rivals.Wait()
+	defer done.Store(true)
+	for range 3 {
+		rivals.Go(func() {
+			for ; !done.Load(); turns.Add(1) {
+				g.mu.Lock()
+				if part.processed == 3 {
+					delete(g.owned, key)
+				}
+				time.Sleep(2 * time.Millisecond)
+				g.mu.Unlock()
+			}
+		})
+	}
+	until(t, "the lock is contended", func() bool { return turns.Load() > 5 })
+	if g.Commit(within(t)) == nil {
+		t.Error("Commit returned success, but committed nothing")
+	}
+}
