@@ -132,14 +132,22 @@ func TestOptimizingForCPUReadsAllConnections(t *testing.T) {
 }
 
 func TestOptimizingForCPUSpacesOutReads(t *testing.T) {
-	_, conn := connectToLoop(t, core.OptimizeCPU, echo(""))
+	l, conn := connectToLoop(t, core.OptimizeCPU, echo(""))
 	const requests = 20
-	start := time.Now()
-	for range requests {
-		request(t, conn, 1)
-	}
-	// A signal may cut some of the pauses short.
-	if took := time.Since(start); took < requests/4*gatherTime {
-		t.Errorf("%d requests took %v, want %v between them", requests, took, gatherTime)
+	// A busy loop does not pause, and a loop that was descheduled during a turn counts as busy.
+	busy := func() bool { return l.load.level.Load() >= gatherLevelMax }
+	for ; ; time.Sleep(tickInterval) { // the connection's deadline ends this loop
+		start, wasBusy := time.Now(), busy()
+		for range requests {
+			request(t, conn, 1)
+		}
+		took := time.Since(start)
+		if wasBusy || busy() {
+			continue
+		}
+		if took < requests/4*gatherTime { // a signal may cut some of the pauses short
+			t.Errorf("%d requests took %v, want %v between them", requests, took, gatherTime)
+		}
+		return
 	}
 }

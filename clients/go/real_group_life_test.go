@@ -37,7 +37,7 @@ func partitionsOf(a *groupApp) (numbers []uint32) {
 func TestRealBrokerSlowHandler(t *testing.T) {
 	t.Parallel()
 	client := connect(t, realBroker(t))
-	const session = 2 * time.Second // a loaded machine may stand still for a while
+	const session = 4 * time.Second // a loaded machine may pause a process for a second or two
 	t.Run("in time", func(t *testing.T) {
 		t.Parallel()
 		groupTopic(t, client, "slow", 1, 3)
@@ -72,7 +72,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 			t.Parallel()
 			group := fmt.Sprint("stuck-", inHand)
 			groupTopic(t, client, group, 1, 3)
-			a := openApp(t, client, group, group, pulsemq.GroupMaxPoll(time.Second))
+			a := openApp(t, client, group, group, pulsemq.GroupMaxPoll(3*time.Second))
 			records, err := a.Poll(within(t))
 			if err != nil || len(records) != 3 {
 				t.Fatalf("%v, %v", records, err)

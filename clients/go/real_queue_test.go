@@ -30,7 +30,7 @@ func queueMemberMain(address string) int {
 		return 1
 	}
 	q, err := client.NewQueueConsumer("q", pulsemq.QueueTopics("t"),
-		pulsemq.QueueSessionTimeout(time.Second))
+		pulsemq.QueueSessionTimeout(3*time.Second))
 	if err != nil {
 		fmt.Println("join:", err)
 		return 1
