@@ -192,18 +192,27 @@ func (f *fullness) work(ctx context.Context) error {
 	if _, err := f.workload.verify(ctx); err != nil {
 		return fmt.Errorf("read: %w", err)
 	}
-	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
-		return err
-	}
 	admin := f.workload.client.Admin()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	// A new topic needs space, so it is refused like a message. What makes room works: deleting,
-	// trimming, keeping less.
-	if _, err := admin.CreateTopic(ctx,
-		pulsemq.TopicSpec{Name: "too-much", Partitions: 2}); !errors.Is(err, proto.ErrStorageFull) {
-		return fmt.Errorf("create a topic: %v; want STORAGE_FULL", err)
+	// A new topic needs space, so it is refused like a message. Retention may free space between
+	// the refill and the request, but not three times in a row.
+	for attempt := 1; ; attempt++ {
+		if err := eventually(ctx, fullDiskNotice, refill); err != nil {
+			return err
+		}
+		_, err := admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: "too-much", Partitions: 2})
+		if errors.Is(err, proto.ErrStorageFull) {
+			break
+		}
+		if err != nil || attempt == 3 {
+			return fmt.Errorf("create a topic: %v; want STORAGE_FULL", err)
+		}
+		if _, err := admin.DeleteTopic(ctx, "too-much"); err != nil {
+			return fmt.Errorf("delete a topic: %w", err)
+		}
 	}
+	// Requests that free space still work: lowering retention, deleting and trimming.
 	if _, err := admin.AlterTopic(ctx, "batched",
 		pulsemq.TopicChange{Set: map[string]string{"retention.ms": fmt.Sprintf("%dd",
 			f.turn)}}); err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -37,4 +38,25 @@ func watchMachine(ctx context.Context, folder string) (end func() string, err er
 		return fmt.Sprintf("the machine woke a sleeper up to %v late, and took up to %v for a sync",
 			late.Round(time.Millisecond), synced.Round(time.Millisecond))
 	}, nil
+}
+
+// watchPauses measures how long this process is kept from running. The function that it returns
+// ends the measurement, and returns the longest pause.
+func watchPauses() (end func() time.Duration) {
+	const interval = 10 * time.Millisecond
+	var ended atomic.Bool
+	longest, last := make(chan time.Duration), time.Now()
+	go func() {
+		var pause time.Duration
+		for done := false; !done; done = ended.Load() {
+			time.Sleep(interval)
+			now := time.Now()
+			pause, last = max(pause, now.Sub(last)-interval), now
+		}
+		longest <- pause
+	}()
+	return func() time.Duration {
+		ended.Store(true)
+		return <-longest
+	}
 }

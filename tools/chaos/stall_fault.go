@@ -63,7 +63,14 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 		for err == nil && (quick == 0 || time.Since(began) < stall-stallTold) {
 			var q, s int
 			var why []string
-			if q, s, why, err = p.probeEach(ctx, others); err == nil && (q == 0 || s == 0) {
+			longestPause := watchPauses()
+			q, s, why, err = p.probeEach(ctx, others)
+			if pause := longestPause(); pause > others/4 && (err != nil || q == 0) {
+				p.say("stall: probing again, because the machine paused for %v", pause)
+				err = ctx.Err()
+				continue
+			}
+			if err == nil && (q == 0 || s == 0) {
 				err = fmt.Errorf("%s of one shard stands still: %d partitions answer and %d do not; want some of both within %v; usual are %v: %q",
 					operation, q, s, others, usual, why)
 			}
