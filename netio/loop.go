@@ -26,6 +26,7 @@ type loop struct {
 	cpu          int         // CPU to pin to, or -1 for any
 	optimizeFor  core.OptimizeFor
 	gatherUntil  time.Time // see gatherTime
+	bulkTicks    int       // ticks until the loop may gather again; see bulkEventBytes
 
 	// used to pick the loop for a new connection
 	connections atomic.Int64
@@ -63,6 +64,11 @@ const (
 	// once per gatherTime. The requests that arrive meanwhile share their wakeups and one fsync.
 	gatherTime     = 8 * time.Millisecond
 	gatherLevelMax = busyLevels / 5
+
+	// A socket event of bulkEventBytes or more turns gathering off for at least one tick interval.
+	// One read per gatherTime would limit a connection to about 16 MB/s, which is too little work to
+	// raise the load to gatherLevelMax.
+	bulkEventBytes = readBufferBytes / 4
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
@@ -85,6 +91,9 @@ func (l *loop) spin() time.Duration {
 // round leave that to the Reactor.Turn.
 func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
+	if bytes >= bulkEventBytes {
+		l.bulkTicks = 2 // the first tick may come at once
+	}
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
 	l.reactor.kickLater = l.roundEvents > 1 && bytes <= smallEventBytes
 	l.scheduleTurn(l.reactor.Flush())
@@ -112,7 +121,7 @@ func (l *loop) serve() {
 
 // gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
 func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
-	if l.optimizeFor != core.OptimizeCPU || len(l.reactor.blocked) > 0 {
+	if l.optimizeFor != core.OptimizeCPU || l.bulkTicks > 0 || len(l.reactor.blocked) > 0 {
 		return 0
 	}
 	if l.roundEvents > 0 && l.load.level.Load() < gatherLevelMax {
@@ -151,6 +160,7 @@ func (l *loop) tick(since int64) {
 		l.reactor.RecordSuspend(late)
 	}
 	l.lastTickAt = now
+	l.bulkTicks = max(0, l.bulkTicks-1)
 	l.load.update(l.reactor.Stats.BusyNanos, now)
 	l.scheduleTurn(l.reactor.Tick())
 }

@@ -91,7 +91,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 		at.events = c.EventLoop()
 		if at.cpu >= 0 { // an unpinned reactor stays anonymous, to avoid the cost of Own
 			thread.Own(thread.Reactor, int(at.reactor.index))
-			if err := pinThread(at.cpu); err != nil {
+			if err := thread.Pin(at.cpu); err != nil {
 				n.log.Warn("a reactor stays unpinned", "reactor", at.reactor.index, "cpu",
 					at.cpu, "error", err)
 			}

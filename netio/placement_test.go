@@ -82,3 +82,23 @@ func TestOnlyPinnedReactorsSpin(t *testing.T) {
 		}
 	}
 }
+
+func TestOptimizingForCPUDoesNotThrottleBulkTransfers(t *testing.T) {
+	r, _, _ := testReactor(1)
+	l := &loop{reactor: r, optimizeFor: core.OptimizeCPU}
+	pauseAfter := func(bytes int) time.Duration {
+		l.received(1, bytes)
+		return l.gatherTimeLeft(time.Now())
+	}
+	if pause := pauseAfter(readBufferBytes); pause != 0 {
+		t.Errorf("the loop pauses for %v after a full read, want no pause", pause)
+	}
+	l.tick(int64(tickInterval))
+	if pause := pauseAfter(100); pause != 0 {
+		t.Errorf("the loop pauses for %v between large reads, want no pause", pause)
+	}
+	l.tick(int64(tickInterval))
+	if pause := pauseAfter(100); pause != gatherTime {
+		t.Errorf("the loop pauses for %v after the transfer has ended, want %v", pause, gatherTime)
+	}
+}

@@ -183,7 +183,7 @@ func (l *Loop) wait() {
 	if l.recentEvents++; l.recentEvents <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
 		l.wake.Sleep(l.events)
 	} else {
-		l.wake.Wait(l.events, 0)
+		l.wake.Wait(l.events)
 	}
 }
 

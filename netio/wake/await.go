@@ -93,8 +93,13 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 
 // BeginTask must be called before work is given to gnet itself, such as a new connection or the
 // request to stop, and EndTask after that work is done. Await does not wait in between. gnet runs
-// such tasks after the events that it noticed along with them, and would otherwise be stuck in one.
-func (w *Waker) BeginTask() { w.tasks.Add(1) }
+// tasks only after the current event's callback has returned, so a wait inside it would block them.
+func (w *Waker) BeginTask() {
+	w.tasks.Add(1)
+	// End a wait that has already begun. gnet does not signal a new task while it has yet to act on
+	// an earlier signal.
+	w.Kick()
+}
 
-// EndTask ends what BeginTask began.
+// EndTask reports that a task announced with BeginTask is done.
 func (w *Waker) EndTask() { w.tasks.Add(-1) }

@@ -168,6 +168,24 @@ func TestLoopDoesNotSleepBeforeATask(t *testing.T) {
 	waitFor(t, "the last task", ran.Load)
 }
 
+// gnet's signal for a task can arrive after that task has run. The loop may then go to sleep before
+// gnet has acted on the signal, and gnet does not signal the next task.
+func TestTaskWakesALoopThatSleepsOnAStaleSignal(t *testing.T) {
+	var turns atomic.Int64
+	l := startLoop(t, 0, func(*testLoop) { turns.Add(1) })
+	must(t, l.events.Execute(context.Background(), gnet.RunnableFunc(func(ctx context.Context) error {
+		l.Kick()
+		for range 2000 { // gnet leaves some of these for later, and signals itself
+			_ = l.events.Execute(ctx, gnet.RunnableFunc(func(context.Context) error { return nil }))
+		}
+		return nil
+	})))
+	waitFor(t, "the loop to sleep", func() bool { return turns.Load() > 0 && l.state.Load() == 0 })
+	if runTask(t, l); t.Failed() {
+		l.Kick() // lets the loop stop
+	}
+}
+
 func runTask(t *testing.T, l *testLoop) {
 	var ran atomic.Bool
 	l.BeginTask()

@@ -2,7 +2,6 @@
 package wake
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -108,23 +107,14 @@ func (w *Waker) Consume(c gnet.Conn) {
 
 // Wait is called at the end of an event. If the loop is busy, Wait blocks until the next event.
 // Without it, gnet would find no event and call runtime.Gosched, which wakes a second thread and
-// makes a loop that is pinned to its thread wait for that one. The spin argument is how long a loop
-// with a dedicated CPU may busy-poll before it blocks.
-func (w *Waker) Wait(loop gnet.EventLoop, spin time.Duration) {
+// makes a loop that is pinned to its thread wait for that one.
+func (w *Waker) Wait(loop gnet.EventLoop) {
 	before := w.lastWait
 	if w.lastWait = time.Now(); w.lastWait.Sub(before) > waitMax || w.Pending() {
 		return
 	}
 	w.yield.Idle(w.lastWait.UnixNano())
-	w.spin.Limit = cmp.Or(spin, w.spin.Limit)
-	for time.Since(w.lastWait) < min(spin, w.spin.Time()) {
-		if w.Pending() || w.poll(loop, 0) {
-			w.spin.Succeeded()
-			return
-		}
-	}
 	w.poll(loop, waitMax)
-	w.spin.Parked(time.Since(w.lastWait))
 }
 
 // Pending reports whether a kick is pending.

@@ -14,7 +14,6 @@
 // that later serves it, because an io_uring instance belongs to the thread that created it.
 //
 // An idle loop spins for a while before it parks, because a parked thread takes about 100 µs to
-// wake up. The spin time adapts to whether spinning has paid off, and its limit depends on the
-// number of CPUs: on a host with two, a spinning shard would take a CPU from the reactor that it is
-// waiting for. While a loop is parked, other threads may run its turns (inline.go).
+// wake up. The spin time adapts to whether spinning has paid off. Without a spare CPU, a loop never
+// spins (see Spin), and other threads may run its turns while it is parked (inline.go).
 package reactor
