@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -60,6 +61,39 @@ func TestThreadLayout(t *testing.T) {
 		got.pinned = fmt.Sprintf("%d+%d+%d", len(l.shards), len(l.reactors), len(l.links))
 		if got.spin, got.procs = l.spin, maxProcs(&cfg, c.cpus); got != c {
 			t.Errorf("\n got %+v\nwant %+v", got, c)
+		}
+	}
+}
+
+// An upgrade from 0.2 must keep the number of shards, and must not need more reactors.
+func TestThreadLayoutFitsEveryCPUCount(t *testing.T) {
+	var allowed []int
+	for cpus := 1; cpus <= 256; cpus++ {
+		allowed = append(allowed, 2*cpus) // a cpuset with gaps
+		topology := config.ReadTopology(fstest.MapFS{}, allowed)
+		for _, c := range []struct {
+			setting          core.Setting
+			shards, reactors int // in 0.2, before the limits
+		}{
+			{core.Setting{Key: "broker.shards", Value: "auto"}, cpus / 2, cpus - cpus/2},
+			{core.Setting{Key: "cluster.listen", Value: "127.0.0.1:9190"}, cpus / 2, cpus - cpus/2},
+			{core.Setting{Key: "broker.shards", Value: "6"}, 6, cpus - 6},
+			{core.Setting{Key: "broker.reactors", Value: "6"}, cpus - 6, 6},
+		} {
+			cfg, errs := core.ParseConfig([]core.Setting{c.setting},
+				core.Machine{CPUs: cpus, MemoryBytes: 128 * core.GiB})
+			if errs != nil {
+				t.Fatalf("%d CPUs, %+v: %v", cpus, c, errs)
+			}
+			b, l := cfg.Broker, planLayout(&cfg, topology, false)
+			if b.Shards != min(max(1, c.shards), core.ShardsMax) || b.Reactors > max(1, c.reactors) {
+				t.Errorf("%d CPUs, %+v: got %d shards and %d reactors", cpus, c, b.Shards, b.Reactors)
+			}
+			pinned := slices.Concat(l.shards, l.reactors, l.links)
+			slices.Sort(pinned)
+			if (len(pinned) > 0) != (b.Shards+b.Reactors <= cpus) || len(pinned) != len(slices.Compact(pinned)) {
+				t.Errorf("%d CPUs, %+v: got the layout %+v, want a CPU for each thread if they fit", cpus, c, l)
+			}
 		}
 	}
 }
