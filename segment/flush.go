@@ -32,6 +32,9 @@ func (s *Store) Flush(now int64) {
 	s.writers.pacer.urgent = s.stopping || s.full ||
 		len(s.journal.free) == 0 && s.journal.recycler.file != nil ||
 		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
+	if s.writers.pacer.urgent {
+		s.bulk.ReleaseWrites() // older chains must not wait while new ones skip the queue
+	}
 	s.writers.start()
 	s.bulk.Flush()
 	if s.stopping {

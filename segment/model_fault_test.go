@@ -26,6 +26,7 @@ func runFaultModel(t *rapid.T) {
 		o.store.IdleNanos = 3e9
 		o.driver = mem.DriverOptions{Reorder: rapid.Bool().Draw(t, "reorder"),
 			Seed: rapid.Uint64().Draw(t, "seed")}
+		o.limited = o.driver.Seed%2 == 1
 	})
 	ids := []core.PartitionID{16, 17}
 	r.serve(ids...)

@@ -45,6 +45,7 @@ func runModel(t *rapid.T) {
 		o.store.IdleNanos = 3e9
 		o.store.OpenFiles = 3
 		o.driver = mem.DriverOptions{Reorder: reorder, Seed: seed}
+		o.limited = seed%2 == 1
 	})
 	ids := []core.PartitionID{16, 17, 18}
 	r.serve(ids...)

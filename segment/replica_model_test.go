@@ -63,6 +63,7 @@ func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
 			o.store.CacheBytes, o.store.StateBytes, o.store.IdleNanos = 512<<10, 60<<10, 3e9
 			o.store.FlushBytes = 8 << 10 << m.dice.IntN(6)
 			o.driver = mem.DriverOptions{Reorder: seed%4 > 1, Seed: seed}
+			o.limited = seed%3 == 0
 		})
 		n.closed = func(frame []byte) { m.wrote(n.parse(frame)[0]) }
 		m.nodes = append(m.nodes, n)

@@ -45,6 +45,7 @@ type rigOptions struct {
 	files   func(core.FS) core.FS // what the store sees instead of the disk's blocking view
 
 	delayMax time.Duration // of the disk scheduler
+	limited  bool          // bulk I/O is always limited, as if another shard had a small producer
 }
 
 type rigClock struct{ wall, mono int64 }
@@ -180,6 +181,9 @@ func (r *rig) serve(ids ...core.PartitionID) []*rigOwner {
 
 // turn is one round of the loop that drives a shard.
 func (r *rig) turn() {
+	if r.options.limited {
+		r.store.ports.Device.Protect(r.clock.mono)
+	}
 	r.store.Flush(r.clock.mono)
 	r.reap()
 }

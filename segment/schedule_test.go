@@ -123,6 +123,25 @@ func TestBulkWriterAloneIsNotLimited(t *testing.T) {
 	}
 }
 
+func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
+	r, device := slowRig(t, 400*time.Microsecond, 1<<20)
+	write := bulkWriter(t, r.serve(2, 3, 4, 5))
+	r.runFor(50*time.Millisecond, write)
+	r.runFor(50*time.Millisecond, func() {})
+	r.store.ports.Device.Protect(r.clock.mono)
+	before := device.BytesWritten
+	write()
+	r.turn()
+	if got := device.BytesWritten - before; got >= 256<<10 {
+		t.Fatalf("%d bytes reached the disk, want only a piece of the first batch", got)
+	}
+	r.store.Stop()
+	r.turn()
+	if got := device.BytesWritten - before; got < 3*256<<10 {
+		t.Errorf("%d bytes reached the disk after Stop, want the three batches that were waiting", got)
+	}
+}
+
 func TestReaderOfAnotherPartitionDoesNotMakeABulkWriterFillTheCache(t *testing.T) {
 	r := newRig(t, nil)
 	logs := r.serve(1, 2)

@@ -16,6 +16,8 @@ type chain struct {
 	op    *core.DiskOp // the caller's first unfinished operation; nil once the queue is done with it
 	done  int          // bytes of op that are transferred
 
+	queuedAt int64 // monotonic
+
 	piece    [pieceOpsMax]core.DiskOp
 	pending  int          // operations of the piece that have not completed
 	tail     *core.DiskOp // the caller's operations that are linked to the piece

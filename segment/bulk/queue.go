@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"math"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -23,6 +24,11 @@ var costs = [...]int64{Write: 1, Read: 2, Maintenance: 4}
 
 // pieceBytesShared is the usual size of a piece when chains share the window.
 const pieceBytesShared = 256 << 10
+
+// writeNanosMax is how long a chain of writes may take before the window is ignored for all writes.
+// A transfer that hangs could otherwise block the writes of every other log, and a long backlog could
+// make a cluster node report its disk as stalled.
+const writeNanosMax = int64(500 * time.Millisecond)
 
 // Queue holds a shard's bulk I/O until there is room for it in the window. It keeps the contract of
 // core.Disk: a chain's operations run in order, each completes once, and a failure cancels the
@@ -51,6 +57,17 @@ type class struct {
 	used    int64 // cost of the bytes submitted
 }
 
+// list returns the list that starts with the class's next chain, or nil if no chain is waiting.
+func (k *class) list() *core.Queue[*chain] {
+	switch {
+	case k.started.Len() > 0:
+		return &k.started
+	case k.fresh.Len() > 0:
+		return &k.fresh
+	}
+	return nil
+}
+
 // NewQueue returns a shard's queue for a disk on the device.
 func NewQueue(device *Device, disk core.Disk, clock core.Clock) *Queue {
 	return &Queue{device: device, disk: disk, clock: clock, window: window{bytes: windowMin}}
@@ -67,7 +84,7 @@ func (q *Queue) Submit(kind Class, op *core.DiskOp) bool {
 	} else {
 		c = &chain{queue: q}
 	}
-	c.class, c.op, c.done = kind, op, 0
+	c.class, c.op, c.done, c.queuedAt = kind, op, 0, q.clock.Monotonic()
 	k := &q.classes[kind]
 	k.used = max(k.used, q.served) // a class cannot save up its share while it is idle
 	k.fresh.Push(c)
@@ -82,13 +99,16 @@ func (q *Queue) Flush() {
 		return
 	}
 	now := q.clock.Monotonic()
+	if writes := q.classes[Write].list(); writes != nil && now-(*writes.Front()).queuedAt >= writeNanosMax {
+		q.ReleaseWrites()
+	}
 	limit, probing := int64(math.MaxInt64), false
 	if q.device.limited(now) {
 		limit, probing = q.window.limit(now)
 	}
 	for q.waiting > 0 {
-		k, list := q.next()
-		c := *list.Front()
+		k := q.next()
+		c := *k.list().Front()
 		left := transferBytes(c.op, c.done)
 		bytes := q.pieceBytes(left, limit)
 		if bytes == 0 && isTransfer(c.op) {
@@ -98,13 +118,29 @@ func (q *Queue) Flush() {
 		if !q.disk.Submit(&c.piece[0]) {
 			return
 		}
-		list.Pop()
+		k.list().Pop()
 		q.waiting--
 		q.inFlight += bytes
 		q.served = k.used
 		k.used += bytes * costs[c.class]
 		c.transfer = transfer{bytes: bytes, submittedAt: now, probing: probing,
 			full: q.waiting > 0 || bytes < left}
+	}
+}
+
+// ReleaseWrites submits the waiting chains of the Write class without regard to the window. These
+// pieces don't occupy the window, and their latency doesn't change it.
+func (q *Queue) ReleaseWrites() {
+	k := &q.classes[Write]
+	for list := k.list(); list != nil; list = k.list() {
+		c := *list.Front()
+		c.preparePiece(math.MaxInt64)
+		if !q.disk.Submit(&c.piece[0]) {
+			return
+		}
+		list.Pop()
+		q.waiting--
+		c.transfer = transfer{}
 	}
 }
 
@@ -122,18 +158,14 @@ func (q *Queue) pieceBytes(left, limit int64) int64 {
 	return min(want, room) &^ (core.DiskAlignment - 1)
 }
 
-// next returns the class whose turn it is, and the list that starts with its next chain.
-func (q *Queue) next() (best *class, list *core.Queue[*chain]) {
+// next returns the class whose turn it is.
+func (q *Queue) next() (best *class) {
 	for i := range q.classes {
-		k := &q.classes[i]
-		if k.started.Len()+k.fresh.Len() > 0 && (best == nil || k.used < best.used) {
+		if k := &q.classes[i]; k.list() != nil && (best == nil || k.used < best.used) {
 			best = k
 		}
 	}
-	if best.started.Len() > 0 {
-		return best, &best.started
-	}
-	return best, &best.fresh
+	return best
 }
 
 // pieceDone frees the window of a chain's piece, and queues the chain again if it has more to do.

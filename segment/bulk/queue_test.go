@@ -19,6 +19,7 @@ type fixture struct {
 	queue     *Queue
 	file      core.FileID
 	completed []*core.DiskOp
+	turnNanos int64 // how far each turn of run advances the clock
 }
 
 func newFixture(options mem.DriverOptions, window int64) *fixture {
@@ -52,6 +53,7 @@ func (f *fixture) run(ops ...core.DiskOp) []core.DiskOp {
 		for _, op := range out[:f.driver.Reap(out[:])] {
 			op.Owner.Complete(op)
 		}
+		f.now += f.turnNanos
 		f.queue.Flush()
 	}
 	return ops
@@ -63,6 +65,7 @@ func TestSplitChainsCompleteInOrderAndStopAtAFailure(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		f := newFixture(mem.DriverOptions{Reorder: true, Seed: seed}, windowMin+random.Int64N(mib))
+		f.turnNanos = int64(seed%2) * writeNanosMax / 3 // so that some chains are released halfway
 		ops, want := []core.DiskOp{{Kind: core.DiskAllocate, Length: 4 * kib}}, []byte{}
 		for range 1 + random.IntN(10) {
 			buf := aligned((1 + random.IntN(40)) * 4 * kib)
@@ -122,6 +125,21 @@ func TestNothingIsHeldOnceSmallProducersStop(t *testing.T) {
 	f.now += protectNanos
 	if f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(mib)}}); f.driver.Pending() != 5 {
 		t.Errorf("%d writes are at the disk after the limit has expired, want 5", f.driver.Pending())
+	}
+}
+
+func TestWritesDoNotWaitLongForATransferThatHangs(t *testing.T) {
+	f := newFixture(mem.DriverOptions{}, windowMin)
+	for range 4 {
+		f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(windowMin)}})
+	}
+	f.now += writeNanosMax - 1
+	if f.queue.Flush(); f.driver.Pending() != 1 {
+		t.Fatalf("%d writes are at the disk before the time limit, want 1", f.driver.Pending())
+	}
+	f.now++
+	if f.queue.Flush(); f.driver.Pending() != 4 {
+		t.Errorf("%d writes are at the disk after the time limit, want 4", f.driver.Pending())
 	}
 }
 
