@@ -20,9 +20,11 @@ func (s *environment) noteBatch(l *Log, level core.Durability, bytes int) {
 	}
 }
 
-// protectSmall limits the node's bulk I/O if small producers are waiting for a group.
+// protectSmall limits the node's bulk I/O if small producers are waiting for a group. A journal
+// directory is assumed to be on its own drive. Bulk I/O, including journal zeroing, is then never
+// limited.
 func (j *journal) protectSmall(g *journalGroup) {
-	if !g.sync || !j.smallWaiting {
+	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" {
 		return
 	}
 	j.smallWaiting = false

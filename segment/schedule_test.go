@@ -123,6 +123,27 @@ func TestBulkWriterAloneIsNotLimited(t *testing.T) {
 	}
 }
 
+// journalView lets the rig's only file system serve as an empty journal directory too.
+type journalView struct{ core.FS }
+
+func (journalView) List(string) ([]core.DirEntry, error) { return nil, nil }
+
+func TestJournalDirectoryTurnsSchedulingOff(t *testing.T) {
+	writes := func(delayMax time.Duration) int64 {
+		r, device := slowRig(t, delayMax, 16<<20)
+		r.fs = mem.New()
+		r.options.dataDir.JournalDir, r.options.dataDir.Path = "/journal", "/data"
+		r.options.dataDir.OpenJournalDir = func(string) (core.FS, error) { return journalView{r.fs}, nil }
+		r.start()
+		logs := r.serve(2, 3, 4)
+		r.smallLatency(logs[0], bulkWriter(t, logs[1:]))
+		return device.Writes
+	}
+	if got, want := writes(400*time.Microsecond), writes(core.DurationUnlimited); got != want {
+		t.Errorf("the disk saw %d writes, want %d as without scheduling", got, want)
+	}
+}
+
 func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
 	r, device := slowRig(t, 400*time.Microsecond, 1<<20)
 	write := bulkWriter(t, r.serve(2, 3, 4, 5))
