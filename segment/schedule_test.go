@@ -123,6 +123,46 @@ func TestBulkWriterAloneIsNotLimited(t *testing.T) {
 	}
 }
 
+// journalView lets the rig's only file system serve as an empty journal directory too.
+type journalView struct{ core.FS }
+
+func (journalView) List(string) ([]core.DirEntry, error) { return nil, nil }
+
+func TestJournalDirectoryTurnsSchedulingOff(t *testing.T) {
+	writes := func(delayMax time.Duration) int64 {
+		r, device := slowRig(t, delayMax, 16<<20)
+		r.fs = mem.New()
+		r.options.dataDir.JournalDir, r.options.dataDir.Path = "/journal", "/data"
+		r.options.dataDir.OpenJournalDir = func(string) (core.FS, error) { return journalView{r.fs}, nil }
+		r.start()
+		logs := r.serve(2, 3, 4)
+		r.smallLatency(logs[0], bulkWriter(t, logs[1:]))
+		return device.Writes
+	}
+	if got, want := writes(400*time.Microsecond), writes(core.DurationUnlimited); got != want {
+		t.Errorf("the disk saw %d writes, want %d as without scheduling", got, want)
+	}
+}
+
+func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
+	r, device := slowRig(t, 400*time.Microsecond, 1<<20)
+	write := bulkWriter(t, r.serve(2, 3, 4, 5))
+	r.runFor(50*time.Millisecond, write)
+	r.runFor(50*time.Millisecond, func() {})
+	r.store.ports.Device.Protect(r.clock.mono)
+	before := device.BytesWritten
+	write()
+	r.turn()
+	if got := device.BytesWritten - before; got >= 256<<10 {
+		t.Fatalf("%d bytes reached the disk, want only a piece of the first batch", got)
+	}
+	r.store.Stop()
+	r.turn()
+	if got := device.BytesWritten - before; got < 3*256<<10 {
+		t.Errorf("%d bytes reached the disk after Stop, want the three batches that were waiting", got)
+	}
+}
+
 func TestReaderOfAnotherPartitionDoesNotMakeABulkWriterFillTheCache(t *testing.T) {
 	r := newRig(t, nil)
 	logs := r.serve(1, 2)
