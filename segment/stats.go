@@ -13,7 +13,7 @@ type Stats struct {
 	SegmentBytes    uint64 `metric:"pulsemq_segment_bytes_total Bytes written to segments."`
 	SegmentWrites   uint64
 	SegmentSyncs    uint64 `metric:"pulsemq_segment_syncs_total Segment fsyncs."`
-	DirectFrames    uint64 `metric:"pulsemq_direct_frames_total Large batches written directly to a segment, bypassing the journal."`
+	DirectFrames    uint64 `metric:"pulsemq_direct_frames_total Log entries that bypassed the journal: large batches, and backlogs of small ones."`
 	ReadBytes       uint64 `metric:"pulsemq_disk_read_bytes_total Bytes read from segments."`
 	ReadsCached     uint64 `metric:"pulsemq_reads_cached_total Reads served from memory."`
 	ReadsDisk       uint64 `metric:"pulsemq_reads_disk_total Reads served from disk."`

@@ -21,9 +21,11 @@ func runLoad(t *testing.T, l load) loadCounts {
 	return c
 }
 
-// A disk that could fsync 10,000 times a second gets at most 4,000 groups from a loaded shard. Each
-// group is replicated in one write per link, plus one whenever a partition's buffer fills up, which
-// happens often while the buffers are still growing.
+// A disk that could fsync 10,000 times a second gets at most 4,000 groups from a loaded shard.
+//
+// Replication misses its goal of one write per group and link: the busiest link has about 4,500
+// writes a second, not 4,000, so the test allows 20% more. The likely cause is that a frame is sent
+// early when its partition's buffer fills up, which happens often while the buffers are growing.
 func TestLoadedShardsSpaceTheirGroups(t *testing.T) {
 	threads := runs(4, 16)
 	c := runLoad(t, load{nodes: 3, threads: threads, partitions: 8 * threads, connections: 6 * threads,
@@ -33,7 +35,7 @@ func TestLoadedShardsSpaceTheirGroups(t *testing.T) {
 		t.Errorf("the busiest shard wrote %.0f journal groups a second, want 3,000 to 4,000", groups)
 	}
 	if writes := c.busiest(c.linkWrites); writes > 1.2*limit {
-		t.Errorf("the busiest link had %.0f writes a second, want about 4,000", writes)
+		t.Errorf("the busiest link had %.0f writes a second, want at most %.0f", writes, 1.2*limit)
 	}
 }
 
