@@ -18,8 +18,9 @@ func newDoctor(sources *config.Sources) *cobra.Command {
 system, fsync latency, disk bandwidth, CPUs, memory and resource limits.
 
 Run it with the broker's flags, as the broker's user, and in the same container or
-service. It writes at most 258 MiB to a temporary file in the data directory and
-never touches existing data, but it briefly slows a broker that is using the disk.
+service. It writes at most 258 MiB to a temporary file in the data directory, and
+to another in storage.journal-dir if that is set. It never touches existing data,
+but it briefly slows a broker that is using the disk.
 
 Exit codes: 0 if no check failed, 1 if one did, 2 for invalid usage or configuration.`,
 		Example: "  pulsemq doctor --config /etc/pulsemq.yaml",

@@ -46,6 +46,10 @@ func withFile(name, text string) func(*host) {
 
 func inDir(dir string) func(*host) { return func(h *host) { h.disk.dir = dir } }
 
+func withJournal(d disk) func(*host) {
+	return func(h *host) { h.config.Storage.JournalDir, h.journal = d.dir, &d }
+}
+
 func TestSuitableHostGetsNoAdvice(t *testing.T) {
 	for _, c := range testHost(t, "server").check().Checks {
 		if c.Status != OK || c.Advice != "" {
@@ -95,6 +99,17 @@ func TestAdvice(t *testing.T) {
 			Warning, "Provide 4.0 GiB"},
 		{"server", func(h *host) { h.config.Storage.DataDir = "a\x1b[2J" }, "data-dir", OK,
 			`"a\x1b[2J"`},
+
+		{"server", withJournal(disk{dir: "/data/pulsemq2", exists: true}), "journal-dir", OK, "xfs"},
+		{"server", withJournal(disk{dir: "/wal"}), "journal-dir", Failed, "does not exist"},
+		{"server", withJournal(disk{dir: "/wal", exists: true, err: syscall.EROFS}), "journal-dir",
+			Failed, "read-only"},
+		{"server", withJournal(disk{dir: "/data/pulsemq/wal", exists: true}), "journal-dir", Failed,
+			"inside the data directory"},
+		{"server", withJournal(disk{dir: "/tmp/wal", exists: true}), "journal-dir", Failed,
+			"only in memory"},
+		{"server", withJournal(disk{dir: "/wal", exists: true, speed: &DiskSpeed{FsyncP50Millis: 8}}),
+			"fsync", Warning, "in the journal directory"},
 
 		{"server", inDir("/data"), "file-system", OK, "xfs"},
 		{"server", inDir("/database"), "file-system", OK, "ext4"},

@@ -15,6 +15,8 @@ type host struct {
 	root   fs.FS // holds proc and sys
 	uring  error // why io_uring is unusable
 	disk   disk
+	// journal describes storage.journal-dir. It is nil if the journal is in the data directory.
+	journal *disk
 	// connections returns how many clients the broker can serve with a file descriptor limit.
 	connections func(descriptors int) (int, error)
 }
@@ -27,6 +29,11 @@ func Run(config *core.Config, connections func(descriptors int) (int, error)) (*
 		h.uring = uring.Probe()
 	}
 	h.disk = inspectDisk(config.Storage.DataDir, config.Storage.MinFree, h.usesUring())
+	if dir := config.Storage.JournalDir; dir != "" {
+		// The journal is preallocated, so its drive needs no reserve.
+		journal := inspectDisk(dir, 0, h.usesUring())
+		h.journal = &journal
+	}
 	return h.check(), nil
 }
 
@@ -38,6 +45,7 @@ func (h *host) check() *Report {
 	}{
 		{"io_uring", h.checkUring},
 		{"data-dir", h.checkDataDir},
+		{"journal-dir", h.checkJournalDir},
 		{"file-system", h.checkFileSystem},
 		{"direct-io", h.checkDirectIO},
 		{"fsync", h.checkFsync},
@@ -49,6 +57,9 @@ func (h *host) check() *Report {
 		{"open-files", h.checkOpenFiles},
 		{"locked-memory", h.checkLockedMemory},
 	} {
+		if c.name == "journal-dir" && h.journal == nil {
+			continue
+		}
 		result := c.check()
 		result.Name = c.name
 		r.Checks = append(r.Checks, result)

@@ -34,9 +34,9 @@ const (
 	hangTime = 30 * time.Second
 )
 
-// disk holds the facts about the data directory.
+// disk holds the facts about the data directory or the journal directory.
 type disk struct {
-	dir    string // the data directory, or its closest existing parent, without symbolic links
+	dir    string // the directory, or its closest existing parent, without symbolic links
 	exists bool
 	free   core.Size
 	err    error      // why the directory is unusable

@@ -47,11 +47,8 @@ func (h *host) checkUring() Check {
 func (h *host) checkDataDir() Check {
 	d, storage := &h.disk, &h.config.Storage
 	detail := fmt.Sprintf("%q", storage.DataDir)
-	if err := d.err; err != nil {
-		if inPath := new(fs.PathError); errors.As(err, &inPath) {
-			err = inPath.Err // the path is already in the detail, where it is quoted
-		}
-		return failed(fmt.Sprintf("cannot write to %s: %v", detail, err),
+	if d.err != nil {
+		return failed(cannotWrite(storage.DataDir, d.err),
 			"Set --data-dir to a directory on a healthy disk that the broker's user can write to.")
 	}
 	detail += ", " + size(d.free) + " free"
@@ -63,7 +60,7 @@ func (h *host) checkDataDir() Check {
 	case d.free <= storage.MinFree:
 		return failed(detail, fmt.Sprintf(
 			"Free up space. The broker rejects writes below storage.min-free (%v).", storage.MinFree))
-	case !d.exists && d.free/journalShare < journals:
+	case !d.exists && h.journal == nil && d.free/journalShare < journals:
 		return warning(detail, fmt.Sprintf(
 			"Provide %s of free space, or the journals will be smaller than storage.journal-size.",
 			size(journalShare*journals)))
@@ -71,8 +68,39 @@ func (h *host) checkDataDir() Check {
 	return ok(detail)
 }
 
-func (h *host) checkFileSystem() Check {
-	kind, options := h.mountOf(h.disk.dir)
+func (h *host) checkJournalDir() Check {
+	d, path := h.journal, h.config.Storage.JournalDir
+	switch {
+	case d.dir != "" && !d.exists:
+		return failed(fmt.Sprintf("%q does not exist", path),
+			"Mount the journal's drive, or create the directory. The broker never creates it.")
+	case d.err != nil:
+		return failed(cannotWrite(path, d.err),
+			"Set storage.journal-dir to a directory on a healthy disk that the broker's user can write to.")
+	case h.disk.exists && strings.HasPrefix(d.dir+"/", h.disk.dir+"/"):
+		return failed(fmt.Sprintf("%q is inside the data directory", path),
+			"Set storage.journal-dir to a directory on another drive, or remove the setting.")
+	}
+	result := h.checkMount(d.dir, "journal")
+	if result.Status == Skipped {
+		result = ok("unknown file system")
+	}
+	result.Detail = fmt.Sprintf("%q, %s free, %s", path, size(d.free), result.Detail)
+	return result
+}
+
+func cannotWrite(path string, err error) string {
+	if inPath := new(fs.PathError); errors.As(err, &inPath) {
+		err = inPath.Err // its path is not quoted
+	}
+	return fmt.Sprintf("cannot write to %q: %v", path, err)
+}
+
+func (h *host) checkFileSystem() Check { return h.checkMount(h.disk.dir, "data") }
+
+// checkMount checks the file system of a directory. role is "data" or "journal".
+func (h *host) checkMount(dir, role string) Check {
+	kind, options := h.mountOf(dir)
 	const local = "Use a local ext4 or XFS file system."
 	switch {
 	case kind == "":
@@ -84,7 +112,7 @@ func (h *host) checkFileSystem() Check {
 			"Remove the mount option nobarrier or barrier=0.")
 	case kind == "overlay":
 		return warning("overlay, which is deleted with the container",
-			"Mount a volume at the data directory.")
+			"Mount a volume at the "+role+" directory.")
 	case kind == "btrfs" || kind == "zfs" || kind == "bcachefs":
 		return warning(kind+" is copy-on-write, so the broker can stop when the disk is full", local)
 	case kind != "ext4" && kind != "xfs":
@@ -129,11 +157,14 @@ func (h *host) checkDirectIO() Check {
 }
 
 func (h *host) checkFsync() Check {
-	speed := h.disk.speed
+	speed, where := h.disk.speed, ""
+	if j := h.journal; j != nil && j.exists && j.speed != nil {
+		speed, where = j.speed, " in the journal directory"
+	}
 	if speed == nil {
 		return h.notMeasured()
 	}
-	detail := fmt.Sprintf("p50 %.2f ms, max %.2f ms", speed.FsyncP50Millis, speed.FsyncMaxMillis)
+	detail := fmt.Sprintf("p50 %.2f ms, max %.2f ms%s", speed.FsyncP50Millis, speed.FsyncMaxMillis, where)
 	if speed.FsyncP50Millis > fsyncSlowMillis {
 		return warning(detail,
 			"Every sync ack waits this long. Use a local NVMe drive with power-loss protection.")
