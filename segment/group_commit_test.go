@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -112,6 +113,51 @@ func TestOpenFrameDoesNotBlockAFlush(t *testing.T) {
 	r.store.logs.requestFlush(r.log, index)
 	r.appendTurn(2)
 	r.until("the flush", func() bool { return r.log.sealed.Index >= index })
+}
+
+// Whatever happens to a log while a frame is open, the frame must become durable and keep its batches.
+func TestOpenFrameSurvives(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		event func(r *rigReplica)
+		// closes is true if the frame must not wait for the next group.
+		closes bool
+	}{
+		{"a lookup by time", func(r *rigReplica) { r.store.LookupTime(r.log, 0, new(rigLookup)) }, true},
+		{"a state file", func(r *rigReplica) { r.store.snapshots.take(r.log) }, true},
+		{"a leader change", func(r *rigReplica) { r.store.StepDown(r.log) }, true},
+		{"a shutdown", func(r *rigReplica) { r.store.Stop() }, true},
+		{"durability none", func(r *rigReplica) {
+			o := r.log.options
+			o.Durability = core.DurabilityNone
+			r.store.SetOptions(r.log, o)
+		}, true},
+		{"an eviction", func(r *rigReplica) { r.store.EvictCache() }, false},
+		{"a tick", func(r *rigReplica) {
+			r.store.logs.visitSoon(r.log)
+			r.store.Tick(r.clock.mono)
+		}, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r, _ := newSpacedLeader(t)
+			r.appendTurn(2)
+			if r.appendTurn(3); !r.log.chunks.last().frameOpen {
+				t.Fatal("the frame is not open")
+			}
+			index, end := r.log.LastIndex(), r.log.EndOffset()
+			c.event(r)
+			if r.appendTurn(0); c.closes && r.log.chunks.last().frameOpen {
+				t.Error("the frame is still open")
+			}
+			r.clock.advance(testSpacing)
+			r.until("the fsync", func() bool { return r.log.DurableOffset() == end })
+			r.store.Commit(r.log, index)
+			if r.log.AppliedIndex() != index || r.log.CommitOffset() != end {
+				t.Errorf("applied up to index %d and offset %d, want %d and %d", r.log.AppliedIndex(),
+					r.log.CommitOffset(), index, end)
+			}
+		})
+	}
 }
 
 // A frame that is still open has no header yet, and must not pass for an expired one.

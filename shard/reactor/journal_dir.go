@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -49,7 +50,7 @@ func (n *Node) renewJournalToken() {
 	}
 	ticker := time.NewTicker(journalTokenInterval)
 	defer ticker.Stop()
-	for {
+	for warned := false; ; {
 		select {
 		case <-n.finished:
 			return
@@ -57,6 +58,23 @@ func (n *Node) renewJournalToken() {
 			if err := n.dataDir.RenewJournalToken(false); err != nil {
 				n.options.Log.Warn("cannot update the journal directory's token; will retry", "error", err)
 			}
+			warned = warned || n.warnAboutRollback() // by now, a new node knows its cluster's level
 		}
 	}
+}
+
+// warnAboutRollback logs a warning, and returns true, if the journal directory would keep the
+// previous release from starting. A new data directory accepts storage.journal-dir before the node
+// has learned its cluster's feature level.
+func (n *Node) warnAboutRollback() bool {
+	if n.dataDir.JournalDir() == "" {
+		return false
+	}
+	level, err := format.ReadLevel(n.options.Disks.FS())
+	if err != nil || level >= core.LevelSafeguards {
+		return false
+	}
+	n.options.Log.Warn("this node uses storage.journal-dir, but has not reached feature level 5; before you roll it back, start this release once without the setting",
+		"journal_dir", n.dataDir.JournalDir(), "feature_level", int(level))
+	return true
 }

@@ -100,6 +100,7 @@ func (n *Node) Stop(limit time.Duration) error {
 	if err := n.Err(); err != nil {
 		return err
 	}
+	n.warnAboutRollback()
 	return n.dataDir.RenewJournalToken(true)
 }
 
