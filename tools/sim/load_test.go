@@ -23,7 +23,7 @@ func runLoad(t *testing.T, l load) loadCounts {
 
 // A disk that could fsync 10,000 times a second gets at most 4,000 groups from a loaded shard.
 //
-// Replication misses its goal of one write per group and link: the busiest link has about 4,500
+// Replication misses its goal of one write per group and link: the busiest link has 4,200 to 4,500
 // writes a second, not 4,000, so the test allows 20% more. The likely cause is that a frame is sent
 // early when its partition's buffer fills up, which happens often while the buffers are growing.
 func TestLoadedShardsSpaceTheirGroups(t *testing.T) {
