@@ -12,6 +12,9 @@ import (
 // Despite lost, duplicated and late messages, a topic becomes visible once every shard has its
 // partitions, and a deleted topic stays deleted on every shard.
 func TestTopicsWithFaultyMessages(t *testing.T) {
+	// Almost half of all attempts lose the request or its response. The default timeout allows only
+	// ten attempts, and among these hundreds of RPCs, one can be that unlucky.
+	const timeoutMillis = 120_000
 	for seed := range uint64(20) {
 		n := shardtest.New(t, 3)
 		n.Faults = shardtest.NewFaults(seed)
@@ -48,11 +51,11 @@ func TestTopicsWithFaultyMessages(t *testing.T) {
 				t.Errorf("seed %d: shards have %d partitions too many", seed, -partitions)
 			}
 		}
-		admin(&proto.CreateTopicRequest{Name: "a", Partitions: 12})
-		admin(&proto.AlterTopicRequest{Name: "a", Partitions: 20,
+		admin(&proto.CreateTopicRequest{Name: "a", Partitions: 12, TimeoutMs: timeoutMillis})
+		admin(&proto.AlterTopicRequest{Name: "a", Partitions: 20, TimeoutMs: timeoutMillis,
 			Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "5000"}}})
-		admin(&proto.DeleteTopicRequest{Name: "a"})
-		admin(&proto.CreateTopicRequest{Name: "a", Partitions: 5})
+		admin(&proto.DeleteTopicRequest{Name: "a", TimeoutMs: timeoutMillis})
+		admin(&proto.CreateTopicRequest{Name: "a", Partitions: 5, TimeoutMs: timeoutMillis})
 		if n.Faults.Lost == 0 {
 			t.Errorf("seed %d: no message was lost", seed)
 		}

@@ -3,6 +3,7 @@ package shard_test
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -117,8 +118,8 @@ func TestProduceRefuses(t *testing.T) {
 		code      proto.Code
 		says      string
 	}{
-		{"unknown partition", 999, shardtest.BatchSpec{Records: 1}, -1, unknown,
-			"999"},
+		{"unknown partition", id + 1000, shardtest.BatchSpec{Records: 1}, -1, unknown,
+			fmt.Sprint(uint64(id) + 1000)},
 		{"too large", id, shardtest.BatchSpec{Records: 1, Value: 1 << 20}, -1,
 			proto.CodeBatchTooLarge,
 			"max.message.bytes"},

@@ -419,10 +419,10 @@ func TestSettle(t *testing.T) {
 		"member_id is 65": func(m *proto.SettleRequest) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
-		"work without a member ID": func(m *proto.SettleRequest) { m.MemberID = "" },
-		"range 0 (from 5 up to":    one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
-		"range 0 (from -1":         one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
-		"range 1 (from 1 up to": func(m *proto.SettleRequest) {
+		"work without a member ID":        func(m *proto.SettleRequest) { m.MemberID = "" },
+		"range 0: invalid offsets [5, 5)": one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
+		"range 0: invalid offsets [-1, ":  one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
+		"range 1: invalid offsets [1, 3)": func(m *proto.SettleRequest) {
 			m.Ranges = []proto.SettledRange{{BaseOffset: 0, NextOffset: 2},
 				{BaseOffset: 1, NextOffset: 3}}
 		},
