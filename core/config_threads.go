@@ -6,7 +6,8 @@ type OptimizeFor uint8
 const (
 	// OptimizeBalanced spins briefly, and only while that finds work.
 	OptimizeBalanced OptimizeFor = iota
-	// OptimizeLatency keeps threads that have their own CPU spinning instead of sleeping.
+	// OptimizeLatency keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is
+	// spare, but replication threads never do.
 	OptimizeLatency
 	// OptimizeCPU never spins, and lets requests accumulate so that they share wakeups and fsyncs.
 	OptimizeCPU

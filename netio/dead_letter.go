@@ -60,7 +60,7 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 		source := c.reactor.view.TopicByName(string(value))
 		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.mayDeadLetter(source.Name) {
 			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
-				": you sent a message to that topic's dead-letter topic, and the message's "+proto.HeaderTopic+" header names it as the source")
+				": your dead-letter message names that topic as its source (in the "+proto.HeaderTopic+" header)")
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 // directory is renamed to it. 4. The log takes on the copy's contents, and an ordinary checkpoint
 // records that.
 
-var errCopyGap = errors.New("these records were also missing from the replica that was copied")
+var errCopyGap = errors.New("this log was copied from a replica that was also missing these records")
 
 // swapping reports whether the log is between steps 1 and 4.
 func (l *Log) swapping() bool {

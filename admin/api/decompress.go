@@ -82,7 +82,7 @@ func (d *Decompressor) attempt(b proto.Batch) ([]byte, error) {
 	}
 	if tooLarge {
 		return nil, proto.CodeBatchTooLarge.Errorf(
-			"the batch's messages or headers exceed the %d MiB of memory that this broker's HTTP API allows per batch: read the batch with pulsectl or an SDK, or raise memory.limit",
+			"the batch's messages or headers need more memory than this broker's HTTP API allows (%d MiB per batch): read the batch with pulsectl or an SDK, or raise memory.limit",
 			d.batchBytesMax>>20)
 	}
 	size += cap(records) + int(b.Count())*parsedRecordBytes

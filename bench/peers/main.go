@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareDir())) }()
 	flags.StringVar(&s.Kafka.clients, "kafka", "", "`directory` created by tools/kafka/install")
 	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
-		"how long to warm up the JVMs of Kafka and its client for each batch size")
+		"JVM warmup time per batch size, for the Kafka broker and client")
 	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
 	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
 	dir := flags.String("out", "", "`directory` for peers.md and peers.json")

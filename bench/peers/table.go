@@ -166,7 +166,7 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 		"# Comparison with other brokers\n\n%s, %s. Each broker shares this machine with its load generator.\n%s.\nMeasured %s, %s of %g s, unless the workload says otherwise. The brokers take turns.\n",
 		r.Machine, r.Files, r.Versions, r.Time.Format("2006-01-02 15:04 UTC"), medians(r.Runs),
 		r.Seconds)
-	b.WriteString("The PulseMQ ratio divides the rate in the workload's first row by the rate in the current row (" +
+	b.WriteString("The PulseMQ ratio is the rate in the workload's first row divided by this row's rate (" +
 		"median of the runs).\nThe slowest second is shown as a percentage of the run's average rate.\n")
 	fmt.Fprintf(&b, "\n```\n%s\n```\n\n| workload | %s |\n|%s\n", r.Command,
 		strings.Join(heads[:published], " | "), strings.Repeat("---|", 1+published))

@@ -177,7 +177,7 @@ func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Ro
 
 // measureClusterIdle measures one node per run, in rotation.
 func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, factor 3; results are per node",
+	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, replication factor 3; results are per node",
 		t.IdlePartitions)
 	if err := t.createIdle(ctx, c.server(0)); err != nil {
 		return err

@@ -136,7 +136,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("%s is built in and cannot be changed; create another role", name)
 	case name == Default:
 		if c.Op != proto.AccessOpSetQuota && c.Op != proto.AccessOpDelete {
-			return invalid("%s is not a principal: it is the name of the default quota, which can only be set or deleted", Default)
+			return invalid("%s is the name of the default quota, not a principal: you can only set or delete that quota", Default)
 		}
 	case create && !MustBeCreated(name):
 		return invalid("%s does not need to be created: grant it a permission directly", name)

@@ -49,7 +49,7 @@ func (s *session) printUsers(verb string, count int, done backup.UsersSummary) e
 	if s.output == outputJSON {
 		return printJSON(s, map[string]backup.UsersSummary{"users": done})
 	}
-	_, err := fmt.Fprintf(s.out, "%s %s (users, roles, and any others that have grants), as of %s.\n", verb,
+	_, err := fmt.Fprintf(s.out, "%s %s (users, roles, and other identities with grants), as of %s.\n", verb,
 		counted(count, "principal"), done.Time.Format(time.RFC3339))
 	if len(done.Kept) > 0 {
 		_, err = fmt.Fprintf(s.out, "These already exist and were not changed: %s\n",

@@ -98,7 +98,7 @@ value_base64.`,
 	flags.StringVar(&f.format, "format", `%v\n`, "output template for each message")
 	flags.StringVarP(&f.group, "group", "g", "", "join this consumer group")
 	flags.StringVar(&f.ack, "ack", "auto",
-		"with -g: auto commits after printing, and none never commits; with --queue: auto acks after printing, and none acks before")
+		"with -g: auto (commit after printing) or none (never commit); with --queue: auto (ack after printing) or none (ack before printing)")
 	flags.BoolVar(&f.queue, "queue", false, "with -g: join as a worker of a queue group")
 	s.completeFlag(cmd, "group", allGroups)
 	_ = cmd.RegisterFlagCompletionFunc("from",

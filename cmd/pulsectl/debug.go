@@ -118,7 +118,7 @@ a copy, give the copy of the journal directory with --journal-dir.`,
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "verify the directory even if a broker is using it")
 	cmd.Flags().StringVar(&journalDir, "journal-dir", "",
-		"`directory` of the journal, if it is not where the broker last used it")
+		"`directory` of the journal, if it has moved since the broker last ran")
 	return cmd
 }
 

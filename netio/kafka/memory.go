@@ -175,7 +175,7 @@ func (w *memoryWait) resume() {
 		w.drop()
 	case s.reactor.Uptime() >= w.deadline:
 		s.end("the request timed out waiting for memory", proto.CodeOverloaded.Errorf(
-			"api %d: other requests are using the memory for large requests: send fewer large requests at a time, or raise memory.limit",
+			"api %d: the memory reserved for large requests is in use: send fewer large requests at a time, or raise memory.limit",
 			w.exchange.api))
 	}
 }

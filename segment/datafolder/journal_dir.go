@@ -49,12 +49,12 @@ func (d *Dir) findJournal(o *Options) error {
 	}
 	advice := "mount its drive, or set storage.journal-dir to the journal's current location"
 	if errors.Is(err, format.ErrJournalStale) {
-		advice = "one of them is an old copy, so use the current ones, or restore both from the same backup"
+		advice = "one of the two directories is an old copy: replace it with the current version, or restore both from the same backup"
 	}
 	if atSetting != nil {
 		err = fmt.Errorf("%w; storage.journal-dir %q doesn't have it either: %w", err, o.JournalDir, atSetting)
 	}
-	return fmt.Errorf("the journal has acknowledged messages, and its directory %q is unusable: %w; %s (nothing was changed)",
+	return fmt.Errorf("the journal contains acknowledged messages, but its directory %q is unusable: %w; %s (nothing was changed)",
 		recorded, err, advice)
 }
 

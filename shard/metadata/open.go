@@ -79,7 +79,7 @@ var errCorrupt = errors.New("the metadata log is damaged")
 func (rn *raftNode) checkCorruption(log *segment.Log) error {
 	advice := "restore the data directory from a backup"
 	if rn.shard.Options.Cluster != nil {
-		advice = "replace the node (pulsectl cluster replace); it cannot fetch the metadata from its peers unless cluster.seeds lists another node and the cluster is at feature level 5"
+		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds lists another node and the cluster is at feature level 5"
 	}
 	for _, d := range log.CorruptRanges() {
 		if rn.recoveredAt == 0 || d.Next > rn.recoveredAt {

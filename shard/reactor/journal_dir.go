@@ -74,7 +74,7 @@ func (n *Node) warnAboutRollback() bool {
 	if err != nil || level >= core.LevelSafeguards {
 		return false
 	}
-	n.options.Log.Warn("this node uses storage.journal-dir, but has not reached feature level 5; before you roll it back, start this release once without the setting",
+	n.options.Log.Warn("this node uses storage.journal-dir, but has not reached feature level 5; before you roll it back, run it once on this release without that setting",
 		"journal_dir", n.dataDir.JournalDir(), "feature_level", int(level))
 	return true
 }

@@ -79,7 +79,7 @@ func checkDeliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Erro
 	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
 	switch {
 	case size > limit:
-		err = proto.CodeBatchTooLarge.Errorf("the scheduled message is %d bytes; it must fit both the broker's limit (%d bytes) and max.message.bytes of topic %s (%d bytes)",
+		err = proto.CodeBatchTooLarge.Errorf("the scheduled message is %d bytes; it must not exceed the broker's limit (%d bytes) or the max.message.bytes setting of topic %s (%d bytes)",
 			size, bytesMax, to.Name, int(to.Config.MessageBytesMax))
 		err.Limit = uint64(limit)
 	case c.partition < anyPartition || c.partition >= int64(len(to.Partitions)):

@@ -62,7 +62,7 @@ func (h *host) checkDataDir() Check {
 			"Free up space. The broker rejects writes below storage.min-free (%v).", storage.MinFree))
 	case !d.exists && h.journal == nil && d.free/journalShare < journals:
 		return warning(detail, fmt.Sprintf(
-			"Provide %s of free space, or the journals will be smaller than storage.journal-size.",
+			"Provide %s of free space. Otherwise, the journals will be smaller than storage.journal-size.",
 			size(journalShare*journals)))
 	}
 	return ok(detail)
