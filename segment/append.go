@@ -166,6 +166,15 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	}
 }
 
+// noteBatch records whether a batch that was just appended comes from a small producer that waits
+// for an fsync. The broker's own metadata doesn't count.
+func (s *environment) noteBatch(l *Log, level core.Durability, bytes int) {
+	if level == core.DurabilitySync && bytes < core.DirectWriteBytesMin &&
+		l.id.Partition != core.MetadataPartition {
+		s.smallWaiting = true
+	}
+}
+
 // SetTerm sets the term of future frames in a log that is not replicated. The next append is
 // preceded by a no-op, the term's first entry. Nothing in the term is acked or visible until that
 // no-op is durable.

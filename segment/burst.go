@@ -26,15 +26,6 @@ type burst struct {
 	current, recent throughputMeter
 }
 
-// burstState is how a chunk is counted in the burst.
-type burstState uint8
-
-const (
-	burstNone burstState = iota
-	burstWaiting
-	burstIssued
-)
-
 // throughputMeter measures segment write throughput since a point in time.
 type throughputMeter struct {
 	since   int64  // monotonic

@@ -14,31 +14,6 @@ import (
 // that, so that the followers can commit them even if the leader's disk is slow.
 const holdNanosMax = 2e6
 
-// groupLoad counts the small batches that share a journal group.
-type groupLoad struct {
-	waiting  int // appended since the last group was issued
-	previous int // in the last group
-}
-
-// shared reports whether requests arrive fast enough to share groups. It is also true for the first
-// request after a shared group, because more are likely to follow.
-func (g *groupLoad) shared() bool { return g.waiting > 1 || g.previous > 1 }
-
-// spacedUntil returns the monotonic time before which the next group should not start, or 0 if it
-// has no reason to wait.
-func (j *journal) spacedUntil() int64 {
-	if !j.load.shared() || j.stopping || j.logs.journalSync || len(j.logs.checkpoints) > 0 ||
-		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
-		return 0
-	}
-	return j.issuedAt + j.options.SpacingNanos
-}
-
-// busy reports whether the next group has to wait for operations in flight.
-func (j *journal) busy() bool {
-	return j.syncing || j.inFlight >= journalGroupsMax || j.inFlight > 0 && j.needsSync()
-}
-
 // closeFrames closes the open frames, which lets them be written and replicated. If the next group
 // can't start yet, it leaves them open for more batches, unless a lookup by time has to search them.
 func (s *Store) closeFrames() {

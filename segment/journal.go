@@ -180,6 +180,31 @@ func (j *journal) issueDue() {
 	}
 }
 
+// groupLoad counts the small batches that share a journal group.
+type groupLoad struct {
+	waiting  int // appended since the last group was issued
+	previous int // in the last group
+}
+
+// shared reports whether requests arrive fast enough to share groups. It is also true for the first
+// request after a shared group, because more are likely to follow.
+func (g *groupLoad) shared() bool { return g.waiting > 1 || g.previous > 1 }
+
+// spacedUntil returns the monotonic time before which the next group should not start, or 0 if it
+// has no reason to wait.
+func (j *journal) spacedUntil() int64 {
+	if !j.load.shared() || j.stopping || j.logs.journalSync || len(j.logs.checkpoints) > 0 ||
+		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
+		return 0
+	}
+	return j.issuedAt + j.options.SpacingNanos
+}
+
+// busy reports whether the next group has to wait for operations in flight.
+func (j *journal) busy() bool {
+	return j.syncing || j.inFlight >= journalGroupsMax || j.inFlight > 0 && j.needsSync()
+}
+
 // shouldLinger reports whether the next group should wait for more frames, because no ack or reader
 // depends on it. With durability none, one write per message would cost more CPU than the message.
 func (j *journal) shouldLinger() bool {
@@ -467,6 +492,23 @@ func (j *journal) issue(g *journalGroup) {
 	st := &j.stats
 	st.JournalGroups++
 	st.JournalBytes += uint64(end)
+}
+
+// smallGroupBytesMax is the size of the largest journal group that counts as latency-sensitive. A
+// journal with larger groups is a bulk writer itself, and needs its segment writes to keep up.
+const smallGroupBytesMax = 128 << 10
+
+// protectSmall limits the node's bulk I/O if small producers are waiting for a group. A journal
+// directory is assumed to be on its own drive. Bulk I/O, including journal zeroing, is then never
+// limited.
+func (j *journal) protectSmall(g *journalGroup) {
+	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" {
+		return
+	}
+	j.smallWaiting = false
+	if g.used <= smallGroupBytesMax {
+		j.ports.Device.Protect(j.mono)
+	}
 }
 
 // submit passes an issued group to the disk, or holds it if the disk queue is full.

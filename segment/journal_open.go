@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
@@ -302,6 +303,14 @@ func (p *filePreparer) step() {
 	if !j.bulk.Submit(p.class(), &p.ops[0]) {
 		p.busy = false
 	}
+}
+
+// class returns the priority of zeroing a file. The journal may soon need its first free file.
+func (p *filePreparer) class() bulk.Class {
+	if len(p.journal.free) == 0 {
+		return bulk.Write
+	}
+	return bulk.Maintenance
 }
 
 // Complete handles a finished operation.

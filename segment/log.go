@@ -217,3 +217,9 @@ func (l *Log) lastIssuedIndex() core.Index {
 	}
 	return l.chunks.at(l.issued - 1).lastIndex
 }
+
+// writesBacklog reports whether a backlog of small batches is on its way to the segment. Later frames
+// can't be acknowledged before it, so they wait and may become the next backlog.
+func (l *Log) writesBacklog() bool {
+	return l.writtenIndex < l.backlogIndex && l.backlogIndex <= l.placed
+}

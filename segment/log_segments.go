@@ -4,7 +4,6 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // This file has queries about a log's segments.
@@ -61,19 +60,6 @@ func (l *Log) writtenEnd(g *segment) int64 {
 		}
 	}
 	return g.position
-}
-
-// segmentPath returns the path of a segment's file.
-func (l *Log) segmentPath(base core.Offset, number core.SegmentNumber) string {
-	dir := ""
-	if g := l.active(); g != nil {
-		dir = g.dir()
-	} else {
-		dir = l.id.dir()
-	}
-	var room [128]byte
-	b := append(append(room[:0], dir...), '/')
-	return string(append(format.AppendSegmentName(b, base, number), format.LogExtension...))
 }
 
 // active returns the segment that is written to, or nil.

@@ -2,12 +2,6 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// trim is a change of the log start offset that has not taken effect yet.
-type trim struct {
-	index core.Index // index of its control frame
-	start core.Offset
-}
-
 // trimsMax limits how many changes of the log start offset can be pending at a time.
 const trimsMax = 16
 

@@ -15,12 +15,6 @@ const (
 	directBytesMin = 192 << 10
 )
 
-// writesBacklog reports whether a backlog of small batches is on its way to the segment. Later frames
-// can't be acknowledged before it, so they wait and may become the next backlog.
-func (l *Log) writesBacklog() bool {
-	return l.writtenIndex < l.backlogIndex && l.backlogIndex <= l.placed
-}
-
 // hasDirectBacklog reports whether so much of a log waits for the journal that it should go directly
 // to the segment. That never applies while the segment may be unwritable, or to frames that may use
 // the journal's reserved space, because the journal works even on a full disk.

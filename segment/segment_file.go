@@ -109,3 +109,16 @@ func (s *environment) newSegment(l *Log, number core.SegmentNumber, base core.Of
 	g.position, g.lastIndex, g.next = format.FileHeaderBytes, index-1, base
 	return g
 }
+
+// segmentPath returns the path of a segment's file.
+func (l *Log) segmentPath(base core.Offset, number core.SegmentNumber) string {
+	dir := ""
+	if g := l.active(); g != nil {
+		dir = g.dir()
+	} else {
+		dir = l.id.dir()
+	}
+	var room [128]byte
+	b := append(append(room[:0], dir...), '/')
+	return string(append(format.AppendSegmentName(b, base, number), format.LogExtension...))
+}

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -375,6 +376,19 @@ func (s *writers) submitChain(w *writer) {
 	if w.stalled {
 		s.logs.kick(w.log)
 	}
+}
+
+// submitWrites submits a chain of a log's writer. The chain skips the bulk queue if the journal or
+// the memory for small batches is running out, because waiting would then stall small producers.
+//
+// A backlog of small batches skips the queue too, like the journal write that it replaces. If it had
+// to wait for the journal's traffic, a saturated disk would write more of its data twice.
+func (s *writers) submitWrites(l *Log, op *core.DiskOp) bool {
+	if s.pacer.urgent || l.writesBacklog() ||
+		l.dirtyBytes >= logDirtyBytesMax/2 && !l.chunks.last().direct {
+		return s.ports.Disk.Submit(op)
+	}
+	return s.bulk.Submit(bulk.Write, op)
 }
 
 // Complete handles a finished operation of the chain.
