@@ -46,7 +46,7 @@ func rows() []Row {
 			workload: "1 connection, 1 in flight, 256 B, `sync`, compared with a raw write+fdatasync",
 			measure:  measureOne},
 		{Name: "sdk-sync",
-			workload: "Go SDK producer, 256 B records one by one through its API, `sync`",
+			workload: "Go SDK producer, sending one 256 B record per call, `sync`",
 			measure:  paired(sdkArgs, "sync")},
 		{Name: "tls",
 			workload: "TLS 1.3 with authentication and permissions, compared with plaintext, 256 B, `none`",

@@ -203,7 +203,7 @@ func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
 	case c.Op == proto.AccessOpRevoke && i < 0:
 		// There is no such grant to revoke. Reporting success would suggest that the permission is
 		// gone, but the principal may still have it through a role, for example.
-		return invalid("%s has no direct grant of %s; pulsectl access explain shows where a permission comes from",
+		return invalid("%s has no direct grant of %s; to see where a permission comes from, run pulsectl access explain",
 			e.Name, GrantText(&g))
 	case c.Op == proto.AccessOpRevoke:
 		e.Grants = slices.Delete(e.Grants, i, i+1)
