@@ -57,7 +57,7 @@ func request(t *testing.T, conn net.Conn, responseBytes int64) {
 	}
 }
 
-// streaming is a session that sends a chunk whenever the socket has accepted the previous one.
+// streaming is a session that keeps its socket full.
 type streaming struct {
 	echoSession
 	ticks atomic.Int64
@@ -67,7 +67,15 @@ const streamingChunkBytes = 64 << 10
 
 func (s *streaming) Open(c *Conn) Session { s.conn = c; return s }
 func (s *streaming) Tick()                { s.ticks.Add(1) }
-func (s *streaming) Resume()              { s.say(make([]byte, streamingChunkBytes)) }
+
+// Resume sends until a write blocks, because only then is Resume called again. Even a small socket
+// buffer accepts a whole chunk if the client reads during the write.
+func (s *streaming) Resume() {
+	for s.conn.Open() && s.conn.socket.Buffered() == 0 {
+		s.say(make([]byte, streamingChunkBytes))
+		s.conn.flushControl()
+	}
+}
 
 func (s *streaming) Receive([]byte) {
 	if err := s.conn.rawSocket.events.SetWriteBuffer(streamingChunkBytes / 8); err != nil {
