@@ -168,7 +168,8 @@ func (l *Log) ReachedOffset(level core.Durability) core.Offset {
 	return l.end
 }
 
-// LastIndex returns the index of the last frame appended.
+// LastIndex returns the index of the last frame appended. Even after Store.Flush, that frame may
+// still be open, or may not have been passed to ReplicaOwner.FrameClosed yet.
 func (l *Log) LastIndex() core.Index { return l.index }
 
 // WrittenIndex returns the index up to which everything has been written.

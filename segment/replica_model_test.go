@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-var replicaSeeds = flag.Int("replica-seeds", 8, "histories of TestModelReplicas")
+var replicaSeeds = flag.Int("replica-seeds", 12, "histories of TestModelReplicas")
 
 // Three logs replicate under leader changes, write failures and power failures. At all times, each
 // log is a prefix of some leader's log, keeps its durable entries, and has applied only committed
@@ -44,6 +44,10 @@ type replicaModel struct {
 	// where t is the term of the replica's last entry.
 	written   map[core.Term][]modelEntry
 	committed []modelEntry
+	// end is the offset after the last batch that the leader accepted, at time acceptedAt. Batches
+	// that are not in written yet are in the leader's open frame.
+	end        core.Offset
+	acceptedAt int64
 }
 
 type modelEntry struct {
@@ -64,6 +68,9 @@ func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
 			o.store.FlushBytes = 8 << 10 << m.dice.IntN(6)
 			o.driver = mem.DriverOptions{Reorder: seed%4 > 1, Seed: seed}
 			o.limited = seed%3 == 0
+			if seed%16 >= 8 {
+				o.store.SpacingNanos = testSpacing // frames stay open much more often
+			}
 		})
 		n.closed = func(frame []byte) { m.wrote(n.parse(frame)[0]) }
 		m.nodes = append(m.nodes, n)
@@ -92,9 +99,32 @@ func lastOf(log []modelEntry) modelEntry {
 	return log[len(log)-1]
 }
 
+// logOf returns a node's closed entries. Like a shard, it calls Flush until no callback is pending,
+// because a frame that the segment writer closes is reported by the next Flush.
 func (m *replicaModel) logOf(n *rigReplica) []modelEntry {
 	n.store.Flush(n.clock.mono)
-	return slices.Clip(m.written[n.log.Term()])[:n.log.LastIndex()]
+	for n.store.HasPendingCallbacks() {
+		n.store.Flush(n.clock.mono)
+	}
+	log, last := m.written[n.log.Term()], int(n.log.LastIndex())
+	if m.hasOpenFrame(n) {
+		if age := n.clock.mono - m.acceptedAt; last != len(log)+1 || age >= holdNanosMax {
+			m.t.Fatalf("entry %d is open after %d ns, with %d entries closed", last, age, len(log))
+		}
+		last--
+	}
+	if last > len(log) {
+		m.t.Fatalf("the log ends at entry %d, but the leader of term %d closed only %d", last,
+			n.log.Term(), len(log))
+	}
+	return slices.Clip(log[:last])
+}
+
+// hasOpenFrame reports whether a node is the leader and has accepted batches since its last closed
+// frame.
+func (m *replicaModel) hasOpenFrame(n *rigReplica) bool {
+	last := lastOf(m.written[m.epoch])
+	return n == m.leader && m.leads() && m.end > last.Next()
 }
 
 func common(a, b []modelEntry) (n int) {
@@ -145,12 +175,30 @@ func (m *replicaModel) elect(n *rigReplica) {
 		return
 	}
 	if m.leader != nil {
-		m.leader.store.StepDown(m.leader.log)
+		m.stepDown()
 	}
 	m.epoch++
 	n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
 	m.leader, m.written[m.epoch] = n, slices.Clone(m.logOf(n))
+	m.end = n.log.EndOffset()
 	_, _ = n.store.OpenEpoch(n.log, m.epoch, []byte{1}) // else the next step elects again
+}
+
+// stepDown ends the leader's epoch. That closes its open frame, which stays in the log but is not
+// passed to FrameClosed, because the node no longer leads.
+func (m *replicaModel) stepDown() {
+	n := m.leader
+	closed, open := len(m.logOf(n)), m.hasOpenFrame(n)
+	n.store.StepDown(n.log)
+	if !open {
+		return
+	}
+	for _, frame := range n.log.framesFrom(core.Index(closed + 1)) {
+		m.wrote(n.parse(frame)[0])
+	}
+	if last := lastOf(m.written[m.epoch]); last.Next() != m.end {
+		m.t.Fatalf("the leader accepted batches up to offset %d, but kept only %d", m.end, last.Next())
+	}
 }
 
 // produce appends a random mix of batches, state entries and trim requests to the leader's log. It
@@ -165,13 +213,20 @@ func (m *replicaModel) produce() {
 			_ = n.store.AppendControl(n.log, format.FrameState, []byte{byte(kind)},
 				n.options.log.Durability, true)
 		case kind < 7:
-			_ = n.tryAppend(40<<10 + m.dice.IntN(80<<10))
+			m.appendBatch(40<<10 + m.dice.IntN(80<<10))
 		default:
-			_ = n.tryAppend(m.dice.IntN(3000))
+			m.appendBatch(m.dice.IntN(3000))
 		}
 		for range m.dice.IntN(4) {
 			n.turn()
 		}
+	}
+}
+
+// appendBatch offers the leader a batch of one record.
+func (m *replicaModel) appendBatch(size int) {
+	if m.leader.tryAppend(size) == nil {
+		m.end, m.acceptedAt = m.end+1, m.leader.clock.mono
 	}
 }
 
@@ -293,7 +348,13 @@ func (m *replicaModel) check() {
 	for i, n := range m.nodes {
 		l, log := n.log, m.logOf(n)
 		last, commit, applied := lastOf(log), lastOf(log[:l.CommitIndex()]), lastOf(log[:n.applied])
+		end := last.Next()
+		if n == m.leader && m.leads() {
+			end = m.end
+		}
 		switch {
+		case int(l.WrittenIndex()) > len(log):
+			m.t.Fatalf("node %d has written entry %d, which is not closed", i, l.WrittenIndex())
 		case int(l.CommitIndex()) > common(log, m.committed):
 			m.t.Fatalf("node %d calls %d committed", i, l.CommitIndex())
 		case n.applied != l.AppliedIndex() || n.applied != min(l.CommitIndex(), l.DurableIndex()):
@@ -301,7 +362,7 @@ func (m *replicaModel) check() {
 				l.AppliedIndex(), l.CommitIndex(), l.DurableIndex())
 		case n.sum != applied.sum || l.StartOffset() != applied.start:
 			m.t.Fatalf("node %d: state %d, start %d behind %+v", i, n.sum, l.StartOffset(), applied)
-		case l.EndOffset() != last.Next() || l.CommitOffset() != commit.Next():
+		case l.EndOffset() != end || l.CommitOffset() != commit.Next():
 			m.t.Fatalf("node %d: end %d, commit offset %d", i, l.EndOffset(), l.CommitOffset())
 		case len(l.CorruptRanges()) > 0:
 			m.t.Fatalf("node %d: %+v", i, l.CorruptRanges())
