@@ -172,6 +172,9 @@ func (c *Conn) flush() {
 	if c.state == connClosed {
 		return
 	}
+	// A session that found the connection congested waits for Resume. It must get that call even if
+	// this write empties the queue, which can happen when one batch exceeds the send buffer.
+	congested := c.Congested()
 	if c.out.records.Len() == 0 || c.socket.Buffered() > 0 {
 		c.flushControl()
 	} else {
@@ -185,7 +188,7 @@ func (c *Conn) flush() {
 		c.flushControl()
 		c.halfClose()
 	}
-	if c.state != connClosed && (c.socket.Buffered() > 0 || c.out.records.Len() > 0) {
+	if c.state != connClosed && (congested || c.socket.Buffered() > 0 || c.out.records.Len() > 0) {
 		c.block()
 		if c.socket.Buffered() == 0 {
 			// The next chunk can go as soon as the other connections have had their turn.

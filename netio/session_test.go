@@ -71,6 +71,32 @@ func TestSlowClientsEnd(t *testing.T) {
 	}
 }
 
+// resumeCounter is a session that counts the calls to Resume.
+type resumeCounter struct {
+	echoSession
+	resumes int
+}
+
+func (s *resumeCounter) Open(c *Conn) Session { s.conn = c; return s }
+func (s *resumeCounter) Resume()              { s.resumes++ }
+
+func TestCongestedSessionResumesIfOneWriteSendsEverything(t *testing.T) {
+	r, _, _ := testReactor(1)
+	session, s := &resumeCounter{}, &testSocket{}
+	s.conn = r.Open(s, session, Address{})
+	batch := make([]byte, r.settings.SendBufferMax+1)
+	s.conn.SendRecords(s.conn.Head(), Records{Batches: &mail.Batches{Slices: [][]byte{batch}, Bytes: len(batch)}})
+	if !s.conn.Congested() {
+		t.Fatal("a batch larger than the send buffer does not congest the connection")
+	}
+	r.Flush()
+	r.Turn()
+	r.Turn()
+	if len(s.sent) != len(batch) || session.resumes != 1 {
+		t.Errorf("sent %d bytes and resumed %d times, want %d and 1", len(s.sent), session.resumes, len(batch))
+	}
+}
+
 // A client is not treated as slow for the time that the broker process was suspended. That is true
 // even if a socket event is handled before the tick that detects the suspension.
 func TestPausesEndNoSlowClient(t *testing.T) {
