@@ -247,6 +247,11 @@ func (f *Fetcher) refused(ctx context.Context, err error, index int) error {
 		f.spec.Reader.Account.Hole(ledger.Place{Partition: c.Number,
 			BaseOffset: refusal.Offsets.Earliest}, refusal.Offsets.Earliest-c.Next)
 		c.Next = refusal.Offsets.Earliest
+	case refusal.Retriable() && refusal.Code != proto.CodeOverloaded &&
+		f.spec.Clock()-c.due > int64(silenceMax):
+		// The leader has probably moved, and a fetcher cannot follow it to another broker.
+		return fmt.Errorf("partition %d has been unreadable on this broker for %v: %w", c.Number,
+			silenceMax, refusal)
 	case refusal.Retriable():
 		c.late = true
 		wait := max(time.Duration(refusal.WaitMs)*time.Millisecond, overloadedWaitMin)

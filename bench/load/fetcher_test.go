@@ -29,3 +29,20 @@ func TestRefusedFetchCountsFromTheFirstTry(t *testing.T) {
 		b.now += int64(time.Second)
 	}
 }
+
+func TestFetcherGivesUpOnAFormerLeader(t *testing.T) {
+	b := newBench(t, 1, 0)
+	f := NewFetcher(FetcherSpec{Connection: b.spec.Connection, Cursors: []*Cursor{{End: 10}},
+		InFlight: 1})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // it waits no real time
+	for _, wantError := range []bool{false, false, true} {
+		f.send()
+		f.answered(0)
+		err := f.refused(ended, &proto.Error{Code: proto.CodeNotLeader}, 0)
+		if (err != nil) != wantError {
+			t.Fatalf("after %v of NOT_LEADER, the error is %v", time.Duration(b.now), err)
+		}
+		b.now += int64(silenceMax)
+	}
+}

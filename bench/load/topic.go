@@ -153,6 +153,23 @@ func (t *Topic) Delete(ctx context.Context, brokers, version string) error {
 	return nil
 }
 
+// RefreshLeaders looks up the partitions' leaders again, and keeps the number of partitions.
+func (t *Topic) RefreshLeaders(ctx context.Context, brokers, version string) error {
+	l, err := dialAny(ctx, brokers, version)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	current := Topic{Name: t.Name}
+	if err := current.load(ctx, l); err != nil {
+		return err
+	}
+	if current.ID == t.ID { // otherwise, the next request reports that the topic was deleted
+		copy(t.Partitions, current.Partitions)
+	}
+	return nil
+}
+
 // load polls the metadata until every partition has a leader.
 func (t *Topic) load(ctx context.Context, l *link.Link) error {
 	ctx, cancel := context.WithTimeout(ctx, leadersWaitMax)

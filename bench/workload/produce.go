@@ -46,6 +46,11 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 
 // verify checks the log against the records that were sent.
 func (r *Run) verify(ctx context.Context, result *report.Result) error {
+	if r.SDK { // its producers outlast a change of leader
+		if err := r.topic.RefreshLeaders(ctx, r.Brokers, core.Version); err != nil {
+			return fmt.Errorf("look up the partition leaders for verification: %w", err)
+		}
+	}
 	if r.CountOnly {
 		to, err := r.awaitEnds(ctx, result.Records)
 		if err != nil {
