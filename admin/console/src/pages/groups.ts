@@ -44,7 +44,8 @@ export function statusLabel(g: GroupActivity): unknown {
 
 type Row = GroupActivity | Pick<GroupActivity, "name" | "queue" | "members">;
 
-export async function groupTable(rows: Row[]): Promise<TemplateResult> {
+/** A narrow table, which shares its row with another, has no room for the job counts. */
+export async function groupTable(rows: Row[], width: "narrow" | "wide"): Promise<TemplateResult> {
   const trends = await past(
     rows.slice(0, sparksMax).map((g) => `group_lag_seconds:${g.name}`),
     600,
@@ -56,7 +57,7 @@ export async function groupTable(rows: Row[]): Promise<TemplateResult> {
   ];
   const metrics: Column<Row>[] = [
     ["Waiting", known((g) => count(g.jobs?.ready ?? g.lag)), "number"],
-    ...(rows.some((g) => g.queue) ? jobs : []),
+    ...(width === "wide" && rows.some((g) => g.queue) ? jobs : []),
     [
       "Time lag",
       known((g) => (g.lag > 0 && g.lag_seconds < 2 ? "< 2 s" : seconds(g.lag_seconds))),
@@ -97,7 +98,7 @@ export function groupsPage(): Page {
     const rows = list.items
       .filter((g) => match || !g.name.startsWith("dlq-replay."))
       .map((g): Row => ({ ...activity.get(g.name), ...g, queue: g.kind === "queue" }));
-    const groups = await groupTable(descending(rows, behind));
+    const groups = await groupTable(descending(rows, behind), "wide");
     return () => html`${heading("Groups", [...summary(rows), list.next && "Search by name to find more"])}
       <div class="row">${search}</div>${groups}`;
   };

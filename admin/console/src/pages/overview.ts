@@ -58,6 +58,7 @@ async function restrictedView(): Promise<View> {
   const topics = await topicTable(topicList.items, true);
   const groups = await groupTable(
     groupList.items.map((g) => ({ ...g, queue: g.kind === "queue" })),
+    "narrow",
   );
   const status = html`These are the topics and groups that you can access. Alerts and cluster metrics
     require the ${code("operate")} permission.`;
@@ -72,7 +73,10 @@ export function overviewPage(): Page {
     const [pulse, topics, groups] = await Promise.all([
       past(["messages_produced_total", "messages_consumed_total"], state.span),
       topicTable(descending(o.topics, (t) => t.messages_in).slice(0, listed)),
-      groupTable(descending(o.groups, (g) => Math.floor(g.lag_seconds / 10)).slice(0, listed)),
+      groupTable(
+        descending(o.groups, (g) => Math.floor(g.lag_seconds / 10)).slice(0, listed),
+        "narrow",
+      ),
     ]);
     const partitions = sum(o.topics, (t) => t.partitions);
     const connections = sum(o.brokers, (b) => b.connections);

@@ -97,7 +97,7 @@ async function overviewTab(
   const series = ["produced", "consumed"].map((way) => `topic_messages_${way}_total:${t.name}`);
   const [pulse, readers, writers] = await Promise.all([
     past(series, state.span),
-    groupTable(state.overview?.groups.filter((g) => Object.hasOwn(g.topics, t.name)) ?? []),
+    groupTable(state.overview?.groups.filter((g) => Object.hasOwn(g.topics, t.name)) ?? [], "wide"),
     ifAllowed(call("listConnections", { topic: t.name, limit: 20 })),
   ]);
   const damaged = sum(t.partitions, (p) => p.damages?.length ?? 0);
