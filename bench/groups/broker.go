@@ -75,12 +75,13 @@ func (m Memory) String() string {
 // memory measures the broker after a garbage collection. It first waits until the metrics, which
 // can be a second old, show the given number of groups. -1 matches any number.
 func (b *Broker) memory(ctx context.Context, groups int) (Memory, error) {
-	for range 2 { // the second collection frees finalized objects
-		if _, err := b.Page(ctx, "/debug/pprof/heap?gc=1"); err != nil {
-			return Memory{}, err
-		}
-	}
 	for end := time.Now().Add(30 * time.Second); ; {
+		// Collect before every scrape, or the garbage of earlier scrapes would count as heap.
+		for range 2 { // the second collection frees finalized objects
+			if _, err := b.Page(ctx, "/debug/pprof/heap?gc=1"); err != nil {
+				return Memory{}, err
+			}
+		}
 		page, err := b.Page(ctx, "/metrics")
 		if err != nil {
 			return Memory{}, err
