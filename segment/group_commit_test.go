@@ -42,7 +42,7 @@ func (r *rigReplica) finishIO() {
 func TestLoneRequestIsNotDelayed(t *testing.T) {
 	r, replicated := newSpacedLeader(t)
 	before := r.store.stats.JournalGroups
-	for i := 1; i <= 3; i++ { // the clock stands still
+	for i := 1; i <= 3; i++ { // the clock does not advance
 		r.appendTurn(1)
 		if groups := int(r.store.stats.JournalGroups - before); groups != i || *replicated != i {
 			t.Fatalf("%d requests led to %d groups and %d replicated frames", i, groups, *replicated)

@@ -16,7 +16,7 @@ import (
 )
 
 // testLoop is a gnet loop that runs turn after every kick and every event, as a reactor does. It has
-// no ticks, so a lost wakeup stops it for good.
+// no ticks, so a lost wakeup stops it permanently.
 type testLoop struct {
 	gnet.BuiltinEventEngine
 	*Waker
