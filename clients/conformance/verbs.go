@@ -139,6 +139,11 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 	case "fault":
 		return nil, o.proxy.Fault(f)
 	case "heal":
+		// A response fault is triggered only when the broker responds, which can take a while.
+		deadline := time.Now().Add(stepTimeout)
+		for o.proxy.FaultsPending() && time.Now().Before(deadline) {
+			time.Sleep(10 * time.Millisecond)
+		}
 		return nil, o.proxy.Heal()
 	case "seen":
 		return o.proxy.Seen(f["command"])

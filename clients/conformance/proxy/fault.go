@@ -15,6 +15,8 @@ type fault struct {
 	frames, hits int
 }
 
+func (f *fault) pending() bool { return f.hits < max(f.times, 1) }
+
 // An effect hurts a frame and says whether it is still forwarded.
 type effect func(*link, *frame, *fault) bool
 

@@ -6,6 +6,7 @@ package proxy
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -85,13 +86,20 @@ func (p *Proxy) Cut() {
 	}
 }
 
+// FaultsPending reports whether a fault has not yet been triggered as often as it was ordered.
+func (p *Proxy) FaultsPending() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.faults, (*fault).pending)
+}
+
 // Heal ends the state and the faults, and lets go the answers that were held. It fails when a fault
 // has not happened: the scenario has not tested what it says.
 func (p *Proxy) Heal() (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, f := range p.faults {
-		if f.hits < max(f.times, 1) {
+		if f.pending() {
 			err = fmt.Errorf("the fault %v was triggered %d times", f.order, f.hits)
 		}
 	}
