@@ -51,6 +51,23 @@ def test_a_job_that_outlasts_the_grace_is_released(jobs: Client) -> None:
     finish.set()
 
 
+def test_the_release_does_not_wait_for_the_thread_that_calls_stop(jobs: Client) -> None:
+    finish = threading.Event()
+
+    def handler(_: QueueMessage) -> None:
+        worker.stop()  # from a handler, this only begins the shutdown
+        finish.wait()
+
+    jobs.producer("jobs").send("long")
+    worker = Worker(jobs, "jobs", "jobs", handler=handler, grace=0)
+    with worker:
+        worker._wake.get(timeout=60)
+        job = jobs.queue_consumer("jobs", "jobs").poll(60)
+        finish.set()
+    assert job
+    assert job.attempt == 1
+
+
 def test_an_unlimited_grace_waits_for_the_running_job(jobs: Client) -> None:
     started = threading.Event()
 

@@ -242,8 +242,9 @@ class QueueConsumer(Closing):
         """Release prefetched jobs, wait for the running ones to finish, and leave the group."""
         await asyncio.shield(self._begin_closing(timeout))
 
-    def _begin_closing(self, timeout: float) -> asyncio.Task[None]:
-        self._ending = self._ending or spawn(self._end(monotonic() + timeout))
+    def _begin_closing(self, timeout: float, *, release: bool = False) -> asyncio.Task[None]:
+        """With release, jobs that are still running at the timeout do not use up an attempt."""
+        self._ending = self._ending or spawn(self._end(monotonic() + timeout, release))
         return self._ending
 
     def _release_running(self) -> None:
@@ -253,13 +254,15 @@ class QueueConsumer(Closing):
         if running:
             log.warning("group %r released %d unfinished jobs", self._group, len(running))
 
-    async def _end(self, deadline: float) -> None:
+    async def _end(self, deadline: float, release: bool) -> None:
         await self._lose_all(None)
         # Leases that are still in transit have to arrive before they can be released.
         if removals := [p.settler.after for p in self._partitions if p.settler.after]:
             await asyncio.wait(removals, timeout=CLOSE_LEAST)
         worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
         await within(deadline - monotonic(), worked)
+        if release:
+            self._release_running()
         told = self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))
         await within(time_to_close(deadline), told)
         if self._ticker:

@@ -14,7 +14,6 @@ from functools import partial
 from time import monotonic
 from typing import Self, Unpack
 
-from pulsemq._member import CLOSE_LEAST
 from pulsemq._protocol.settle import Settlement
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
@@ -97,14 +96,13 @@ class Worker:
             return
         loop, consumer = self._jobs._loop, self._jobs._consumer
         deadline = self._deadline = self._deadline or monotonic() + self._grace
-        loop.post(partial(consumer._begin_closing, self._grace + CLOSE_LEAST))
+        loop.post(partial(consumer._begin_closing, self._grace, release=True))
         self._wake.put(None)
         if threading.current_thread() in self._threads:
             return
         atexit.unregister(self.stop)
         for thread in filter(threading.Thread.is_alive, self._threads):
             thread.join(min(max(deadline - monotonic(), 0), threading.TIMEOUT_MAX))
-        loop.post(consumer._release_running)
         self._jobs.close()
 
     def __enter__(self) -> Self:
