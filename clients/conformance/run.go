@@ -101,7 +101,9 @@ func (r *run) step(s step) error {
 			}
 			return err
 		}
-		time.Sleep(50 * time.Millisecond)
+		if s.verb != "read" || got.Has("error") { // a read waits for its record anyway
+			time.Sleep(50 * time.Millisecond)
+		}
 	}
 }
 

@@ -140,7 +140,7 @@ async def test_stuck_application_leaves(client: pulsemq.Client) -> None:
     stuck = client.group_consumer(
         "billing",
         "orders",
-        session_timeout=5,
+        session_timeout=7,
         poll_interval=1,
         on_assigned=lambda _: note("assigned"),
         on_lost=lambda _: note("lost"),
