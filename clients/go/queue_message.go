@@ -130,7 +130,7 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	if m.settled = outcome != proto.SettlementExtend; !m.settled {
 		length := delay
 		if length == 0 {
-			length = q.timeout
+			length = m.AckTimeout
 		}
 		m.until = time.Now().Add(length)
 	}

@@ -125,7 +125,7 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 		m.lose(err)
 	default:
 		l.held[m] = struct{}{}
-		m.extendAt, m.until = time.Now().Add(q.timeout/2), time.Now().Add(q.timeout)
+		m.extendAt, m.until = time.Now().Add(q.timeout/2), time.Now().Add(m.AckTimeout)
 		if m.begun.IsZero() {
 			q.ready = append(q.ready, m)
 			q.signal()

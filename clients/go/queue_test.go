@@ -39,7 +39,9 @@ func queueConsumer(t testing.TB, client *Client, options ...QueueOption) *QueueC
 	if err != nil {
 		t.Fatal(err)
 	}
+	q.mu.Lock()
 	q.backoff.Min, q.backoff.Max = time.Millisecond, 10*time.Millisecond
+	q.mu.Unlock()
 	t.Cleanup(func() { q.Close(within(t)) })
 	return q
 }
@@ -273,6 +275,7 @@ func TestQueueHoldsNoMoreThanItsCredit(t *testing.T) {
 // A lease is kept up while its message is worked on, and what waits here for long is given back.
 func TestQueueExtends(t *testing.T) {
 	c := fake(t, 1)
+	c.LeaseGrace = time.Hour // TestQueueExtendsHalfwayThroughTheLease checks the timing
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 2)
 	q := queueConsumer(t, client, QueueAckTimeout(time.Second), QueuePrefetch(2))
@@ -291,6 +294,56 @@ func TestQueueExtends(t *testing.T) {
 	}
 	if m, err = q.Poll(within(t)); err != nil || m.Attempt != 1 {
 		t.Fatalf("attempt %d of what had waited: %v", m.Attempt, err)
+	}
+}
+
+func TestQueueExtendsHalfwayThroughTheLease(t *testing.T) {
+	const timeout = 10 * time.Minute
+	c := fake(t, 1)
+	client := connect(t, c)
+	queued(t, c, client, "jobs", 1, 1)
+	q := queueConsumer(t, client, QueueAckTimeout(timeout))
+	polled(t, q, 1)
+	now := time.Now()
+	for n := 1; n <= 3; n++ {
+		now = now.Add(timeout / 2)
+		q.extendAll(now)
+		until(t, "the lease is extended", func() bool { return c.Settled(proto.SettlementExtend) == n })
+	}
+}
+
+// Topics can have different ack timeouts. Every kind of renewal lasts as long as the job's own
+// lease, even if the consumer has seen a shorter one.
+func TestQueueRenewalKeepsTheJobsAckTimeout(t *testing.T) {
+	c := fake(t, 1)
+	client := connect(t, c)
+	queued(t, c, client, "jobs", 1, 1)
+	q := queueConsumer(t, client, QueueAckTimeout(time.Hour))
+	m := polled(t, q, 1)[0]
+	locked := func(f func()) {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		f()
+	}
+	locked(func() { q.leaseLasts(10 * time.Minute) })
+	for name, renew := range map[string]func(){
+		"Extend(0)": func() { m.Extend(0) },
+		"automatic": func() { q.extendAll(time.Now().Add(31 * time.Minute)) },
+		"after a reconnect": func() {
+			locked(func() {
+				m.lease.resuming++
+				m.lease.resumed(m, nil)
+			})
+		},
+	} {
+		begun := time.Now()
+		locked(func() { m.until = begun })
+		renew()
+		locked(func() {
+			if lasts := m.until.Sub(begun); lasts < time.Hour {
+				t.Errorf("%s: the lease lasts for %v, want 1h", name, lasts)
+			}
+		})
 	}
 }
 
@@ -471,7 +524,7 @@ func TestQueueMemberRemoved(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 3)
-	q := queueConsumer(t, client, QueueSessionTimeout(time.Second))
+	q := queueConsumer(t, client)
 	m, err := q.Poll(within(t))
 	if err != nil {
 		t.Fatal(err)
@@ -499,7 +552,7 @@ func TestQueueInstanceTaken(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 1)
-	old := queueConsumer(t, client, QueueInstance("host-1"), QueueSessionTimeout(time.Second))
+	old := queueConsumer(t, client, QueueInstance("host-1"))
 	until(t, "it has joined", func() bool { return old.MemberID() != "" })
 	queueConsumer(t, client, QueueInstance("host-1"))
 	for {

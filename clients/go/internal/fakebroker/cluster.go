@@ -40,6 +40,8 @@ type Cluster struct {
 	// Durability is the durability that produce responses report.
 	Durability proto.Durability
 
+	// LeaseGrace delays the expiry of every lease, without the client's knowledge.
+	LeaseGrace time.Duration
 	// FrameBatches is the number of batches per frame of a FETCH response; 0 means one.
 	FrameBatches int
 

@@ -2,6 +2,7 @@ package fakebroker
 
 import (
 	"fmt"
+	"sort"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -157,10 +158,8 @@ func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, refusal *
 		}
 	}
 	bytes := 0
-	for _, b := range l.Batches {
-		if b.NextOffset() <= offset {
-			continue
-		}
+	first := sort.Search(len(l.Batches), func(i int) bool { return l.Batches[i].NextOffset() > offset })
+	for _, b := range l.Batches[first:] {
 		if b.BaseOffset() >= stop || bytes > 0 && bytes+len(b) > bytesMax {
 			break
 		}

@@ -323,8 +323,9 @@ func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 		var result proto.SettledResult
 		for at := in.BaseOffset; at < in.NextOffset; at++ {
 			record := q.records[at]
-			if record == nil || record.lease == nil || record.member != r.MemberID ||
-				record.attempt != in.Attempt {
+			// A closed connection has lost its leases, even if endSession hasn't run yet.
+			if record == nil || record.lease == nil || record.lease.session.ctx.Err() != nil ||
+				record.member != r.MemberID || record.attempt != in.Attempt {
 				result.Error = *proto.CodeLeaseLost.Errorf("offset %d is not leased to %s in attempt %d",
 					at, r.MemberID, in.Attempt)
 				continue
@@ -343,7 +344,7 @@ func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 				record.lease, record.dead = nil, in.Reason
 				result.Dead++
 			case proto.SettlementExtend:
-				record.until = time.Now().Add(record.lease.timeout)
+				record.until = time.Now().Add(record.lease.timeout + c.LeaseGrace)
 			case proto.SettlementRelease:
 				record.lease, record.member, record.until = nil, "", time.Time{}
 				record.attempt--
@@ -403,7 +404,7 @@ func (c *Cluster) pumpQueues() {
 			}
 			l.credit--
 			r.attempt++
-			r.lease, r.member, r.until = l, l.member, now.Add(l.timeout)
+			r.lease, r.member, r.until = l, l.member, now.Add(l.timeout+c.LeaseGrace)
 			wait(r.until)
 			batches, _ := p.read(at, 1)
 			push := &proto.LeasedPush{TopicID: key.topic, Partition: key.partition,
