@@ -89,7 +89,7 @@ func (c *Client) ClusterID() string { return c.cluster.ID() }
 
 // Close closes all connections and any of the client's producers and consumers that are still open.
 // Unacknowledged messages fail with [ErrClosed], so close producers first to flush them. Group
-// consumers commit and leave their groups within about a second.
+// consumers commit and leave their groups within about a second, or five if the broker is slow.
 //
 // Every call returns only when the shutdown is complete, including any [Producer.Close] in
 // progress. Do not call Close from a callback.

@@ -15,7 +15,8 @@ import (
 // partitions until its session times out.
 const closeLeast = time.Second
 
-// closeRetries is how long Close retries an unreachable broker, which may be restarting.
+// closeRetries is how long Close retries an unreachable broker, which may be restarting. After a
+// cancellation, it is also how long Close waits for a slow broker.
 const closeRetries = 5 * time.Second
 
 // Close shuts the consumer down gracefully. It waits for a Records loop to finish its current
@@ -24,8 +25,9 @@ const closeRetries = 5 * time.Second
 // Commit or another Poll; use [GroupConsumer.Drain] to wait for that.
 //
 // Close waits until ctx is done, or for [GroupRebalanceTimeout] at most. It then commits and leaves
-// anyway, which can take another second or two. An unfinished message is redelivered. A static
-// member keeps its partitions until its session times out.
+// anyway, which can take another second or two. If ctx was canceled, a slow broker gets up to five
+// seconds for that. An unfinished message is redelivered. A static member keeps its partitions
+// until its session times out.
 //
 // Additional calls wait for the first one. When called from a Records loop or a callback, Close
 // does not wait for that loop or callback.
@@ -105,7 +107,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	if !joined {
 		return hangs
 	}
-	last, cancel := atLeast(ctx, closeLeast)
+	last, cancel := g.client.leaveContext(ctx)
 	defer cancel()
 	begun := time.Now()
 	var err error
@@ -165,6 +167,25 @@ func (g *GroupConsumer) unprocessed() bool {
 		}
 	}
 	return false
+}
+
+// leaveContext returns the context for Close's last steps: storing the member's progress and leaving
+// the group. A canceled ctx only asks the member to stop and sets no deadline. In that case, a
+// connected broker gets enough time for a slow fsync or an election.
+func (c *Client) leaveContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		return atLeast(ctx, closeLeast)
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeRetries)
+	check := time.AfterFunc(closeLeast, func() {
+		if !c.cluster.Connected() {
+			cancel()
+		}
+	})
+	return last, func() {
+		check.Stop()
+		cancel()
+	}
 }
 
 // atLeast returns a context that ends with ctx, but lasts for at least own.

@@ -521,8 +521,9 @@ func (q *QueueConsumer) Assignment() []GroupPartition {
 // Unsettled jobs from Poll or Messages are redelivered immediately, and the attempt counts.
 //
 // If ctx is done first, Close sends the pending acks and nacks and leaves anyway, which can take
-// another second or two. A static member stays in the group until its session times out. Additional
-// calls wait for the first one. When called from a handler, Close does not wait for that handler.
+// another second or two. If ctx was canceled, a slow broker gets up to five seconds for that. A
+// static member stays in the group until its session times out. Additional calls wait for the first
+// one. When called from a handler, Close does not wait for that handler.
 func (q *QueueConsumer) Close(ctx context.Context) error {
 	patience, cancel := atLeast(ctx, closeLeast)
 	defer cancel()
@@ -551,7 +552,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 		}
 	}
 	q.awaitRemovals(patience)
-	last, cancel := atLeast(ctx, closeLeast)
+	last, cancel := q.client.leaveContext(ctx)
 	defer cancel()
 	_ = q.settled(last) // jobs that arrive during this wait are released, so wait for those too
 	err := errors.Join(unfinished, q.settled(last))

@@ -3,6 +3,9 @@ package pulsemq_test
 import (
 	"context"
 	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -155,6 +158,38 @@ func TestRealBrokerGroupEndsWithItsContext(t *testing.T) {
 	leftAt(t, client, "g", 3)
 }
 
+// A program that closes with a canceled context still commits, acks and leaves when the broker
+// needs more than a second to respond.
+func TestRealBrokerCanceledCloseWaitsForASlowBroker(t *testing.T) {
+	t.Parallel()
+	b := realBroker(t)
+	client := connect(t, b)
+	groupTopic(t, client, "t", 1, 1)
+	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(time.Hour)).run(nil)
+	a.sees("0")
+	q, err := client.NewQueueConsumer("q", pulsemq.QueueTopics("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := q.Poll(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.pause(t)
+	m.Ack()
+	closed := make(chan error, 2)
+	go func() { closed <- q.Close(ended()) }()
+	time.Sleep(time.Second) // a worker first waits this long for jobs in transit
+	go func() { closed <- a.Close(ended()) }()
+	time.Sleep(1200 * time.Millisecond)
+	if err := errors.Join(b.process.Resume(), <-closed, <-closed); err != nil {
+		t.Error(err)
+	}
+	a.loop.Wait()
+	leftAt(t, client, "g", 1)
+	leftAt(t, client, "q", 1)
+}
+
 // TestRealBrokerGroupCloseWhileGivingUp closes a member that is just giving a partition to another
 // one. What it has processed of it is committed: the other one gets nothing again.
 func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
@@ -296,19 +331,40 @@ func TestRealBrokerGroupDrainWithoutPoll(t *testing.T) {
 func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 	t.Parallel()
 	b := realBroker(t)
-	client := connect(t, b)
+	// A restart can take longer than Close retries. So the broker restarts first, and the dialer
+	// keeps it unreachable until Close has tried a few times.
+	var down atomic.Bool
+	var refused atomic.Int64
+	client, err := pulsemq.Connect(within(t), b.address,
+		pulsemq.ClientReconnect(5*time.Millisecond, 20*time.Millisecond),
+		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if down.Load() {
+				refused.Add(1)
+				return nil, syscall.ECONNREFUSED
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
 	groupTopic(t, client, "t", 1, 5)
-	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(time.Hour)).run(nil)
+	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(time.Hour),
+		pulsemq.GroupSessionTimeout(10*time.Minute)).run(nil)
 	a.sees("0 1 2 3 4")
+	down.Store(true)
 	b.kill()
-	closed := make(chan error, 1)
-	go func() { closed <- a.Close(within(t)) }()
-	closing(t, a)
 	again, err := startBroker(b.data, b.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	*b = *again
+	closed := make(chan error, 1)
+	go func() { closed <- a.Close(within(t)) }()
+	closing(t, a)
+	refused.Store(0)
+	eventually(t, func() bool { return refused.Load() >= 6 || len(closed) > 0 })
+	down.Store(false)
 	if err := <-closed; err != nil {
 		t.Fatal(err)
 	}

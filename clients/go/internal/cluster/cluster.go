@@ -211,6 +211,9 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	}
 }
 
+// Connected reports whether the client has a working connection to any broker.
+func (c *Cluster) Connected() bool { return c.trusted(c.candidates()) != nil }
+
 // trusted returns an existing connection, preferably to a broker that is not suspected. It returns
 // nil if there is none, or all are stalled.
 func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
