@@ -1,7 +1,6 @@
 package pulsemq
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -62,9 +61,7 @@ func TestTopicLife(t *testing.T) {
 		}
 	}
 	c.Node(2).Stop() // one leader cannot be asked
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	d, err = a.DescribeTopic(ctx, "t")
+	d, err = a.DescribeTopic(within(t), "t")
 	if err != nil || d.Partitions[0].Err != nil ||
 		!errors.Is(d.Partitions[1].Err, ErrUnreachable) || d.Partitions[2].Err != nil {
 		t.Errorf("%+v, %v", d, err)
@@ -262,9 +259,7 @@ func TestVerifyTopic(t *testing.T) {
 		t.Errorf("after a dropped connection: %+v, %v", all, err)
 	}
 	c.Node(2).Stop()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	if all, err = a.VerifyTopic(ctx, "t"); err != nil || all[0].Err != nil ||
+	if all, err = a.VerifyTopic(within(t), "t"); err != nil || all[0].Err != nil ||
 		!errors.Is(all[1].Err, ErrUnreachable) {
 		t.Errorf("%+v, %v", all, err)
 	}

@@ -685,6 +685,11 @@ func TestOldRecordsFirst(t *testing.T) {
 	until(t, "all is read ahead", func() bool {
 		k.mu.Lock()
 		defer k.mu.Unlock()
+		for _, p := range k.parts {
+			if p.next < 300 {
+				return false
+			}
+		}
 		return len(k.ready) == 4
 	})
 	had := make([]int, 4)

@@ -86,9 +86,8 @@ func pauseAndResume(t *testing.T, options ...ConsumerOption) {
 			store(c, "t", 0, 1, CompressionNone, fmt.Sprint(n))
 		}
 	}()
-	ctx := within(t)
 	for next := int64(0); next < records; {
-		got, err := k.Poll(ctx)
+		got, err := k.Poll(within(t))
 		if err != nil {
 			t.Fatalf("after %d records: %v", next, err)
 		}

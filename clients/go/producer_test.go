@@ -245,7 +245,9 @@ func TestGoesOnAfterTimeout(t *testing.T) {
 			t.Parallel()
 			c := fake(t, 1)
 			c.Create("t", 1)
-			p := producer(t, connect(t, c), ProducerDeliveryTimeout(2*time.Second),
+			// The broker doesn't answer pings while it holds the request.
+			client := connect(t, c, ClientKeepalive(time.Minute))
+			p := producer(t, client, ProducerDeliveryTimeout(2*time.Second),
 				ProducerBatchRecords(1), ProducerCompression(CompressionNone))
 			send := func(value string) error {
 				_, err := p.Send(within(t), &Message{Topic: "t", Value: []byte(value)})
@@ -436,20 +438,21 @@ func TestBufferIsBounded(t *testing.T) {
 				}
 			}
 			c.Node(1).Stall()
-			fill := func(p *Producer) (taken int, err error) {
+			fill := func(p *Producer, wait time.Duration) (taken int, err error) {
 				for ; taken < 10; taken++ {
 					if err := p.SendAsync(within(t), m, nil); err != nil {
 						return taken, err
 					}
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+				ctx, cancel := context.WithTimeout(context.Background(), wait)
 				defer cancel()
 				return taken, p.SendAsync(ctx, m, nil)
 			}
-			if taken, err := fill(p); taken != 10 || !errors.Is(err, context.DeadlineExceeded) {
+			if taken, err := fill(p, 50*time.Millisecond); taken != 10 ||
+				!errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("took %d messages, then %v", taken, err)
 			}
-			if taken, err := fill(refusing); taken != 10 || !errors.Is(err, ErrBufferFull) {
+			if taken, err := fill(refusing, testTime); taken != 10 || !errors.Is(err, ErrBufferFull) {
 				t.Errorf("took %d messages, then %v", taken, err)
 			}
 			// Room comes back, and one who waits for it gets it.

@@ -77,8 +77,11 @@ func TestSystemBrokerGone(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := p.Send(within(t), &pulsemq.Message{Topic: "t",
-				Value: []byte("before")}); err != nil {
+			eventually(t, func() bool { // a slow disk can exceed the delivery timeout
+				_, err = p.Send(within(t), &pulsemq.Message{Topic: "t", Value: []byte("before")})
+				return !errors.Is(err, pulsemq.ErrDeliveryTimeout)
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 			closing, err := client.NewProducer(append(options,

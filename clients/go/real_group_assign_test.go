@@ -40,6 +40,9 @@ func TestRealBrokerGroupBeginsAsAssigned(t *testing.T) {
 				},
 			})).run(nil)
 			a.sees("14 16 18") // of partition 0
+			if _, err := a.WaitAssigned(within(t)); err != nil {
+				t.Fatal(err)
+			}
 			if positions := a.Positions(); !positions[1].Paused || positions[1].Position != 7 {
 				t.Errorf("the other one is at %+v", positions[1])
 			}

@@ -374,8 +374,8 @@ func TestRealBrokerManyGroups(t *testing.T) {
 		close(names)
 		workers.Wait()
 		eventually(t, func() bool {
-			for _, err := range client.Admin().ListGroups(within(t)) {
-				return err != nil // one is left
+			for range client.Admin().ListGroups(within(t)) {
+				return false // a group is left, or the call failed
 			}
 			return true
 		})

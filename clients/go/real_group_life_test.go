@@ -130,15 +130,15 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 		t.Parallel()
 		groupTopic(t, client, "moves", 2, 8) // partition 1 has 1 3 5 7
 		var app atomic.Pointer[groupApp]
-		var inHand atomic.Int32
+		var inHand [2]atomic.Int32 // by partition
 		busy, release := make(chan struct{}), make(chan struct{})
 		a := openApp(t, client, "moves", "moves", pulsemq.GroupAutoCommit(0),
 			pulsemq.GroupOnRevoked(func(places []pulsemq.GroupPartition) {
 				a := app.Load()
-				if inHand.Load() != 0 {
-					t.Error("a partition is revoked while a record of it is processed")
-				}
 				for _, p := range places {
+					if inHand[p.Partition].Load() != 0 {
+						t.Error("a partition is revoked while a record of it is processed")
+					}
 					if err := a.CommitOffset(within(t), p.Topic, p.Partition,
 						p.Offset); err != nil {
 						t.Error(err)
@@ -150,8 +150,8 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 			}))
 		app.Store(a)
 		a.run(func(r *pulsemq.Record) {
-			inHand.Add(1)
-			defer inHand.Add(-1)
+			inHand[r.Partition].Add(1)
+			defer inHand[r.Partition].Add(-1)
 			if r.Offset == 3 && r.Partition == 1 { // the last of the partition that moves
 				close(busy)
 				<-release

@@ -164,6 +164,9 @@ func TestRealBrokerGroupTellsBetweenRecords(t *testing.T) {
 	<-busy
 	groupTopic(t, client, "t-new", 1, 0)
 	eventually(t, func() bool { return a.called("assigned 0@-1") })
+	if _, err := a.WaitAssigned(within(t)); err != nil { // the error is queued after the callback
+		t.Error(err)
+	}
 	close(release)
 	a.sees("0 1 2")
 	if told := a.tells(); told.Topic != "t-new" || !errors.Is(told, pulsemq.ErrNoOffset) {

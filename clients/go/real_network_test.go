@@ -80,7 +80,7 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 		read:  map[string]*atomic.Int64{},
 		queue: &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}},
 		group: &groupRun{t: t, seen: map[string]int{}, moved: make(chan struct{}, 1)}}
-	queueTopic(t, r.connect(), networkPartitions, map[string]string{
+	queueTopic(t, connect(t, b), networkPartitions, map[string]string{
 		"queue.max.deliveries": "unlimited", "queue.ack.timeout.ms": "3s"})
 	var users sync.WaitGroup
 	users.Go(r.send)

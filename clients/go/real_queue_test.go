@@ -340,13 +340,15 @@ func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 	t.Parallel()
 	b := realBroker(t)
 	client := connect(t, b)
-	queueTopic(t, client, 1, nil)
+	// On a slow machine, the short lease can expire any number of times.
+	queueTopic(t, client, 1, map[string]string{"queue.max.deliveries": "unlimited"})
 	produceMany(t, client, 0, 1, 1)
 	told := make(chan error, 1)
+	var started atomic.Bool
 	began, release, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
 	slow := r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
-		if m.Attempt > 1 {
+		if started.Swap(true) {
 			return errors.New("the other one shall have it")
 		}
 		close(began)
@@ -359,7 +361,7 @@ func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 	select {
 	case <-began:
 	case <-within(t).Done():
-		t.Fatal("the slow worker did not get the first attempt")
+		t.Fatal("the slow worker did not get the job")
 	}
 	quick := r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
 		if m.Attempt < 2 {

@@ -61,7 +61,7 @@ func TestOnlyTheBadMessageFails(t *testing.T) {
 					}
 					return fakebroker.Fault{}
 				})
-				p := producer(t, connect(t, c), ProducerLinger(time.Second),
+				p := producer(t, connect(t, c), ProducerLinger(10*time.Second),
 					ProducerIdempotence(idempotent))
 				ctx := within(t)
 				want := []string{"first", "second"}

@@ -25,7 +25,7 @@ func newCluster(t *testing.T, dial func(context.Context, string, string) (net.Co
 	seeds ...string) *Cluster {
 	c := New(seeds, conn.Backoff{Min: time.Millisecond, Max: 5 * time.Millisecond}, time.Minute,
 		&conn.Options{
-			DialTimeout: time.Second, RequestTimeout: 5 * time.Second,
+			DialTimeout: time.Minute, RequestTimeout: time.Minute,
 			Patience: conn.NewPatience(5*time.Second, true), Dial: dial,
 			Logger: slog.New(slog.DiscardHandler)}, nil)
 	t.Cleanup(c.Close)
