@@ -22,6 +22,10 @@ const networkRounds = 6
 // networkPartitions are those of the topic that is read.
 const networkPartitions = 4
 
+// networkBacklogMax is the number of waiting jobs at which the producer pauses. Workers wait for
+// every ack, so on a slow disk they would fall further and further behind.
+const networkBacklogMax = 500
+
 // networkRun is every kind of user behind one bad network, and the ledger of what they did.
 type networkRun struct {
 	t      *testing.T
@@ -201,7 +205,7 @@ func (r *networkRun) send() {
 		r.t.Error(err)
 		return
 	}
-	for n := 0; ; n++ {
+	for sent := 0; ; {
 		select {
 		case <-r.ending:
 			if err := p.Close(within(r.t)); err != nil {
@@ -210,6 +214,11 @@ func (r *networkRun) send() {
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
+		if int(r.acked.Load())-r.queue.delivered() > networkBacklogMax {
+			continue
+		}
+		n := sent
+		sent++
 		for partition := range uint32(networkPartitions) {
 			m := &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(partition),
 				Value: fmt.Appendf(nil, "%d/%d", partition, n)}
