@@ -221,11 +221,13 @@ type QueueOutcome struct {
 	alone    bool // resend on its own, after a combined request was rejected
 	// An extension sent over a different connection from the one that leased the message.
 	resumes bool
-	again   error       // why it is resent; it may have reached the broker already
-	traced  func(error) // nil without a Tracer
-	over    bool
-	err     error
-	done    chan struct{} // created by the first waiter
+	// The subscription that waits for that extension. The message may have moved on to another.
+	resumedBy *leasing
+	again     error       // why it is resent; it may have reached the broker already
+	traced    func(error) // nil without a Tracer
+	over      bool
+	err       error
+	done      chan struct{} // created by the first waiter
 }
 
 // Wait blocks until the outcome is durable on the broker. [ErrLeaseLost] means that the lease had
@@ -273,7 +275,7 @@ func (s *QueueOutcome) finish(err error) {
 	}
 	switch {
 	case s.resumes:
-		m.lease.resumed(m, err)
+		s.resumedBy.resumed(m, err)
 	case q.config.atMostOnce && s == &m.final && m.begun.IsZero() &&
 		s.outcome == proto.SettlementAck:
 		q.ackedAhead(m, err)

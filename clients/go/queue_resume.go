@@ -36,7 +36,7 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
 	case p == nil || p.subscription == nil: // the next subscription resumes them
 	case p.subscription == &l.subscription:
-		l.take(p)
+		l.unlease(p)
 		p.refused(err)
 	default:
 		p.subscription.request.(*leasing).resume(tp)
@@ -108,6 +108,7 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 			continue
 		}
 		if m.lease = l; s.resumes {
+			s.resumedBy = l
 			l.resuming++
 		}
 		l.settle(tp, s)

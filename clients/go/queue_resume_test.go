@@ -70,3 +70,51 @@ func TestQueueTakenOffBeforeItResumes(t *testing.T) {
 		t.Error("nothing is left to wait for, and there is no credit")
 	}
 }
+
+// idleLeasing returns a subscription that sends nothing, because its earlier requests are pending.
+func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
+	l := newLeasing(q, subscription{asking: true, parts: map[proto.TopicPartition]readPartition{}})
+	l.settlers[tp] = &settler{leasing: l, place: tp, sent: []*QueueOutcome{{}}}
+	return l
+}
+
+// A broker rejects an ack with NOT_LEADER while the partition waits to be added to it again. The
+// broker's other partitions must still get credit.
+func TestQueueLeaderChangesBeforeThePartitionIsAdded(t *testing.T) {
+	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	part := &queuePart{consumer: q, partitionBase: partitionBase{topic: "jobs", id: [16]byte{1}}}
+	q.parts = map[partKey]*queuePart{part.key(): part}
+	q.scheduler = newScheduler()
+	q.scheduler.end()
+	tp := part.topicPartition()
+	q.setAdrift(tp, &QueueOutcome{consumer: q})
+	l := idleLeasing(q, tp)
+	l.lease(part)
+	l.leaderChanged(tp, nil, ErrNotLeader)
+	if n := l.credit(); n != 1 {
+		t.Errorf("the credit is %d, want 1", n)
+	}
+}
+
+// A job is being resumed at one broker when the leader changes again, and its ack goes to the new
+// leader. The first broker's other partitions must get credit once it responds.
+func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
+	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	var tp proto.TopicPartition
+	first, second := idleLeasing(q, tp), idleLeasing(q, tp)
+	m := &QueueMessage{consumer: q}
+	extension := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementExtend, resumes: true}
+	q.setAdrift(tp, extension)
+	first.resume(tp)
+	first.settlers[tp].sent, first.settlers[tp].waiting = []*QueueOutcome{extension}, nil
+
+	m.settled = true
+	first.settle(tp, &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck})
+	first.leaderChanged(tp, nil, ErrNotLeader)
+	second.resume(tp)
+	extension.finish(ErrLeaseLost)
+	if first.credit() != 1 || second.resuming != 0 {
+		t.Errorf("the first broker's credit is %d, and the second waits for %d jobs; want 1 and 0",
+			first.credit(), second.resuming)
+	}
+}
