@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -22,8 +23,8 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 	part := &queuePart{consumer: q, partitionBase: partitionBase{topic: "moved", id: [16]byte{1}}}
 	q.parts[part.key()] = part
 	q.setAdrift(part.topicPartition(),
-		&QueueOutcome{consumer: q, message: &QueueMessage{consumer: q},
-			over: true})
+		&QueueOutcome{consumer: q, over: true,
+			message: &QueueMessage{consumer: q, until: time.Now().Add(time.Hour)}})
 	begin := func(node uint32) *leasing {
 		return newLeasing(q, subscription{subscriber: &q.subscriber, node: node,
 			conn: m.lease.conn, id: 1 << 40, asking: true,
