@@ -2,6 +2,7 @@ package fakebroker
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -176,9 +177,10 @@ func (p *partition) diverged(offset int64, lastEpoch int32) *proto.Error {
 	}
 	// Find the highest epoch that does not exceed the consumer's, and its end offset.
 	epoch, end := int32(-1), p.Start
-	for _, b := range p.Batches {
+	for _, b := range slices.Backward(p.Batches) {
 		if b.LeaderEpoch() <= lastEpoch {
 			epoch, end = b.LeaderEpoch(), b.NextOffset()
+			break
 		}
 	}
 	if epoch < 0 || epoch == lastEpoch && end >= offset {
