@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -22,8 +23,8 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 	part := &queuePart{consumer: q, partitionBase: partitionBase{topic: "moved", id: [16]byte{1}}}
 	q.parts[part.key()] = part
 	q.setAdrift(part.topicPartition(),
-		&QueueOutcome{consumer: q, message: &QueueMessage{consumer: q},
-			over: true})
+		&QueueOutcome{consumer: q, over: true,
+			message: &QueueMessage{consumer: q, until: time.Now().Add(time.Hour)}})
 	begin := func(node uint32) *leasing {
 		return newLeasing(q, subscription{subscriber: &q.subscriber, node: node,
 			conn: m.lease.conn, id: 1 << 40, asking: true,
@@ -68,5 +69,53 @@ func TestQueueTakenOffBeforeItResumes(t *testing.T) {
 	l.unlease(part)
 	if l.credit() != 1 {
 		t.Error("nothing is left to wait for, and there is no credit")
+	}
+}
+
+// idleLeasing returns a subscription that sends nothing, because its earlier requests are pending.
+func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
+	l := newLeasing(q, subscription{asking: true, parts: map[proto.TopicPartition]readPartition{}})
+	l.settlers[tp] = &settler{leasing: l, place: tp, sent: []*QueueOutcome{{}}}
+	return l
+}
+
+// A broker rejects an ack with NOT_LEADER while the partition waits to be added to it again. The
+// broker's other partitions must still get credit.
+func TestQueueLeaderChangesBeforeThePartitionIsAdded(t *testing.T) {
+	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	part := &queuePart{consumer: q, partitionBase: partitionBase{topic: "jobs", id: [16]byte{1}}}
+	q.parts = map[partKey]*queuePart{part.key(): part}
+	q.scheduler = newScheduler()
+	q.scheduler.end()
+	tp := part.topicPartition()
+	q.setAdrift(tp, &QueueOutcome{consumer: q})
+	l := idleLeasing(q, tp)
+	l.lease(part)
+	l.leaderChanged(tp, nil, ErrNotLeader)
+	if n := l.credit(); n != 1 {
+		t.Errorf("the credit is %d, want 1", n)
+	}
+}
+
+// A job is being resumed at one broker when the leader changes again, and its ack goes to the new
+// leader. The first broker's other partitions must get credit once it responds.
+func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
+	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	var tp proto.TopicPartition
+	first, second := idleLeasing(q, tp), idleLeasing(q, tp)
+	m := &QueueMessage{consumer: q}
+	extension := &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementExtend, resumes: true}
+	q.setAdrift(tp, extension)
+	first.resume(tp)
+	first.settlers[tp].sent, first.settlers[tp].waiting = []*QueueOutcome{extension}, nil
+
+	m.settled = true
+	first.settle(tp, &QueueOutcome{consumer: q, message: m, outcome: proto.SettlementAck})
+	first.leaderChanged(tp, nil, ErrNotLeader)
+	second.resume(tp)
+	extension.finish(ErrLeaseLost)
+	if first.credit() != 1 || second.resuming != 0 {
+		t.Errorf("the first broker's credit is %d, and the second waits for %d jobs; want 1 and 0",
+			first.credit(), second.resuming)
 	}
 }

@@ -2,6 +2,8 @@ package fakebroker
 
 import (
 	"fmt"
+	"slices"
+	"sort"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -157,10 +159,8 @@ func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, refusal *
 		}
 	}
 	bytes := 0
-	for _, b := range l.Batches {
-		if b.NextOffset() <= offset {
-			continue
-		}
+	first := sort.Search(len(l.Batches), func(i int) bool { return l.Batches[i].NextOffset() > offset })
+	for _, b := range l.Batches[first:] {
 		if b.BaseOffset() >= stop || bytes > 0 && bytes+len(b) > bytesMax {
 			break
 		}
@@ -177,9 +177,10 @@ func (p *partition) diverged(offset int64, lastEpoch int32) *proto.Error {
 	}
 	// Find the highest epoch that does not exceed the consumer's, and its end offset.
 	epoch, end := int32(-1), p.Start
-	for _, b := range p.Batches {
+	for _, b := range slices.Backward(p.Batches) {
 		if b.LeaderEpoch() <= lastEpoch {
 			epoch, end = b.LeaderEpoch(), b.NextOffset()
+			break
 		}
 	}
 	if epoch < 0 || epoch == lastEpoch && end >= offset {
