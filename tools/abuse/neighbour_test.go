@@ -11,13 +11,15 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 const (
 	// othersMax is how long another client's message may take at the worst. It is far above what is
 	// seen, because the machine has other work; a client that is shut out waits for its timeout.
 	othersMax = 10 * time.Second
-	// medianFactor and medianSlack bound the median during a case by that before.
+	// medianFactor and medianSlack bound the median during a case by that before. A short case has
+	// time for only one message, so the machine's own longest delay is added to that bound.
 	medianFactor = 20
 	medianSlack  = time.Second
 )
@@ -73,6 +75,10 @@ func (n *neighbour) send() (time.Duration, error) {
 // during runs a case and lives on beside it.
 func (n *neighbour) during(t *testing.T, run func()) {
 	t.Helper()
+	machine, err := process.WatchMachine(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
 	stop := make(chan struct{})
 	var took []time.Duration
 	var failed error
@@ -95,18 +101,19 @@ func (n *neighbour) during(t *testing.T, run func()) {
 	defer func() { // also when the case fails
 		close(stop)
 		living.Wait()
+		delays := machine()
 		if failed != nil {
 			t.Errorf("another client: %v", failed)
 			return
 		}
 		slices.Sort(took)
-		median, worst := took[len(took)/2], took[len(took)-1]
+		median, worst := took[(len(took)-1)/2], took[len(took)-1]
 		t.Logf("%d messages of another client: median %v, worst %v; before %v", len(took),
 			median.Round(10*time.Microsecond), worst.Round(time.Millisecond),
 			n.before.Round(10*time.Microsecond))
-		if worst > othersMax || median > medianFactor*n.before+medianSlack {
-			t.Errorf("another client's messages took %v, the worst %v; %v before", median, worst,
-				n.before)
+		if worst > othersMax || median > medianFactor*n.before+medianSlack+delays.Total() {
+			t.Errorf("another client's messages took %v, the worst %v; %v before; %v", median,
+				worst, n.before, delays)
 		}
 	}()
 	run()

@@ -15,8 +15,13 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-// brokerReadyWait bounds a start. The machine may be busy with other things.
-const brokerReadyWait = 2 * time.Minute
+const (
+	// brokerReadyWait bounds a start. The machine may be busy with other things.
+	brokerReadyWait = 2 * time.Minute
+
+	// metricWait is how long a metric may take to appear, or to reflect an event.
+	metricWait = 30 * time.Second
+)
 
 // broker is the broker of a scenario through all its lives: one folder, one port.
 type broker struct {
@@ -25,7 +30,7 @@ type broker struct {
 	program string
 	data    string
 	log     string
-	listen  string
+	listen  string   // chosen at the first launch
 	limits  []string // for the launcher; none starts it directly
 	sets    []string // key=value
 }
@@ -35,7 +40,7 @@ type broker struct {
 func newBroker(s *env, sets ...string) *broker {
 	return &broker{
 		program: s.program, data: filepath.Join(s.folder, "data"),
-		log: filepath.Join(s.folder, "broker.log"), listen: "127.0.0.1:0",
+		log: filepath.Join(s.folder, "broker.log"),
 		sets: append([]string{
 			"storage.journal-size=16MiB", "storage.journal-file-size=4MiB",
 			"storage.flush-bytes=64KiB", "storage.min-free=1MiB",
@@ -46,7 +51,12 @@ func newBroker(s *env, sets ...string) *broker {
 }
 
 // launch starts the broker and returns when its operators' port is open.
-func (b *broker) launch() error {
+func (b *broker) launch() (err error) {
+	if b.listen == "" {
+		if b.listen, err = process.FreeAddress(); err != nil {
+			return err
+		}
+	}
 	program, arguments := b.program, []string{"--data-dir", b.data, "--listen", b.listen, "--admin",
 		"127.0.0.1:0"}
 	for _, set := range b.sets {
@@ -77,13 +87,7 @@ func (b *broker) start() error {
 }
 
 // serves waits until a launched broker serves.
-func (b *broker) serves() error {
-	if err := b.Ready(brokerReadyWait); err != nil {
-		return err
-	}
-	b.listen = b.Address // the next life has the same
-	return nil
-}
+func (b *broker) serves() error { return b.Ready(brokerReadyWait) }
 
 // restart starts it again after it was ended.
 func (b *broker) restart() error { return b.start() }
@@ -107,14 +111,36 @@ func (b *broker) page(path string) (status int, text string, err error) {
 	return answer.StatusCode, string(body), err
 }
 
-// metric is the sum of all series of a name on the metrics page.
+// metric is the sum of all series of a name on the metrics page. It waits for the metric to appear,
+// because the page leaves out a shard that is slow to publish its first snapshot.
 func (b *broker) metric(name string) (float64, error) {
-	_, text, err := b.page("/metrics")
-	if err != nil {
-		return 0, err
+	for deadline := time.Now().Add(metricWait); ; time.Sleep(20 * time.Millisecond) {
+		_, text, err := b.page("/metrics")
+		if err != nil {
+			return 0, err
+		}
+		if sum, found, err := sumSeries(text, name); found || err != nil {
+			return sum, err
+		}
+		if time.Now().After(deadline) {
+			return 0, fmt.Errorf("the metrics page has no %s", name)
+		}
 	}
-	sum, found := 0.0, false
-	for line := range strings.Lines(text) {
+}
+
+// awaitMetric waits until a metric is at least the given value.
+func (b *broker) awaitMetric(ctx context.Context, name string, least int) error {
+	return eventually(ctx, metricWait, func() error {
+		value, err := b.metric(name)
+		if err == nil && value < float64(least) {
+			err = fmt.Errorf("%s is %v, want at least %d", name, value, least)
+		}
+		return err
+	})
+}
+
+func sumSeries(page, name string) (sum float64, found bool, err error) {
+	for line := range strings.Lines(page) {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok || rest[0] != ' ' && rest[0] != '{' {
 			continue
@@ -122,14 +148,11 @@ func (b *broker) metric(name string) (float64, error) {
 		fields := strings.Fields(rest)
 		value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
 		if err != nil {
-			return 0, err
+			return 0, false, err
 		}
 		sum, found = sum+value, true
 	}
-	if !found {
-		return 0, fmt.Errorf("the metrics page has no %s", name)
-	}
-	return sum, nil
+	return sum, found, nil
 }
 
 // logged says whether the log has a line with a text, and how many.

@@ -144,7 +144,7 @@ func (r *clusterRun) runHistory(ctx context.Context, first int, rounds []nodeFau
 		time.Sleep(time.Duration(r.random.IntN(1000)) * time.Millisecond)
 		n, began := r.Nodes[r.random.IntN(clusterNodes)], time.Now()
 		r.history.hurt()
-		machine, err := watchMachine(ctx, r.folder)
+		machine, err := process.WatchMachine(ctx, r.folder)
 		if err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (r *clusterRun) runHistory(ctx context.Context, first int, rounds []nodeFau
 			fault.name, n.ID, outage.Round(time.Millisecond), time.Since(began).Round(time.Second),
 			machine())
 	}
-	machine, err := watchMachine(ctx, r.folder)
+	machine, err := process.WatchMachine(ctx, r.folder)
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 		return err
 	}
 	client := h.workload.client
+	h.workload.cluster = true
 	h.workload.throttle = pick(r.env, 100*time.Millisecond, 30*time.Millisecond)
 	h.workload.churn.rest = time.Second / 2 // between two new topics the cluster can be seen whole
 	if err := errors.Join(r.settled(ctx), h.workload.create(ctx)); err != nil {

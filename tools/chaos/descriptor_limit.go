@@ -167,8 +167,8 @@ func connectionsOnce(ctx context.Context, s *env) error {
 			return fmt.Errorf("a connection above network.max-connections: %w", err)
 		}
 	}
-	if refused, err := b.metric("pulsemq_connections_refused_total"); err != nil || refused < 50 {
-		return fmt.Errorf("pulsemq_connections_refused_total is %v (%v)", refused, err)
+	if err := b.awaitMetric(ctx, "pulsemq_connections_refused_total", 50); err != nil {
+		return err
 	}
 	lines[0].close()
 	if err := eventually(ctx, 10*time.Second, func() error {

@@ -64,7 +64,7 @@ func runPause(ctx context.Context, s *env) error {
 		}
 		// What was answered before the pause is still being taken in by a busy client for a moment.
 		var before int
-		if err := eventually(ctx, length, func() error {
+		if err := eventually(ctx, 30*time.Second, func() error {
 			_, before = c.counts()
 			for range 20 { // one long sleep could pass while this whole process is descheduled
 				time.Sleep(length / 200)

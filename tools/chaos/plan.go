@@ -64,7 +64,10 @@ func (p *plan) run(ctx context.Context) (err error) {
 		}
 	}
 	p.roundsRun = map[string]int{}
-	p.random, p.listen = rand.New(rand.NewPCG(p.seed, 0)), "127.0.0.1:0"
+	p.random = rand.New(rand.NewPCG(p.seed, 0))
+	if p.listen, err = process.FreeAddress(); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(p.folder, 0o700); err != nil {
 		return err
 	}
@@ -170,7 +173,7 @@ func (p *plan) startWith(shards int) error {
 	if err != nil {
 		return err
 	}
-	p.process, p.listen = started, started.Address
+	p.process = started
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 const (
@@ -63,10 +65,13 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 		for err == nil && (quick == 0 || time.Since(began) < stall-stallTold) {
 			var q, s int
 			var why []string
-			longestPause := watchPauses()
+			var machine func() process.Delays
+			if machine, err = process.WatchMachine(ctx, p.disk.mount); err != nil {
+				break
+			}
 			q, s, why, err = p.probeEach(ctx, others)
-			if pause := longestPause(); pause > others/4 && (err != nil || q == 0) {
-				p.say("stall: probing again, because the machine paused for %v", pause)
+			if d := machine(); d.Total() > others/4 && (err != nil || q == 0) {
+				p.say("stall: probing again, because %v", d)
 				err = ctx.Err()
 				continue
 			}

@@ -55,14 +55,9 @@ func runSteady(ctx context.Context, s *env) error {
 	if err := createAndDelete(ctx, c, loops); err != nil {
 		return err
 	}
-	if err := eventually(ctx, 30*time.Second, func() error { // retention runs in the background
-		if removed, err := b.metric("pulsemq_segments_removed_total"); err != nil ||
-			removed < float64(rolls/2) {
-			return fmt.Errorf("%v segments were removed after %d rolls (%v)", removed, rolls, err)
-		}
-		return nil
-	}); err != nil {
-		return err
+	// Retention runs in the background.
+	if err := b.awaitMetric(ctx, "pulsemq_segments_removed_total", rolls/2); err != nil {
+		return fmt.Errorf("after %d rolls: %w", rolls, err)
 	}
 	// Files of segments on their way out are closed in a moment: what counts is what stays.
 	var after usage
@@ -210,8 +205,5 @@ func scrapeMany(ctx context.Context, s *env, b *broker, c *workload) error {
 	if best > scrapeMax {
 		return fmt.Errorf("the metrics page takes %v at best with %d partitions", best, partitions)
 	}
-	if all, err := b.metric("pulsemq_partitions"); err != nil || all < float64(partitions) {
-		return fmt.Errorf("the metrics page speaks of %v partitions (%v)", all, err)
-	}
-	return nil
+	return b.awaitMetric(ctx, "pulsemq_partitions", partitions)
 }

@@ -136,10 +136,13 @@ func (l *streamLedger) audit(ctx context.Context, admin *pulsemq.Admin) error {
 		}
 		return nil
 	})
-	if d, failed := admin.DescribeGroup(ctx, streamGroup); failed != nil || len(d.Members) != 2 {
-		l.fault("it has the members %+v (%v)", d.Members, failed)
-	}
+	members := eventually(ctx, 30*time.Second, func() error { // they rejoin if the coordinator moves
+		if d, err := admin.DescribeGroup(ctx, streamGroup); err != nil || len(d.Members) != 2 {
+			return fmt.Errorf("the stream group has the members %+v (%v)", d.Members, err)
+		}
+		return nil
+	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return errors.Join(append(l.faults, err)...)
+	return errors.Join(append(l.faults, err, members)...)
 }

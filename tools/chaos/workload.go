@@ -60,6 +60,7 @@ type workload struct {
 	ledgers  map[string][]*ledger
 	writers  atomic.Uint64
 	powerCut bool // batch may lose a suffix
+	cluster  bool // a leader may change at any time
 	churn    *churn
 	pace     time.Duration
 	throttle time.Duration  // of a writer, for each message and each throttleBytes of it
@@ -310,42 +311,51 @@ func (c *workload) audit(ctx context.Context) (faults []string, records int, err
 	return append(faults, more...), records, err
 }
 
-// shownWait bounds how long what was acknowledged in memory is not shown yet, since the disk has to
-// take it first.
+// shownWait is how long the high watermark may take to reach the end of the log.
 const shownWait = 30 * time.Second
 
-// read is everything that a partition holds, of a topic that was described after everything had
-// settled.
+// read returns all records of a partition. The description must be from after the writers ended.
 func (c *workload) read(ctx context.Context, l *ledger, d pulsemq.TopicDescription) (records []found,
 	start, end int64, err error) {
-	if l.unsynced {
-		err := eventually(ctx, shownWait, func() (err error) {
-			if p := d.Partitions[l.partition]; p.Err != nil || p.HighWatermark == p.LogEndOffset {
-				return nil
-			}
-			if d, err = c.client.Admin().DescribeTopic(ctx, l.topic); err != nil {
-				return err
-			}
-			p := d.Partitions[l.partition]
-			return fmt.Errorf("%d of %d records are shown", p.HighWatermark, p.LogEndOffset)
-		})
-		if err != nil {
-			return nil, 0, 0, err
-		}
-	}
 	for try := 0; ; try++ {
 		if try > 0 || l.retains {
 			if d, err = c.client.Admin().DescribeTopic(ctx, l.topic); err != nil {
 				return nil, 0, 0, err
 			}
 		}
-		records, start, end, err = c.readOnce(ctx, l, d.Partitions[l.partition])
+		p, err := c.awaitCommitted(ctx, l, d.Partitions[l.partition])
+		if err != nil {
+			return nil, 0, 0, err
+		}
+		records, start, end, err = c.readOnce(ctx, l, p)
 		// Retention takes away what is being read: then it is read again.
 		if l.retains && errors.Is(err, pulsemq.ErrOffsetOutOfRange) && try < 20 {
 			continue
 		}
 		return records, start, end, err
 	}
+}
+
+// awaitCommitted describes a partition again until its high watermark is at the end of its log. It
+// waits only if the two may differ after the writers have ended: without syncs, after a producer
+// has timed out, or under a new leader.
+func (c *workload) awaitCommitted(ctx context.Context, l *ledger,
+	p pulsemq.PartitionDescription) (pulsemq.PartitionDescription, error) {
+	if !l.unsynced && !c.cluster && c.refusals() == 0 {
+		return p, nil
+	}
+	for deadline := time.Now().Add(shownWait); time.Now().Before(deadline); {
+		if p.Err == nil && p.HighWatermark == p.LogEndOffset || p.Err != nil && !c.cluster {
+			break
+		}
+		time.Sleep(20 * time.Millisecond)
+		d, err := c.client.Admin().DescribeTopic(ctx, l.topic)
+		if err != nil {
+			return p, err
+		}
+		p = d.Partitions[l.partition]
+	}
+	return p, nil
 }
 
 // readOnce reads a partition from its start to its end. When its bytes were changed it reads on
