@@ -16,6 +16,19 @@ const probeWait = 5 * time.Millisecond
 
 // Probe returns once every partition of a topic has stored a record and served it to a reader.
 func Probe(ctx context.Context, brokers, version, name string) error {
+	for {
+		err := probeLeaders(ctx, brokers, version, name)
+		if !errors.Is(err, proto.ErrNotLeader) {
+			return err
+		}
+		if err := pause(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// probeLeaders probes the topic's current leaders. It returns NOT_LEADER if one has changed.
+func probeLeaders(ctx context.Context, brokers, version, name string) error {
 	topic, err := probeTopic(ctx, brokers, version, name)
 	if err != nil {
 		return err
@@ -155,6 +168,9 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 		if last {
 			delete(waiting, f.RequestID)
 			l.Release(p.bytes)
+		}
+		if errors.Is(err, proto.ErrNotLeader) {
+			return 0, err
 		}
 		if err != nil {
 			refused = err

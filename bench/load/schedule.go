@@ -54,6 +54,15 @@ func (s *Schedule) Next(now int64) (due int64, ready bool) {
 	return due, due <= now && now < s.end
 }
 
+// Clamp returns now, but stops just before the end of the schedule until the first request has been
+// sent. Otherwise a short run would send nothing if the process were paused as it began.
+func (s *Schedule) Clamp(now int64) int64 {
+	if s.sent == 0 && s.start < s.end {
+		return min(now, s.end-1)
+	}
+	return now
+}
+
 // Sent moves on to the next request.
 func (s *Schedule) Sent() { s.sent++ }
 

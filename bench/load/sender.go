@@ -189,16 +189,7 @@ func (s *Sender) over(now int64) bool {
 	if s.spec.NeedAck && s.tally.Requests == 0 && s.refusals.Len() > 0 {
 		return false
 	}
-	return s.exhausted && s.refusals.Len() == 0 || s.spec.Schedule.Over(s.scheduleTime(now))
-}
-
-// scheduleTime returns now, but stops just before the end of the schedule until the first request
-// has been sent. Otherwise a short run would send nothing if the process were paused as it began.
-func (s *Sender) scheduleTime(now int64) int64 {
-	if schedule := &s.spec.Schedule; schedule.sent == 0 && schedule.start < schedule.end {
-		return min(now, schedule.end-1)
-	}
-	return now
+	return s.exhausted && s.refusals.Len() == 0 || s.spec.Schedule.Over(s.spec.Schedule.Clamp(now))
 }
 
 // finished reports whether sending is over and all responses have arrived.
@@ -274,7 +265,7 @@ func (s *Sender) sendNext(now int64) bool {
 		return false
 	}
 	again := s.refusals.Len() > 0
-	due, ready := s.spec.Schedule.Next(s.scheduleTime(now))
+	due, ready := s.spec.Schedule.Next(s.spec.Schedule.Clamp(now))
 	if again {
 		due = *s.refusals.Front()
 	} else if !ready {

@@ -3,8 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"sync"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // servers are the processes of one contestant: a broker, or the nodes of a cluster.
@@ -33,12 +34,11 @@ func startServers(ctx context.Context, program string, nodes int,
 
 func freeAddresses(count int) (addresses []string, err error) {
 	for range count {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		address, err := process.FreeAddress()
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // hold the port until all nodes have theirs
-		addresses = append(addresses, l.Addr().String())
+		addresses = append(addresses, address)
 	}
 	return addresses, nil
 }

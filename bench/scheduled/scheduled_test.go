@@ -59,9 +59,16 @@ func TestFailover(t *testing.T) {
 	check(t, err)
 	w := workload{count: 40_000, from: time.Now().Add(time.Second), over: 2 * time.Second}
 	check(t, w.send(ctx, client))
-	described, err := client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
-	check(t, err)
-	leader := cluster.Nodes[described.Partitions[0].Leader-1]
+	var leader *process.Node
+	for deadline := time.Now().Add(time.Minute); leader == nil; time.Sleep(20 * time.Millisecond) {
+		described, err := client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
+		check(t, err)
+		if p := described.Partitions[0]; p.Leader != 0 {
+			leader = cluster.Nodes[p.Leader-1]
+		} else if time.Now().After(deadline) {
+			t.Fatalf("the schedule topic has no leader: %+v", p)
+		}
+	}
 	_, err = w.receive(ctx, client, func(received int) {
 		if leader != nil && received > w.count/4 {
 			check(t, leader.Kill())

@@ -100,7 +100,7 @@ func (p *producer) run(ctx context.Context) error {
 func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	message := pulsemq.Message{Topic: p.spec.Topic, Value: payload.NewValue(p.spec.RecordBytes, 0)}
 	for {
-		now := p.spec.Clock()
+		now := schedule.Clamp(p.spec.Clock())
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -2,6 +2,7 @@ package table
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/sdk"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -18,6 +20,9 @@ const (
 	clusterRowsName = "cluster"
 
 	clusterNodes = 3
+
+	// clusterAttempts is how often a row is started before a leader change counts as a failure.
+	clusterAttempts = 3
 )
 
 // clusterRows returns the rows that run three nodes and the client on one machine and one disk.
@@ -48,8 +53,28 @@ func clusterRows() []Row {
 	}
 	for i := range rows {
 		rows[i].ownBroker = true
+		if rows[i].Name != "cluster-failover" {
+			rows[i].measure = withStableLeaders(rows[i].measure)
+		}
 	}
 	return rows
+}
+
+// withStableLeaders returns a row that starts over if a leader change makes it fail. Raw connections
+// don't follow a new leader, and a pause of the machine is enough to cause an election.
+func withStableLeaders(measure measureFunc) measureFunc {
+	return func(ctx context.Context, t *Table, row *report.Row) error {
+		for attempt, empty := 1, *row; ; attempt++ {
+			err := measure(ctx, t, row)
+			moved := errors.Is(err, proto.ErrNotLeader) || errors.Is(err, proto.ErrFencedLeaderEpoch)
+			if !moved || attempt == clusterAttempts {
+				return err
+			}
+			t.logf("%s: starting over, because a leader changed: %v", row.Name, err)
+			*row = empty
+			row.Notes = []string{"this row was measured again, because a leader changed unexpectedly"}
+		}
+	}
 }
 
 // cluster is the nodes of a row.

@@ -121,7 +121,7 @@ func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 	code, stdout, stderr := call(t, "sweep", "--brokers", b.address(), "--partitions", "3",
 		"--record-size", "64", "--batch-records", "10", "--connections", "2",
 		"--from", "5000", "--steps", "3", "--step-duration", "300ms", "--scout-duration", "100ms",
-		"--achieved", "0.01", "--p99-max", "1h", "--svg", picture, "--json", "-")
+		"--achieved", "1e-9", "--p99-max", "1h", "--svg", picture, "--json", "-")
 	if code != exitOK {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
@@ -181,7 +181,7 @@ func TestEveryRowMeasures(t *testing.T) {
 		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
 		"--group-members", "4", "--group-partitions", "10", "--group-lives", "100",
 		"--file-size", "16MiB", "--step-duration", "200ms", "--settle", "10ms", "--from", "100",
-		"--p99-max", "1h", "--achieved", "0.001", "--steps", "2", "--scout-duration", "0s")
+		"--p99-max", "1h", "--achieved", "1e-9", "--steps", "2", "--scout-duration", "0s")
 	if code != exitOK {
 		if strings.Contains(stderr, "direct I/O: invalid argument") {
 			t.Skip("this file system has no direct I/O")

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // call runs pulsebench and returns what it printed.
@@ -226,10 +228,12 @@ func TestBrokerThatStopsLeavesAReport(t *testing.T) {
 
 func TestExitCodes(t *testing.T) {
 	b := startFake(t)
-	nobody := startFake(t)
-	nobody.listener.Close()
 	broken := startFake(t)
 	broken.broken = true
+	nobody, err := process.FreeAddress()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		name string
 		args []string
@@ -255,7 +259,8 @@ func TestExitCodes(t *testing.T) {
 			[]string{"consume", "--sdk", "--group", "g", "--prefetch", "2"}, exitUsage, "--queue"},
 		{"connections with the client", []string{"produce", "--sdk", "--connections", "2"},
 			exitUsage, "--connections"},
-		{"no broker", small(nobody, "produce"), exitFailure, "no broker could be reached"},
+		{"no broker", []string{"produce", "--brokers", nobody}, exitFailure,
+			"no broker could be reached"},
 		{"a broker that refuses", small(broken, "produce"), exitFailure, "CORRUPT_BATCH"},
 		{"nothing to read", []string{"consume", "--brokers", b.address(), "--topic", "empty"},
 			exitFailure, "--records"},
