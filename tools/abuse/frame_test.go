@@ -35,7 +35,7 @@ func (b *broker) truncated(t *testing.T) {
 		refused := 0
 		write(t, c, proto.AppendFrame(nil, pingID, &proto.PingRequest{}))
 		for {
-			h, p, err := readFrame(c)
+			h, p, err := readResponse(c)
 			if err != nil {
 				t.Fatalf("%s, truncated at every byte: the connection ended: %v", r.name, err)
 			}

@@ -55,7 +55,7 @@ func write(t *testing.T, c net.Conn, b []byte) {
 // answer is the next frame that is no request of the broker.
 func answer(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
 	t.Helper()
-	h, p, err := readFrame(c)
+	h, p, err := readResponse(c)
 	if err != nil {
 		t.Fatalf("no answer: %v", err)
 	}
@@ -90,24 +90,38 @@ func answerTo(t *testing.T, c net.Conn, id uint64) (proto.FrameHeader, []byte) {
 	}
 }
 
-func readFrame(c net.Conn) (proto.FrameHeader, []byte, error) {
+// readResponse returns the next frame that the broker did not initiate. It replies to keepalive
+// PINGs, or the broker would close the connection as idle during a slow request. It ignores the
+// PING that confirms a smaller window, whose opaque value is 0.
+func readResponse(c net.Conn) (proto.FrameHeader, []byte, error) {
 	for {
-		head := make([]byte, proto.FrameHeaderBytes)
-		if _, err := io.ReadFull(c, head); err != nil {
-			return proto.FrameHeader{}, nil, err
+		h, p, err := readFrame(c)
+		if err != nil || !pushed(h) {
+			return h, p, err
 		}
-		h, _, err := proto.DecodeFrameHeader(head, 1<<30)
-		if err != nil {
-			return h, nil, err
-		}
-		payload := make([]byte, h.PayloadBytes())
-		if _, err := io.ReadFull(c, payload); err != nil {
-			return h, nil, err
-		}
-		if h.Answer || h.RequestID&proto.ServerIDBit == 0 {
-			return h, payload, nil
+		var ping proto.PingRequest
+		if h.Command == proto.CommandPing && ping.Decode(p) == nil && ping.Opaque != 0 {
+			// If the write fails, the next read reports why.
+			_, _ = c.Write(proto.AppendFrame(nil, h.RequestID, &proto.PingResponse{Opaque: ping.Opaque}))
 		}
 	}
+}
+
+// pushed reports whether the broker initiated a frame.
+func pushed(h proto.FrameHeader) bool { return !h.Answer && h.RequestID&proto.ServerIDBit != 0 }
+
+func readFrame(c net.Conn) (proto.FrameHeader, []byte, error) {
+	head := make([]byte, proto.FrameHeaderBytes)
+	if _, err := io.ReadFull(c, head); err != nil {
+		return proto.FrameHeader{}, nil, err
+	}
+	h, _, err := proto.DecodeFrameHeader(head, 1<<30)
+	if err != nil {
+		return h, nil, err
+	}
+	payload := make([]byte, h.PayloadBytes())
+	_, err = io.ReadFull(c, payload)
+	return h, payload, err
 }
 
 // refusal is the ERROR of a payload.
@@ -129,7 +143,7 @@ func ping(c net.Conn) error {
 		return err
 	}
 	for {
-		h, _, err := readFrame(c)
+		h, _, err := readResponse(c)
 		if err != nil || h.RequestID == pingID {
 			return err
 		}
@@ -146,7 +160,7 @@ func closed(c net.Conn, within time.Duration) (last *proto.Error, err error) {
 			return last, err
 		case err != nil:
 			return last, nil // closed or reset, whichever came
-		case h.Command == proto.CommandError:
+		case h.Command == proto.CommandError && !pushed(h):
 			last = refusal(p)
 		}
 	}
