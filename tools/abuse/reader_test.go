@@ -2,6 +2,8 @@ package abuse
 
 import (
 	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,19 +41,26 @@ func (b *broker) gorge(t *testing.T) {
 		write(t, c, frames)
 		all = append(all, c)
 	}
-	time.Sleep(2 * slowReaderTimeout) // nothing is read meanwhile; what is looked at is the memory
-	slow := 0
-	for i, c := range all {
-		last, err := closed(c, slowReaderTimeout+slack)
-		if err != nil {
-			t.Fatalf("slow reader %d is still served: %v", i, err)
-		}
-		if last != nil && last.Code == proto.CodeSlowConsumer {
-			slow++
-		}
-		c.Close()
+	// Read nothing for twice the timeout. The broker does not count a pause of the machine toward its
+	// timeouts, and short sleeps don't count it either.
+	for range 40 {
+		time.Sleep(slowReaderTimeout / 20)
 	}
-	if slow == 0 {
+	// Read all connections at once, because the broker soon discards a reason that was not read.
+	var told atomic.Bool
+	var reading sync.WaitGroup
+	for i, c := range all {
+		reading.Go(func() {
+			defer c.Close()
+			last, err := closed(c, slowReaderTimeout+slack)
+			if err != nil {
+				t.Errorf("slow reader %d is still served: %v", i, err)
+			} else if last != nil && last.Code == proto.CodeSlowConsumer {
+				told.Store(true)
+			}
+		})
+	}
+	if reading.Wait(); !told.Load() {
 		t.Error("no slow reader was told why it was closed")
 	}
 }
