@@ -5,7 +5,7 @@ public sealed partial class Admin
     /// <inheritdoc/>
     public Task<string[]> ListGroupsAsync(CancellationToken cancel = default)
     {
-        return Ask(async () =>
+        return Retry(async () =>
         {
             var names = new SortedSet<string>(StringComparer.Ordinal);
             foreach (var coordinator in await Leaders(await Topics([Cluster.GroupsTopic])))
@@ -47,10 +47,11 @@ public sealed partial class Admin
         string group, CancellationToken cancel = default)
     {
         var request = new FetchOffsetsRequest { Group = group, All = true, Items = [] };
-        var (topics, answers) = await AtAllLeaders<FetchOffsetsResponse>(request.Write, cancel)
-            .ConfigureAwait(false);
-        var items = answers.SelectMany(answer => answer.Items).ToList();
-        items.ForEach(item => MqException.ThrowIfSet(item.Committed < 0 ? item.Error : null));
+        var (topics, items) = await AtAllLeaders(
+            request.Write,
+            (FetchOffsetsResponse answer) => answer.Items,
+            item => item.Committed < 0 ? item.Error : null,
+            cancel).ConfigureAwait(false);
         var offsets =
             from topic in topics
             join item in items.OrderBy(each => each.Partition) on topic.TopicId equals item.TopicId
@@ -67,10 +68,11 @@ public sealed partial class Admin
         string group, CancellationToken cancel = default)
     {
         var request = new DescribeQueueRequest { Group = group, All = true, Items = [] };
-        var (topics, answers) = await AtAllLeaders<DescribeQueueResponse>(request.Write, cancel)
-            .ConfigureAwait(false);
-        var items = answers.SelectMany(answer => answer.Items).ToList();
-        items.ForEach(item => MqException.ThrowIfSet(item.Error));
+        var (topics, items) = await AtAllLeaders(
+            request.Write,
+            (DescribeQueueResponse answer) => answer.Items,
+            item => item.Error,
+            cancel).ConfigureAwait(false);
         var found =
             from topic in topics
             join item in items.OrderBy(each => each.Partition) on topic.TopicId equals item.TopicId
@@ -158,15 +160,44 @@ public sealed partial class Admin
         return cluster.Loop.Run(() => cluster.RetryCoordinator<T>(group, request), cancel);
     }
 
-    private Task<(List<MetadataTopic> Topics, T[] Answers)> AtAllLeaders<T>(
-        Action<Writer> request, CancellationToken cancel)
+    private Task<(List<MetadataTopic> Topics, List<TItem> Items)> AtAllLeaders<T, TItem>(
+        Action<Writer> request,
+        Func<T, IEnumerable<TItem>> itemsOf,
+        Func<TItem, Failure?> errorOf,
+        CancellationToken cancel)
         where T : IMessage<T>
         {
-        return Ask(async () =>
+        return Retry(async () =>
         {
             var topics = await Topics(null);
             var leaders = await Leaders(topics);
-            return (topics, await Task.WhenAll(leaders.Select(leader => leader.Call<T>(request))));
+            var answers = await Task.WhenAll(leaders.Select(leader => leader.Call<T>(request)));
+            var items = answers.SelectMany(itemsOf).ToList();
+            items.ForEach(item => MqException.ThrowIfSet(errorOf(item)));
+            return (topics, items);
+        }, cancel);
+    }
+
+    /// <summary>
+    /// Repeats a read that involves several leaders, until the timeout, if one is unavailable.
+    /// </summary>
+    private Task<T> Retry<T>(Func<Task<T>> read, CancellationToken cancel)
+    {
+        return cluster.Loop.Run(async () =>
+        {
+            var deadline = Deadline.After(cluster.Options.RequestTimeout);
+            var backoff = Backoff.Retry();
+            while (true)
+            {
+                try
+                {
+                    return await read();
+                }
+                catch (MqException e) when (e.Retriable && !deadline.Passed)
+                {
+                    await Task.Delay(deadline.AtMost(backoff.Next(e)).Timeout, cancel);
+                }
+            }
         }, cancel);
     }
 

@@ -20,6 +20,7 @@ internal static class ClientTests
             [TestBroker.FreeAddress(), TestBroker.FreeAddress(), TestBroker.FreeAddress()];
         var brokers = await Task.WhenAll(seeds.Select(StartNode));
         using TestBroker first = brokers[0], second = brokers[1], third = brokers[2];
+        await AwaitThreeVoters(first.Address);
         await using var client = new MqClient(first.Address);
         await client.Admin.CreateTopicAsync(new("t", 3, 3));
         var producer = client.CreateProducer(Patient);
@@ -51,6 +52,23 @@ internal static class ClientTests
                 $"cluster.listen={own}",
                 "cluster.seeds=" + string.Join(',', seeds),
                 "replication.factor=3");
+    }
+
+    public static async Task GroupQueriesWaitForALeader()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        await client.CreateProducer().SendAsync("t", "one");
+        await client.Admin.SeekGroupAsync("g", new("t", 0), Position.Latest);
+        broker.Kill();
+        var offsets = client.Admin.GetGroupOffsetsAsync("g");
+        var groups = client.Admin.ListGroupsAsync();
+        var queue = client.Admin.DescribeQueueAsync("unused");
+        await broker.RestartAsync();
+        Assert.Equal(1, (await offsets).Single().Committed);
+        Assert.Equal(["g"], await groups);
+        Assert.Equal([], await queue);
     }
 
     public static Task OnlyTheRecordsToBlameFail() => With(1, 0, async client =>
@@ -162,6 +180,33 @@ internal static class ClientTests
 
         Assert.Equal([1, 1, 1], attempts);
     });
+
+    /// <summary>A new cluster already serves clients while only its first node votes.</summary>
+    private static async Task AwaitThreeVoters(string address)
+    {
+        var (seeds, _) = Address.ParseSeeds(address);
+        var cluster = new Cluster(seeds, new());
+        while (await cluster.Loop.Run(CountVoters) < 3)
+        {
+            await Task.Delay(20);
+        }
+
+        await cluster.Loop.Run(() => cluster.Close(Deadline.After(Assert.Patience)));
+
+        async Task<int> CountVoters()
+        {
+            try
+            {
+                var request = new DescribeClusterRequest { Moves = false };
+                var answer = await cluster.CallAny<DescribeClusterResponse>(request.Write);
+                return answer.Nodes.Count(node => node.Voter);
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                return 0;
+            }
+        }
+    }
 
     /// <summary>Runs a test with a topic "t" that has so many partitions and records.</summary>
     private static async Task With(int partitions, int records, Func<MqClient, Task> test)

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.opentelemetry.sdk.testing.junit5.OpenTelemetryExtension;
 import io.opentelemetry.sdk.trace.data.SpanData;
+import io.pulsemq.admin.Admin;
 import io.pulsemq.admin.GroupOffset;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
@@ -21,11 +22,13 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
@@ -71,6 +74,22 @@ class ClientTest {
     assertThat(results).allMatch(CompletableFuture::isDone);
     assertThat(results.stream().map(result -> "" + result.join().offset())).isEqualTo(values);
     assertThat(read(consumer, values.size())).isEqualTo(values);
+  }
+
+  @Test
+  void groupQueriesWaitForALeader() {
+    fill(1, 1);
+    Admin admin = client.admin().withTimeout(PATIENCE);
+    admin.seekGroup(topic, Map.of(new Partition(topic, 0), Position.LATEST), false);
+    BROKER.kill();
+    Executor thread = task -> new Thread(task).start();
+    var offsets = CompletableFuture.supplyAsync(() -> admin.groupOffsets(topic), thread);
+    var groups = CompletableFuture.supplyAsync(admin::groups, thread);
+    var queue = CompletableFuture.supplyAsync(() -> admin.describeQueue("unused"), thread);
+    BROKER.restart();
+    assertThat(offsets.join()).extracting(GroupOffset::committed).containsExactly(1L);
+    assertThat(groups.join()).contains(topic);
+    assertThat(queue.join()).isEmpty();
   }
 
   @Test

@@ -2,10 +2,12 @@ package io.pulsemq.admin;
 
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
+import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Address;
+import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -228,6 +230,10 @@ public class Admin {
 
   /** Returns the names of all groups, sorted. */
   public List<String> groups() {
+    return retry(this::readGroups);
+  }
+
+  private List<String> readGroups() {
     Set<String> names = new TreeSet<>();
     for (long node :
         leaders(
@@ -276,6 +282,10 @@ public class Admin {
 
   /** Returns a group's committed offsets, sorted by topic and partition. */
   public List<GroupOffset> groupOffsets(String group) {
+    return retry(() -> readGroupOffsets(group));
+  }
+
+  private List<GroupOffset> readGroupOffsets(String group) {
     var request = new FetchOffsetsRequest(group, true, List.of());
     List<GroupOffset> offsets = new ArrayList<>();
     askLeaders(
@@ -299,6 +309,10 @@ public class Admin {
 
   /** Returns a queue group's job counts, sorted by topic and partition. */
   public List<QueueInfo> describeQueue(String group) {
+    return retry(() -> readQueue(group));
+  }
+
+  private List<QueueInfo> readQueue(String group) {
     var request = new DescribeQueueRequest(group, true, List.of());
     List<QueueInfo> found = new ArrayList<>();
     askLeaders(
@@ -418,8 +432,8 @@ public class Admin {
    * <p>A job keeps its ID and priority, and runs only in the queue group in which it failed.
    * Consumer groups receive it again, and so does every queue group below feature level 5.
    *
-   * @throws io.pulsemq.MqException at the first message whose original topic does not use this
-   *     dead-letter topic
+   * @throws MqException at the first message whose original topic does not use this dead-letter
+   *     topic
    */
   public long replayDeadLetters(String topic) {
     return new DeadLetterReplay(cluster, this, topic, false).run(timeout);
@@ -453,6 +467,22 @@ public class Admin {
       deadline().await(cluster.callAny(call));
     } finally {
       cluster.metadata().forget(topic);
+    }
+  }
+
+  /** Repeats a read that involves several leaders, until the timeout, if one is unavailable. */
+  private <T> T retry(Supplier<T> read) {
+    Deadline deadline = deadline();
+    Backoff backoff = Backoff.retry();
+    while (true) {
+      try {
+        return read.get();
+      } catch (MqException e) {
+        if (!e.retriable() || deadline.passed()) {
+          throw e;
+        }
+        deadline.atMost(backoff.next(e)).sleep();
+      }
     }
   }
 
