@@ -5,8 +5,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.BindException;
+import java.net.HttpURLConnection;
 import java.net.InetAddress;
+import java.net.Proxy;
 import java.net.ServerSocket;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -18,6 +21,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -36,6 +41,9 @@ public final class TestBroker implements AutoCloseable {
           "storage.journal-file-size=4MiB",
           "kafka.port=off");
 
+  private static final int START_TIMEOUT_MILLIS = 120_000;
+  private static final Pattern READY = Pattern.compile("\"ready\".*\"admin\":\"([^\"]+)\"");
+
   // A port looks free until its broker has bound it, and again while that broker is down.
   private static final Set<Integer> USED_PORTS = ConcurrentHashMap.newKeySet();
 
@@ -44,6 +52,7 @@ public final class TestBroker implements AutoCloseable {
   private final Thread cleanup = new Thread(this::destroy);
   private volatile Process process;
   private final String address = freeAddress();
+  private volatile String adminAddress;
 
   private TestBroker(List<String> settings) throws IOException {
     this.settings = settings;
@@ -65,7 +74,10 @@ public final class TestBroker implements AutoCloseable {
     }
   }
 
-  /** Starts a cluster and waits until all of its brokers are ready. */
+  /**
+   * Starts a cluster and waits until all of its brokers are ready. A cluster of three or more can
+   * then survive the loss of any one broker.
+   */
   public static List<TestBroker> startCluster(int size) {
     List<String> seeds = Stream.generate(TestBroker::freeAddress).limit(size).toList();
     // Side by side: each waits for the others.
@@ -80,7 +92,41 @@ public final class TestBroker implements AutoCloseable {
       };
       starting.add(CompletableFuture.supplyAsync(() -> start(settings), thread));
     }
-    return starting.stream().map(CompletableFuture::join).toList();
+    List<TestBroker> brokers = starting.stream().map(CompletableFuture::join).toList();
+    if (size >= 3) {
+      // A new cluster already serves clients while its first node is the only voter.
+      brokers.get(0).awaitSafeToStop();
+    }
+    return brokers;
+  }
+
+  private void awaitSafeToStop() {
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(START_TIMEOUT_MILLIS);
+    try {
+      while (adminStatus("/can-stop") == HttpURLConnection.HTTP_UNAVAILABLE) {
+        if (deadline - System.nanoTime() <= 0) {
+          throw new IllegalStateException(
+              "the cluster did not get three voters:\n" + Files.readString(folder.resolve("log")));
+        }
+        Thread.sleep(20);
+      }
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new IllegalStateException("interrupted while waiting for the cluster to start", e);
+    }
+  }
+
+  private int adminStatus(String path) throws IOException {
+    URI uri = URI.create("http://" + adminAddress + path);
+    var connection = (HttpURLConnection) uri.toURL().openConnection(Proxy.NO_PROXY);
+    connection.setReadTimeout(START_TIMEOUT_MILLIS);
+    try {
+      return connection.getResponseCode();
+    } finally {
+      connection.disconnect();
+    }
   }
 
   /** Picks a new port below the ephemeral range, so that a restart can reuse it. */
@@ -142,9 +188,11 @@ public final class TestBroker implements AutoCloseable {
   }
 
   private void awaitReady(Path log) throws IOException, InterruptedException {
-    long deadline = System.nanoTime() + TimeUnit.MINUTES.toNanos(2);
+    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(START_TIMEOUT_MILLIS);
     while (!process.waitFor(10, TimeUnit.MILLISECONDS) && deadline - System.nanoTime() > 0) {
-      if (new String(Files.readAllBytes(log), UTF_8).contains("\"ready\"")) {
+      Matcher ready = READY.matcher(new String(Files.readAllBytes(log), UTF_8));
+      if (ready.find()) {
+        adminAddress = ready.group(1);
         return;
       }
     }
