@@ -187,9 +187,12 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     /// <summary>Waits for the warnings, but not for a callback that blocks.</summary>
     private async Task Reported()
     {
-        if (!warnings.IsCompleted)
+        // The time is counted in steps, so that a pause of this process uses up only one of them.
+        const int Steps = 10;
+        var pending = warnings;
+        for (var step = 0; step < Steps && !pending.IsCompleted; step++)
         {
-            await Task.WhenAny(warnings, Task.Delay(Deadline.Grace));
+            await Task.WhenAny(pending, Task.Delay(Deadline.Grace / Steps));
         }
     }
 
