@@ -194,8 +194,10 @@ impl Member {
     }
 
     pub async fn close(&self, deadline: Instant) {
-        // Who leaves has to know its epoch.
-        _ = timeout(CLOSE_LEAST, self.state.until(|state| !state.joining)).await;
+        // Leaving needs the member epoch, so a join that is under way has to finish first.
+        let patience = self.cluster.options().connect_timeout.max(CLOSE_LEAST);
+        let limit = time_to_close(deadline).min(patience);
+        _ = timeout(limit, self.state.until(|state| !state.joining)).await;
         self.state.lock().task = None;
         self.leave(true, time_to_close(deadline)).await;
     }
