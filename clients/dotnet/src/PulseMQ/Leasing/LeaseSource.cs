@@ -23,6 +23,8 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
 
     public bool HoldsMessages => inbox.HeldOf(settler).Count > 0;
 
+    public bool IsReclaimingIn(LeaseSubscription given) => IsReclaiming && subscription == given;
+
     public void Want(Ownership? ownership)
     {
         wanted = ownership;
@@ -137,7 +139,8 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
             {
                 settler.Disconnected = false;
                 await Task.WhenAll(inbox.HeldOf(settler).Select(inbox.Reclaim));
-                await inbox.Changed.Until(() => !settler.IsBusy, Deadline.After(Deadline.Grace));
+                await inbox.Changed.Until(
+                    () => !settler.IsBusy, Deadline.After(cluster.Options.RequestTimeout));
                 IsReclaiming = false;
                 inbox.Changed.Pulse();
             }

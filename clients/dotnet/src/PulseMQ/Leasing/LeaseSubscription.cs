@@ -58,10 +58,12 @@ internal sealed class LeaseSubscription
         var (inbox, backoff) = (session.Inbox, Backoff.Reconnect());
         var request = Request(await id);
 
-        // The leases of an earlier connection are reclaimed before any are given anew.
+        // The leases of an earlier connection are reclaimed before any credit is granted. A
+        // partition that has not joined this subscription in time probably has another leader.
         await inbox.Changed.Until(
             () => !session.Sources.Any(source => source.IsReclaiming),
             Deadline.After(Deadline.Grace));
+        await inbox.Changed.Until(() => !session.Sources.Any(s => s.IsReclaimingIn(this)));
         while (IsOpen)
         {
             var more = inbox.Demand - credit;
