@@ -32,7 +32,7 @@ type conn struct {
 var _ core.Conn = (*conn)(nil)
 
 // opened starts the session. It returns false if there are too many connections, the link was
-// removed, or a newer connection has replaced this one.
+// removed, a newer connection has replaced this one, or the connection is already lost.
 func (c *conn) opened(socket gnet.Conn) bool {
 	c.socket = socket
 	if c.tls != nil {
@@ -46,6 +46,12 @@ func (c *conn) opened(socket gnet.Conn) bool {
 		}
 	}
 	if c.session == nil {
+		return false
+	}
+	if c.closed {
+		// Writing the HELLO failed, and OnClose ran before there was a session to notify. This
+		// happens when the link is redialed while the peer's process is exiting.
+		c.session.Lost()
 		return false
 	}
 	if c.tls != nil {

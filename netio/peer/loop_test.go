@@ -2,9 +2,11 @@ package peer
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -243,4 +245,43 @@ func TestPortInUse(t *testing.T) {
 	if _, err := ConnectNodes(NodesOptions{Listen: *n.address.Load()}); err == nil {
 		t.Fatal("two loops listen on one port")
 	}
+}
+
+// A process that is exiting may still accept a connection, and then reset it. The link must not wait
+// for the handshake to time out, because only its next attempt shows that the process is gone.
+func TestConnectionResetBeforeHelloIsLost(t *testing.T) {
+	server, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	socket, err := net.DialTCP("tcp", nil, server.Addr().(*net.TCPAddr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := server.AcceptTCP()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(accepted.SetLinger(0), accepted.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := socket.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Fatalf("the read returned %v, want a reset", err)
+	}
+
+	n := newNode(t, 1, nil)
+	c := &conn{}
+	n.do(func() {
+		c.link = n.loop.peers.Add(link.Control, 2)
+		c.link.Address = func() string { return "" } // the loop's own attempts fail
+	})
+	if err := n.loop.enroll(socket, c); err != nil {
+		t.Fatal(err)
+	}
+	n.do(func() {
+		if len(n.closed) != 1 || !errors.Is(n.closed[0], link.ErrLost) {
+			t.Errorf("connections ended with %v, want one that was lost", n.closed)
+		}
+	})
 }
