@@ -1,15 +1,18 @@
 package consensus
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"go.etcd.io/raft/v3"
+)
 
 // campaignEvery is the number of ticks between a voter's attempts to get elected. Voters make their
 // first attempts two ticks apart, so that they do not split the vote.
 const campaignEvery = 3
 
-// campaign is a voter's attempt to get elected right after the leader has exited, without waiting
-// for the election timeout. Other voters ignore the attempt until they too learn of the exit, so it
-// is retried. Leaving the election to them is not enough, because their logs may be too short to
-// win.
+// campaign is a voter's attempt to get elected right after the leader has exited or the vote was
+// split, without waiting for the election timeout. Other voters ignore the attempt until they too
+// learn of the exit, so it is retried. Leaving the election to them is not enough, because their
+// logs may be too short to win.
 type campaign struct {
 	at, until uint64    // ticks
 	term      core.Term // a later term means an election is in progress; don't disrupt it
@@ -17,6 +20,16 @@ type campaign struct {
 
 func (g *Group) campaignIn(ticks uint64) {
 	g.campaign = campaign{g.ticks + ticks, g.ticks + electionTicks, g.current().Term}
+}
+
+// breakTie is called with another voter's request for a vote. If this voter is a candidate in the
+// same term, the vote is split, and both may have to wait for the election timeout. The one with the
+// lower ID therefore campaigns again.
+func (g *Group) breakTie(rival core.NodeID, term uint64) {
+	s := g.raft.BasicStatus()
+	if s.RaftState == raft.StateCandidate && s.GetTerm() == term && g.node < rival {
+		g.campaignIn(1)
+	}
 }
 
 func (g *Group) tickCampaign() {

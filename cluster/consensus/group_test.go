@@ -160,6 +160,41 @@ func TestCampaignIsRepeated(t *testing.T) {
 	})
 }
 
+// Two voters campaign at the same moment if the first learns of the leader's exit two ticks after the
+// second. They must not wait for the election timeout after they have split the vote.
+func TestSplitVoteIsRepeatedAtOnce(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newWorld(t, seed, 3, 3)
+		w.lead(1)
+		w.until(100, "all have the same log", func() bool {
+			return w.nodes[1].Status().Applied == w.nodes[0].last &&
+				w.nodes[2].Status().Applied == w.nodes[0].last
+		})
+		w.nodes[0].crash(1000)
+		w.wire = nil
+		term := w.nodes[1].Status().Term
+		for _, n := range w.nodes[1:] {
+			n.LeaderDied(1)
+			_ = n.raft.Campaign()
+			n.flush()
+		}
+		for range 2 { // the pre-votes cross, and so do their responses
+			for i := range w.wire {
+				w.wire[i].at = w.now
+			}
+			w.step()
+		}
+		for _, n := range w.nodes[1:] {
+			if n.hardState.Term != term+1 || n.hardState.Vote != n.id {
+				t.Fatalf("seed %d: node %d has %+v, want a split vote", seed, n.id, n.hardState)
+			}
+		}
+		w.until((electionTicks-2)*tickSteps, "a leader before any election timeout", func() bool {
+			return w.leader() != nil
+		})
+	}
+}
+
 // One of two voters is removed. The remaining voter then crashes and forgets that the change was
 // committed. The removed voter knows of the change and has a longer log, but is no longer allowed
 // to lead. A leader must still be elected.
