@@ -6,7 +6,8 @@ errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_
 doc: |-
   Commits a group's offsets. Each partition's leader stores the offset in that partition's log, with the same durability
   as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
-  has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP.
+  has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP. A retry of a seek succeeds and has
+  no effect, unless the offset or its owner has changed since.
 
   Only the group member that owns a partition can commit its offset. A member takes ownership by sending FETCH_OFFSETS
   with the owner epoch from its assignment, and owns the partition once that request succeeds. After a group is deleted,

@@ -52,6 +52,39 @@ func TestCommitBounds(t *testing.T) {
 	}
 }
 
+// A client resends a seek if the response is lost. The retry succeeds, whether or not the first
+// request is durable yet, unless the offset or its owner has changed.
+func TestSeekCanBeRetried(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("orders", 1).Partitions[0].ID
+	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
+	n.Groups()
+	n.Join("g", "m", "", "orders") // otherwise the offset is deleted again
+	seek := mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 100, Offset: 3}
+	other := seek
+	other.Offset = 4
+	for i, c := range []*mail.Cursor{&seek, &seek, &other} {
+		n.Send(&mail.Request{Kind: mail.RequestCursor, ID: uint64(i), Partition: id, LeaderEpoch: -1,
+			Body: c})
+	}
+	n.RunUntilIdle()
+	answers := n.Answers()
+	if len(answers) != 3 || answers[0].Err != nil || answers[1].Err != nil || answers[1].Offset != 3 {
+		t.Fatalf("got %+v, want three responses, and offset 3 in the first two", answers)
+	}
+	shardtest.WantCode(t, answers[2].Err, proto.CodeStaleEpoch)
+
+	shardtest.PowerLoss(n)
+	if s := n.MustCursor(id, seek); s.Offset != 3 {
+		t.Fatalf("the retry returned offset %d, want 3", s.Offset)
+	}
+	_, err := n.Cursor(id, other)
+	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
+	n.Own(id, "g", 101)
+	_, err = n.Cursor(id, seek)
+	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
+}
+
 // The commits of one turn are written in one frame.
 func TestCommitsOfATurnShareAFrame(t *testing.T) {
 	n := shardtest.New(t, 1)

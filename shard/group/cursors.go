@@ -137,6 +137,10 @@ func (cs *Cursors) Receive(request mail.Request) {
 				core.Quote(c.Group)))
 		return
 	}
+	if known.RepeatsSeek(&e) {
+		cs.answer(r, c.Group, nil) // a seek takes effect only when it is durable
+		return
+	}
 	stale := known.Owner > c.Owner
 	switch e.Kind {
 	case cursor.Seek:
@@ -343,9 +347,8 @@ func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {
 		return
 	}
 	cs, r := c.cursors, &c.Request
-	switch {
-	case outcome == cursor.Stale:
-		now, _ := cs.Table.Get(w.Entry.Group)
+	switch now, _ := cs.Table.Get(w.Entry.Group); {
+	case outcome == cursor.Stale && !now.RepeatsSeek(&w.Entry):
 		cs.Groups.Refuse(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
 	case w.Entry.Kind == cursor.Own:
 		cs.answerOwned(r, w.Entry.Group)

@@ -24,6 +24,11 @@ func (s *State) Covers(e *Entry) bool {
 	return e.Offset < s.Offset || e.Offset == s.Offset && e.Metadata == s.Metadata
 }
 
+// RepeatsSeek reports whether e is a retry of the seek that led to this state.
+func (s *State) RepeatsSeek(e *Entry) bool {
+	return e.Kind == Seek && e.Epoch == s.Owner && e.Offset == s.Offset && e.Metadata == s.Metadata
+}
+
 // None is the state of a group that the partition does not know.
 var None = State{Owner: -1, Offset: -1, LastEpoch: -1}
 
