@@ -147,8 +147,12 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		return
 	case r.Kind == mail.MessageCountGroups:
 		answer = m.answerGroupCount(p, r)
-	case !p.coordinator().CheckClaim(r.Group):
-		answer.Code = proto.CodeUnknownGroup
+	case p.local != nil && p.coordinator().ByName[r.Group] == nil:
+		p.local.holdQuery(r) // the sender deletes the offsets of a group that does not exist
+		return
+	default:
+		p.coordinator().FindGroup(r)
+		return
 	}
 	m.AnswerRPC(r.From, r.RequestID, answer)
 }
@@ -166,9 +170,7 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 	case r.Kind == mail.MessageSetOffset:
 		p.cursors().SetOffset(r)
 	case p.local != nil:
-		if err := p.local.holdOffsetRead(r); err != nil {
-			m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
-		}
+		p.local.holdQuery(r)
 	default:
 		p.cursors().GetOffset(r)
 	}

@@ -38,9 +38,8 @@ type heldRequest struct {
 	// err is set if the request has already been processed and has failed; its batch is then freed.
 	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
-	// offsetRead is set instead of Request if what is held is a group coordinator's read of a
-	// committed offset.
-	offsetRead *mail.Message
+	// query is set instead of Request if what is held is another shard's query (see holdQuery).
+	query *mail.Message
 }
 
 // paused reports whether requests should be held, because the replica is about to serve or to learn
@@ -92,6 +91,8 @@ func (s *replicas) reconfirmLeaders() {
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||
+		q.Kind == mail.RequestGroup && r.serving.kind == kindGroups &&
+			r.serving.coordinator().FetchesUnknownGroup(q) ||
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 
@@ -128,14 +129,15 @@ func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 	return nil
 }
 
-// holdOffsetRead delays a coordinator's read of a committed offset until a majority has confirmed
-// the leader. A deposed leader would not know the commits that its successor has accepted.
-func (r *localReplica) holdOffsetRead(msg *mail.Message) *proto.Error {
+// holdQuery delays another shard's query for a committed offset or a group until a majority has
+// confirmed the leader. A deposed leader would not know the commits and groups of its successor.
+func (r *localReplica) holdQuery(msg *mail.Message) {
 	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
-	if err == nil {
-		r.confirming.At(r.confirming.Len() - 1).offsetRead = new(*msg)
+	if err != nil {
+		r.machine().AnswerRPC(msg.From, msg.RequestID, mail.Message{Code: err.Code})
+		return
 	}
-	return err
+	r.confirming.At(r.confirming.Len() - 1).query = new(*msg)
 }
 
 // release processes the due requests in order. Each is served or redirected to the leader.
@@ -146,10 +148,12 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		r.replicas.held--
 		var err *proto.Error
 		switch {
-		case h.offsetRead != nil && r.serving != nil:
-			r.serving.cursors().GetOffset(h.offsetRead)
-		case h.offsetRead != nil:
+		case h.query != nil && r.serving == nil:
 			err = r.notLeader()
+		case h.query != nil && h.query.Kind == mail.MessageFindGroup:
+			r.serving.coordinator().FindGroup(h.query)
+		case h.query != nil:
+			r.serving.cursors().GetOffset(h.query)
 		case h.err != nil && r.serving != nil:
 			err = h.err
 		case h.round == 0 && r.needsConfirmation(&h.Request):
@@ -185,8 +189,8 @@ func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 
 func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
 	switch {
-	case h.offsetRead != nil:
-		m.AnswerRPC(h.offsetRead.From, h.offsetRead.RequestID, mail.Message{Code: err.Code})
+	case h.query != nil:
+		m.AnswerRPC(h.query.From, h.query.RequestID, mail.Message{Code: err.Code})
 	case h.err != nil:
 		m.RefuseNow(&h.Request, err)
 	default:

@@ -83,14 +83,16 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	}
 }
 
-// CheckClaim reports whether the group of a claim exists. A group that is being deleted counts as
-// existing only while the deletion can still be canceled. If joins are paused, the claim shows that
-// the offset reset is still in progress.
-func (c *Coordinator) CheckClaim(group string) bool {
-	e := c.ByName[group]
-	if e == nil {
-		return false
+// FindGroup tells a shard whether the group of a claim exists. A group that is being deleted counts
+// as existing only while the deletion can still be canceled. If joins are paused, the claim shows
+// that the offset reset is still in progress.
+func (c *Coordinator) FindGroup(r *mail.Message) {
+	e, answer := c.ByName[r.Group], mail.Message{}
+	if e != nil {
+		e.joinPause.extend(c.shard().Now)
 	}
-	e.joinPause.extend(c.shard().Now)
-	return e.deletion == nil || !e.deletion.certain
+	if e == nil || e.deletion != nil && e.deletion.certain {
+		answer.Code = proto.CodeUnknownGroup
+	}
+	c.shard().AnswerRPC(r.From, r.RequestID, answer)
 }

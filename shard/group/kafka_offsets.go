@@ -73,6 +73,18 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	return nil
 }
 
+// FetchesUnknownGroup reports whether a request fetches the offsets of a group that this coordinator
+// does not know. The response to such a request is that there are none.
+func (c *Coordinator) FetchesUnknownGroup(r *mail.Request) bool {
+	command := r.Body.(*mail.GroupCommand).Kafka
+	if command == nil {
+		return false
+	}
+	b, ok := command.Request.(*mail.GroupOffsets)
+	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
+		c.ByName[command.Group] == nil
+}
+
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
 // record is durable.
 func (e *groupState) commitEpoch() int64 {

@@ -54,6 +54,20 @@ var failover = []mutant{
 		Tests: []string{"TestClustersWithFirewalls"},
 	},
 	{
+		Name:  "failover-no-offsets-is-confirmed",
+		Rule:  "A deposed coordinator does not tell a Kafka client that a group has no offsets.",
+		Find:  "r.serving.coordinator().FetchesUnknownGroup(q) ||",
+		Put:   "false ||",
+		Tests: []string{"TestDeposedCoordinatorDoesNotDenyOffsets"},
+	},
+	{
+		Name:  "failover-no-group-is-confirmed",
+		Rule:  "A deposed coordinator does not make a partition delete the offset of a new group.",
+		Find:  "case p.local != nil && p.coordinator().ByName[r.Group] == nil:",
+		Put:   "case false:",
+		Tests: []string{"TestDeposedCoordinatorDoesNotDeleteOffsets"},
+	},
+	{
 		Name:  "failover-failed-read",
 		Rule:  "Records that another replica has are not called damaged.",
 		Find:  "		if p.FailOverCorruptRead() {",

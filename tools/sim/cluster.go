@@ -85,7 +85,10 @@ func (c *cluster) addNode() *node {
 	return n
 }
 
-func (c *cluster) run() {
+func (c *cluster) run() { c.withNodes(c.runClients) }
+
+// withNodes starts the nodes, and calls do once they all serve.
+func (c *cluster) withNodes(do func()) {
 	entropy.Lock()
 	system := crand.Reader
 	defer func() {
@@ -98,6 +101,10 @@ func (c *cluster) run() {
 		c.after(c.between(0, 200e6), n.start)
 	}
 	c.await(clusterHealTime, c.allServe)
+	do()
+}
+
+func (c *cluster) runClients() {
 	c.chooseFaults()
 	c.admin = c.newClient("admin")
 	if c.plan.scheduleBytes != 0 {

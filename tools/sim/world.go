@@ -143,15 +143,18 @@ func (w *world) until(at int64, enough func() bool) bool {
 	return false
 }
 
+// abandon releases the processes that are still running.
+func (w *world) abandon() {
+	for _, n := range w.nodes {
+		if n.step != nil {
+			n.step.Abandon()
+		}
+	}
+}
+
 // run executes the simulation from start to finish.
 func (w *world) run() (failed error) {
-	defer func() {
-		for _, n := range w.nodes {
-			if n.step != nil {
-				n.step.Abandon()
-			}
-		}
-	}()
+	defer w.abandon()
 	if w.cluster != nil {
 		w.cluster.run()
 		return w.failed
