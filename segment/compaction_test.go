@@ -248,3 +248,35 @@ func TestStoreCompactsAcrossCrashes(t *testing.T) {
 		t.Fatal("no compacted segment was ever in place at a crash")
 	}
 }
+
+// The write marks of a compacted segment name its last index, but not the offset after it. They must
+// not lower the end of a log that has lost everything from the middle of such a segment on.
+func TestOffsetsAreNotReusedAfterACompactedSegmentIsCut(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) {
+		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 512 << 10, Compact: true}
+	})
+	o := r.serve(16)[0]
+	for i := 0; r.store.stats.CompactWritten == 0; i++ {
+		o.appendKeyed(fmt.Sprint("key-", i), make([]byte, 70<<10)) // bypasses the journal
+		r.settle()
+		r.tick(1e9)
+	}
+	r.stop()
+	first, end := o.log.segments[0], o.log.EndOffset()
+	if first.header.ReplacesNext == 0 {
+		t.Fatal("the first segment is not compacted")
+	}
+	after := r.branchAfter(func(r *rig) {
+		for _, g := range o.log.segments[1:] {
+			for _, name := range []string{g.path, g.statePath()} {
+				if err := format.RemoveIfExists(r.fs, name); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		r.patch(first.path, first.position/2, make([]byte, first.position/2))
+	})
+	if got := after.open(16).log.EndOffset(); got != end {
+		t.Errorf("the log ends at offset %d, want %d", got, end)
+	}
+}

@@ -13,33 +13,34 @@ func TestRolledBackTrimMovesNothing(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(1)[0]
 	for range 4 {
-		o.append(1, 100)
+		o.append(1, 200<<10)
 		r.settle()
 	}
-	r.fs.Inject(&mem.Fault{Kind: core.DiskCreate, Path: "topics/*"})
+	// The next batch goes directly to the segment, and is lost. The trim after it is rolled back too,
+	// although its own frame goes to the journal.
+	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*.log"})
 	o.append(1, 200<<10)
-	for len(o.rolled) == 0 && o.log.state == logServing {
-		r.store.Flush(r.clock.mono)
-		if o.log.writing.writer != nil && len(o.log.trims) == 0 {
-			if err := r.store.Trim(o.log, 3); err != nil {
-				t.Fatal(err)
-			}
-		}
-		r.reap()
+	r.store.Flush(r.clock.mono)
+	if err := r.store.Trim(o.log, 3); err != nil {
+		t.Fatal(err)
 	}
-	r.until("the roll back", func() bool { return len(o.rolled) > 0 })
-	if o.log.StartOffset() == 3 && o.log.DurableIndex() >= 6 {
-		t.Skip("the trim was durable before")
+	trimIndex := o.log.LastIndex()
+	r.until("the rollback", func() bool { return len(o.rolled) > 0 })
+	if o.rolled[0] != 4 || o.log.StartOffset() != 0 {
+		t.Fatalf("after the rollback, the log has offsets %d to %d, want 0 to 4",
+			o.log.StartOffset(), o.rolled[0])
 	}
 	r.tick(2e9)
-	for range 4 {
+	for o.log.DurableIndex() < trimIndex {
 		o.append(1, 100)
 		r.settle()
 	}
-	start := o.log.StartOffset()
+	if start := o.log.StartOffset(); start != 0 {
+		t.Fatalf("after the trim's index was reused, the log starts at %d, want 0", start)
+	}
 	r.crash(3, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
-	if after := r.open(1).log.StartOffset(); after != start {
-		t.Fatalf("the log started at %d, after a crash it starts at %d", start, after)
+	if start := r.open(1).log.StartOffset(); start != 0 {
+		t.Fatalf("after a crash, the log starts at %d, want 0", start)
 	}
 }
 

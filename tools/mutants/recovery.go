@@ -26,6 +26,13 @@ var recovery = []mutant{
 		Tests: []string{"TestDurablePointMissingEnd"},
 	},
 	{
+		Name:  "rolled-back-trim",
+		Rule:  "A trim that was rolled back does not take effect when another frame reuses its index.",
+		Find:  "n > 0 && l.trims[n-1].index >= next; n-- {",
+		Put:   "false; n-- {",
+		Tests: []string{"TestRolledBackTrimMovesNothing"},
+	},
+	{
 		Name:  "durable-point-write-mark",
 		Rule:  "A write mark says what was durable when its write was issued, and recovery believes it.",
 		Find:  "			r.recordDurable(h.Index, h.BaseOffset, h.Generation)\n",
