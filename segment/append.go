@@ -33,6 +33,9 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		s.stats.Busy++
 		return err
 	}
+	if e.Reserve {
+		l.reserveIndex = l.index
+	}
 	s.noteBatch(l, e.Level, int(e.Bytes))
 	s.stats.Appends++
 	s.stats.AppendBytes += uint64(e.Bytes)

@@ -23,8 +23,8 @@ type Entry struct {
 	Level      core.Durability
 	AppendTime int64 // wall clock, nanoseconds since the Unix epoch
 
-	// Reserve lets the entry be appended even when the disk is full. It is for entries that help to
-	// free space.
+	// Reserve lets the entry be appended even when the disk is full, and use the journal's reserved
+	// space. It is for entries that help to free space.
 	Reserve bool
 }
 

@@ -140,7 +140,7 @@ func (j *journal) frameBytesMax() int {
 
 // reserveBytes returns how much space is reserved at the end of the journal when it is nearly full.
 // Ordinary frames cannot use this space, so there is always room for checkpoints (which store
-// election promises), changes of the log start and state frames.
+// election promises), changes of the log start, state frames and entries with Entry.Reserve.
 func (j *journal) reserveBytes() int64 { return j.current.bytes / 4 &^ (core.DiskAlignment - 1) }
 
 // flush continues recycling old journal files, and writes the frames that were appended in this

@@ -288,6 +288,7 @@ type rigOwner struct {
 
 	advanced int
 	hear     func() // called on each advance; may be nil
+	reserve  bool   // for Entry.Reserve
 	rolled   []core.Offset
 	rollErr  error
 	restored bool
@@ -407,7 +408,7 @@ func (o *rigOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durab
 		Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
 		BaseOffset: l.EndOffset(), Span: uint32(count),
 		MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(), Level: level,
-		AppendTime: o.rig.store.Stamp(o.rig.clock.wall, o.rig.clock.mono),
+		AppendTime: o.rig.store.Stamp(o.rig.clock.wall, o.rig.clock.mono), Reserve: o.reserve,
 	}
 	if err := o.rig.store.Append(l, &e); err != nil {
 		slab.Release()

@@ -429,10 +429,11 @@ func TestRecycling(t *testing.T) {
 	}
 }
 
-// With no free journal file, ordinary frames wait, but a trim can use the journal's reserve.
+// With no free journal file, ordinary frames wait, but a trim can use the journal's reserve. So can
+// a metadata command that frees space, such as the deletion of a topic.
 func TestJournalReserve(t *testing.T) {
 	r := newRig(t, nil)
-	owners := r.serve(16, 17)
+	owners := r.serve(16, 17, core.MetadataPartition)
 	for _, o := range owners {
 		o.append(1, 100)
 	}
@@ -469,6 +470,10 @@ func TestJournalReserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.until("the trim on a full journal", func() bool { return o.log.StartOffset() == 1 })
+	metadata := owners[2]
+	metadata.reserve = true
+	metadata.append(1, 100)
+	r.until("the command on a full journal", func() bool { return metadata.log.DurableOffset() == 2 })
 	if left := r.store.journal.current.bytes -
 		r.store.journal.position; left < r.store.journal.reserveBytes()/2 {
 		t.Fatalf("%d bytes are left for checkpoints", left)
