@@ -56,6 +56,14 @@ func (c *Controller) NodeExited(id core.NodeID) {
 	c.nodes[id].exited = true
 }
 
+// Paused reports that this node did not run for the given time, which ended now. It could not hear
+// other nodes then, so that time does not count toward their timeouts.
+func (c *Controller) Paused(nanos, now int64) {
+	for _, n := range c.nodes {
+		n.lastReport, n.lastContact = min(now, n.lastReport+nanos), min(now, n.lastContact+nanos)
+	}
+}
+
 // alive reports whether a node is known to be up and in contact with this one.
 func (c *Controller) alive(id core.NodeID, now int64) bool {
 	n := c.nodes[id]

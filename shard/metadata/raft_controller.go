@@ -19,6 +19,9 @@ import (
 // because a new cluster depends on the node that bootstrapped it until the others become voters.
 const membershipInterval = tickInterval
 
+// turnGapMax is how much of the time between two turns counts toward other nodes' timeouts.
+const turnGapMax = int64(3 * tickInterval)
+
 // control is the Raft node's state for choosing partition leaders.
 type control struct {
 	controller        *controller.Controller // while this node leads
@@ -26,6 +29,7 @@ type control struct {
 	stepDue           bool
 	inFlight          map[consensus.Token]bool // the commands of its last step
 	membershipCheckAt int64
+	ranAt             int64 // the time of the last turn
 
 	lastHeard    map[core.NodeID]int64         // when each node was last heard from
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
@@ -61,6 +65,22 @@ func (rn *raftNode) handleNodeExit(node core.NodeID) {
 	}
 	if rn.controller != nil {
 		rn.controller.NodeExited(node)
+	}
+}
+
+// skipPause keeps a pause of this process, or of its machine, from counting as silence of the other
+// nodes. The controller would otherwise take their leaderships and cancel replica moves to them.
+func (rn *raftNode) skipPause() {
+	now := rn.shard.Now
+	pause := now - rn.ranAt - turnGapMax
+	if rn.ranAt = now; pause <= 0 {
+		return
+	}
+	for node, at := range rn.lastHeard {
+		rn.lastHeard[node] = min(now, at+pause)
+	}
+	if rn.controller != nil {
+		rn.controller.Paused(pause, now)
 	}
 }
 

@@ -182,6 +182,7 @@ func (rn *raftNode) run() {
 	if rn.shard.Stopping {
 		return
 	}
+	rn.skipPause()
 	rn.flushLog()
 	if rn.group != nil {
 		rn.retryPending()

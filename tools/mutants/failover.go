@@ -68,6 +68,13 @@ var failover = []mutant{
 		Tests: []string{"TestDeposedCoordinatorDoesNotDeleteOffsets"},
 	},
 	{
+		Name:  "failover-own-pause",
+		Rule:  "A controller that was paused does not take the other nodes for dead.",
+		Find:  "	rn.skipPause()\n",
+		Put:   "",
+		Tests: []string{"TestPauseOfAllNodesMovesNoLeader"},
+	},
+	{
 		Name:  "failover-failed-read",
 		Rule:  "Records that another replica has are not called damaged.",
 		Find:  "		if p.FailOverCorruptRead() {",

@@ -143,8 +143,8 @@ func (w *world) until(at int64, enough func() bool) bool {
 	return false
 }
 
-// abandon releases the processes that are still running.
-func (w *world) abandon() {
+// abandonProcesses releases the processes that are still running.
+func (w *world) abandonProcesses() {
 	for _, n := range w.nodes {
 		if n.step != nil {
 			n.step.Abandon()
@@ -154,7 +154,7 @@ func (w *world) abandon() {
 
 // run executes the simulation from start to finish.
 func (w *world) run() (failed error) {
-	defer w.abandon()
+	defer w.abandonProcesses()
 	if w.cluster != nil {
 		w.cluster.run()
 		return w.failed

@@ -11,6 +11,20 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
+// withHealthyCluster runs a test in a cluster without random faults or workloads.
+func withHealthyCluster(t *testing.T, nodes int, test func(*cluster)) {
+	c := newWorld(1, options{nodes: nodes, kafka: true}).cluster
+	defer c.abandonProcesses()
+	c.withNodes(func() {
+		c.heal()
+		c.admin = c.newClient("admin")
+		test(c)
+	})
+	if c.failed != nil {
+		t.Fatal(c.failed)
+	}
+}
+
 // deposedScene is a cluster in which a group coordinator has been replaced and does not know it.
 // It can still reach one other node, which has the only replica of a topic's partition.
 type deposedScene struct {
@@ -27,22 +41,15 @@ type deposedScene struct {
 // withDeposedCoordinator runs a test in a deposedScene. If staleDataLeader is set, the partition's
 // leader does not learn of the new coordinator either.
 func withDeposedCoordinator(t *testing.T, staleDataLeader bool, test func(*deposedScene)) {
-	w := newWorld(1, options{nodes: 5, kafka: true})
-	defer w.abandon()
-	s := &deposedScene{cluster: w.cluster, t: t}
-	s.withNodes(func() {
-		s.heal()
+	withHealthyCluster(t, 5, func(c *cluster) {
+		s := &deposedScene{cluster: c, t: t}
 		s.createTopics()
 		s.depose(s.chooseNodes(), staleDataLeader)
 		test(s)
 	})
-	if w.failed != nil {
-		t.Fatal(w.failed)
-	}
 }
 
 func (s *deposedScene) createTopics() {
-	s.admin = s.newClient("admin")
 	s.topic = &clusterTopic{name: "orders", factor: 1, partitions: make([]*history, len(s.nodes))}
 	s.create(s.topic, func() {})
 	s.admin.insist(&proto.FenceGroupRequest{Group: "other"}, // creates the groups topic
@@ -163,6 +170,26 @@ func TestDeposedCoordinatorDoesNotDeleteOffsets(t *testing.T) {
 		if got := fetched.(*proto.FetchOffsetsResponse).Items[0]; got.Error.Failed() ||
 			got.Committed != 0 {
 			t.Errorf("the partition has %+v, want the committed offset 0", got)
+		}
+	})
+}
+
+// When the machine of a whole cluster is paused, its processes resume one after another. None of them
+// has been silent for long while another was listening.
+func TestPauseOfAllNodesMovesNoLeader(t *testing.T) {
+	withHealthyCluster(t, 3, func(c *cluster) {
+		c.create(&clusterTopic{name: "orders", factor: 3, partitions: make([]*history, 3)}, func() {})
+		c.await(clusterHealTime, c.changed)
+		c.until(c.clock.monotonic+5e9, nil)
+		before := describeView(c.nodes[0].view)
+		for range 20 {
+			for _, n := range c.nodes {
+				n.pausedUntil = c.clock.monotonic + 2e9 + c.between(0, 300e6)
+			}
+			c.until(c.clock.monotonic+c.between(3e9, 4e9), nil)
+		}
+		if after := describeView(c.nodes[0].view); after != before {
+			t.Errorf("the leaders changed from%s to%s", before, after)
 		}
 	})
 }
