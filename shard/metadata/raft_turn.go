@@ -31,6 +31,7 @@ func (rn *raftNode) Expire() {
 		return
 	}
 	rn.shard.Wheel.Arm(&rn.timer, rn, rn.shard.Now+int64(tickInterval))
+	rn.skipPause()
 	if rn.mustForce() {
 		rn.force()
 	}

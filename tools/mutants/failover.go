@@ -70,8 +70,8 @@ var failover = []mutant{
 	{
 		Name:  "failover-own-pause",
 		Rule:  "A controller that was paused does not take the other nodes for dead.",
-		Find:  "	rn.skipPause()\n",
-		Put:   "",
+		Find:  "if rn.ranAt = now; pause <= 0 {",
+		Put:   "if rn.ranAt = now; true {",
 		Tests: []string{"TestPauseOfAllNodesMovesNoLeader"},
 	},
 	{
