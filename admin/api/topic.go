@@ -174,14 +174,17 @@ func deleteTopic(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
-	t, err := getTopic(ctx, c, &in.TopicPath)
-	effect := Effect{Records: t.Records, Executed: in.Execute}
+	d, err := c.Admin().DescribeTopic(ctx, in.Topic)
+	effect := Effect{Executed: in.Execute}
+	for _, p := range d.Partitions {
+		effect.Records += p.HighWatermark - p.LogStartOffset
+	}
 	switch {
 	case err != nil:
 	case in.Execute:
 		_, err = c.Admin().DeleteTopic(ctx, in.Topic)
 	default:
-		effect.Losses = operate.DeleteLosses(ctx, c.Admin(), in.Topic)
+		effect.Losses = operate.DeleteLosses(ctx, c.Admin(), &d)
 	}
 	return effect, err
 }

@@ -59,7 +59,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	// Read committed offsets before end offsets, so a restored group may reread records but misses
 	// none.
 	began := time.Now().UTC()
-	groups, err := j.groupsByTopic(ctx)
+	groups, err := j.completeGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, 
 	}
 	for _, name := range names {
 		d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
-			return j.Client.Admin().DescribeTopic(ctx, name)
+			return j.Client.Admin().AwaitLeaders(ctx, name)
 		})
 		if err != nil {
 			return nil, err
@@ -129,6 +129,43 @@ func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, er
 		groups = append(groups, g)
 	}
 	return groups, nil
+}
+
+// completeGroups reads the committed offsets while no leader changes. A broker reports offsets only
+// for the partitions that it is serving, so it silently omits those that it is still taking over.
+func (j *Job) completeGroups(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
+	before, err := j.describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		groups, err := j.groupsByTopic(ctx)
+		if err != nil {
+			return nil, err
+		}
+		after, err := j.describe(ctx)
+		if err != nil || !leaderChanged(before, after) {
+			return groups, err
+		}
+		before = after
+	}
+}
+
+// leaderChanged reports whether any partition that is in both lists has a different leader epoch.
+func leaderChanged(before, after []pulsemq.TopicDescription) bool {
+	partitions := map[pulsemq.TopicID][]pulsemq.PartitionDescription{}
+	for _, d := range after {
+		partitions[d.ID] = d.Partitions
+	}
+	for _, d := range before {
+		now := partitions[d.ID]
+		for i := range min(len(d.Partitions), len(now)) {
+			if d.Partitions[i].LeaderEpoch != now[i].LeaderEpoch {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
@@ -197,8 +234,8 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	p *pulsemq.PartitionDescription) (missed int64, err error) {
 	switch {
-	case p.Err != nil, w.Next == p.HighWatermark:
-		return 0, p.Err
+	case w.Next == p.HighWatermark:
+		return 0, nil
 	case w.Next > p.HighWatermark:
 		return 0, fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory",
 			p.HighWatermark,

@@ -65,7 +65,14 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	var all []*DeadLetterTopic
 	for name, d := range found {
 		slices.Sort(d.Sources)
-		if err := d.setPartitions(descriptions[name]); err != nil {
+		partitions := descriptions[name]
+		if slices.ContainsFunc(partitions, unavailable) {
+			var err error
+			if partitions, err = partitionsOf(ctx, a, name, AllPartitions); err != nil {
+				return nil, err
+			}
+		}
+		if err := d.setPartitions(partitions); err != nil {
 			return nil, err
 		}
 		all = append(all, d)
@@ -75,6 +82,8 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	})
 	return all, nil
 }
+
+func unavailable(p pulsemq.PartitionDescription) bool { return p.Err != nil }
 
 func (d *DeadLetterTopic) setPartitions(partitions []pulsemq.PartitionDescription) error {
 	d.Partitions = partitions

@@ -18,10 +18,14 @@ func Inputf(format string, args ...any) error { return InputError{fmt.Errorf(for
 // AllPartitions selects every partition wherever a single partition can be specified.
 const AllPartitions = -1
 
-// partitionsOf returns the selected partitions of a topic. It fails if any is unavailable.
+// partitionsOf returns the selected partitions of a topic. It fails if any stays unavailable.
 func partitionsOf(ctx context.Context, a *pulsemq.Admin, topic string,
 	partition int64) ([]pulsemq.PartitionDescription, error) {
-	d, err := a.DescribeTopic(ctx, topic)
+	var selected []uint32
+	if partition >= 0 {
+		selected = []uint32{uint32(partition)}
+	}
+	d, err := a.AwaitLeaders(ctx, topic, selected...)
 	switch {
 	case err != nil:
 		return nil, err
@@ -30,11 +34,6 @@ func partitionsOf(ctx context.Context, a *pulsemq.Admin, topic string,
 			len(d.Partitions)-1)
 	case partition >= 0:
 		d.Partitions = d.Partitions[partition : partition+1]
-	}
-	for _, p := range d.Partitions {
-		if p.Err != nil {
-			return nil, fmt.Errorf("partition %d: %w", p.Number, p.Err)
-		}
 	}
 	return d.Partitions, nil
 }

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -14,7 +15,7 @@ type Losses struct {
 	Scheduled  int64       `json:"scheduled,omitempty" doc:"The number of scheduled messages that would be deleted."`
 	Schedules  int         `json:"schedules,omitempty" doc:"The number of cron schedules that would be deleted."`
 	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate."`
-	Incomplete string      `json:"incomplete,omitempty" doc:"Why some scheduled messages or groups could not be counted."`
+	Incomplete string      `json:"incomplete,omitempty" doc:"Why some messages or groups could not be counted."`
 }
 
 // GroupJobs is a number of jobs of one queue group.
@@ -25,16 +26,19 @@ type GroupJobs struct {
 
 // DeleteLosses counts what would be lost with a topic. A topic must stay deletable while parts of
 // it are unavailable, so errors are reported in the result.
-func DeleteLosses(ctx context.Context, a *pulsemq.Admin, topic string) (l Losses) {
+func DeleteLosses(ctx context.Context, a *pulsemq.Admin, d *pulsemq.TopicDescription) (l Losses) {
 	short, cancel := context.WithTimeout(ctx, readersTime)
 	defer cancel()
-	scheduled, err := a.DescribeScheduled(short, topic, 1, nil)
+	scheduled, err := a.DescribeScheduled(short, d.Name, 1, nil)
 	l.Scheduled, l.Schedules = scheduled.Waiting, len(scheduled.Schedules)
 	readers, readersErr := listReaders(ctx, a)
 	for _, r := range readers {
-		if r.topic == topic {
+		if r.topic == d.Name {
 			l.addUnfinished(r, math.MaxInt64)
 		}
+	}
+	if i := slices.IndexFunc(d.Partitions, unavailable); i >= 0 {
+		err = errors.Join(fmt.Errorf("partition %d: %w", i, d.Partitions[i].Err), err)
 	}
 	l.Incomplete = errorText(errors.Join(err, readersErr))
 	return l

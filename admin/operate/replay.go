@@ -160,7 +160,14 @@ func (r *Replay) assign(ctx context.Context) error {
 		}
 		r.topics[topic.Name] = len(topic.Partitions)
 	}
-	d, err := admin.DescribeTopic(ctx, r.options.Topic)
+	var needed []uint32 // all partitions, unless a filter selects one message
+	for _, f := range r.options.Filters {
+		if partition, offset, ok := f.position(); ok {
+			r.only, needed = &letterPosition{partition, offset}, []uint32{partition}
+			break
+		}
+	}
+	d, err := admin.AwaitLeaders(ctx, r.options.Topic, needed...)
 	if err != nil {
 		return err
 	}
@@ -177,16 +184,10 @@ func (r *Replay) assign(ctx context.Context) error {
 			before[o.Partition] = o.Committed
 		}
 	}
-	for _, f := range r.options.Filters {
-		if partition, offset, ok := f.position(); ok {
-			r.only = &letterPosition{partition, offset}
-			return r.assignOnly(ctx, d.Partitions, before[partition])
-		}
+	if r.only != nil {
+		return r.assignOnly(ctx, d.Partitions, before[r.only.partition])
 	}
 	for _, p := range d.Partitions {
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
-		}
 		from := min(max(before[p.Number], p.LogStartOffset), p.HighWatermark)
 		r.done.Before += from - p.LogStartOffset
 		r.letters += p.HighWatermark - from
@@ -239,9 +240,6 @@ func (r *Replay) replayedAlone(ctx context.Context, l *Letter) (bool, error) {
 func (r *Replay) assignOnly(ctx context.Context, partitions []pulsemq.PartitionDescription,
 	progress int64) error {
 	m := r.only
-	if int(m.partition) < len(partitions) && partitions[m.partition].Err != nil {
-		return fmt.Errorf("partition %d: %w", m.partition, partitions[m.partition].Err)
-	}
 	if !m.retainedIn(partitions) || m.offset >= partitions[m.partition].HighWatermark {
 		return Inputf("topic %s has no message %d@%d", r.options.Topic, m.partition, m.offset)
 	}

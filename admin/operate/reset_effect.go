@@ -51,7 +51,7 @@ func DeleteEffect(ctx context.Context, a *pulsemq.Admin, group string) (e ResetE
 			continue
 		}
 		if p.Topic != topic.Name {
-			if topic, err = a.DescribeTopic(ctx, p.Topic); err != nil {
+			if topic, err = a.AwaitLeaders(ctx, p.Topic); err != nil {
 				return e, err
 			}
 		}

@@ -35,7 +35,7 @@ func MeasureBacklog(ctx context.Context, broker *host.Server, count int) (b Back
 		return b, err
 	}
 	b.Sending = time.Since(began)
-	stored, err := client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
+	stored, err := client.Admin().AwaitLeaders(ctx, proto.ScheduleTopic(topic))
 	if err != nil {
 		return b, err
 	}

@@ -81,7 +81,7 @@ func fillForCompaction(ctx context.Context, client *pulsemq.Client, bytes int64)
 // only after a pass has rewritten all its segments. The final size is unpredictable, because a pass
 // skips the newest segments. The metrics are no help here, because they can be a second old.
 func compact(ctx context.Context, admin *pulsemq.Admin) error {
-	before, err := admin.DescribeTopic(ctx, compactionTopic)
+	before, err := admin.AwaitLeaders(ctx, compactionTopic)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func compact(ctx context.Context, admin *pulsemq.Admin) error {
 		return err
 	}
 	for ; ; time.Sleep(progressPoll) {
-		now, err := admin.DescribeTopic(ctx, compactionTopic)
+		now, err := admin.AwaitLeaders(ctx, compactionTopic)
 		if err != nil {
 			return fmt.Errorf("wait for compaction: %w", err)
 		}

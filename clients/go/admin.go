@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -88,26 +89,67 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 
 // DescribeTopic returns a topic's settings and the state of each partition, as reported by its
 // leader. If a leader does not respond, the partition's Err is set. In a cluster, DescribeTopic
-// first waits for an election, and reports the leader as 0 if none is elected.
+// waits only a second for an election, and reports the leader as 0 if none is elected. If you need
+// the partitions' offsets, use [Admin.AwaitLeaders].
 func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescription, error) {
 	election, cancel := context.WithTimeout(ctx, electionWait)
 	defer cancel()
 	for r := (failover{client: a.client}); ; {
 		d, err := a.describeTopic(ctx, name)
-		var missing error
-		for i := range d.Partitions {
-			p := &d.Partitions[i]
-			if leaderless(p.Err) && len(p.Replicas) > 1 {
-				p.Leader, missing = 0, p.Err
-			} else if errors.Is(p.Err, ErrUnreachable) {
-				p.Leader = 0
-			}
-		}
-		if !r.again(election, missing, name) {
+		if !r.again(election, pendingElection(d.Partitions, nil), name) {
 			return d, err
 		}
 	}
 }
+
+// AwaitLeaders is like [Admin.DescribeTopic], but fails unless the leaders of the given partitions
+// respond. If no partitions are given, it needs all of them. It waits up to the request timeout for
+// an election, but not for a partition with one replica, which cannot have another leader.
+// Partition numbers that the topic doesn't have are ignored.
+func (a *Admin) AwaitLeaders(ctx context.Context, name string,
+	partitions ...uint32) (TopicDescription, error) {
+	var unavailable error
+	for r := (failover{client: a.client}); ; {
+		d, err := a.describeTopic(ctx, name)
+		if err == nil {
+			err = firstFailure(&d, partitions)
+		}
+		if err != nil && ctx.Err() == nil {
+			unavailable = err
+		}
+		if r.again(ctx, pendingElection(d.Partitions, partitions), name) {
+			continue
+		}
+		if err != nil && ctx.Err() != nil && unavailable != nil {
+			// The last attempt may have been interrupted, so report the last complete one.
+			err = fmt.Errorf("%w: %w", unavailable, ctx.Err())
+		}
+		return d, err
+	}
+}
+
+// firstFailure returns the error of the first selected partition that has one.
+func firstFailure(d *TopicDescription, selected []uint32) error {
+	for _, p := range d.Partitions {
+		if p.Err != nil && (len(selected) == 0 || slices.Contains(selected, p.Number)) {
+			return fmt.Errorf("topic %s partition %d: %w", d.Name, p.Number, p.Err)
+		}
+	}
+	return nil
+}
+
+// pendingElection returns the error of a selected partition that may get a new leader, or nil.
+func pendingElection(partitions []PartitionDescription, selected []uint32) error {
+	for _, p := range partitions {
+		if electable(&p) && (len(selected) == 0 || slices.Contains(selected, p.Number)) {
+			return p.Err
+		}
+	}
+	return nil
+}
+
+// electable reports whether a partition lacks a leader and has another replica that could lead.
+func electable(p *PartitionDescription) bool { return leaderless(p.Err) && len(p.Replicas) > 1 }
 
 func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescription, error) {
 	answer, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: name})
@@ -143,6 +185,11 @@ func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescriptio
 			case i < len(theirs.Partitions):
 				d.Partitions[i] = describePartition(i, &theirs.Partitions[i])
 			}
+		}
+	}
+	for i := range d.Partitions {
+		if p := &d.Partitions[i]; electable(p) || errors.Is(p.Err, ErrUnreachable) {
+			p.Leader = 0
 		}
 	}
 	return d, nil
@@ -187,6 +234,22 @@ func describeStorage(s *proto.PartitionStorage) *PartitionStorage {
 // one entry per partition once the check is scheduled. [Admin.DescribeTopic] reports its progress
 // and any corrupt ranges.
 func (a *Admin) VerifyTopic(ctx context.Context, name string) ([]Verification, error) {
+	all, err := a.verifyTopic(ctx, name)
+	var missed []uint32
+	for _, v := range all {
+		if leaderless(v.Err) {
+			missed = append(missed, v.Partition)
+		}
+	}
+	if len(missed) > 0 {
+		if _, err := a.AwaitLeaders(ctx, name, missed...); err == nil {
+			return a.verifyTopic(ctx, name)
+		}
+	}
+	return all, err
+}
+
+func (a *Admin) verifyTopic(ctx context.Context, name string) ([]Verification, error) {
 	answer, err := ask[proto.VerifyTopicResponse](ctx, a, &proto.VerifyTopicRequest{Name: name})
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 // leaderRetry is the backoff while waiting for a leader. Learning of a leader ends the wait early.
 var leaderRetry = conn.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
-// electionWait is how long a describe call waits for a leader before reporting that there is none.
+// electionWait is how long DescribeTopic waits for a leader before reporting that there is none.
 const electionWait = time.Second
 
 // electionRetries is the number of consecutive rejections that one election may cause.

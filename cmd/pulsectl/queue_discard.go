@@ -76,7 +76,11 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 	if err := wantQueueGroup(ctx, a, f.group); err != nil {
 		return err
 	}
-	d, err := a.DescribeTopic(ctx, f.topic)
+	var selected []uint32
+	if f.partitionGiven {
+		selected = []uint32{f.partition}
+	}
+	d, err := a.AwaitLeaders(ctx, f.topic, selected...)
 	if err != nil {
 		return err
 	}

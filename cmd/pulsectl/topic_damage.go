@@ -43,6 +43,12 @@ check now, run pulsectl scrub start.`,
 			var found []damage
 			if err := s.eachTopic(cmd.Context(), args, func(d *pulsemq.TopicDescription) error {
 				found = append(found, damagesOf(d)...)
+				for _, p := range d.Partitions {
+					if p.Err != nil {
+						fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n",
+							d.Name, p.Number, s.tell(p.Err))
+					}
+				}
 				return nil
 			}); err != nil {
 				return err

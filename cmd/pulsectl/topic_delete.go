@@ -78,7 +78,7 @@ func (s *session) topicHeld(ctx context.Context, name string) (held heldTopic, e
 		for _, p := range d.Partitions {
 			held.Records += p.LogEndOffset - p.LogStartOffset
 		}
-		held.Losses = operate.DeleteLosses(ctx, a, name)
+		held.Losses = operate.DeleteLosses(ctx, a, &d)
 		return nil
 	})
 	return held, err

@@ -63,7 +63,7 @@ With --at, it also shows the offset of the first message at or after TIME.
 
 func (s *session) printOffsets(ctx context.Context, a *pulsemq.Admin, topic string, withMoment bool,
 	moment time.Time) error {
-	d, err := a.DescribeTopic(ctx, topic)
+	d, err := a.AwaitLeaders(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -85,9 +85,6 @@ func (s *session) printOffsets(ctx context.Context, a *pulsemq.Admin, topic stri
 	lines := newJSONLines(s.out)
 	rows := make([][]string, 0, len(d.Partitions))
 	for _, p := range d.Partitions {
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
-		}
 		one := partitionOffsets{topic, p.Number, p.LogStartOffset, p.HighWatermark, p.LogEndOffset,
 			p.SizeBytes}
 		if s.output == outputJSON {

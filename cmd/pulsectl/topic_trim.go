@@ -130,7 +130,7 @@ type trimmedPartition struct {
 func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
 	before int64) (gone trimmedPartition, err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		d, err := a.DescribeTopic(ctx, topic)
+		d, err := a.AwaitLeaders(ctx, topic, partition)
 		if err != nil {
 			return err
 		}
@@ -139,9 +139,6 @@ func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
 				counted(len(d.Partitions), "partition"))
 		}
 		p := &d.Partitions[partition]
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", partition, p.Err)
-		}
 		if before > p.HighWatermark {
 			return fmt.Errorf("--before %d is past the end of topic %q partition %d (log start %d, high watermark %d)",
 				before, topic, partition, p.LogStartOffset, p.HighWatermark)

@@ -27,7 +27,7 @@ components:
       additionalProperties: false
       properties:
         incomplete:
-          description: Why some scheduled messages or groups could not be counted.
+          description: Why some messages or groups could not be counted.
           type: string
         name:
           type: string
@@ -652,7 +652,7 @@ components:
         executed:
           type: boolean
         incomplete:
-          description: Why some scheduled messages or groups could not be counted.
+          description: Why some messages or groups could not be counted.
           type: string
         moves:
           items:

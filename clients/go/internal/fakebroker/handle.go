@@ -158,7 +158,7 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 	d := &proto.DescribeTopicResponse{TopicID: t.id, Name: t.name, Replicas: 1}
 	for i, p := range t.partitions {
 		pd := proto.PartitionDescription{Leader: p.leader, LeaderEpoch: p.leaderEpoch,
-			Replicas:       []uint32{p.leader},
+			Replicas:       s.cluster.replicasOf(p.leader),
 			LogStartOffset: -1, HighWatermark: -1, LogEndOffset: -1}
 		if _, refusal := s.cluster.find(s.node.ID, t.id, uint32(i), -1); refusal != nil {
 			pd.Error = *refusal
