@@ -21,6 +21,10 @@ the background.`
 // progressLineEvery is how often progress is printed when the line cannot be updated in place.
 const progressLineEvery = 5 * time.Second
 
+// failureConfirmTime is how long an order must look failed before that is reported. Nodes apply a
+// change at different times, and after a pause, a healthy node can briefly appear to be down.
+const failureConfirmTime = 5 * time.Second
+
 // clusterOrder is a change that the cluster applies asynchronously, with a check for completion.
 type clusterOrder struct {
 	change pulsemq.ClusterChange
@@ -136,6 +140,7 @@ func (s *session) printMoves(r *orderResult) error {
 func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (string, error) {
 	defer s.err.hide()
 	began, told, most := time.Now(), time.Now(), uint64(0)
+	failures := 0 // consecutive
 	for pause(ctx, lookEvery) {
 		c, err := s.lookAtCluster(ctx, a)
 		text := "waiting for the cluster to elect a controller"
@@ -144,10 +149,15 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 			return "", err
 		case err == nil && c.Controller != 0:
 			moves, bytes := c.MovesLeft(o.concerns)
+			var result string
 			if len(moves) == 0 {
-				if result, err := o.outcome(c); result != "" || err != nil {
-					return result, err
-				}
+				result, err = o.outcome(c)
+			}
+			if failures++; err == nil {
+				failures = 0
+			}
+			if result != "" || failures > int(failureConfirmTime/lookEvery) {
+				return result, err
 			}
 			most = max(most, bytes)
 			text = movesLeft(len(moves), bytes, most-bytes, time.Since(began))

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A replica that is being filled counts with what it lacks, one that has not begun with all.
@@ -19,5 +22,25 @@ func TestProgressOfAMove(t *testing.T) {
 	got := movesLeft(len(moves), bytes, 80e6, 8*time.Second)
 	if want := "1 move, 120.0 MB to copy at 10.0 MB/s, about 12s left"; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+// A node that has not applied a move yet reports the old replicas, as if the move were canceled.
+func TestAnOrderThatBrieflyLooksFailedSucceeds(t *testing.T) {
+	client, err := pulsemq.Connect(t.Context(), processtest.Start(t).Address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	looks := 0
+	order := &clusterOrder{outcome: func(*operate.ClusterState) (string, error) {
+		if looks++; looks < 3 {
+			return "", errors.New("canceled")
+		}
+		return "done", nil
+	}}
+	s := &session{err: newConsole(io.Discard), timeout: time.Minute}
+	if result, err := s.await(t.Context(), client.Admin(), order); result != "done" || err != nil {
+		t.Errorf("got %q, %v; want done", result, err)
 	}
 }
