@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,14 +12,15 @@ import (
 )
 
 // scheduleSearchTime limits the search for a user's schedules, which must not hold up a revocation.
-const scheduleSearchTime = 2 * time.Second
+const scheduleSearchTime = 5 * time.Second
 
 // warnOfSchedules lists the cron schedules that a user may have set. They belong to their topics, so
-// they keep running after the user is deleted. Errors are left for the deletion to report.
+// they keep running after the user is deleted. Errors other than a timeout are left for the deletion
+// to report.
 func (s *session) warnOfSchedules(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, scheduleSearchTime)
 	defer cancel()
-	_ = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+	err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
 		described, err := a.DescribeAccess(ctx)
 		if err != nil {
 			return err
@@ -47,4 +49,8 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 		}
 		return nil
 	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		fmt.Fprintf(s.err, "warning: the search for cron schedules of %s timed out, and any that exist will keep running; to list them: pulsectl cron list TOPIC\n",
+			name)
+	}
 }
