@@ -30,8 +30,8 @@ const (
 	sampleFresh = time.Second
 
 	// sampleWait is how long a scrape waits for a newer snapshot before using the old one. A shard
-	// publishes it at the end of its turn, so the wait expires only if the shard hangs.
-	sampleWait = 50 * time.Millisecond
+	// publishes it at the end of its turn, so the wait expires only if the shard hangs or gets no CPU.
+	sampleWait = 250 * time.Millisecond
 	samplePoll = time.Millisecond
 
 	// historyWait is longer: there an old snapshot would show as a pause and a burst.
@@ -45,9 +45,10 @@ func (s *shardSamples) newest() *shard.Snapshot {
 	if last := s.last.Load(); last != nil && asked-last.TakenAt < int64(sampleFresh) {
 		return last
 	}
-	for began, pause := time.Now(), samplePoll; ; pause *= 2 {
+	// Only the time spent sleeping counts. If the whole process was paused, so was the shard.
+	for slept, pause := time.Duration(0), samplePoll; ; slept, pause = slept+pause, 2*pause {
 		snapshot, fresh := s.node.SnapshotSince(s.shard, asked)
-		if fresh || time.Since(began) > s.wait {
+		if fresh || slept > s.wait {
 			s.last.Store(snapshot)
 			return snapshot
 		}
