@@ -31,7 +31,9 @@ import (
 //	nodes late ID             send it a drain with an old metadata epoch, which it has to reject
 //	nodes get ID STATUS PATH [TEXT]  ask its admin port until it responds with the status and the
 //	                          text; stdout is the body
-//	soon PATTERN ARG...       run pulsectl until its output matches
+//	soon [-exit=N] PATTERN ARG...  run pulsectl until its output matches; that run has to exit with N
+//	again PATTERN N ARG...    run pulsectl again while stderr matches, which shows that the cluster
+//	                          was not in the state that the step needs; it has to exit with N
 
 // soonWait is generous: the machine may be busy with other things.
 const soonWait = 90 * time.Second
@@ -142,15 +144,39 @@ func launchWithoutSeeds(ts *testscript.TestScript, c *process.Cluster, n *proces
 }
 
 func cmdSoon(ts *testscript.TestScript, _ bool, args []string) {
+	want, checked := strings.CutPrefix(args[0], "-exit=")
+	if checked {
+		args = args[1:]
+	}
 	pattern := regexp.MustCompile("(?m)" + args[0])
+	code := runUntil(ts, args[1:], "no match for "+args[0], func() bool {
+		return pattern.MatchString(ts.ReadFile("stdout"))
+	})
+	if checked && code != want {
+		ts.Fatalf("exits with %s, wants %s", code, want)
+	}
+}
+
+func cmdAgain(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile("(?m)" + args[0])
+	code := runUntil(ts, args[2:], "stderr still matches "+args[0], func() bool {
+		return !pattern.MatchString(ts.ReadFile("stderr"))
+	})
+	if code != args[1] {
+		ts.Fatalf("exits with %s, wants %s", code, args[1])
+	}
+}
+
+// runUntil runs pulsectl until done returns true, and returns the last exit code.
+func runUntil(ts *testscript.TestScript, args []string, failure string, done func() bool) string {
 	for deadline := time.Now().Add(soonWait); time.Now().Before(deadline); time.Sleep(lookEvery) {
-		_ = ts.Exec("pulsectl", args[1:]...) // its output says more
-		if pattern.MatchString(ts.ReadFile("stdout")) {
-			return
+		if code := exitCode(ts, "pulsectl", args...); done() {
+			return code
 		}
 	}
 	if c := ts.Value(brokerKey{}).(*scriptBroker).cluster; c != nil {
 		ts.Logf("%s", c.Said())
 	}
-	ts.Fatalf("no match for %s", args[0])
+	ts.Fatalf("%s", failure)
+	return ""
 }

@@ -76,6 +76,7 @@ func runScripts(t *testing.T, dir string) {
 			"broker":  cmdBroker,
 			"nodes":   cmdNodes,
 			"soon":    cmdSoon,
+			"again":   cmdAgain,
 			"lines":   cmdLines,
 			"bytes":   cmdBytes,
 			"same":    cmdSame,
@@ -180,17 +181,22 @@ func cmdExits(ts *testscript.TestScript, _ bool, args []string) {
 	if program == "pulsemq" {
 		program = ts.Value(brokerKey{}).(*scriptBroker).program
 	}
+	if code := exitCode(ts, program, args[2:]...); code != args[0] {
+		ts.Fatalf("exits with %s, wants %s", code, args[0])
+	}
+}
+
+// exitCode runs a program and returns its exit code.
+func exitCode(ts *testscript.TestScript, program string, args ...string) string {
 	code := 0
-	if err := ts.Exec(program, args[2:]...); err != nil {
+	if err := ts.Exec(program, args...); err != nil {
 		var exit *exec.ExitError
 		if !errors.As(err, &exit) {
 			ts.Fatalf("%v", err)
 		}
 		code = exit.ExitCode()
 	}
-	if strconv.Itoa(code) != args[0] {
-		ts.Fatalf("exits with %d, wants %s", code, args[0])
-	}
+	return strconv.Itoa(code)
 }
 
 func cmdLines(ts *testscript.TestScript, _ bool, args []string) {
