@@ -19,7 +19,9 @@ func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
 	u.expect("GET /cluster/partitions?topic=t&limit=1&after=t,00003",
 		`200 {"items":\[{"topic":"t","partition":4,.*"next":"t,00004"`)
 
-	u.expect("POST /brokers/3/drain {}", `200 .*"leader":3,"next_leader":[12].*"executed":false`)
+	// An election may have moved node 3's leaders, and after a pause, nodes briefly appear down.
+	u.await(`POST /topics/t/partitions/0/transfer-leader {"to":3,"execute":true}`, "200")
+	u.await("POST /brokers/3/drain {}", `200 .*"leader":3,"next_leader":[12].*"executed":false`)
 	u.expect("GET /cluster", `200 (.*"state":"active"){3}`)
 	u.expect(`POST /brokers/3/drain {"execute":true}`, "200")
 	u.await("GET /cluster", `200 .*"leads":0,"replicas":6,"state":"draining"`)
@@ -27,7 +29,7 @@ func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
 	u.await("GET /cluster", `200 (.*"leads":2,"replicas":6,"state":"active"){3}`)
 	u.expect("POST /cluster/balance {}", "200")
 	u.expect("POST /brokers/3/decommission {}", "422 .*add a node first")
-	u.expect(`POST /topics/t/partitions/0/transfer-leader {"to":2,"execute":true}`, "200")
+	u.await(`POST /topics/t/partitions/0/transfer-leader {"to":2,"execute":true}`, "200")
 	u.expect(`POST /topics/t/partitions/0/transfer-leader {"to":9}`, "422")
 
 	u.expect(`POST /topics {"name":"one","replicas":1}`, "201")
