@@ -14,6 +14,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Job is a backup or a restore.
@@ -28,6 +29,8 @@ type Job struct {
 
 	// Copied counts the records so far; any goroutine may read it.
 	Copied atomic.Int64
+
+	gaveUpOn []string // the topics whose leaders the backup no longer waits for
 }
 
 // within runs one step with the job's timeout.
@@ -110,15 +113,30 @@ func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, 
 		}
 	}
 	for _, name := range names {
-		d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
-			return j.Client.Admin().AwaitLeaders(ctx, name)
-		})
+		d, err := j.describeTopic(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		topics = append(topics, d)
 	}
 	return topics, nil
+}
+
+// describeTopic waits for a topic's leaders. If a partition stays unavailable, its error is left in
+// the description, so that the topics before it are still copied.
+func (j *Job) describeTopic(ctx context.Context, name string) (pulsemq.TopicDescription, error) {
+	if !slices.Contains(j.gaveUpOn, name) {
+		d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
+			return j.Client.Admin().AwaitLeaders(ctx, name)
+		})
+		if err == nil || errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return d, err
+		}
+		j.gaveUpOn = append(j.gaveUpOn, name)
+	}
+	return within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
+		return j.Client.Admin().DescribeTopic(ctx, name)
+	})
 }
 
 func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, err error) {
@@ -131,24 +149,34 @@ func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, er
 	return groups, nil
 }
 
-// completeGroups reads the committed offsets while no leader changes. A broker reports offsets only
-// for the partitions that it is serving, so it silently omits those that it is still taking over.
+// groupReadsMax limits how often the committed offsets are read because a leader has changed.
+const groupReadsMax = 10
+
+// completeGroups reads the committed offsets while no leader changes. A broker reports groups and
+// offsets only for the partitions that it is serving, and omits those that it is still taking over.
 func (j *Job) completeGroups(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
-	before, err := j.describe(ctx)
+	leaders := func() ([]pulsemq.TopicDescription, error) {
+		// This fails if there are no groups, or if the user may not see the internal topic.
+		coordinators, _ := j.describeTopic(ctx, core.GroupsTopic)
+		topics, err := j.describe(ctx)
+		return append(topics, coordinators), err
+	}
+	before, err := leaders()
 	if err != nil {
 		return nil, err
 	}
-	for {
+	for range groupReadsMax {
 		groups, err := j.groupsByTopic(ctx)
 		if err != nil {
 			return nil, err
 		}
-		after, err := j.describe(ctx)
+		after, err := leaders()
 		if err != nil || !leaderChanged(before, after) {
 			return groups, err
 		}
 		before = after
 	}
+	return nil, errors.New("partition leaders kept changing while the committed offsets were read; try again when the cluster is stable")
 }
 
 // leaderChanged reports whether any partition that is in both lists has a different leader epoch.
@@ -234,8 +262,8 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	p *pulsemq.PartitionDescription) (missed int64, err error) {
 	switch {
-	case w.Next == p.HighWatermark:
-		return 0, nil
+	case p.Err != nil, w.Next == p.HighWatermark:
+		return 0, p.Err
 	case w.Next > p.HighWatermark:
 		return 0, fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory",
 			p.HighWatermark,
