@@ -300,6 +300,9 @@ func (g *Group) current() Status {
 	}
 }
 
+// HasUnapplied reports whether the log has entries that are not applied yet, including proposals.
+func (g *Group) HasUnapplied() bool { return g.last > g.applied.Index }
+
 // Members returns the membership as of the last applied entry, which a snapshot must include.
 func (g *Group) Members() Members { return g.members }
 

@@ -24,6 +24,10 @@ const (
 	// maintenanceInterval is the interval between runs of the non-urgent tasks.
 	maintenanceInterval = time.Second
 
+	// maintenanceIntervalMax applies instead while commands are pending. It keeps a steady stream of
+	// commands from delaying those tasks forever.
+	maintenanceIntervalMax = 10 * time.Second
+
 	// healthyAfter is how long a node must be up before it gets leaders again.
 	healthyAfter = time.Minute
 
@@ -78,6 +82,10 @@ type Controller struct {
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
 	lost         []core.NodeID // down for that long
+
+	// CommandsPending is set while the metadata log has commands that are not applied yet. One of
+	// them may be an operator's move, which a plan based on the older metadata would overwrite.
+	CommandsPending bool
 
 	self      core.NodeID
 	startedAt int64
@@ -145,7 +153,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	c.appointTransferees(now, m, appoint)
 	c.promoteLearners(now, m, appoint)
 	c.evacuate(now, m, &o)
-	if len(appoint.items) == 0 && now-c.maintenanceAt >= int64(maintenanceInterval) {
+	if len(appoint.items) == 0 && c.maintenanceDue(now) {
 		c.maintenanceAt = now
 		c.replace(now, m, appoint, &o)
 		c.remove(m, &o)
@@ -158,6 +166,13 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 		items = items[n:]
 	}
 	return o
+}
+
+func (c *Controller) maintenanceDue(now int64) bool {
+	if c.CommandsPending {
+		return now-c.maintenanceAt >= int64(maintenanceIntervalMax)
+	}
+	return now-c.maintenanceAt >= int64(maintenanceInterval)
 }
 
 // appointments collects the items of one PartitionsAppoint command. It allows at most one new epoch

@@ -276,6 +276,34 @@ func TestLateWordsAreNotTaken(t *testing.T) {
 	}
 }
 
+// An operator lowers the replication factor, and then chooses the remaining replica. That second
+// command is still in the log when the controller would plan the same partition.
+func TestPlanDoesNotOverwriteAPendingMove(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	topic := w.topic("orders", 1, 3)
+	w.until(10, "every partition is led", w.served)
+	w.apply(&cluster.FactorSet{Topic: topic.ID, Replicas: 1})
+	chosen := []core.NodeID{topic.Partitions[0].Leader%3 + 1}
+	w.c.CommandsPending = true
+	for range 2 * int64(maintenanceInterval) / stepTime {
+		if w.step(); len(w.commands) > 0 {
+			t.Fatalf("while the move is pending, the controller proposes %+v", w.commands[0])
+		}
+	}
+	w.apply(&cluster.PartitionsPlan{Items: []cluster.Plan{{Partition: topic.Partitions[0].ID, Target: chosen}}})
+	w.c.CommandsPending = false
+	w.until(100, "the operator's move is done", func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		return slices.Equal(a.Voters, chosen)
+	})
+
+	// Commands that never stop coming only delay the controller's plans.
+	w.c.CommandsPending = true
+	w.apply(&cluster.FactorSet{Topic: topic.ID, Replicas: 3})
+	w.until(200, "the replicas are added", func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		return len(a.Voters) == 3
+	})
+}
+
 func TestDrainedNodeEnds(t *testing.T) {
 	w := steady(t, 4)
 	w.apply(&cluster.NodeDrain{Node: 2, Drain: true})

@@ -150,6 +150,7 @@ func (rn *raftNode) runController() {
 	}
 	rn.stepDue = false
 	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
+	rn.controller.CommandsPending = rn.group.HasUnapplied()
 	rn.execute(rn.controller.Step(now, rn.service.state))
 	if now >= rn.membershipCheckAt {
 		rn.membershipCheckAt = now + int64(membershipInterval)
