@@ -85,7 +85,8 @@ func (c *Conn) certificateProblem() string {
 }
 
 // ownChangeGrace is how long a connection that revoked its own credentials stays open to receive
-// the response.
+// the response. It starts when the change takes effect, because a slow disk or an election can
+// delay the change for longer than that.
 const ownChangeGrace = time.Second
 
 // BeginAccessChange is called when the client requests a change to users or grants. If the change
@@ -96,21 +97,22 @@ const ownChangeGrace = time.Second
 func (c *Conn) BeginAccessChange() {
 	r, l := c.reactor, &c.login
 	if l.identity != nil && r.auth.policy.InvalidReason(l.identity, r.Wall()) == "" {
-		l.graceUntil = r.now + int64(ownChangeGrace)
+		l.changingAccess = true
 	}
 }
 
 // EndAccessChange ends the grace period of BeginAccessChange.
-func (c *Conn) EndAccessChange() { c.login.graceUntil = 0 }
+func (c *Conn) EndAccessChange() { c.login.changingAccess = false }
 
 func (c *Conn) checkLogin() {
 	l := &c.login
 	c.Principal.applyPolicy(l.policy)
 	if l.endReason == "" {
 		l.endReason = l.policy.InvalidReason(l.identity, c.reactor.Wall())
+		l.graceUntil = c.reactor.now + int64(ownChangeGrace)
 	}
 	if l.endReason != "" {
-		if c.reactor.now >= l.graceUntil {
+		if !l.changingAccess || c.reactor.now >= l.graceUntil {
 			c.endLogin(l.endReason)
 		}
 	} else if l.hasRead && l.readRevocations != c.Principal.readRevocations {

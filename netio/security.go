@@ -94,10 +94,11 @@ type loginState struct {
 	optional bool // see Conn.OfferLogin
 	failures uint8
 
-	// graceUntil is the Reactor.Now time until which the connection stays open with revoked
-	// credentials. See BeginAccessChange.
-	graceUntil int64
-	endReason  string // why the credentials are no longer valid; never cleared
+	// While changingAccess is set, a connection with revoked credentials stays open until graceUntil,
+	// which is a Reactor.Now time. See BeginAccessChange.
+	changingAccess bool
+	graceUntil     int64
+	endReason      string // why the credentials are no longer valid; never cleared
 }
 
 const reasonReadRevoked = "a read permission was revoked"

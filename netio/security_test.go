@@ -109,9 +109,10 @@ func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
 	answered, _, _ := g.connect(true)
 	unanswered, _, _ := g.connect(true)
 	for _, c := range []*Conn{answered, unanswered} {
-		c.login.identity.Expires = g.Wall().Add(ownChangeGrace / 4)
+		c.login.identity.Expires = g.Wall().Add(2 * ownChangeGrace) // the change is slow
 		c.BeginAccessChange()
 	}
+	g.pass(2 * ownChangeGrace)
 	if g.pass(ownChangeGrace / 2); !answered.Open() || !unanswered.Open() {
 		t.Fatal("a connection was closed while it waited for the response to its change")
 	}
