@@ -152,7 +152,7 @@ func TestSPSCTwoThreads(t *testing.T) {
 	count := make(chan int, 1)
 	go func() {
 		n := 0
-		for time.Now().Before(deadline) {
+		for n == 0 || time.Now().Before(deadline) {
 			for range 100 {
 				if r.Stage(item{n, n * n}) {
 					n++

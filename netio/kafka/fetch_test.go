@@ -213,7 +213,7 @@ func TestFetchAllocatesNothing(t *testing.T) {
 		for range 5 {
 			once()
 		}
-		idle, before := testing.AllocsPerRun(1, b.run), b.reads()
+		idle, before := testing.AllocsPerRun(10, b.run), b.reads()
 		if n := testing.AllocsPerRun(10, once); n != 0 || idle != 0 {
 			t.Errorf("%v allocations for a Fetch of %d partitions, and %v without it", n, partitions, idle)
 		}

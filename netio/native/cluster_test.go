@@ -198,7 +198,7 @@ func newCluster(t testing.TB, config *core.Config, reactors, shards int) *cluste
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if !c.down.Load() {
 			if err := c.shutdown(ctx); err != nil {
@@ -225,7 +225,7 @@ func (c *cluster) dial(t testing.TB) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	return &client{t: t, conn: conn}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
-	"runtime/metrics"
 	"strconv"
 	"strings"
 	"sync"
@@ -96,11 +95,12 @@ func TestServerLimitsConnections(t *testing.T) {
 	}
 	// Closing a connection lets a new one in.
 	first.conn.Close()
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
 		cl := c.dial(t)
 		if f := cl.ask(&proto.HelloRequest{Magic: proto.Magic}); f.header.Command == proto.CommandHello {
 			break
 		}
+		cl.conn.Close() // the server explains only a limited number of refusals at a time
 		if time.Now().After(deadline) {
 			t.Fatal("no room after a connection has left")
 		}
@@ -110,6 +110,7 @@ func TestServerLimitsConnections(t *testing.T) {
 // Connections are spread over the reactors.
 func TestServerSpreadsConnections(t *testing.T) {
 	c := newCluster(t, testConfig(t), 3, 1)
+	c.clock.frozenAt.Store(c.clock.Monotonic()) // or a reactor that is descheduled counts as busy
 	for range 9 {
 		c.connect(t)
 	}
@@ -398,17 +399,17 @@ func TestServerAllocatesNothing(t *testing.T) {
 	for range 2000 {
 		round()
 	}
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
-	metrics.Read(sample)
-	before := sample[0].Value.Uint64()
+	// Unlike runtime/metrics, which counts small objects late and in bulk, ReadMemStats is exact.
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	const rounds = 5000
 	for range rounds {
 		round()
 	}
-	metrics.Read(sample)
+	runtime.ReadMemStats(&after)
 	// Other code in the process allocates occasionally. One allocation per ten requests would
 	// indicate an allocating path.
-	if n := sample[0].Value.Uint64() - before; n > rounds/10 {
+	if n := after.Mallocs - before.Mallocs; n > rounds/10 {
 		t.Errorf("%d allocations in %d requests", n, rounds)
 	}
 }

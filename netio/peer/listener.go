@@ -25,6 +25,9 @@ const (
 	greetingsMax = 512
 )
 
+// helloTimeout is how long an accepted connection may take to send its HELLO. Tests raise it.
+var helloTimeout = link.HeartbeatTimeout
+
 // listener accepts connections from other nodes. It reads each one's HELLO to learn which link it
 // is, and then gives it to the loop that runs that link.
 type listener struct {
@@ -116,7 +119,7 @@ func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) bool {
 		}
 		stream = c.tls.Reader(socket)
 	}
-	ctx, cancel := context.WithTimeout(ctx, link.HeartbeatTimeout)
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	keepOpen := context.AfterFunc(ctx, func() { socket.Close() })
 	// The buffer also takes what follows an invalid header. Closing a socket with unread data would

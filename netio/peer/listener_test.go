@@ -11,6 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// Tests send their HELLO by hand, and must not fail if the machine pauses before they do.
+func init() { helloTimeout = time.Hour }
+
 func (n *socketNode) dial() net.Conn {
 	socket, err := net.Dial("tcp", n.address())
 	if err != nil {

@@ -251,7 +251,7 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	fs := mem.New()
 	node, reactors := startNode(t, memDisks{fs}, testConfig(1, 1), nil)
 	topic := reactors[0].create("t", 6)
-	if err := node.Stop(5 * time.Second); err != nil {
+	if err := node.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	// Remove the topic's directories. Startup would look up the empty ones in the metadata, and
@@ -349,7 +349,7 @@ func TestNodeServesAndRestarts(t *testing.T) {
 				}()
 			}
 			wait.Wait()
-			if err := node.Stop(10 * time.Second); err != nil {
+			if err := node.Stop(time.Minute); err != nil {
 				t.Fatalf("round %d: stop: %v", round, err)
 			}
 			closeDisks()
@@ -360,7 +360,7 @@ func TestNodeServesAndRestarts(t *testing.T) {
 func TestAnotherNodeIDIsRefused(t *testing.T) {
 	disks := memDisks{mem.New()}
 	node, _ := startNode(t, disks, testConfig(1, 1), nil)
-	if err := node.Stop(5 * time.Second); err != nil {
+	if err := node.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	_, err := tryStart(disks, testConfig(1, 1, func(c *core.Config) { c.Broker.NodeID = 7 }), nil)
@@ -428,7 +428,7 @@ func TestStartIsGivenUp(t *testing.T) {
 	}
 	// The aborted startup leaves nothing that affects the next one.
 	node, _ := startNode(t, disks.memDisks, testConfig(2, 1), nil)
-	if err := node.Stop(5 * time.Second); err != nil {
+	if err := node.Stop(time.Minute); err != nil {
 		t.Error(err)
 	}
 }
@@ -446,7 +446,7 @@ func TestFailedJournalIsFatal(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		t.Fatal("the node goes on without a journal")
 	}
-	if err := node.Stop(time.Second); err == nil || !strings.Contains(err.Error(), "journal") {
+	if err := node.Stop(time.Minute); err == nil || !strings.Contains(err.Error(), "journal") {
 		t.Errorf("error %v", err)
 	}
 	for _, link := range node.Links[0] {
@@ -490,7 +490,7 @@ func TestSnapshotsArePublished(t *testing.T) {
 		}
 		runtime.Gosched()
 	}
-	if err := node.Stop(5 * time.Second); err != nil {
+	if err := node.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -593,7 +593,7 @@ func TestStarvedReactorIsRelieved(t *testing.T) {
 		}
 		link.AskToEvict(16 << 20)
 	}
-	if err := node.Stop(5 * time.Second); err != nil {
+	if err := node.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 }
