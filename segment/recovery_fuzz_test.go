@@ -390,7 +390,8 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 		sum  uint32
 	}
 	fresh := map[core.PartitionID]appended{}
-	for id, l := range logs {
+	for _, id := range h.ids { // not in map order, which would change what the journal holds
+		l := logs[id]
 		if l == nil || l.EndOffset() > 1<<40 || l.LastIndex() > 1<<40 {
 			continue
 		}
