@@ -59,20 +59,23 @@ func TestOffsetFetchNeedsConfirmedLeader(t *testing.T) {
 	consume(t, member, spread(t, coordinator, "orders", "a", "b", "c")...)
 	awaitCommitted(t, admin, "billing", "orders", 3)
 	member.Close() // while it can still leave its group
-	partitions := awaitBrokers(t, coordinator, 3).Topics[0].Partitions
-	local := slices.IndexFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		return nodes[p.Leader-1] == coordinator
-	})
-	if local < 0 {
-		t.Fatal("the coordinator leads no partition")
-	}
-	c := dial(t, coordinator.kafka)
+	var c conn
 	fetch := func() error {
 		return kerr.ErrorForCode(c.ask(&kmsg.OffsetFetchRequest{Version: 5, Group: "billing",
-			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{int32(local)}}},
+			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
 		}).(*kmsg.OffsetFetchResponse).ErrorCode)
 	}
-	must(t, fetch())
+	// An election may move the coordinator or the leader at any time.
+	eventually(t, "a coordinator that leads partition 0", func() bool {
+		coordinator, _ = coordinatorOf(t, nodes, "billing")
+		transferLeader(t, coordinator, "orders", 0, uint32(slices.Index(nodes, coordinator)+1))
+		c = dial(t, coordinator.kafka)
+		err := fetch()
+		if !kerr.IsRetriable(err) {
+			must(t, err)
+		}
+		return err == nil
+	})
 	for _, b := range nodes {
 		if b != coordinator {
 			must(t, b.process.Halt()) // a kill would close the links, which the leader notices
