@@ -50,9 +50,15 @@ func TestFollowerFetchingAndLeaderHints(t *testing.T) {
 	hinted := newClient(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(time.Hour), kgo.MetadataMaxAge(time.Hour))
 	pass(hinted, 0)
-	leader, _, err := hinted.PartitionLeader("orders", 0)
+	leader, epoch, err := hinted.PartitionLeader("orders", 0)
 	must(t, err)
 	transferLeader(t, nodes[0], "orders", 0, uint32(leader%2+1))
+	// An error without a hint would stall that producer, so wait until the old leader knows of the
+	// transfer and the new one serves.
+	eventually(t, "a new epoch in the old leader's metadata", func() bool {
+		return awaitBrokers(t, nodes[leader-1], 3).Topics[0].Partitions[0].LeaderEpoch > epoch
+	})
+	pass(producer, 0)
 	pass(hinted, 0)
 
 	nodes[2].kill()
