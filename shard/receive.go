@@ -148,7 +148,8 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 	case r.Kind == mail.MessageCountGroups:
 		answer = m.answerGroupCount(p, r)
 	case p.local != nil && p.coordinator().ByName[r.Group] == nil:
-		p.local.holdQuery(r) // the sender deletes the offsets of a group that does not exist
+		// Confirm leadership first, because the sender deletes an unknown group's offsets.
+		p.local.holdQuery(r)
 		return
 	default:
 		p.coordinator().FindGroup(r)

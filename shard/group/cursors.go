@@ -138,7 +138,8 @@ func (cs *Cursors) Receive(request mail.Request) {
 		return
 	}
 	if known.RepeatsSeek(&e) {
-		cs.answer(r, c.Group, nil) // a seek takes effect only when it is durable
+		// This is a retry. The table has only durable seeks, so respond now.
+		cs.answer(r, c.Group, nil)
 		return
 	}
 	stale := known.Owner > c.Owner

@@ -69,7 +69,7 @@ var failover = []mutant{
 	},
 	{
 		Name:  "failover-own-pause",
-		Rule:  "A controller that was paused does not take the other nodes for dead.",
+		Rule:  "A controller that was paused does not treat the other nodes as down.",
 		Find:  "if rn.ranAt = now; pause <= 0 {",
 		Put:   "if rn.ranAt = now; true {",
 		Tests: []string{"TestPauseOfAllNodesMovesNoLeader"},

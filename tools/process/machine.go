@@ -16,7 +16,7 @@ type Delays struct{ Sleep, Sync time.Duration }
 func (d Delays) Total() time.Duration { return d.Sleep + d.Sync }
 
 func (d Delays) String() string {
-	return fmt.Sprintf("the machine woke a sleeper up to %v late, and took up to %v for a sync",
+	return fmt.Sprintf("sleeps overran by up to %v, and an fsync took up to %v",
 		d.Sleep.Round(time.Millisecond), d.Sync.Round(time.Millisecond))
 }
 
