@@ -105,7 +105,7 @@ func (r *reactor) followerIn(rack []byte, p *core.TopicPartition) (found core.No
 		case r.settings.Unreachable(node):
 			return 0
 		case r.inRack(node, rack) && r.brokerOf(node).Address(core.ListenerKafka) != "" &&
-			!slices.Contains(r.lagging[p.ID], node):
+			!r.knownToLag(p.ID, node):
 			found = node
 		}
 	}

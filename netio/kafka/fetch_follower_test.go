@@ -43,6 +43,12 @@ func fetchInRack(b *bench, version int16, rack string, epoch int32) (*kmsg.Fetch
 }
 
 func TestLeaderRedirectsToTheClientsRack(t *testing.T) {
+	laggedAgo := func(age int64) func(*bench) {
+		return func(b *bench) {
+			b.reactor.lagging = mail.Lagging{16: {2}}
+			b.reactor.laggingUntil = b.reactor.Uptime() - age + laggingAgeMax
+		}
+	}
 	for name, c := range map[string]struct {
 		rack   string
 		change func(*bench)
@@ -51,7 +57,8 @@ func TestLeaderRedirectsToTheClientsRack(t *testing.T) {
 		"a follower's rack":  {"b", func(*bench) {}, 2},
 		"the leader's rack":  {"a", func(*bench) {}, -1},
 		"an unknown rack":    {"x", func(*bench) {}, -1},
-		"the follower lags":  {"b", func(b *bench) { b.reactor.lagging = mail.Lagging{16: {2}} }, -1},
+		"the follower lags":  {"b", laggedAgo(0), -1},
+		"it lagged earlier":  {"b", laggedAgo(laggingAgeMax), 2},
 		"a replica is down":  {"b", func(b *bench) { b.views.SetUnreachable([]core.NodeID{3}) }, -1},
 		"the setting is off": {"b", func(b *bench) { b.reactor.settings.FollowerFetching = false }, -1},
 	} {

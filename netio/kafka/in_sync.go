@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,12 @@ import (
 
 // laggingAgeMax is how long a reactor caches the list of lagging replicas.
 const laggingAgeMax = int64(time.Second)
+
+// knownToLag reports whether the cache is still valid and lists the replica. Fetch requests don't
+// refresh the cache, so it can be minutes old.
+func (r *reactor) knownToLag(partition core.PartitionID, node core.NodeID) bool {
+	return r.Uptime() < r.laggingUntil && slices.Contains(r.lagging[partition], node)
+}
 
 // withLagging wraps a handler whose response lists in-sync replicas, refreshing the cache first.
 func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
