@@ -139,8 +139,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
             {
                 settler.Disconnected = false;
                 await Task.WhenAll(inbox.HeldOf(settler).Select(inbox.Reclaim));
-                await inbox.Changed.Until(
-                    () => !settler.IsBusy, Deadline.After(cluster.Options.RequestTimeout));
+                await settler.Flushed();
                 IsReclaiming = false;
                 inbox.Changed.Pulse();
             }

@@ -8,6 +8,7 @@ internal sealed class Settler(
     private const int ReasonBytesMax = 1024;
 
     private readonly Queue<(SettledRange Range, TaskCompletionSource Result)> gathered = new();
+    private Task newest = Task.CompletedTask;
 
     public bool IsBusy { get; private set; }
 
@@ -34,8 +35,12 @@ internal sealed class Settler(
             cluster.Loop.Start(Run);
         }
 
-        return result.Task;
+        newest = result.Task;
+        return newest;
     }
+
+    /// <summary>Completes when the outcomes added so far have succeeded or failed.</summary>
+    public Task Flushed() => Task.WhenAny(newest);
 
     private static bool IsSnooze(SettledRange range) =>
         range is { Outcome: Settlement.Release, DelayMs: > 0 };
