@@ -34,7 +34,8 @@ const (
 // Both calls consume the bytes that belong to the batch. After the last byte, the batch is verified
 // and sent, and the shard responds with mail.AnswerProduce. An error from either call rejects the
 // batch: nothing is kept, no response follows, and the session must skip the remaining bytes. Begin
-// makes all checks that do not need the batch's contents.
+// makes all checks that do not need the batch's contents. An Ingest must not be copied while a batch
+// is in progress, because the reactor may drop the batch to free its memory (see Reactor.preempt).
 //
 //	slab: [ room for mark and frame header: BatchRoomBytes | batch ... | padding ]
 type Ingest struct {
@@ -50,6 +51,9 @@ type Ingest struct {
 	received   int
 	recordsCRC uint32
 	request    mail.Request
+
+	position int   // in the reactor's list of partial batches, from 1; 0 if not listed
+	begun    int64 // Reactor.Uptime when the batch was listed
 
 	deadLetters deadLetterCheck
 }
@@ -91,7 +95,13 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
-		return r.noSlab(shard, core.BatchRoomBytes+size)
+		minAge := partialGraceTime
+		if len(b) >= size {
+			minAge = 0
+		}
+		if slab = r.preempt(shard, core.BatchRoomBytes+size, minAge); slab == nil {
+			return r.noSlab(shard, core.BatchRoomBytes+size)
+		}
 	}
 	if size >= core.DirectWriteBytesMin { // the shard copies a smaller batch instead of caching its slab
 		r.makeRoom()
@@ -112,11 +122,18 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		Bytes:       uint32(size),
 		Wait:        to.Wait,
 	}
+	if len(b) < size {
+		in.begun = r.uptime
+		r.partial[shard].add(in)
+	}
 	return in.More(b[:min(len(b), size)])
 }
 
 // More consumes the next piece of the batch. b must not extend past the batch's end.
 func (in *Ingest) More(b []byte) *proto.Error {
+	if in.slab == nil { // another batch needed the memory
+		return ErrOverloaded
+	}
 	batch := in.slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+in.size]
 	for len(b) > 0 {
 		chunk := b[:min(len(b), ingestChunkBytes)]
@@ -174,6 +191,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		}
 	}
 	r := in.conn.reactor
+	r.partial[in.shard].remove(in)
 	in.request.RecordsCRC = in.recordsCRC
 	in.request.Received = r.now
 	if !in.conn.TrySubmit(in.shard, &in.request) {
@@ -189,6 +207,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 // Drop discards the batch in progress, if any.
 func (in *Ingest) Drop() {
 	if in.slab != nil {
+		in.conn.reactor.partial[in.shard].remove(in)
 		in.conn.reactor.links[in.shard].Arena.Discard(in.slab)
 		in.slab, in.conn.readBuffer, in.request = nil, nil, mail.Request{}
 	}
@@ -219,7 +238,9 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	}
 	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
-		return r.noSlab(shard, len(b))
+		if slab = r.preempt(shard, len(b), 0); slab == nil {
+			return r.noSlab(shard, len(b))
+		}
 	}
 	copy(slab.Bytes[start:], b)
 	q := r.nextRequest(shard)

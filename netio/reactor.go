@@ -41,6 +41,7 @@ type Reactor struct {
 	unpublished []bool
 	request     mail.Request // scratch request for nextRequest; zero when unused
 	packs       packs
+	partial     []partialBatches // by shard
 
 	dirty   []*Conn // with output to be written at the end of the event
 	blocked []*Conn // whose output did not all fit the socket
@@ -127,6 +128,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		writeBuffer: make([]byte, 0, writeBufferBytes),
 		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
+		partial:     make([]partialBatches, len(o.Links)),
 	}
 	r.auth = authState{Security: o.Security, policy: access.Empty,
 		principals: make(map[string]*Principal)}

@@ -12,6 +12,9 @@ type Settings struct {
 	BatchRecordsMax int
 	// BatchBytesMax caps the max.message.bytes of every topic. 0 is core.BatchBytesMax.
 	BatchBytesMax int
+	// PartialBytesKept is the memory that a shard's partly received batches may keep when other
+	// batches find the arena full.
+	PartialBytesKept int
 
 	// UnauthenticatedMax bounds the connections that have not authenticated yet.
 	UnauthenticatedMax int
@@ -33,6 +36,7 @@ func NewSettings(c *core.Config) Settings {
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,
 		BatchBytesMax:     int(c.LargestBatch()),
+		PartialBytesKept:  int(memory.Ingest / 4),
 		UnauthenticatedMax: min(unauthenticatedMax,
 			max(unauthenticatedMin, unauthenticatedLimit(c)/max(1, c.Broker.Reactors))),
 		OverflowMax: overflowPerReactor(c),

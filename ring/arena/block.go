@@ -2,6 +2,7 @@ package arena
 
 import (
 	"math/bits"
+	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -40,6 +41,11 @@ func classOf(n int) int {
 		class++
 	}
 	return class
+}
+
+// BlockOf returns a number that is the same for all slabs in one block.
+func BlockOf(slab *core.Slab) uintptr {
+	return uintptr(unsafe.Pointer(unsafe.SliceData(slab.Bytes))) / blockBytes
 }
 
 // block is one huge page.
