@@ -41,8 +41,9 @@ type Conn struct {
 	blocked    bool // in reactor.blocked
 	waiting    bool // in reactor.waiting
 
-	lastReadAt int64 // Reactor.Uptime when the last byte arrived
-	endedAt    int64 // when connEnding began
+	lastReadAt  int64 // Reactor.Uptime when the last byte arrived
+	endedAt     int64 // when connEnding began
+	resumedTick int64 // Reactor.ticks when reading last resumed
 
 	openedAt int64 // Reactor.Now when the connection was opened
 	received int64 // bytes

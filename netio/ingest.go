@@ -52,8 +52,8 @@ type Ingest struct {
 	recordsCRC uint32
 	request    mail.Request
 
-	position int   // in the reactor's list of partial batches, from 1; 0 if not listed
-	begun    int64 // Reactor.Uptime when the batch was listed
+	position  int   // in the reactor's list of partial batches, from 1; 0 if not listed
+	begunTick int64 // Reactor.ticks when the batch was listed
 
 	deadLetters deadLetterCheck
 }
@@ -95,11 +95,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
-		minAge := partialGraceTime
-		if len(b) >= size {
-			minAge = 0
-		}
-		if slab = r.preempt(shard, core.BatchRoomBytes+size, minAge); slab == nil {
+		if slab = r.preempt(shard, core.BatchRoomBytes+size); slab == nil {
 			return r.noSlab(shard, core.BatchRoomBytes+size)
 		}
 	}
@@ -123,7 +119,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		Wait:        to.Wait,
 	}
 	if len(b) < size {
-		in.begun = r.uptime
+		in.begunTick = r.ticks
 		r.partial[shard].add(in)
 	}
 	return in.More(b[:min(len(b), size)])
@@ -238,7 +234,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	}
 	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
-		if slab = r.preempt(shard, len(b), 0); slab == nil {
+		if slab = r.preempt(shard, len(b)); slab == nil {
 			return r.noSlab(shard, len(b))
 		}
 	}

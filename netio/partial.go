@@ -9,9 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 )
 
-// partialGraceTime is how long a partial batch is safe from other partial batches. Every large
-// batch is partial for a moment, because it takes several reads.
-const partialGraceTime = int64(time.Second)
+// partialGraceTicks is how long a batch may take to arrive before it counts as slow. It is measured
+// in ticks, so that a stall of the process or the reactor counts as one tick. Reactor.Uptime would
+// not do: it includes short stalls, and excludes a long one only after the next tick.
+const partialGraceTicks = int64(time.Second / tickInterval)
 
 // partialBatches lists the batches for one shard that have only partly arrived. Each holds a slab
 // of its full size for as long as its client takes, so slow clients could fill the arena.
@@ -19,6 +20,7 @@ type partialBatches struct {
 	list       []*Ingest // in no order
 	bytes      int       // of their slabs
 	candidates []*Ingest // scratch space for preempt
+	retryTick  int64     // preempt does nothing until Reactor.ticks reaches this
 }
 
 func (p *partialBatches) add(in *Ingest) {
@@ -40,29 +42,40 @@ func (p *partialBatches) remove(in *Ingest) {
 	p.bytes -= len(in.slab.Bytes)
 }
 
-// preempt gets a slab of n bytes from a full arena by dropping partial batches that are at least
-// minAge nanoseconds old. It returns nil if that doesn't free enough memory. A dropped batch is
-// rejected with OVERLOADED when its next bytes arrive.
+// slow reports whether a partial batch has used up its grace time. A paused connection is waiting
+// for the broker, so the grace time starts again when reading resumes.
+func (in *Ingest) slow() bool {
+	c := in.conn
+	return !c.paused && c.reactor.ticks-max(in.begunTick, c.resumedTick) > partialGraceTicks
+}
+
+// preempt gets a slab of n bytes from a full arena by dropping slow batches. If that doesn't free
+// enough memory, it returns nil and doesn't search again until the next tick, so that rejections
+// stay cheap. A dropped batch is rejected with OVERLOADED when its next bytes arrive.
 //
-// The batch with the fewest bytes received goes first. If that isn't enough, the others in its arena
-// block follow, because a block can serve another size only when it is empty. The batch with the
-// most bytes received is never dropped, and preempt stops when the rest fit in
+// The slow batch with the fewest bytes received goes first. If that isn't enough, the slow ones in
+// its arena block follow, because a block can serve another size only when it is empty. The one with
+// the most bytes received is never dropped, and preempt stops when the remaining slow batches fit in
 // Settings.PartialBytesKept. Slow clients therefore make progress even while the arena stays full.
-func (r *Reactor) preempt(shard core.ShardID, n int, minAge int64) *core.Slab {
+func (r *Reactor) preempt(shard core.ShardID, n int) (slab *core.Slab) {
 	p, kept := &r.partial[shard], r.settings.PartialBytesKept
-	if p.bytes <= kept {
+	if p.bytes <= kept || r.ticks < p.retryTick {
 		return nil
 	}
+	defer func() {
+		clear(p.candidates)
+		if slab == nil {
+			p.retryTick = r.ticks + 1
+		}
+	}()
 	excess := -kept
 	p.candidates = p.candidates[:0]
 	for _, in := range p.list {
-		// A paused connection is waiting for the broker, so its client is not the slow one.
-		if r.uptime-in.begun >= minAge && !in.conn.paused {
+		if in.slow() {
 			p.candidates = append(p.candidates, in)
 			excess += len(in.slab.Bytes)
 		}
 	}
-	defer clear(p.candidates)
 	if excess <= 0 {
 		return nil
 	}
@@ -81,7 +94,7 @@ func (r *Reactor) preempt(shard core.ShardID, n int, minAge int64) *core.Slab {
 			excess -= len(in.slab.Bytes)
 			in.Drop()
 			r.Stats.SlabsRefused++
-			if slab := r.links[shard].Arena.Get(n); slab != nil || excess <= 0 {
+			if slab = r.links[shard].Arena.Get(n); slab != nil || excess <= 0 {
 				return slab
 			}
 		}

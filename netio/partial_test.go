@@ -56,6 +56,28 @@ func newCrowd(t *testing.T) *crowd {
 	return c
 }
 
+// tick lets n ticks pass.
+func (c *crowd) tick(n int64) {
+	for range n {
+		c.clock.now += int64(tickInterval)
+		c.r.Tick()
+	}
+}
+
+// wantNoRoom checks that new batches of every kind are rejected.
+func (c *crowd) wantNoRoom() {
+	c.t.Helper()
+	small := testBatch(c.t, 1, 8)
+	for _, b := range []struct {
+		batch []byte
+		sent  int
+	}{{small, len(small)}, {c.large, len(c.large)}, {c.large, 1000}} {
+		if _, e := c.begin(b.batch, b.sent); e != ErrOverloaded {
+			c.t.Fatalf("%d of %d bytes got %v, want OVERLOADED", b.sent, len(b.batch), e)
+		}
+	}
+}
+
 // begin sends the first n bytes of a batch on a new connection.
 func (c *crowd) begin(batch []byte, n int) (*Ingest, *proto.Error) {
 	s := &testSocket{}
@@ -95,7 +117,7 @@ func (c *crowd) finish(dropped int) {
 	}
 }
 
-func TestPartialBatchesDoNotBlockCompleteOnes(t *testing.T) {
+func TestSlowBatchesDoNotBlockCompleteOnes(t *testing.T) {
 	for _, test := range []struct {
 		name           string
 		bytes, dropped int
@@ -106,6 +128,7 @@ func TestPartialBatchesDoNotBlockCompleteOnes(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c, batch := newCrowd(t), testBatch(t, 1, test.bytes)
+			c.tick(partialGraceTicks + 1)
 			if _, e := c.begin(batch, len(batch)); e != nil {
 				t.Fatal(e)
 			}
@@ -118,6 +141,7 @@ func TestPartialBatchesDoNotBlockCompleteOnes(t *testing.T) {
 // The senders that are furthest behind each share a block with one that is far ahead.
 func TestPreemptionEmptiesOneBlock(t *testing.T) {
 	c, small := newCrowd(t), testBatch(t, 1, 8)
+	c.tick(partialGraceTicks + 1)
 	for i := 1; i < crowdSenders; i += 2 {
 		if e := c.slow[i].More(c.large[sentBy(i) : sentBy(i)+1000]); e != nil {
 			t.Fatal(e)
@@ -132,13 +156,49 @@ func TestPreemptionEmptiesOneBlock(t *testing.T) {
 	}
 }
 
-func TestPartialBatchDisplacesOnlySlowOnes(t *testing.T) {
+func TestYoungBatchesAreNeverDropped(t *testing.T) {
 	c := newCrowd(t)
-	if _, e := c.begin(c.large, 1000); e != ErrOverloaded {
-		t.Fatalf("got %v while the others are new, want OVERLOADED", e)
+	for range partialGraceTicks {
+		c.wantNoRoom()
+		c.tick(1)
 	}
-	c.clock.now += partialGraceTime
+	c.wantNoRoom()
+	c.finish(0)
+}
+
+// After a stall, a socket event may be handled before the tick that detects the stall.
+func TestStalledBrokerDoesNotMakeBatchesSlow(t *testing.T) {
+	c := newCrowd(t)
+	c.clock.now += 60e9
 	c.r.Turn()
+	c.wantNoRoom()
+	c.tick(1)
+	c.wantNoRoom()
+	c.finish(0)
+}
+
+func TestFailedPreemptionWaitsForTheNextTick(t *testing.T) {
+	c := newCrowd(t)
+	c.tick(partialGraceTicks + 1)
+	for _, in := range c.slow {
+		in.begunTick = c.r.ticks
+	}
+	c.wantNoRoom()
+	for _, in := range c.slow {
+		in.begunTick = 0 // another search would succeed
+	}
+	c.wantNoRoom()
+	c.tick(1)
+	if _, e := c.begin(c.large, len(c.large)); e != nil {
+		t.Fatal(e)
+	}
+	c.stored(c.large).Release()
+	c.finish(1)
+}
+
+func TestPartialBatchDisplacesSlowOne(t *testing.T) {
+	c := newCrowd(t)
+	c.tick(partialGraceTicks + 1)
 	in, e := c.begin(c.large, 1000)
 	if e == nil {
 		e = in.More(c.large[1000:])
@@ -155,6 +215,7 @@ func TestSlowBatchesFinishWhileTheArenaStaysFull(t *testing.T) {
 	for _, test := range []struct{ keptBytes, kept int }{{crowdArenaBytes / 4, 4}, {0, 1}} {
 		c := newCrowd(t)
 		c.r.settings.PartialBytesKept = test.keptBytes
+		c.tick(partialGraceTicks + 1)
 		for range crowdSenders - test.kept {
 			if _, e := c.begin(c.large, len(c.large)); e != nil {
 				t.Fatal(e)
@@ -168,13 +229,22 @@ func TestSlowBatchesFinishWhileTheArenaStaysFull(t *testing.T) {
 	}
 }
 
-func TestPausedConnectionsKeepTheirPartialBatches(t *testing.T) {
+func TestGraceTimeRestartsWhenReadingResumes(t *testing.T) {
 	c := newCrowd(t)
 	for _, in := range c.slow {
 		in.conn.Pause(true)
 	}
-	if _, e := c.begin(c.large, len(c.large)); e != ErrOverloaded {
-		t.Fatalf("got %v, want OVERLOADED", e)
+	c.tick(partialGraceTicks + 1)
+	c.wantNoRoom()
+	for _, in := range c.slow {
+		in.conn.Pause(false)
 	}
-	c.finish(0)
+	c.tick(partialGraceTicks)
+	c.wantNoRoom()
+	c.tick(1)
+	if _, e := c.begin(c.large, len(c.large)); e != nil {
+		t.Fatal(e)
+	}
+	c.stored(c.large).Release()
+	c.finish(1)
 }

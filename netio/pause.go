@@ -8,6 +8,9 @@ func (c *Conn) Pause(paused bool) {
 		return
 	}
 	c.paused, c.lastReadAt = paused, c.reactor.uptime
+	if !paused {
+		c.resumedTick = c.reactor.ticks
+	}
 	if c.rawSocket != nil {
 		c.rawSocket.setReadEvents(!paused)
 	}

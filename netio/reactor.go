@@ -25,6 +25,7 @@ type Reactor struct {
 	now       int64     // the monotonic clock at the current event
 	suspended int64     // total time that the process was suspended
 	uptime    int64     // now minus suspended
+	ticks     int64     // calls of Tick so far
 	view      core.View // the latest metadata at the current event
 	phase     Phase
 	auth      authState

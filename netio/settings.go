@@ -12,8 +12,8 @@ type Settings struct {
 	BatchRecordsMax int
 	// BatchBytesMax caps the max.message.bytes of every topic. 0 is core.BatchBytesMax.
 	BatchBytesMax int
-	// PartialBytesKept is the memory that a shard's partly received batches may keep when other
-	// batches find the arena full.
+	// PartialBytesKept is the memory that a shard's slow batches may keep when other batches find the
+	// arena full (see Reactor.preempt).
 	PartialBytesKept int
 
 	// UnauthenticatedMax bounds the connections that have not authenticated yet.

@@ -96,6 +96,7 @@ func (r *Reactor) Turn() (wait int64) {
 // Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
+	r.ticks++
 	for i := range r.slots {
 		if c := r.slots[i].conn; c != nil {
 			c.tick()

@@ -59,12 +59,13 @@ func (s *testSocket) Close() {
 // testSlabs reuses slabs once they are released.
 type testSlabs struct {
 	out   int
+	limit int // on out; 0 is no limit
 	empty bool
 	spare []*core.Slab
 }
 
 func (a *testSlabs) Get(n int) *core.Slab {
-	if a.empty {
+	if a.empty || a.limit > 0 && a.out >= a.limit {
 		return nil
 	}
 	a.out++

@@ -204,6 +204,42 @@ func TestProduceThatIsRefused(t *testing.T) {
 	}
 }
 
+// A slow batch that loses its memory gets one retriable error, and its connection stays usable.
+func TestDisplacedBatchIsRejectedOnce(t *testing.T) {
+	b := newBench(t)
+	b.slabs.limit = 2
+	slow := request(1, produce(9, -1, testBatch(t, string(make([]byte, 2000))), 0))
+	socket, session := b.socket, b.session
+	b.receive(slow[:300])
+	b.open()
+	b.receive(slow[:400]) // the batch that is furthest along is never dropped
+	for range 20 {
+		b.clock.now += 100e6
+		b.reactor.Tick()
+	}
+	small := testBatch(t, "value")
+	b.open()
+	if got := codeOfPart(ask(b, produce(9, -1, small, 1), kmsg.NewPtrProduceResponse())); got != codeNone {
+		t.Fatalf("the neighbor got error %d", got)
+	}
+
+	b.socket, b.session = socket, session
+	b.receive(slow[300:600])
+	b.receive(slow[600:900])
+	b.receive(slow[900:])
+	b.run()
+	if got := codeOfPart(next(b, 1, 9, kmsg.NewPtrProduceResponse())); got != codeNotEnoughReplicas {
+		t.Fatalf("the displaced batch got error %d, want NOT_ENOUGH_REPLICAS", got)
+	}
+	if n := b.reactor.Stats.Failures[proto.CodeOverloaded]; n != 1 {
+		t.Errorf("%d failures were counted, want 1", n)
+	}
+	got := codeOfPart(ask(b, produce(9, -1, small, 0), kmsg.NewPtrProduceResponse()))
+	if got != codeNone || len(b.logs[16]) != 1 {
+		t.Errorf("the next request got error %d and %d batches are stored, want 0 and 1", got, len(b.logs[16]))
+	}
+}
+
 func codeOfPart(m *kmsg.ProduceResponse) code { return code(m.Topics[0].Partitions[0].ErrorCode) }
 
 // A producer with acks=0 gets no response. If its batch is rejected, its connection is closed.

@@ -123,6 +123,38 @@ func fixChecksum(b proto.Batch) {
 	b[17], b[18], b[19], b[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
 }
 
+// A slow batch that loses its memory gets one error, and its connection stays usable.
+func TestDisplacedBatchIsRejectedOnce(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	b.arenas[0].budget = 2
+	request := proto.AppendFrame(nil, 5, produce(0, testBatch(t, 1, 2000)))
+	s, c := b.connect()
+	b.receive(s, request[:300])
+	ahead, _ := b.connect() // the batch that is furthest along is never dropped
+	b.receive(ahead, request[:400])
+	for range 20 {
+		b.clock.now.Add(100e6)
+		b.reactor.Tick()
+	}
+	small := testBatch(t, 1, 10)
+	neighbor, neighborConn := b.connect()
+	decode(t, b.ask(neighbor, neighborConn, 5, produce(1, small)), &proto.ProduceResponse{})
+
+	c.sent = nil
+	b.receive(s, request[300:600])
+	b.receive(s, request[600:900])
+	b.receive(s, request[900:])
+	b.run()
+	wantError(t, frames(t, c.sent), 5, proto.CodeOverloaded)
+	got := decode(t, b.ask(s, c, 6, produce(0, small)), &proto.ProduceResponse{})
+	if got.BaseOffset != 0 {
+		t.Errorf("the next batch has offset %d, want 0", got.BaseOffset)
+	}
+	if s.window.bytes != 0 || s.inFlight.count != 0 {
+		t.Errorf("%d bytes and %d requests are still in flight", s.window.bytes, s.inFlight.count)
+	}
+}
+
 func TestProduceWithoutSlab(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
