@@ -25,6 +25,7 @@ type Reactor struct {
 	now       int64     // the monotonic clock at the current event
 	suspended int64     // total time that the process was suspended
 	uptime    int64     // now minus suspended
+	ticks     int64     // calls of Tick so far
 	view      core.View // the latest metadata at the current event
 	phase     Phase
 	auth      authState
@@ -41,6 +42,7 @@ type Reactor struct {
 	unpublished []bool
 	request     mail.Request // scratch request for nextRequest; zero when unused
 	packs       packs
+	partial     []partialBatches // by shard
 
 	dirty   []*Conn // with output to be written at the end of the event
 	blocked []*Conn // whose output did not all fit the socket
@@ -127,6 +129,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		writeBuffer: make([]byte, 0, writeBufferBytes),
 		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
+		partial:     make([]partialBatches, len(o.Links)),
 	}
 	r.auth = authState{Security: o.Security, policy: access.Empty,
 		principals: make(map[string]*Principal)}
