@@ -16,9 +16,11 @@ const (
 	producerIDGap  = 1 << 32
 
 	// Producer IDs also move ahead with the clock, by producerIDsPerSecond since producerIDsSince
-	// (2026-01-01). They stay below 2^53 for 68 years.
-	producerIDsPerSecond = 1 << 22
-	producerIDsSince     = 1_767_225_600
+	// (2026-01-01). The clock moves them no further than producerIDsByClockMax, which takes 68
+	// years, so they never reach the IDs of transactional producers.
+	producerIDsPerSecond  = 1 << 20
+	producerIDsByClockMax = core.TransactionalProducerMin / 2
+	producerIDsSince      = 1_767_225_600
 )
 
 // SkipAhead skips the epochs and IDs that a lost majority may have issued. The next producer ID
@@ -28,7 +30,7 @@ func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
 	m.ids.next += metadataGap
 	m.producerNext = max(m.producerNext+producerIDGap,
-		core.ProducerID(now.Unix()-producerIDsSince)*producerIDsPerSecond)
+		min(core.ProducerID(now.Unix()-producerIDsSince)*producerIDsPerSecond, producerIDsByClockMax))
 	m.view = nil
 }
 

@@ -12,27 +12,28 @@ import (
 // config_key.go. ParseConfig fills in and validates it. After that, only fields that are documented
 // as such can still be "auto".
 type Config struct {
-	Broker      BrokerConfig
-	Memory      MemoryConfig
-	Network     NetworkConfig
-	Kafka       KafkaConfig
-	Admin       AdminConfig
-	Storage     StorageConfig
-	Durability  DurabilityConfig
-	Partitions  PartitionsConfig
-	Replication ReplicationConfig
-	Cluster     ClusterConfig
-	Topics      TopicsConfig
-	Retention   RetentionConfig
-	Producer    ProducerConfig
-	Consumer    ConsumerConfig
-	Offsets     OffsetsConfig
-	Log         LogConfig
-	Metrics     MetricsConfig
-	TLS         TLSConfig
-	Security    SecurityConfig
-	OIDC        OIDCConfig
-	Audit       AuditConfig
+	Broker       BrokerConfig
+	Memory       MemoryConfig
+	Network      NetworkConfig
+	Kafka        KafkaConfig
+	Admin        AdminConfig
+	Storage      StorageConfig
+	Durability   DurabilityConfig
+	Partitions   PartitionsConfig
+	Replication  ReplicationConfig
+	Cluster      ClusterConfig
+	Topics       TopicsConfig
+	Retention    RetentionConfig
+	Producer     ProducerConfig
+	Consumer     ConsumerConfig
+	Offsets      OffsetsConfig
+	Transactions TransactionsConfig
+	Log          LogConfig
+	Metrics      MetricsConfig
+	TLS          TLSConfig
+	Security     SecurityConfig
+	OIDC         OIDCConfig
+	Audit        AuditConfig
 }
 
 // BrokerConfig configures the process and its threads.
@@ -201,6 +202,11 @@ type ConsumerConfig struct {
 	MaxFetchMessages int
 	MaxFetchBytes    Size
 	MaxFetchWait     time.Duration
+}
+
+// TransactionsConfig configures transactions.
+type TransactionsConfig struct {
+	TimeoutMax time.Duration
 }
 
 // OffsetsConfig configures the committed offsets of consumer groups.

@@ -402,6 +402,11 @@ var keys = append([]Key{
 		"How long committed offsets are kept for a consumer group that has no consumers and makes no commits.",
 		func(c *Config) any { return &c.Offsets.Retention }},
 
+	{"transactions.timeout-max", "1h", Domain{Kind: KindDuration, Min: int64(time.Second),
+		Max: int64(24 * time.Hour)},
+		"The longest transaction timeout that a client may ask for. An open transaction holds back the consumers of its partitions.",
+		func(c *Config) any { return &c.Transactions.TimeoutMax }},
+
 	{"log.level", "info", Domain{Kind: KindChoice,
 		Choices: []string{"debug", "info", "warn", "error"}},
 		"Minimum severity to log.",

@@ -27,6 +27,9 @@ const (
 	// settings.
 	LevelSafeguards
 
+	// LevelTransactions adds transactions: their coordinators' topic, markers and stored state.
+	LevelTransactions
+
 	levelNext
 )
 
@@ -35,11 +38,12 @@ const LevelNewest = levelNext - 1
 
 // levels lists the features of each level and the release that introduced it.
 var levels = [...]struct{ brings, since string }{
-	LevelFirst:      {"standalone broker, consumer groups and queue groups", "0.1"},
-	LevelCluster:    {"clusters, authentication, Kafka groups", "0.2"},
-	LevelQueues:     {"schedules, TTL, deduplication, ordering by key", "0.2"},
-	LevelWindows:    {"more compact queue state, persistent circuit breakers", "0.2"},
-	LevelSafeguards: {"safeguards against lost messages and jobs, more topic settings", "0.3"},
+	LevelFirst:        {"standalone broker, consumer groups and queue groups", "0.1"},
+	LevelCluster:      {"clusters, authentication, Kafka groups", "0.2"},
+	LevelQueues:       {"schedules, TTL, deduplication, ordering by key", "0.2"},
+	LevelWindows:      {"more compact queue state, persistent circuit breakers", "0.2"},
+	LevelSafeguards:   {"safeguards against lost messages and jobs, more topic settings", "0.3"},
+	LevelTransactions: {"transactions", "0.3"},
 }
 
 // This fails to compile if the newest level has no description.

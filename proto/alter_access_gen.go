@@ -89,12 +89,14 @@ const (
 	ResourceGroup Resource = 1
 	// The cluster, which has no name.
 	ResourceCluster Resource = 2
+	// Transactional IDs. Needs feature level 6.
+	ResourceTransaction Resource = 3
 )
 
 // Valid reports whether the value is defined.
 func (v Resource) Valid() bool {
 	switch v {
-	case ResourceTopic, ResourceGroup, ResourceCluster:
+	case ResourceTopic, ResourceGroup, ResourceCluster, ResourceTransaction:
 		return true
 	}
 	return false
@@ -109,6 +111,8 @@ func (v Resource) String() string {
 		return "group"
 	case ResourceCluster:
 		return "cluster"
+	case ResourceTransaction:
+		return "transaction"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -119,15 +123,15 @@ type Right uint8
 const (
 	// No permission. It cannot be granted.
 	RightNone Right = 0
-	// View the name, settings, offsets and sizes of a topic or group. Any other permission on that topic or group
-	// implies this one.
+	// View the name, settings, offsets and sizes of a topic or group, or the state of a transactional ID. Any other
+	// permission on that resource implies this one.
 	RightSee Right = 1
-	// Append to a topic.
+	// Append to a topic. Use a transactional ID.
 	RightProduce Right = 2
 	// Read the records of a topic.
 	RightConsume Right = 3
-	// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change nodes and close
-	// connections.
+	// Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On the cluster, change
+	// nodes and close connections.
 	RightManage Right = 4
 	// Join a group and use its offsets and leases.
 	RightJoin Right = 5

@@ -4,49 +4,53 @@ package proto
 
 // The commands by number.
 const (
-	CommandHello               Command = 0
-	CommandAuth                Command = 1
-	CommandPing                Command = 2
-	CommandCredit              Command = 3
-	CommandMetadata            Command = 4
-	CommandCreateTopic         Command = 5
-	CommandDeleteTopic         Command = 6
-	CommandAlterTopic          Command = 7
-	CommandDescribeTopic       Command = 8
-	CommandInitProducer        Command = 9
-	CommandProduce             Command = 10
-	CommandFetch               Command = 11
-	CommandSubscribe           Command = 12
-	CommandDeliver             Command = 13
-	CommandListOffsets         Command = 14
-	CommandDeleteRecords       Command = 15
-	CommandVerifyTopic         Command = 16
-	CommandJoinGroup           Command = 20
-	CommandHeartbeat           Command = 21
-	CommandLeaveGroup          Command = 22
-	CommandCommitOffset        Command = 23
-	CommandFetchOffsets        Command = 24
-	CommandFenceGroup          Command = 25
-	CommandListGroups          Command = 26
-	CommandDescribeGroup       Command = 27
-	CommandDeleteGroup         Command = 28
-	CommandLease               Command = 30
-	CommandLeased              Command = 31
-	CommandSettle              Command = 32
-	CommandDescribeQueue       Command = 33
-	CommandDescribeCluster     Command = 40
-	CommandDescribeReplicas    Command = 41
-	CommandAlterCluster        Command = 42
-	CommandAlterAccess         Command = 60
-	CommandDescribeAccess      Command = 61
-	CommandDescribeBroker      Command = 70
-	CommandCloseConnection     Command = 71
-	CommandCancelScheduled     Command = 80
-	CommandDescribeScheduled   Command = 81
-	CommandAlterSchedule       Command = 82
-	CommandAlterQueue          Command = 88
-	CommandDescribeQueueConfig Command = 89
-	CommandError               Command = 127
+	CommandHello                Command = 0
+	CommandAuth                 Command = 1
+	CommandPing                 Command = 2
+	CommandCredit               Command = 3
+	CommandMetadata             Command = 4
+	CommandCreateTopic          Command = 5
+	CommandDeleteTopic          Command = 6
+	CommandAlterTopic           Command = 7
+	CommandDescribeTopic        Command = 8
+	CommandInitProducer         Command = 9
+	CommandProduce              Command = 10
+	CommandFetch                Command = 11
+	CommandSubscribe            Command = 12
+	CommandDeliver              Command = 13
+	CommandListOffsets          Command = 14
+	CommandDeleteRecords        Command = 15
+	CommandVerifyTopic          Command = 16
+	CommandJoinGroup            Command = 20
+	CommandHeartbeat            Command = 21
+	CommandLeaveGroup           Command = 22
+	CommandCommitOffset         Command = 23
+	CommandFetchOffsets         Command = 24
+	CommandFenceGroup           Command = 25
+	CommandListGroups           Command = 26
+	CommandDescribeGroup        Command = 27
+	CommandDeleteGroup          Command = 28
+	CommandLease                Command = 30
+	CommandLeased               Command = 31
+	CommandSettle               Command = 32
+	CommandDescribeQueue        Command = 33
+	CommandDescribeCluster      Command = 40
+	CommandDescribeReplicas     Command = 41
+	CommandAlterCluster         Command = 42
+	CommandAlterAccess          Command = 60
+	CommandDescribeAccess       Command = 61
+	CommandDescribeBroker       Command = 70
+	CommandCloseConnection      Command = 71
+	CommandCancelScheduled      Command = 80
+	CommandDescribeScheduled    Command = 81
+	CommandAlterSchedule        Command = 82
+	CommandAlterQueue           Command = 88
+	CommandDescribeQueueConfig  Command = 89
+	CommandInitTransaction      Command = 90
+	CommandEndTransaction       Command = 91
+	CommandDescribeTransactions Command = 92
+	CommandAbortTransaction     Command = 93
+	CommandError                Command = 127
 )
 
 // commandInfos lists the commands that have a layout, in numeric order.
@@ -93,6 +97,10 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandAlterSchedule, Name: "ALTER_SCHEDULE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterQueue, Name: "ALTER_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueueConfig, Name: "DESCRIBE_QUEUE_CONFIG", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandInitTransaction, Name: "INIT_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandEndTransaction, Name: "END_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeTransactions, Name: "DESCRIBE_TRANSACTIONS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAbortTransaction, Name: "ABORT_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 }
 
@@ -182,6 +190,14 @@ func commandName(c Command) string {
 		return "ALTER_QUEUE"
 	case CommandDescribeQueueConfig:
 		return "DESCRIBE_QUEUE_CONFIG"
+	case CommandInitTransaction:
+		return "INIT_TRANSACTION"
+	case CommandEndTransaction:
+		return "END_TRANSACTION"
+	case CommandDescribeTransactions:
+		return "DESCRIBE_TRANSACTIONS"
+	case CommandAbortTransaction:
+		return "ABORT_TRANSACTION"
 	case CommandError:
 		return "ERROR"
 	}
@@ -271,6 +287,14 @@ func NewRequest(c Command) Message {
 		return new(AlterQueueRequest)
 	case CommandDescribeQueueConfig:
 		return new(DescribeQueueConfigRequest)
+	case CommandInitTransaction:
+		return new(InitTransactionRequest)
+	case CommandEndTransaction:
+		return new(EndTransactionRequest)
+	case CommandDescribeTransactions:
+		return new(DescribeTransactionsRequest)
+	case CommandAbortTransaction:
+		return new(AbortTransactionRequest)
 	}
 	return nil
 }
@@ -356,6 +380,14 @@ func NewResponse(c Command) Message {
 		return new(AlterQueueResponse)
 	case CommandDescribeQueueConfig:
 		return new(DescribeQueueConfigResponse)
+	case CommandInitTransaction:
+		return new(InitTransactionResponse)
+	case CommandEndTransaction:
+		return new(EndTransactionResponse)
+	case CommandDescribeTransactions:
+		return new(DescribeTransactionsResponse)
+	case CommandAbortTransaction:
+		return new(AbortTransactionResponse)
 	case CommandError:
 		return new(Error)
 	}

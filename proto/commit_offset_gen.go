@@ -12,16 +12,25 @@ type CommitOffsetRequest struct {
 	Seek bool
 	// One item per partition.
 	Items []CommitOffsetItem
+	// The offsets take effect only if this transaction commits. It cannot be combined with `seek`. (Tag 0; omitted
+	// if nil.)
+	Transaction *TransactionRef
 }
 
 // size is the number of bytes that append writes.
 func (m *CommitOffsetRequest) size() int {
-	n := 2 // fixed fields and the count of tags
+	n := 1 // fixed fields
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+		n += sizeTag(0, m.Transaction.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -33,7 +42,16 @@ func (m *CommitOffsetRequest) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Transaction != nil {
+		b = appendTag(b, 0, m.Transaction.size())
+		b = m.Transaction.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -47,7 +65,17 @@ func (m *CommitOffsetRequest) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("commit_offset_request")
+	m.Transaction = nil
+	tags := r.tags("commit_offset_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Transaction = new(TransactionRef)
+			m.Transaction.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -191,6 +191,9 @@ type PartitionDescription struct {
 	SizeBytes uint64
 	// The integrity of the stored records. (Tag 0; omitted if nil.)
 	Storage *PartitionStorage
+	// The high watermark including the records that wait for an open transaction. Absent if there are none. (Tag 1;
+	// omitted if 0.)
+	ActualHighWatermark int64
 }
 
 // size is the number of bytes that append writes.
@@ -203,6 +206,10 @@ func (m *PartitionDescription) size() int {
 	if m.Storage != nil {
 		tags++
 		n += sizeTag(0, m.Storage.size())
+	}
+	if m.ActualHighWatermark != 0 {
+		tags++
+		n += sizeTag(1, 8)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -225,10 +232,17 @@ func (m *PartitionDescription) append(b []byte) []byte {
 	if m.Storage != nil {
 		tags++
 	}
+	if m.ActualHighWatermark != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Storage != nil {
 		b = appendTag(b, 0, m.Storage.size())
 		b = m.Storage.append(b)
+	}
+	if m.ActualHighWatermark != 0 {
+		b = appendTag(b, 1, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.ActualHighWatermark))
 	}
 	return b
 }
@@ -250,12 +264,15 @@ func (m *PartitionDescription) decode(r *reader) {
 	m.LogEndOffset = int64(r.u64("partition_description.log_end_offset"))
 	m.SizeBytes = r.u64("partition_description.size_bytes")
 	m.Storage = nil
+	m.ActualHighWatermark = 0
 	tags := r.tags("partition_description")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Storage = new(PartitionStorage)
 			m.Storage.decode(r)
+		case 1:
+			m.ActualHighWatermark = int64(r.u64("partition_description.actual_high_watermark"))
 		default:
 			tags.skip(r)
 		}

@@ -130,6 +130,17 @@ const (
 	// The lease for this attempt has ended. The lease expired or the records were already settled. The late outcome
 	// has no effect.
 	CodeLeaseLost Code = 117
+	// The transaction is aborted. None of its writes take effect. The text says why. If a write fails with this
+	// code, end the transaction with an abort.
+	CodeTransactionAborted Code = 130
+	// The transactional ID is unknown. It was never initialized, has expired, or does not have this producer ID.
+	CodeUnknownTransaction Code = 131
+	// The transaction is not in a state that allows this request. For example, it cannot be aborted because it is
+	// already committed. Nothing was changed.
+	CodeInvalidTransactionState Code = 132
+	// A transaction is in progress. The request had no effect. The Kafka listener translates this code, and native
+	// commands never return it.
+	CodeTransactionBusy Code = 133
 )
 
 // The codes as errors, for errors.Is.
@@ -185,6 +196,10 @@ var (
 	ErrGroupFull                error = CodeGroupFull
 	ErrInvalidTimeout           error = CodeInvalidTimeout
 	ErrLeaseLost                error = CodeLeaseLost
+	ErrTransactionAborted       error = CodeTransactionAborted
+	ErrUnknownTransaction       error = CodeUnknownTransaction
+	ErrInvalidTransactionState  error = CodeInvalidTransactionState
+	ErrTransactionBusy          error = CodeTransactionBusy
 )
 
 // codeInfos lists every code in numeric order.
@@ -241,6 +256,10 @@ var codeInfos = [...]CodeInfo{
 	{Code: CodeGroupFull, Name: "GROUP_FULL", Retriable: false, Text: "a limit on groups or members has been reached"},
 	{Code: CodeInvalidTimeout, Name: "INVALID_TIMEOUT", Retriable: false, Text: "a timeout is missing or out of range"},
 	{Code: CodeLeaseLost, Name: "LEASE_LOST", Retriable: false, Text: "the lease for this attempt has ended"},
+	{Code: CodeTransactionAborted, Name: "TRANSACTION_ABORTED", Retriable: false, Text: "the transaction is aborted"},
+	{Code: CodeUnknownTransaction, Name: "UNKNOWN_TRANSACTION", Retriable: false, Text: "the transactional ID is unknown"},
+	{Code: CodeInvalidTransactionState, Name: "INVALID_TRANSACTION_STATE", Retriable: false, Text: "the transaction is not in a state that allows this request"},
+	{Code: CodeTransactionBusy, Name: "TRANSACTION_BUSY", Retriable: true, Text: "a transaction is in progress"},
 }
 
 // codeInfo finds a code's entry; nil when the code is not known.
@@ -350,6 +369,14 @@ func codeInfo(c Code) *CodeInfo {
 		return &codeInfos[50]
 	case CodeLeaseLost:
 		return &codeInfos[51]
+	case CodeTransactionAborted:
+		return &codeInfos[52]
+	case CodeUnknownTransaction:
+		return &codeInfos[53]
+	case CodeInvalidTransactionState:
+		return &codeInfos[54]
+	case CodeTransactionBusy:
+		return &codeInfos[55]
 	}
 	return nil
 }

@@ -208,12 +208,21 @@ type ListOffsetsResult struct {
 	// Leader epoch of the record at the offset, or the current epoch if there is no record there yet. -1 if no
 	// record matches.
 	LeaderEpoch int32
+	// Only for kind 1. The high watermark including the records that wait for an open transaction. Absent if there
+	// are none. (Tag 0; omitted if 0.)
+	ActualHighWatermark int64
 }
 
 // size is the number of bytes that append writes.
 func (m *ListOffsetsResult) size() int {
-	n := 21 // fixed fields and the count of tags
+	n := 20 // fixed fields
 	n += m.Error.size()
+	tags := uint64(0)
+	if m.ActualHighWatermark != 0 {
+		tags++
+		n += sizeTag(0, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -223,7 +232,16 @@ func (m *ListOffsetsResult) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.Offset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.TimestampMs))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.ActualHighWatermark != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.ActualHighWatermark != 0 {
+		b = appendTag(b, 0, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.ActualHighWatermark))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -232,5 +250,14 @@ func (m *ListOffsetsResult) decode(r *reader) {
 	m.Offset = int64(r.u64("list_offsets_result.offset"))
 	m.TimestampMs = int64(r.u64("list_offsets_result.timestamp_ms"))
 	m.LeaderEpoch = int32(r.u32("list_offsets_result.leader_epoch"))
-	r.skipTags("list_offsets_result")
+	m.ActualHighWatermark = 0
+	tags := r.tags("list_offsets_result")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.ActualHighWatermark = int64(r.u64("list_offsets_result.actual_high_watermark"))
+		default:
+			tags.skip(r)
+		}
+	}
 }

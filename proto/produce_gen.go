@@ -84,13 +84,22 @@ type ProduceRequest struct {
 	Acks Acks
 	// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.
 	TimeoutMs uint32
+	// The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.
+	// (Tag 0; omitted if nil.)
+	Transaction *TransactionRef
 	// Exactly one record batch. After decoding, it aliases the input.
 	Batch []byte
 }
 
 // size is the number of bytes that append writes.
 func (m *ProduceRequest) size() int {
-	n := 30 // fixed fields and the count of tags
+	n := 29 // fixed fields
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+		n += sizeTag(0, m.Transaction.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -101,7 +110,16 @@ func (m *ProduceRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
 	b = append(b, byte(m.Acks))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Transaction != nil {
+		b = appendTag(b, 0, m.Transaction.size())
+		b = m.Transaction.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -111,7 +129,17 @@ func (m *ProduceRequest) decode(r *reader) {
 	m.LeaderEpoch = int32(r.u32("produce_request.leader_epoch"))
 	m.Acks = Acks(r.u8("produce_request.acks"))
 	m.TimeoutMs = r.u32("produce_request.timeout_ms")
-	r.skipTags("produce_request")
+	m.Transaction = nil
+	tags := r.tags("produce_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Transaction = new(TransactionRef)
+			m.Transaction.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -72,17 +72,26 @@ type SettleRequest struct {
 	Partition uint32
 	// 1 to 1024 outcomes in offset order. Ranges must not overlap.
 	Ranges []SettledRange
+	// The records are held, and are acknowledged only if this transaction commits. If it aborts, they are retried.
+	// Every outcome must be `ack`. (Tag 0; omitted if nil.)
+	Transaction *TransactionRef
 }
 
 // size is the number of bytes that append writes.
 func (m *SettleRequest) size() int {
-	n := 21 // fixed fields and the count of tags
+	n := 20 // fixed fields
 	n += sizeBytes(len(m.Group))
 	n += sizeBytes(len(m.MemberID))
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+		n += sizeTag(0, m.Transaction.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -96,7 +105,16 @@ func (m *SettleRequest) append(b []byte) []byte {
 	for i := range m.Ranges {
 		b = m.Ranges[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Transaction != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Transaction != nil {
+		b = appendTag(b, 0, m.Transaction.size())
+		b = m.Transaction.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -112,7 +130,17 @@ func (m *SettleRequest) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("settle_request")
+	m.Transaction = nil
+	tags := r.tags("settle_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Transaction = new(TransactionRef)
+			m.Transaction.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -713,3 +713,36 @@ func (m *RecurringSchedule) decode(r *reader) {
 	m.Message.decode(r)
 	r.skipTags("recurring_schedule")
 }
+
+// TransactionRef identifies a transaction.
+type TransactionRef struct {
+	// The name from INIT_TRANSACTION.
+	Name string
+	// The producer ID from INIT_TRANSACTION or the last END_TRANSACTION.
+	ProducerID int64
+	// The epoch from the same response.
+	ProducerEpoch int16
+}
+
+// size is the number of bytes that append writes.
+func (m *TransactionRef) size() int {
+	n := 11 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Name))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *TransactionRef) append(b []byte) []byte {
+	b = appendBytes(b, m.Name)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.ProducerID))
+	b = binary.BigEndian.AppendUint16(b, uint16(m.ProducerEpoch))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *TransactionRef) decode(r *reader) {
+	m.Name = r.string("transaction_ref.name")
+	m.ProducerID = int64(r.u64("transaction_ref.producer_id"))
+	m.ProducerEpoch = int16(r.u16("transaction_ref.producer_epoch"))
+	r.skipTags("transaction_ref")
+}

@@ -37,6 +37,8 @@ type Read struct {
 	// Internal marks an internal read, which is not counted as a consumer's and does not keep the
 	// cache warm.
 	Internal bool
+	// Uncommitted marks a reader that also wants the batches of aborted transactions.
+	Uncommitted bool
 
 	// Slices hold consecutive whole batches, and the first may begin before Offset. They are valid
 	// until Release.

@@ -97,6 +97,7 @@ func (p *partition) Advanced(*segment.Log) {
 func (p *partition) advance() {
 	p.acker.releaseAcks()
 	p.Commits.Advance(&p.Replica)
+	p.AdvanceConfirmations()
 	if p.fetches.wake() {
 		p.subscribers.wake()
 	}
@@ -129,6 +130,7 @@ func (p *partition) retire(why *proto.Error) {
 	p.acker.failAcks(why)
 	p.stop(why)
 	p.Commits.Fail(why)
+	p.Confirmations.Fail(why)
 	delete(p.machine.partitions, p.ID)
 }
 

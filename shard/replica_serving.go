@@ -16,6 +16,11 @@ func (r *localReplica) startServing(writer replica.Replica, previous []hostedPar
 	p := newPartition(m, from.ID, from.Topic, from.Number)
 	p.copyFrom(from)
 	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
+	if m.clustered() {
+		p.Confirmations.Start = func() uint32 {
+			return r.replicas.replicator.ConfirmLeadership(r.log.Slot)
+		}
+	}
 	for _, old := range previous {
 		if _, ok := old.Part.(port.Inheritor); ok {
 			p.part(old.order).(port.Inheritor).Inherit(old.Part)
@@ -43,6 +48,7 @@ func (r *localReplica) rebuild(cause error) {
 	// STORAGE_FULL tells a client that nothing was stored.
 	old.acker.releaseAcks()
 	old.Commits.Advance(&old.Replica)
+	old.AdvanceConfirmations()
 	why := port.StorageError(cause)
 	old.acker.failAcks(why)
 	old.inspector.failHeld(why)

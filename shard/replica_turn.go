@@ -92,6 +92,7 @@ func (s *replicas) failUncommitted() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil {
 			r.serving.Commits.Fail(errDeposed)
+			r.serving.Confirmations.Fail(errDeposed)
 		}
 	}
 }
@@ -163,6 +164,9 @@ func (s *replicas) EpochEstablished(slot replica.Slot, epoch core.Term) {
 // LeadershipConfirmed releases the requests that waited for this leader confirmation round.
 func (s *replicas) LeadershipConfirmed(slot replica.Slot, round uint32) {
 	r := s.bySlot[slot]
+	if r.serving != nil {
+		r.serving.Confirmations.Round = round
+	}
 	s.Committed(slot)
 	if r.confirmRound != 0 && r.confirmRound <= round {
 		r.confirmRound = 0

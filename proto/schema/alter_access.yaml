@@ -32,15 +32,16 @@ enums:
       - {name: topic, value: 0, doc: 'Topics.'}
       - {name: group, value: 1, doc: 'Consumer groups and queue groups.'}
       - {name: cluster, value: 2, doc: 'The cluster, which has no name.'}
+      - {name: transaction, value: 3, doc: 'Transactional IDs. Needs feature level 6.'}
   - name: right
     type: u8
     doc: A permission.
     values:
       - {name: none, value: 0, doc: 'No permission. It cannot be granted.'}
-      - {name: see, value: 1, doc: 'View the name, settings, offsets and sizes of a topic or group. Any other permission on that topic or group implies this one.'}
-      - {name: produce, value: 2, doc: 'Append to a topic.'}
+      - {name: see, value: 1, doc: 'View the name, settings, offsets and sizes of a topic or group, or the state of a transactional ID. Any other permission on that resource implies this one.'}
+      - {name: produce, value: 2, doc: 'Append to a topic. Use a transactional ID.'}
       - {name: consume, value: 3, doc: 'Read the records of a topic.'}
-      - {name: manage, value: 4, doc: 'Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change nodes and close connections.'}
+      - {name: manage, value: 4, doc: 'Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On the cluster, change nodes and close connections.'}
       - {name: join, value: 5, doc: 'Join a group and use its offsets and leases.'}
       - {name: operate, value: 6, doc: 'On the cluster: view all topics, groups, brokers and metrics, but no records.'}
       - {name: secure, value: 7, doc: 'On the cluster: manage users, grants and quotas.'}

@@ -2,7 +2,7 @@ command: COMMIT_OFFSET
 number: 23
 version: 1
 answered: true
-errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, OFFSET_OUT_OF_RANGE, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
+errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, OFFSET_OUT_OF_RANGE, GROUP_FULL, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Commits a group's offsets. Each partition's leader stores the offset in that partition's log, with the same durability
   as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
@@ -18,6 +18,8 @@ request:
     - {name: group, type: string, doc: 'The group name.'}
     - {name: seek, type: bool, doc: 'Set the offset even if it is lower. The owner epoch must be higher than that of every previous owner.'}
     - {name: items, type: '[]commit_offset_item', doc: 'One item per partition.'}
+  tagged:
+    - {tag: 0, name: transaction, type: transaction_ref, doc: 'The offsets take effect only if this transaction commits. It cannot be combined with `seek`.'}
 response:
   doc: Reports the committed offsets.
   fields:

@@ -40,6 +40,7 @@ structs:
       - {name: size_bytes, type: u64, doc: 'The partition''s size on the leader''s disk.'}
     tagged:
       - {tag: 0, name: storage, type: partition_storage, doc: 'The integrity of the stored records.'}
+      - {tag: 1, name: actual_high_watermark, type: i64, doc: 'The high watermark including the records that wait for an open transaction. Absent if there are none.'}
   - name: partition_storage
     doc: The integrity of a partition's stored records, as known to its leader.
     fields:

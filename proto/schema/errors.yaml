@@ -1,5 +1,5 @@
 # Numbers are never used again. Families leave room: 1 connection and request, 30 topics, 50 partitions,
-# 70 batches and producers, 90 storage, 110 groups.
+# 70 batches and producers, 90 storage, 110 groups, 130 transactions.
 errors:
   - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used only in the list items of a response, never in an ERROR frame.'}
   - {name: INTERNAL, number: 1, retriable: false, text: 'internal broker error', doc: 'This is a bug in the broker. Its log has the details.'}
@@ -53,3 +53,7 @@ errors:
   - {name: GROUP_FULL, number: 115, retriable: false, text: 'a limit on groups or members has been reached', details: [limit], doc: 'The limit is the maximum number of members per group, groups per coordinator, or groups with commits in a partition. The text says which.'}
   - {name: INVALID_TIMEOUT, number: 116, retriable: false, text: 'a timeout is missing or out of range', details: [limit], doc: 'The text names the timeout and its range in milliseconds. The limit is the closest allowed value.'}
   - {name: LEASE_LOST, number: 117, retriable: false, text: 'the lease for this attempt has ended', doc: 'The lease expired or the records were already settled. The late outcome has no effect.'}
+  - {name: TRANSACTION_ABORTED, number: 130, retriable: false, text: 'the transaction is aborted', details: [limit], doc: 'None of its writes take effect. The text says why. If a write fails with this code, end the transaction with an abort.'}
+  - {name: UNKNOWN_TRANSACTION, number: 131, retriable: false, text: 'the transactional ID is unknown', doc: 'It was never initialized, has expired, or does not have this producer ID.'}
+  - {name: INVALID_TRANSACTION_STATE, number: 132, retriable: false, text: 'the transaction is not in a state that allows this request', doc: 'For example, it cannot be aborted because it is already committed. Nothing was changed.'}
+  - {name: TRANSACTION_BUSY, number: 133, retriable: true, text: 'a transaction is in progress', doc: 'The request had no effect. The Kafka listener translates this code, and native commands never return it.'}

@@ -39,3 +39,5 @@ structs:
       - {name: offset, type: i64, doc: 'The offset, or -1 if no record matches.'}
       - {name: timestamp_ms, type: i64, doc: 'The record''s timestamp in Unix milliseconds for kinds 2 and 3. Otherwise -1.'}
       - {name: leader_epoch, type: i32, doc: 'Leader epoch of the record at the offset, or the current epoch if there is no record there yet. -1 if no record matches.'}
+    tagged:
+      - {tag: 0, name: actual_high_watermark, type: i64, doc: 'Only for kind 1. The high watermark including the records that wait for an open transaction. Absent if there are none.'}

@@ -2,7 +2,7 @@ command: PRODUCE
 number: 10
 version: 1
 answered: true
-errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, CORRUPT_BATCH, BATCH_TOO_LARGE, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION, INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE, UNKNOWN_PRODUCER, DUPLICATE_SEQUENCE, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
+errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, CORRUPT_BATCH, BATCH_TOO_LARGE, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION, INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE, UNKNOWN_PRODUCER, DUPLICATE_SEQUENCE, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Appends one record batch to one partition. The fixed fields come first so that the broker can route the request before
   the batch has arrived. When acks is 0, the broker responds only if the request fails, with an ERROR.
@@ -33,6 +33,8 @@ request:
     - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. An epoch below the broker''s returns FENCED_LEADER_EPOCH, and one above it returns UNKNOWN_LEADER_EPOCH.'}
     - {name: acks, type: acks, doc: '0 none, 1 durable. Other values return INVALID_REQUEST.'}
     - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.'}
+  tagged:
+    - {tag: 0, name: transaction, type: transaction_ref, doc: 'The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.'}
   bulk: {name: batch, doc: 'Exactly one record batch.'}
 response:
   doc: Reports where the batch was stored.

@@ -2,7 +2,7 @@ command: SETTLE
 number: 32
 version: 1
 answered: true
-errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
+errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Applies an outcome (ack, nack, reject, extend or release) to ranges of leased records. The broker responds after the
   outcome is fsynced, regardless of the topic's durability. If a record is no longer leased to the member under the
@@ -36,6 +36,8 @@ request:
     - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
+  tagged:
+    - {tag: 0, name: transaction, type: transaction_ref, doc: 'The records are held, and are acknowledged only if this transaction commits. If it aborts, they are retried. Every outcome must be `ack`.'}
 response:
   doc: Reports which outcomes took effect.
   fields:

@@ -103,3 +103,9 @@ structs:
       - {name: time_zone, type: string, doc: 'An IANA time zone name. Empty means UTC.'}
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
       - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.'}
+  - name: transaction_ref
+    doc: Identifies a transaction.
+    fields:
+      - {name: name, type: string, doc: 'The name from INIT_TRANSACTION.'}
+      - {name: producer_id, type: i64, doc: 'The producer ID from INIT_TRANSACTION or the last END_TRANSACTION.'}
+      - {name: producer_epoch, type: i16, doc: 'The epoch from the same response.'}

@@ -46,6 +46,8 @@ type Cursor struct {
 	Offset    int64
 	LastEpoch int32
 	Metadata  string
+	// Transaction is set for a CursorCommit that is part of a transaction.
+	Transaction *Transaction
 }
 
 // CursorState is the response to a Cursor: the group's state in the partition.

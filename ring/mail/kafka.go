@@ -43,6 +43,11 @@ type GroupOffsets struct {
 	Member, Instance string
 	Generation       int32
 
+	// Transaction is set for TxnOffsetCommit. If the transaction's coordinator challenges the
+	// request, every offset gets TRANSACTION_BUSY and the response has the new Origin.Token.
+	Transaction *Transaction
+	Origin      Origin
+
 	Offsets []GroupOffset
 }
 

@@ -31,6 +31,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	LIST_LAGGING         request u64
 //	SCRUB_REPLICA        request u64 | body
 //	COUNT_GROUPS         request u64 | partition u64 | body
+//	0x70 to 0x73         as COUNT_GROUPS (transactions)
 //	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
 //	AWAIT_METADATA       request u64 | epoch u64
 //	CONSENSUS            request u64 (0) | body
@@ -63,7 +64,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
-	case MessageCountGroups:
+	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
+		MessageStageOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
@@ -87,7 +89,7 @@ func (k MessageKind) Routable() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica ||
-		k == MessageToken || k == MessageCountGroups
+		k == MessageToken || k == MessageCountGroups || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -120,7 +122,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Owner, m.Epoch = int64(r.u64()), r.epochAfterGroup()
 	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
-	case MessageCountGroups:
+	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
+		MessageStageOffset:
 		m.Partition = core.PartitionID(r.u64())
 		m.Body = r.rest
 	case MessageAwaitMetadata:

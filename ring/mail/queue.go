@@ -44,6 +44,8 @@ type Leased struct {
 type Settle struct {
 	Group, Member string
 	Ranges        []proto.SettledRange
+	// Transaction is set if the outcomes, which are then all acks, are part of a transaction.
+	Transaction *Transaction
 }
 
 // NeedsLease distinguishes a worker's outcome from an operator's, which is about jobs that nobody

@@ -8,7 +8,8 @@ import (
 type RequestKind uint8
 
 const (
-	// RequestProduce appends the batch in Slab to Partition.
+	// RequestProduce appends the batch in Slab to Partition. For a transactional batch, Body is a
+	// *Transaction.
 	RequestProduce RequestKind = iota + 1
 	// RequestFetch reads from Offset, waiting up to Wait for BytesMin.
 	RequestFetch
@@ -85,6 +86,12 @@ const (
 	RequestAlarm
 	// RequestUnwatch ends Conn's watches and its alarm. There is no response.
 	RequestUnwatch
+	// RequestTransaction carries a *TransactionCommand in Body, for a partition of
+	// core.TransactionsTopic. It is answered by AnswerAdmin with a *TransactionResult.
+	RequestTransaction
+	// RequestProducers asks for a partition's producers. It is answered by AnswerAdmin with a
+	// []ProducerState.
+	RequestProducers
 	// RequestReturn gives batches back.
 	RequestReturn
 	// RequestDisconnect drops Conn's waiting requests and subscriptions, and releases its leases.
@@ -122,7 +129,8 @@ type Request struct {
 	Lookup  Lookup
 	Reactor uint8 // index of the sender
 	Version uint8 // of the command
-	// RequestProduce: a producer that the partition does not know may begin with any sequence
+	// RequestProduce: a producer that the partition does not know may begin with any sequence. In a
+	// transaction, this applies only once the partition has evicted a transactional producer.
 	AnySequence bool
 	// RequestProduce: the max timestamp of a compressed batch may be wrong, and is to be corrected
 	RepairTime bool

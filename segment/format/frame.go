@@ -37,7 +37,11 @@ const (
 	// and is not replicated.
 	FrameCheckpoint FrameKind = 8
 
-	// 16..19 are reserved for scheduled data, transaction markers, tiered ranges and encryption.
+	// FrameMarker ends a transaction's work in a partition, and takes no offsets. See Marker. It
+	// needs core.LevelTransactions.
+	FrameMarker FrameKind = 17
+
+	// 16, 18 and 19 are reserved for scheduled data, tiered ranges and encryption.
 )
 
 // String returns the kind's name as the dump tool prints it.
@@ -59,6 +63,8 @@ func (k FrameKind) String() string {
 		return "write-mark"
 	case FrameCheckpoint:
 		return "checkpoint"
+	case FrameMarker:
+		return "marker"
 	}
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
@@ -170,7 +176,8 @@ func ParseFrameHeader(b []byte) (FrameHeader, error) {
 		return h, ErrFrameHeader
 	}
 	h = DecodeFrameHeader(b)
-	if b[4] != frameVersion || h.Kind < FrameData || h.Kind > FrameCheckpoint || h.Flags != 0 {
+	if b[4] != frameVersion || h.Flags != 0 ||
+		(h.Kind < FrameData || h.Kind > FrameCheckpoint) && h.Kind != FrameMarker {
 		return h, ErrFrameUnknown
 	}
 	return h, nil

@@ -44,6 +44,10 @@ type Options struct {
 	// OffsetsRetention is how long a group's committed offsets are kept after its last member has
 	// left and its last commit.
 	OffsetsRetention time.Duration
+	// TransactionTimeoutMax limits the timeout of a transaction.
+	TransactionTimeoutMax time.Duration
+	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.
+	AbortedRangesMax int
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 
@@ -109,6 +113,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.OffsetsRetention == 0 {
 		o.OffsetsRetention = offsetsRetentionDefault
+	}
+	if o.TransactionTimeoutMax == 0 {
+		o.TransactionTimeoutMax = time.Hour
 	}
 	if o.FetchWaitMax == 0 {
 		o.FetchWaitMax = fetchWaitDefault

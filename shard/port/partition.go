@@ -15,8 +15,11 @@ type Partition struct {
 	Number core.PartitionNumber
 	Topic  *core.Topic
 	// Replica is the only way to the log. It has no log if the partition failed to open.
-	Replica replica.Replica
-	Commits CommitQueue
+	Replica       replica.Replica
+	Commits       CommitQueue
+	Confirmations Confirmations
+	// Transactions is nil until a transaction has used the partition.
+	Transactions TransactionView
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing

@@ -175,8 +175,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		FetchBytesMax:  int(c.Consumer.MaxFetchBytes), FetchRecordsMax: c.Consumer.MaxFetchMessages,
 		FetchWaitMax:    c.Consumer.MaxFetchWait,
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
-		OffsetsRetention: c.Offsets.Retention,
-		DirectoryID:      n.dataDir.DirectoryID,
+		OffsetsRetention:      c.Offsets.Retention,
+		TransactionTimeoutMax: c.Transactions.TimeoutMax,
+		DirectoryID:           n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
 			ReplicasDefault: uint16(c.Replication.Factor),

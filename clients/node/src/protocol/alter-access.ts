@@ -50,6 +50,8 @@ export const Resource = {
   group: 1,
   /** The cluster, which has no name. */
   cluster: 2,
+  /** Transactional IDs. Needs feature level 6. */
+  transaction: 3,
 } as const;
 
 /** A permission. Unknown values are preserved as numbers. */
@@ -57,17 +59,17 @@ export const Right = {
   /** No permission. It cannot be granted. */
   none: 0,
   /**
-   * View the name, settings, offsets and sizes of a topic or group. Any other permission on that
-   * topic or group implies this one.
+   * View the name, settings, offsets and sizes of a topic or group, or the state of a
+   * transactional ID. Any other permission on that resource implies this one.
    */
   see: 1,
-  /** Append to a topic. */
+  /** Append to a topic. Use a transactional ID. */
   produce: 2,
   /** Read the records of a topic. */
   consume: 3,
   /**
-   * Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
-   * nodes and close connections.
+   * Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On
+   * the cluster, change nodes and close connections.
    */
   manage: 4,
   /** Join a group and use its offsets and leases. */

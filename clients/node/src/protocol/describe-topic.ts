@@ -92,6 +92,11 @@ export interface PartitionDescription {
   sizeBytes: bigint;
   /** The integrity of the stored records. */
   storage?: PartitionStorage;
+  /**
+   * The high watermark including the records that wait for an open transaction. Absent if there
+   * are none.
+   */
+  actualHighWatermark?: bigint;
 }
 
 export function readPartitionDescription(r: Reader): PartitionDescription {
@@ -109,6 +114,9 @@ export function readPartitionDescription(r: Reader): PartitionDescription {
     switch (tag) {
       case 0:
         m.storage = readPartitionStorage(r);
+        return true;
+      case 1:
+        m.actualHighWatermark = r.i64('partition_description.actual_high_watermark');
         return true;
       default:
         return false;
@@ -133,6 +141,12 @@ export function writePartitionDescription(w: Writer, m: PartitionDescription): v
   if (storage !== undefined) {
     tags.add(0, (t) => {
       writePartitionStorage(t, storage);
+    });
+  }
+  const actualHighWatermark = m.actualHighWatermark;
+  if (actualHighWatermark !== undefined && actualHighWatermark !== 0n) {
+    tags.add(1, (t) => {
+      t.i64(actualHighWatermark);
     });
   }
   w.tags(tags);

@@ -538,3 +538,30 @@ export function writeRecurringSchedule(w: Writer, m: RecurringSchedule): void {
   writeScheduledMessage(w, m.message);
   w.noTags();
 }
+
+/** Identifies a transaction. */
+export interface TransactionRef {
+  /** The name from INIT_TRANSACTION. */
+  name: string;
+  /** The producer ID from INIT_TRANSACTION or the last END_TRANSACTION. */
+  producerId: bigint;
+  /** The epoch from the same response. */
+  producerEpoch: number;
+}
+
+export function readTransactionRef(r: Reader): TransactionRef {
+  const m: TransactionRef = {
+    name: r.string('transaction_ref.name'),
+    producerId: r.i64('transaction_ref.producer_id'),
+    producerEpoch: r.i16('transaction_ref.producer_epoch'),
+  };
+  r.skipTags('transaction_ref');
+  return m;
+}
+
+export function writeTransactionRef(w: Writer, m: TransactionRef): void {
+  w.string(m.name);
+  w.i64(m.producerId);
+  w.i16(m.producerEpoch);
+  w.noTags();
+}

@@ -19,6 +19,12 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
     /// <summary>One item per partition.</summary>
     public required IReadOnlyList<CommitOffsetItem> Items { get; init; }
 
+    /// <summary>
+    /// The offsets take effect only if this transaction commits. It cannot be combined with
+    /// `seek`.
+    /// </summary>
+    public TransactionRef? Transaction { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 23;
 
@@ -37,7 +43,18 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
             Seek = r.Bool("commit_offset_request.seek"),
             Items = r.List("commit_offset_request.items", 42, () => CommitOffsetItem.Read(r)),
         };
-        r.SkipTags("commit_offset_request");
+        foreach (var tag in r.Tags("commit_offset_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Transaction = TransactionRef.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -47,6 +64,11 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
         w.Text(Group);
         w.Bool(Seek);
         w.List(Items, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Transaction is { } transaction)
+        {
+            tags.Add(0, t => transaction.Write(t));
+        }
+        w.Tags(tags);
     }
 }

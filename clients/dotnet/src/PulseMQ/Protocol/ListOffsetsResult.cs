@@ -24,6 +24,12 @@ public sealed record ListOffsetsResult : IStructure<ListOffsetsResult>
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
+    /// <summary>
+    /// Only for kind 1. The high watermark including the records that wait for an open
+    /// transaction. Absent if there are none.
+    /// </summary>
+    public long ActualHighWatermark { get; set; }
+
     /// <inheritdoc/>
     public static ListOffsetsResult Read(Reader r)
     {
@@ -34,7 +40,18 @@ public sealed record ListOffsetsResult : IStructure<ListOffsetsResult>
             TimestampMs = r.I64("list_offsets_result.timestamp_ms"),
             LeaderEpoch = r.I32("list_offsets_result.leader_epoch"),
         };
-        r.SkipTags("list_offsets_result");
+        foreach (var tag in r.Tags("list_offsets_result"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.ActualHighWatermark = r.I64("list_offsets_result.actual_high_watermark");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -45,6 +62,11 @@ public sealed record ListOffsetsResult : IStructure<ListOffsetsResult>
         w.I64(Offset);
         w.I64(TimestampMs);
         w.I32(LeaderEpoch);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (ActualHighWatermark != 0)
+        {
+            tags.Add(0, t => t.I64(ActualHighWatermark));
+        }
+        w.Tags(tags);
     }
 }

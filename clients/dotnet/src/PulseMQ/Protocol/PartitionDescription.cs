@@ -36,6 +36,12 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
     /// <summary>The integrity of the stored records.</summary>
     public PartitionStorage? Storage { get; set; }
 
+    /// <summary>
+    /// The high watermark including the records that wait for an open transaction. Absent if
+    /// there are none.
+    /// </summary>
+    public long ActualHighWatermark { get; set; }
+
     /// <inheritdoc/>
     public static PartitionDescription Read(Reader r)
     {
@@ -56,6 +62,9 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
             {
                 case 0:
                     m.Storage = PartitionStorage.Read(r);
+                    break;
+                case 1:
+                    m.ActualHighWatermark = r.I64("partition_description.actual_high_watermark");
                     break;
                 default:
                     r.Skip();
@@ -80,6 +89,10 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
         if (Storage is { } storage)
         {
             tags.Add(0, t => storage.Write(t));
+        }
+        if (ActualHighWatermark != 0)
+        {
+            tags.Add(1, t => t.I64(ActualHighWatermark));
         }
         w.Tags(tags);
     }

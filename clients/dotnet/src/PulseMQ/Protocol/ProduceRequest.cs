@@ -28,6 +28,12 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
     /// </summary>
     public required uint TimeoutMs { get; init; }
 
+    /// <summary>
+    /// The transaction that the batch belongs to. The batch has the same producer ID and epoch,
+    /// and acks must be 1.
+    /// </summary>
+    public TransactionRef? Transaction { get; set; }
+
     /// <summary>Exactly one record batch.</summary>
     public ReadOnlyMemory<byte> Batch { get; set; }
 
@@ -51,7 +57,18 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
             Acks = (Acks)r.U8("produce_request.acks"),
             TimeoutMs = r.U32("produce_request.timeout_ms"),
         };
-        r.SkipTags("produce_request");
+        foreach (var tag in r.Tags("produce_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Transaction = TransactionRef.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         m.Batch = r.Rest();
         return m;
     }
@@ -64,7 +81,12 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
         w.I32(LeaderEpoch);
         w.U8((byte)Acks);
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Transaction is { } transaction)
+        {
+            tags.Add(0, t => transaction.Write(t));
+        }
+        w.Tags(tags);
         w.Rest(Batch);
     }
 }

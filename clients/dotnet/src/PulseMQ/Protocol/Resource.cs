@@ -15,4 +15,7 @@ public enum Resource : byte
 
     /// <summary>The cluster, which has no name.</summary>
     Cluster = 2,
+
+    /// <summary>Transactional IDs. Needs feature level 6.</summary>
+    Transaction = 3,
 }

@@ -9,20 +9,20 @@ public enum Right : byte
     None = 0,
 
     /// <summary>
-    /// View the name, settings, offsets and sizes of a topic or group. Any other permission on
-    /// that topic or group implies this one.
+    /// View the name, settings, offsets and sizes of a topic or group, or the state of a
+    /// transactional ID. Any other permission on that resource implies this one.
     /// </summary>
     See = 1,
 
-    /// <summary>Append to a topic.</summary>
+    /// <summary>Append to a topic. Use a transactional ID.</summary>
     Produce = 2,
 
     /// <summary>Read the records of a topic.</summary>
     Consume = 3,
 
     /// <summary>
-    /// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
-    /// nodes and close connections.
+    /// Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On
+    /// the cluster, change nodes and close connections.
     /// </summary>
     Manage = 4,
 

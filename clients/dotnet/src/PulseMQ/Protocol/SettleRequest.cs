@@ -22,6 +22,12 @@ public sealed record SettleRequest : IMessage<SettleRequest>
     /// <summary>1 to 1024 outcomes in offset order. Ranges must not overlap.</summary>
     public required IReadOnlyList<SettledRange> Ranges { get; init; }
 
+    /// <summary>
+    /// The records are held, and are acknowledged only if this transaction commits. If it aborts,
+    /// they are retried. Every outcome must be `ack`.
+    /// </summary>
+    public TransactionRef? Transaction { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 32;
 
@@ -42,7 +48,18 @@ public sealed record SettleRequest : IMessage<SettleRequest>
             Partition = r.U32("settle_request.partition"),
             Ranges = r.List("settle_request.ranges", 27, () => SettledRange.Read(r)),
         };
-        r.SkipTags("settle_request");
+        foreach (var tag in r.Tags("settle_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Transaction = TransactionRef.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -54,6 +71,11 @@ public sealed record SettleRequest : IMessage<SettleRequest>
         w.TopicId(TopicId);
         w.U32(Partition);
         w.List(Ranges, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Transaction is { } transaction)
+        {
+            tags.Add(0, t => transaction.Write(t));
+        }
+        w.Tags(tags);
     }
 }

@@ -283,6 +283,30 @@ public enum Code : ushort
     /// settled. The late outcome has no effect.
     /// </summary>
     LeaseLost = 117,
+
+    /// <summary>
+    /// The transaction is aborted. None of its writes take effect. The text says why. If a write
+    /// fails with this code, end the transaction with an abort.
+    /// </summary>
+    TransactionAborted = 130,
+
+    /// <summary>
+    /// The transactional ID is unknown. It was never initialized, has expired, or does not have
+    /// this producer ID.
+    /// </summary>
+    UnknownTransaction = 131,
+
+    /// <summary>
+    /// The transaction is not in a state that allows this request. For example, it cannot be
+    /// aborted because it is already committed. Nothing was changed.
+    /// </summary>
+    InvalidTransactionState = 132,
+
+    /// <summary>
+    /// A transaction is in progress. The request had no effect. The Kafka listener translates
+    /// this code, and native commands never return it.
+    /// </summary>
+    TransactionBusy = 133,
 }
 
 /// <summary>A command and the range of versions that this client supports.</summary>
@@ -336,6 +360,10 @@ public static class Tables
         new("ALTER_SCHEDULE", 82, 1, 1, true),
         new("ALTER_QUEUE", 88, 1, 1, true),
         new("DESCRIBE_QUEUE_CONFIG", 89, 1, 1, true),
+        new("INIT_TRANSACTION", 90, 1, 1, true),
+        new("END_TRANSACTION", 91, 1, 1, true),
+        new("DESCRIBE_TRANSACTIONS", 92, 1, 1, true),
+        new("ABORT_TRANSACTION", 93, 1, 1, true),
         new("ERROR", 127, 1, 1, true),
     ];
 
@@ -353,7 +381,8 @@ public static class Tables
         Code.UnknownLeaderEpoch or
         Code.PartitionUnavailable or
         Code.StorageFull or
-        Code.StorageError;
+        Code.StorageError or
+        Code.TransactionBusy;
 
     /// <summary>Decodes and re-encodes a message, given its name in the golden vectors. For tests.</summary>
     public static ReadOnlyMemory<byte> Recode(string message, ReadOnlyMemory<byte> payload) => message switch
@@ -440,6 +469,14 @@ public static class Tables
         "alter_queue_response" => Reader.Recode<AlterQueueResponse>(payload),
         "describe_queue_config_request" => Reader.Recode<DescribeQueueConfigRequest>(payload),
         "describe_queue_config_response" => Reader.Recode<DescribeQueueConfigResponse>(payload),
+        "init_transaction_request" => Reader.Recode<InitTransactionRequest>(payload),
+        "init_transaction_response" => Reader.Recode<InitTransactionResponse>(payload),
+        "end_transaction_request" => Reader.Recode<EndTransactionRequest>(payload),
+        "end_transaction_response" => Reader.Recode<EndTransactionResponse>(payload),
+        "describe_transactions_request" => Reader.Recode<DescribeTransactionsRequest>(payload),
+        "describe_transactions_response" => Reader.Recode<DescribeTransactionsResponse>(payload),
+        "abort_transaction_request" => Reader.Recode<AbortTransactionRequest>(payload),
+        "abort_transaction_response" => Reader.Recode<AbortTransactionResponse>(payload),
         "error_response" => Reader.Recode<Failure>(payload),
         _ => throw new ArgumentException($"no message {message}", nameof(message)),
     };

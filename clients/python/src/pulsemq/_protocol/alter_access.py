@@ -56,23 +56,25 @@ class Resource:
     TOPIC: Topics.
     GROUP: Consumer groups and queue groups.
     CLUSTER: The cluster, which has no name.
+    TRANSACTION: Transactional IDs. Needs feature level 6.
     """
 
     TOPIC = 0
     GROUP = 1
     CLUSTER = 2
+    TRANSACTION = 3
 
 
 class Right:
     """A permission. Unknown values are preserved as numbers.
 
     NONE: No permission. It cannot be granted.
-    SEE: View the name, settings, offsets and sizes of a topic or group. Any other
-        permission on that topic or group implies this one.
-    PRODUCE: Append to a topic.
+    SEE: View the name, settings, offsets and sizes of a topic or group, or the state of
+        a transactional ID. Any other permission on that resource implies this one.
+    PRODUCE: Append to a topic. Use a transactional ID.
     CONSUME: Read the records of a topic.
-    MANAGE: Create, alter, trim and delete a topic. Reset and delete a group. On the
-        cluster, change nodes and close connections.
+    MANAGE: Create, alter, trim and delete a topic. Reset and delete a group. Abort a
+        transaction. On the cluster, change nodes and close connections.
     JOIN: Join a group and use its offsets and leases.
     OPERATE: On the cluster: view all topics, groups, brokers and metrics, but no
         records.

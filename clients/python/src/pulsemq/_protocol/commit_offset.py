@@ -3,8 +3,8 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import Failure
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._protocol.shared import Failure, TransactionRef
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sIqqi")
 _L1 = Struct(">q")
@@ -17,12 +17,15 @@ class CommitOffsetRequest(Message):
     seek: Set the offset even if it is lower. The owner epoch must be higher than that
         of every previous owner.
     items: One item per partition.
+    transaction: The offsets take effect only if this transaction commits. It cannot be
+        combined with `seek`.
     """
 
     __slots__ = (
         "group",
         "seek",
         "items",
+        "transaction",
     )
     COMMAND = 23
     VERSION = 1
@@ -33,18 +36,30 @@ class CommitOffsetRequest(Message):
         group: str,
         seek: bool,
         items: list[CommitOffsetItem],
+        transaction: TransactionRef | None = None,
     ) -> None:
         self.group = group
         self.seek = seek
         self.items = items
+        self.transaction = transaction
 
     @classmethod
     def read(cls, r: Reader) -> CommitOffsetRequest:
         group = r.text("commit_offset_request.group")
         seek = r.bool("commit_offset_request.seek")
         items = [CommitOffsetItem.read(r) for _ in range(r.count("commit_offset_request.items", 42))]
-        r.skip_tags("commit_offset_request")
-        return cls(group, seek, items)
+        transaction: TransactionRef | None = None
+        for tag in r.tags("commit_offset_request"):
+            if tag == 0:
+                transaction = TransactionRef.read(r)
+            else:
+                r.skip_value()
+        return cls(
+            group,
+            seek,
+            items,
+            transaction,
+        )
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.group.encode())
@@ -52,7 +67,12 @@ class CommitOffsetRequest(Message):
         put_uvarint(b, len(self.items))
         for a_items in self.items:
             a_items.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.transaction is not None:
+            value = bytearray()
+            self.transaction.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class CommitOffsetResponse(Message):

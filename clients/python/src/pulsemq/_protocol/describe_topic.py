@@ -140,6 +140,8 @@ class PartitionDescription(Structure):
     log_end_offset: The offset that the next appended record will get.
     size_bytes: The partition's size on the leader's disk.
     storage: The integrity of the stored records.
+    actual_high_watermark: The high watermark including the records that wait for an
+        open transaction. Absent if there are none.
     """
 
     __slots__ = (
@@ -152,6 +154,7 @@ class PartitionDescription(Structure):
         "log_end_offset",
         "size_bytes",
         "storage",
+        "actual_high_watermark",
     )
 
     def __init__(
@@ -165,6 +168,7 @@ class PartitionDescription(Structure):
         log_end_offset: int,
         size_bytes: int,
         storage: PartitionStorage | None = None,
+        actual_high_watermark: int = 0,
     ) -> None:
         self.error = error
         self.leader = leader
@@ -175,6 +179,7 @@ class PartitionDescription(Structure):
         self.log_end_offset = log_end_offset
         self.size_bytes = size_bytes
         self.storage = storage
+        self.actual_high_watermark = actual_high_watermark
 
     @classmethod
     def read(cls, r: Reader) -> PartitionDescription:
@@ -183,9 +188,12 @@ class PartitionDescription(Structure):
         replicas = [r.one(_L3, "partition_description.replicas") for _ in range(r.count("partition_description.replicas", 4))]
         log_start_offset, high_watermark, log_end_offset, size_bytes = r.unpack(_L4, "partition_description.log_start_offset")
         storage: PartitionStorage | None = None
+        actual_high_watermark: int = 0
         for tag in r.tags("partition_description"):
             if tag == 0:
                 storage = PartitionStorage.read(r)
+            elif tag == 1:
+                actual_high_watermark = r.one(_L5, "partition_description.actual_high_watermark")
             else:
                 r.skip_value()
         return cls(
@@ -198,6 +206,7 @@ class PartitionDescription(Structure):
             log_end_offset,
             size_bytes,
             storage,
+            actual_high_watermark,
         )
 
     def write(self, b: bytearray) -> None:
@@ -217,6 +226,10 @@ class PartitionDescription(Structure):
             value = bytearray()
             self.storage.write(value)
             tags.add(0, value)
+        if self.actual_high_watermark:
+            value = bytearray()
+            value += _L5.pack(self.actual_high_watermark)
+            tags.add(1, value)
         tags.end(b)
 
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import Failure
-from pulsemq._wire import Message, Reader, Structure, put_uvarint
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_uvarint
 
 _L0 = Struct(">16sIiBq")
 _L1 = Struct(">qqi")
+_L2 = Struct(">q")
 
 
 class OffsetKind:
@@ -154,6 +155,8 @@ class ListOffsetsResult(Structure):
         Otherwise -1.
     leader_epoch: Leader epoch of the record at the offset, or the current epoch if
         there is no record there yet. -1 if no record matches.
+    actual_high_watermark: Only for kind 1. The high watermark including the records
+        that wait for an open transaction. Absent if there are none.
     """
 
     __slots__ = (
@@ -161,6 +164,7 @@ class ListOffsetsResult(Structure):
         "offset",
         "timestamp_ms",
         "leader_epoch",
+        "actual_high_watermark",
     )
 
     def __init__(
@@ -169,25 +173,38 @@ class ListOffsetsResult(Structure):
         offset: int,
         timestamp_ms: int,
         leader_epoch: int,
+        actual_high_watermark: int = 0,
     ) -> None:
         self.error = error
         self.offset = offset
         self.timestamp_ms = timestamp_ms
         self.leader_epoch = leader_epoch
+        self.actual_high_watermark = actual_high_watermark
 
     @classmethod
     def read(cls, r: Reader) -> ListOffsetsResult:
         error = Failure.read(r)
         offset, timestamp_ms, leader_epoch = r.unpack(_L1, "list_offsets_result.offset")
-        r.skip_tags("list_offsets_result")
+        actual_high_watermark: int = 0
+        for tag in r.tags("list_offsets_result"):
+            if tag == 0:
+                actual_high_watermark = r.one(_L2, "list_offsets_result.actual_high_watermark")
+            else:
+                r.skip_value()
         return cls(
             error,
             offset,
             timestamp_ms,
             leader_epoch,
+            actual_high_watermark,
         )
 
     def write(self, b: bytearray) -> None:
         self.error.write(b)
         b += _L1.pack(self.offset, self.timestamp_ms, self.leader_epoch)
-        b.append(0)
+        tags = TagWriter()
+        if self.actual_high_watermark:
+            value = bytearray()
+            value += _L2.pack(self.actual_high_watermark)
+            tags.add(0, value)
+        tags.end(b)

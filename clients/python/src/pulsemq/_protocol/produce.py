@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pulsemq._protocol.shared import TransactionRef
 from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_uvarint
 
 _L0 = Struct(">16sIiBI")
@@ -46,6 +47,8 @@ class ProduceRequest(Message):
     acks: 0 none, 1 durable. Other values return INVALID_REQUEST.
     timeout_ms: Milliseconds to wait for durability. 0 means 30 seconds. The batch may
         still be stored after TIMED_OUT.
+    transaction: The transaction that the batch belongs to. The batch has the same
+        producer ID and epoch, and acks must be 1.
     batch: Exactly one record batch.
     """
 
@@ -55,6 +58,7 @@ class ProduceRequest(Message):
         "leader_epoch",
         "acks",
         "timeout_ms",
+        "transaction",
         "batch",
     )
     COMMAND = 10
@@ -68,19 +72,26 @@ class ProduceRequest(Message):
         leader_epoch: int,
         acks: int,
         timeout_ms: int,
-        batch: Data,
+        transaction: TransactionRef | None = None,
+        batch: Data = b"",
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
         self.leader_epoch = leader_epoch
         self.acks = acks
         self.timeout_ms = timeout_ms
+        self.transaction = transaction
         self.batch = batch
 
     @classmethod
     def read(cls, r: Reader) -> ProduceRequest:
         topic_id, partition, leader_epoch, acks, timeout_ms = r.unpack(_L0, "produce_request.topic_id")
-        r.skip_tags("produce_request")
+        transaction: TransactionRef | None = None
+        for tag in r.tags("produce_request"):
+            if tag == 0:
+                transaction = TransactionRef.read(r)
+            else:
+                r.skip_value()
         batch = r.rest()
         return cls(
             topic_id,
@@ -88,6 +99,7 @@ class ProduceRequest(Message):
             leader_epoch,
             acks,
             timeout_ms,
+            transaction,
             batch,
         )
 
@@ -99,7 +111,12 @@ class ProduceRequest(Message):
             self.acks,
             self.timeout_ms,
         )
-        b.append(0)
+        tags = TagWriter()
+        if self.transaction is not None:
+            value = bytearray()
+            self.transaction.write(value)
+            tags.add(0, value)
+        tags.end(b)
         b += self.batch
 
 

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import Failure
+from pulsemq._protocol.shared import Failure, TransactionRef
 from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sI")
@@ -44,6 +44,8 @@ class SettleRequest(Message):
     topic_id: The topic ID.
     partition: The partition number.
     ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
+    transaction: The records are held, and are acknowledged only if this transaction
+        commits. If it aborts, they are retried. Every outcome must be `ack`.
     """
 
     __slots__ = (
@@ -52,6 +54,7 @@ class SettleRequest(Message):
         "topic_id",
         "partition",
         "ranges",
+        "transaction",
     )
     COMMAND = 32
     VERSION = 1
@@ -64,12 +67,14 @@ class SettleRequest(Message):
         topic_id: bytes,
         partition: int,
         ranges: list[SettledRange],
+        transaction: TransactionRef | None = None,
     ) -> None:
         self.group = group
         self.member_id = member_id
         self.topic_id = topic_id
         self.partition = partition
         self.ranges = ranges
+        self.transaction = transaction
 
     @classmethod
     def read(cls, r: Reader) -> SettleRequest:
@@ -77,13 +82,19 @@ class SettleRequest(Message):
         member_id = r.text("settle_request.member_id")
         topic_id, partition = r.unpack(_L0, "settle_request.topic_id")
         ranges = [SettledRange.read(r) for _ in range(r.count("settle_request.ranges", 27))]
-        r.skip_tags("settle_request")
+        transaction: TransactionRef | None = None
+        for tag in r.tags("settle_request"):
+            if tag == 0:
+                transaction = TransactionRef.read(r)
+            else:
+                r.skip_value()
         return cls(
             group,
             member_id,
             topic_id,
             partition,
             ranges,
+            transaction,
         )
 
     def write(self, b: bytearray) -> None:
@@ -93,7 +104,12 @@ class SettleRequest(Message):
         put_uvarint(b, len(self.ranges))
         for a_ranges in self.ranges:
             a_ranges.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.transaction is not None:
+            value = bytearray()
+            self.transaction.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class SettleResponse(Message):

@@ -19,6 +19,7 @@ _L10 = Struct(">Iq")
 _L11 = Struct(">III")
 _L12 = Struct(">qi")
 _L13 = Struct(">B")
+_L14 = Struct(">qh")
 
 
 class Failure(Message):
@@ -739,4 +740,41 @@ class RecurringSchedule(Structure):
         put_bytes(b, self.time_zone.encode())
         b += _L13.pack(self.catch_up)
         self.message.write(b)
+        b.append(0)
+
+
+class TransactionRef(Structure):
+    """Identifies a transaction.
+
+    name: The name from INIT_TRANSACTION.
+    producer_id: The producer ID from INIT_TRANSACTION or the last END_TRANSACTION.
+    producer_epoch: The epoch from the same response.
+    """
+
+    __slots__ = (
+        "name",
+        "producer_id",
+        "producer_epoch",
+    )
+
+    def __init__(
+        self,
+        name: str,
+        producer_id: int,
+        producer_epoch: int,
+    ) -> None:
+        self.name = name
+        self.producer_id = producer_id
+        self.producer_epoch = producer_epoch
+
+    @classmethod
+    def read(cls, r: Reader) -> TransactionRef:
+        name = r.text("transaction_ref.name")
+        producer_id, producer_epoch = r.unpack(_L14, "transaction_ref.producer_id")
+        r.skip_tags("transaction_ref")
+        return cls(name, producer_id, producer_epoch)
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.name.encode())
+        b += _L14.pack(self.producer_id, self.producer_epoch)
         b.append(0)

@@ -53,6 +53,8 @@ impl Resource {
     pub const GROUP: Self = Self(1);
     /// The cluster, which has no name.
     pub const CLUSTER: Self = Self(2);
+    /// Transactional IDs. Needs feature level 6.
+    pub const TRANSACTION: Self = Self(3);
 }
 
 /// A permission. Unknown values are preserved.
@@ -62,15 +64,15 @@ pub struct Right(pub u8);
 impl Right {
     /// No permission. It cannot be granted.
     pub const NONE: Self = Self(0);
-    /// View the name, settings, offsets and sizes of a topic or group. Any other permission on
-    /// that topic or group implies this one.
+    /// View the name, settings, offsets and sizes of a topic or group, or the state of a
+    /// transactional ID. Any other permission on that resource implies this one.
     pub const SEE: Self = Self(1);
-    /// Append to a topic.
+    /// Append to a topic. Use a transactional ID.
     pub const PRODUCE: Self = Self(2);
     /// Read the records of a topic.
     pub const CONSUME: Self = Self(3);
-    /// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
-    /// nodes and close connections.
+    /// Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On
+    /// the cluster, change nodes and close connections.
     pub const MANAGE: Self = Self(4);
     /// Join a group and use its offsets and leases.
     pub const JOIN: Self = Self(5);

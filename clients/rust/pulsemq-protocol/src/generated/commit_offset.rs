@@ -16,16 +16,26 @@ pub struct CommitOffsetRequest {
     pub seek: bool,
     /// One item per partition.
     pub items: Vec<CommitOffsetItem>,
+    /// The offsets take effect only if this transaction commits. It cannot be combined with
+    /// `seek`.
+    pub transaction: Option<TransactionRef>,
 }
 
 impl Structure for CommitOffsetRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             group: r.string("commit_offset_request.group")?,
             seek: r.bool("commit_offset_request.seek")?,
             items: r.list("commit_offset_request.items", 42, CommitOffsetItem::read)?,
+            ..Self::default()
         };
-        r.skip_tags("commit_offset_request")?;
+        r.tags("commit_offset_request", |tag, r| {
+            match tag {
+                0 => m.transaction = Some(TransactionRef::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -33,7 +43,11 @@ impl Structure for CommitOffsetRequest {
         b.put_sized(self.group.as_bytes());
         b.put_number(u8::from(self.seek));
         b.put_list(&self.items, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.transaction {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -118,6 +118,9 @@ pub struct PartitionDescription {
     pub size_bytes: u64,
     /// The integrity of the stored records.
     pub storage: Option<PartitionStorage>,
+    /// The high watermark including the records that wait for an open transaction. Absent if
+    /// there are none.
+    pub actual_high_watermark: i64,
 }
 
 impl Structure for PartitionDescription {
@@ -136,6 +139,7 @@ impl Structure for PartitionDescription {
         r.tags("partition_description", |tag, r| {
             match tag {
                 0 => m.storage = Some(PartitionStorage::read(r)?),
+                1 => m.actual_high_watermark = r.i64("partition_description.actual_high_watermark")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -155,6 +159,9 @@ impl Structure for PartitionDescription {
         let mut tags = Tags::default();
         if let Some(x) = &self.storage {
             tags.add(0, |b| x.write(b));
+        }
+        if self.actual_high_watermark != i64::default() {
+            tags.add(1, |b| b.put_number(self.actual_high_watermark));
         }
         b.put_tags(&tags);
     }

@@ -131,17 +131,27 @@ pub struct ListOffsetsResult {
     /// Leader epoch of the record at the offset, or the current epoch if there is no record there
     /// yet. -1 if no record matches.
     pub leader_epoch: i32,
+    /// Only for kind 1. The high watermark including the records that wait for an open
+    /// transaction. Absent if there are none.
+    pub actual_high_watermark: i64,
 }
 
 impl Structure for ListOffsetsResult {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             error: Failure::read(r)?,
             offset: r.i64("list_offsets_result.offset")?,
             timestamp_ms: r.i64("list_offsets_result.timestamp_ms")?,
             leader_epoch: r.i32("list_offsets_result.leader_epoch")?,
+            ..Self::default()
         };
-        r.skip_tags("list_offsets_result")?;
+        r.tags("list_offsets_result", |tag, r| {
+            match tag {
+                0 => m.actual_high_watermark = r.i64("list_offsets_result.actual_high_watermark")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -150,6 +160,10 @@ impl Structure for ListOffsetsResult {
         b.put_number(self.offset);
         b.put_number(self.timestamp_ms);
         b.put_number(self.leader_epoch);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.actual_high_watermark != i64::default() {
+            tags.add(0, |b| b.put_number(self.actual_high_watermark));
+        }
+        b.put_tags(&tags);
     }
 }

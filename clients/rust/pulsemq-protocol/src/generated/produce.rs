@@ -46,6 +46,9 @@ pub struct ProduceRequest {
     /// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored
     /// after TIMED_OUT.
     pub timeout_ms: u32,
+    /// The transaction that the batch belongs to. The batch has the same producer ID and epoch,
+    /// and acks must be 1.
+    pub transaction: Option<TransactionRef>,
     /// Exactly one record batch.
     pub batch: Bytes,
 }
@@ -60,7 +63,13 @@ impl Structure for ProduceRequest {
             timeout_ms: r.u32("produce_request.timeout_ms")?,
             ..Self::default()
         };
-        r.skip_tags("produce_request")?;
+        r.tags("produce_request", |tag, r| {
+            match tag {
+                0 => m.transaction = Some(TransactionRef::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         m.batch = r.rest();
         Ok(m)
     }
@@ -71,7 +80,11 @@ impl Structure for ProduceRequest {
         b.put_number(self.leader_epoch);
         b.put_number(self.acks.0);
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.transaction {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
         b.extend_from_slice(&self.batch);
     }
 }

@@ -43,18 +43,28 @@ pub struct SettleRequest {
     pub partition: u32,
     /// 1 to 1024 outcomes in offset order. Ranges must not overlap.
     pub ranges: Vec<SettledRange>,
+    /// The records are held, and are acknowledged only if this transaction commits. If it aborts,
+    /// they are retried. Every outcome must be `ack`.
+    pub transaction: Option<TransactionRef>,
 }
 
 impl Structure for SettleRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             group: r.string("settle_request.group")?,
             member_id: r.string("settle_request.member_id")?,
             topic_id: r.topic_id("settle_request.topic_id")?,
             partition: r.u32("settle_request.partition")?,
             ranges: r.list("settle_request.ranges", 27, SettledRange::read)?,
+            ..Self::default()
         };
-        r.skip_tags("settle_request")?;
+        r.tags("settle_request", |tag, r| {
+            match tag {
+                0 => m.transaction = Some(TransactionRef::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -64,7 +74,11 @@ impl Structure for SettleRequest {
         b.extend_from_slice(self.topic_id.as_slice());
         b.put_number(self.partition);
         b.put_list(&self.ranges, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.transaction {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 

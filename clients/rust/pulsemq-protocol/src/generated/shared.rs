@@ -533,3 +533,33 @@ impl Structure for RecurringSchedule {
         b.put_no_tags();
     }
 }
+
+/// Identifies a transaction.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TransactionRef {
+    /// The name from INIT_TRANSACTION.
+    pub name: String,
+    /// The producer ID from INIT_TRANSACTION or the last END_TRANSACTION.
+    pub producer_id: i64,
+    /// The epoch from the same response.
+    pub producer_epoch: i16,
+}
+
+impl Structure for TransactionRef {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            name: r.string("transaction_ref.name")?,
+            producer_id: r.i64("transaction_ref.producer_id")?,
+            producer_epoch: r.i16("transaction_ref.producer_epoch")?,
+        };
+        r.skip_tags("transaction_ref")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.name.as_bytes());
+        b.put_number(self.producer_id);
+        b.put_number(self.producer_epoch);
+        b.put_no_tags();
+    }
+}

@@ -61,6 +61,10 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "ALTER_SCHEDULE", number: 82, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_QUEUE", number: 88, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_QUEUE_CONFIG", number: 89, version_min: 1, version_max: 1, served: true },
+    Command { name: "INIT_TRANSACTION", number: 90, version_min: 1, version_max: 1, served: true },
+    Command { name: "END_TRANSACTION", number: 91, version_min: 1, version_max: 1, served: true },
+    Command { name: "DESCRIBE_TRANSACTIONS", number: 92, version_min: 1, version_max: 1, served: true },
+    Command { name: "ABORT_TRANSACTION", number: 93, version_min: 1, version_max: 1, served: true },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
@@ -210,6 +214,18 @@ impl Code {
     /// The lease for this attempt has ended. The lease expired or the records were already
     /// settled. The late outcome has no effect.
     pub const LEASE_LOST: Self = Self(117);
+    /// The transaction is aborted. None of its writes take effect. The text says why. If a write
+    /// fails with this code, end the transaction with an abort.
+    pub const TRANSACTION_ABORTED: Self = Self(130);
+    /// The transactional ID is unknown. It was never initialized, has expired, or does not have
+    /// this producer ID.
+    pub const UNKNOWN_TRANSACTION: Self = Self(131);
+    /// The transaction is not in a state that allows this request. For example, it cannot be
+    /// aborted because it is already committed. Nothing was changed.
+    pub const INVALID_TRANSACTION_STATE: Self = Self(132);
+    /// A transaction is in progress. The request had no effect. The Kafka listener translates
+    /// this code, and native commands never return it.
+    pub const TRANSACTION_BUSY: Self = Self(133);
 
     /// Its name, whether the same request may succeed later, and what it means.
     pub fn info(self) -> Option<(&'static str, bool, &'static str)> {
@@ -266,6 +282,10 @@ impl Code {
             Self::GROUP_FULL => ("GROUP_FULL", false, "a limit on groups or members has been reached"),
             Self::INVALID_TIMEOUT => ("INVALID_TIMEOUT", false, "a timeout is missing or out of range"),
             Self::LEASE_LOST => ("LEASE_LOST", false, "the lease for this attempt has ended"),
+            Self::TRANSACTION_ABORTED => ("TRANSACTION_ABORTED", false, "the transaction is aborted"),
+            Self::UNKNOWN_TRANSACTION => ("UNKNOWN_TRANSACTION", false, "the transactional ID is unknown"),
+            Self::INVALID_TRANSACTION_STATE => ("INVALID_TRANSACTION_STATE", false, "the transaction is not in a state that allows this request"),
+            Self::TRANSACTION_BUSY => ("TRANSACTION_BUSY", true, "a transaction is in progress"),
             _ => return None,
         })
     }
@@ -357,6 +377,14 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "alter_queue_response" => recode_as::<AlterQueueResponse>(payload),
         "describe_queue_config_request" => recode_as::<DescribeQueueConfigRequest>(payload),
         "describe_queue_config_response" => recode_as::<DescribeQueueConfigResponse>(payload),
+        "init_transaction_request" => recode_as::<InitTransactionRequest>(payload),
+        "init_transaction_response" => recode_as::<InitTransactionResponse>(payload),
+        "end_transaction_request" => recode_as::<EndTransactionRequest>(payload),
+        "end_transaction_response" => recode_as::<EndTransactionResponse>(payload),
+        "describe_transactions_request" => recode_as::<DescribeTransactionsRequest>(payload),
+        "describe_transactions_response" => recode_as::<DescribeTransactionsResponse>(payload),
+        "abort_transaction_request" => recode_as::<AbortTransactionRequest>(payload),
+        "abort_transaction_response" => recode_as::<AbortTransactionResponse>(payload),
         "error_response" => recode_as::<Failure>(payload),
         _ => return None,
     })

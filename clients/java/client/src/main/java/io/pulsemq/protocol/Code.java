@@ -197,7 +197,25 @@ public enum Code {
   INVALID_TIMEOUT(116, false, "a timeout is missing or out of range"),
 
   /** The lease expired or the records were already settled. The late outcome has no effect. */
-  LEASE_LOST(117, false, "the lease for this attempt has ended");
+  LEASE_LOST(117, false, "the lease for this attempt has ended"),
+
+  /**
+   * None of its writes take effect. The text says why. If a write fails with this code, end the
+   * transaction with an abort.
+   */
+  TRANSACTION_ABORTED(130, false, "the transaction is aborted"),
+
+  /** It was never initialized, has expired, or does not have this producer ID. */
+  UNKNOWN_TRANSACTION(131, false, "the transactional ID is unknown"),
+
+  /** For example, it cannot be aborted because it is already committed. Nothing was changed. */
+  INVALID_TRANSACTION_STATE(132, false, "the transaction is not in a state that allows this request"),
+
+  /**
+   * The request had no effect. The Kafka listener translates this code, and native commands
+   * never return it.
+   */
+  TRANSACTION_BUSY(133, true, "a transaction is in progress");
 
   /** The code's number on the wire. */
   public final int number;

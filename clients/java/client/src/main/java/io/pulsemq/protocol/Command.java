@@ -45,6 +45,10 @@ public enum Command {
   ALTER_SCHEDULE(82, 1, 1, true),
   ALTER_QUEUE(88, 1, 1, true),
   DESCRIBE_QUEUE_CONFIG(89, 1, 1, true),
+  INIT_TRANSACTION(90, 1, 1, true),
+  END_TRANSACTION(91, 1, 1, true),
+  DESCRIBE_TRANSACTIONS(92, 1, 1, true),
+  ABORT_TRANSACTION(93, 1, 1, true),
   ERROR(127, 1, 1, true);
 
   /** The command number, without the response bit. */

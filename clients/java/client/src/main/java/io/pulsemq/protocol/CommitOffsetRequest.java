@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -12,18 +13,40 @@ import java.util.List;
  * @param seek Set the offset even if it is lower. The owner epoch must be higher than that
  *     of every previous owner.
  * @param items One item per partition.
+ * @param transaction The offsets take effect only if this transaction commits. It cannot be
+ *     combined with `seek`.
  */
 public record CommitOffsetRequest(
     String group,
     boolean seek,
-    List<CommitOffsetItem> items) {
+    List<CommitOffsetItem> items,
+    TransactionRef transaction) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public CommitOffsetRequest(
+      String group,
+      boolean seek,
+      List<CommitOffsetItem> items) {
+    this(group, seek, items, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CommitOffsetRequest withTransaction(TransactionRef transaction) {
+    return new CommitOffsetRequest(group, seek, items, transaction);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static CommitOffsetRequest read(Reader r) {
     String group = r.string("commit_offset_request.group");
     boolean seek = r.bool("commit_offset_request.seek");
     List<CommitOffsetItem> items = r.list("commit_offset_request.items", 42, () -> CommitOffsetItem.read(r));
-    r.skipTags("commit_offset_request");
-    return new CommitOffsetRequest(group, seek, items);
+    TransactionRef transaction = null;
+    for (Reader.TaggedFields tags = r.tags("commit_offset_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> transaction = TransactionRef.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new CommitOffsetRequest(group, seek, items, transaction);
   }
 
   /** Writes the structure. */
@@ -31,6 +54,10 @@ public record CommitOffsetRequest(
     w.string(group);
     w.bool(seek);
     w.list(items, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (transaction != null) {
+      tags.add(0, t -> transaction.write(t));
+    }
+    w.tags(tags);
   }
 }

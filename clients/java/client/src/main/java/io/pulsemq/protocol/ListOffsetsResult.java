@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -13,20 +14,43 @@ import io.pulsemq.wire.Writer;
  *     Otherwise -1.
  * @param leaderEpoch Leader epoch of the record at the offset, or the current epoch if there
  *     is no record there yet. -1 if no record matches.
+ * @param actualHighWatermark Only for kind 1. The high watermark including the records that
+ *     wait for an open transaction. Absent if there are none.
  */
 public record ListOffsetsResult(
     Failure error,
     long offset,
     long timestampMs,
-    int leaderEpoch) {
+    int leaderEpoch,
+    long actualHighWatermark) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public ListOffsetsResult(
+      Failure error,
+      long offset,
+      long timestampMs,
+      int leaderEpoch) {
+    this(error, offset, timestampMs, leaderEpoch, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ListOffsetsResult withActualHighWatermark(long actualHighWatermark) {
+    return new ListOffsetsResult(error, offset, timestampMs, leaderEpoch, actualHighWatermark);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ListOffsetsResult read(Reader r) {
     Failure error = Failure.read(r);
     long offset = r.i64("list_offsets_result.offset");
     long timestampMs = r.i64("list_offsets_result.timestamp_ms");
     int leaderEpoch = r.i32("list_offsets_result.leader_epoch");
-    r.skipTags("list_offsets_result");
-    return new ListOffsetsResult(error, offset, timestampMs, leaderEpoch);
+    long actualHighWatermark = 0;
+    for (Reader.TaggedFields tags = r.tags("list_offsets_result"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> actualHighWatermark = r.i64("list_offsets_result.actual_high_watermark");
+        default -> tags.skip();
+      }
+    }
+    return new ListOffsetsResult(error, offset, timestampMs, leaderEpoch, actualHighWatermark);
   }
 
   /** Writes the structure. */
@@ -35,6 +59,10 @@ public record ListOffsetsResult(
     w.i64(offset);
     w.i64(timestampMs);
     w.i32(leaderEpoch);
-    w.noTags();
+    Tags tags = new Tags();
+    if (actualHighWatermark != 0) {
+      tags.add(0, t -> t.i64(actualHighWatermark));
+    }
+    w.tags(tags);
   }
 }

@@ -104,5 +104,13 @@ public final class Messages {
           Map.entry("alter_queue_response", new Codec<>(AlterQueueResponse::read, AlterQueueResponse::write)),
           Map.entry("describe_queue_config_request", new Codec<>(DescribeQueueConfigRequest::read, DescribeQueueConfigRequest::write)),
           Map.entry("describe_queue_config_response", new Codec<>(DescribeQueueConfigResponse::read, DescribeQueueConfigResponse::write)),
+          Map.entry("init_transaction_request", new Codec<>(InitTransactionRequest::read, InitTransactionRequest::write)),
+          Map.entry("init_transaction_response", new Codec<>(InitTransactionResponse::read, InitTransactionResponse::write)),
+          Map.entry("end_transaction_request", new Codec<>(EndTransactionRequest::read, EndTransactionRequest::write)),
+          Map.entry("end_transaction_response", new Codec<>(EndTransactionResponse::read, EndTransactionResponse::write)),
+          Map.entry("describe_transactions_request", new Codec<>(DescribeTransactionsRequest::read, DescribeTransactionsRequest::write)),
+          Map.entry("describe_transactions_response", new Codec<>(DescribeTransactionsResponse::read, DescribeTransactionsResponse::write)),
+          Map.entry("abort_transaction_request", new Codec<>(AbortTransactionRequest::read, AbortTransactionRequest::write)),
+          Map.entry("abort_transaction_response", new Codec<>(AbortTransactionResponse::read, AbortTransactionResponse::write)),
           Map.entry("error_response", new Codec<>(Failure::read, Failure::write)));
 }

@@ -19,6 +19,8 @@ import java.util.List;
  * @param logEndOffset The offset that the next appended record will get.
  * @param sizeBytes The partition's size on the leader's disk.
  * @param storage The integrity of the stored records.
+ * @param actualHighWatermark The high watermark including the records that wait for an open
+ *     transaction. Absent if there are none.
  */
 public record PartitionDescription(
     Failure error,
@@ -29,7 +31,8 @@ public record PartitionDescription(
     long highWatermark,
     long logEndOffset,
     long sizeBytes,
-    PartitionStorage storage) {
+    PartitionStorage storage,
+    long actualHighWatermark) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public PartitionDescription(
       Failure error,
@@ -40,12 +43,17 @@ public record PartitionDescription(
       long highWatermark,
       long logEndOffset,
       long sizeBytes) {
-    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null);
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public PartitionDescription withStorage(PartitionStorage storage) {
-    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage);
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public PartitionDescription withActualHighWatermark(long actualHighWatermark) {
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -59,13 +67,15 @@ public record PartitionDescription(
     long logEndOffset = r.i64("partition_description.log_end_offset");
     long sizeBytes = r.u64("partition_description.size_bytes");
     PartitionStorage storage = null;
+    long actualHighWatermark = 0;
     for (Reader.TaggedFields tags = r.tags("partition_description"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> storage = PartitionStorage.read(r);
+        case 1 -> actualHighWatermark = r.i64("partition_description.actual_high_watermark");
         default -> tags.skip();
       }
     }
-    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage);
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, actualHighWatermark);
   }
 
   /** Writes the structure. */
@@ -81,6 +91,9 @@ public record PartitionDescription(
     Tags tags = new Tags();
     if (storage != null) {
       tags.add(0, t -> storage.write(t));
+    }
+    if (actualHighWatermark != 0) {
+      tags.add(1, t -> t.i64(actualHighWatermark));
     }
     w.tags(tags);
   }

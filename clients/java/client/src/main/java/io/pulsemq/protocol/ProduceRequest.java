@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.UUID;
@@ -17,6 +18,8 @@ import java.util.UUID;
  * @param acks 0 none, 1 durable. Other values return INVALID_REQUEST.
  * @param timeoutMs Milliseconds to wait for durability. 0 means 30 seconds. The batch may
  *     still be stored after TIMED_OUT.
+ * @param transaction The transaction that the batch belongs to. The batch has the same
+ *     producer ID and epoch, and acks must be 1.
  * @param batch Exactly one record batch.
  */
 public record ProduceRequest(
@@ -25,7 +28,24 @@ public record ProduceRequest(
     int leaderEpoch,
     int acks,
     long timeoutMs,
+    TransactionRef transaction,
     ByteBuffer batch) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public ProduceRequest(
+      UUID topicId,
+      long partition,
+      int leaderEpoch,
+      int acks,
+      long timeoutMs,
+      ByteBuffer batch) {
+    this(topicId, partition, leaderEpoch, acks, timeoutMs, null, batch);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ProduceRequest withTransaction(TransactionRef transaction) {
+    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, batch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ProduceRequest read(Reader r) {
     UUID topicId = r.topicId("produce_request.topic_id");
@@ -33,8 +53,14 @@ public record ProduceRequest(
     int leaderEpoch = r.i32("produce_request.leader_epoch");
     int acks = r.u8("produce_request.acks");
     long timeoutMs = r.u32("produce_request.timeout_ms");
-    r.skipTags("produce_request");
-    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, r.rest());
+    TransactionRef transaction = null;
+    for (Reader.TaggedFields tags = r.tags("produce_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> transaction = TransactionRef.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new ProduceRequest(topicId, partition, leaderEpoch, acks, timeoutMs, transaction, r.rest());
   }
 
   /** Writes the structure. */
@@ -44,7 +70,11 @@ public record ProduceRequest(
     w.i32(leaderEpoch);
     w.u8(acks);
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (transaction != null) {
+      tags.add(0, t -> transaction.write(t));
+    }
+    w.tags(tags);
     w.rest(batch);
   }
 }

@@ -9,20 +9,20 @@ public final class Right {
   public static final int NONE = 0;
 
   /**
-   * View the name, settings, offsets and sizes of a topic or group. Any other permission on that
-   * topic or group implies this one.
+   * View the name, settings, offsets and sizes of a topic or group, or the state of a
+   * transactional ID. Any other permission on that resource implies this one.
    */
   public static final int SEE = 1;
 
-  /** Append to a topic. */
+  /** Append to a topic. Use a transactional ID. */
   public static final int PRODUCE = 2;
 
   /** Read the records of a topic. */
   public static final int CONSUME = 3;
 
   /**
-   * Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
-   * nodes and close connections.
+   * Create, alter, trim and delete a topic. Reset and delete a group. Abort a transaction. On
+   * the cluster, change nodes and close connections.
    */
   public static final int MANAGE = 4;
 

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 import java.util.UUID;
@@ -14,13 +15,31 @@ import java.util.UUID;
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param ranges 1 to 1024 outcomes in offset order. Ranges must not overlap.
+ * @param transaction The records are held, and are acknowledged only if this transaction
+ *     commits. If it aborts, they are retried. Every outcome must be `ack`.
  */
 public record SettleRequest(
     String group,
     String memberId,
     UUID topicId,
     long partition,
-    List<SettledRange> ranges) {
+    List<SettledRange> ranges,
+    TransactionRef transaction) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public SettleRequest(
+      String group,
+      String memberId,
+      UUID topicId,
+      long partition,
+      List<SettledRange> ranges) {
+    this(group, memberId, topicId, partition, ranges, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public SettleRequest withTransaction(TransactionRef transaction) {
+    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static SettleRequest read(Reader r) {
     String group = r.string("settle_request.group");
@@ -28,8 +47,14 @@ public record SettleRequest(
     UUID topicId = r.topicId("settle_request.topic_id");
     long partition = r.u32("settle_request.partition");
     List<SettledRange> ranges = r.list("settle_request.ranges", 27, () -> SettledRange.read(r));
-    r.skipTags("settle_request");
-    return new SettleRequest(group, memberId, topicId, partition, ranges);
+    TransactionRef transaction = null;
+    for (Reader.TaggedFields tags = r.tags("settle_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> transaction = TransactionRef.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new SettleRequest(group, memberId, topicId, partition, ranges, transaction);
   }
 
   /** Writes the structure. */
@@ -39,6 +64,10 @@ public record SettleRequest(
     w.topicId(topicId);
     w.u32(partition);
     w.list(ranges, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (transaction != null) {
+      tags.add(0, t -> transaction.write(t));
+    }
+    w.tags(tags);
   }
 }

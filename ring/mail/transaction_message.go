@@ -1,0 +1,209 @@
+package mail
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Messages about transactions. They need core.LevelTransactions. Each has a Partition and a Body.
+const (
+	// MessageJoinTransaction asks a coordinator to register intents. Body is a list of Join. The
+	// response's Body has a JoinResult for each, one byte long.
+	MessageJoinTransaction MessageKind = 0x70
+	// MessageEndIntents asks a partition to write markers. Body is a list of Decision. It is
+	// answered once all of them are committed.
+	MessageEndIntents MessageKind = 0x71
+	// MessageTransactionNumber asks a coordinator for the number of a Kafka client's transaction
+	// within its epoch. Body is a NumberQuery. The response has the number in Records, or the code
+	// TRANSACTION_BUSY with a ChallengeToken in Body.
+	MessageTransactionNumber MessageKind = 0x72
+	// MessageStageOffset asks a partition to stage a Kafka client's offset. Package shard/group
+	// defines its Body.
+	MessageStageOffset MessageKind = 0x73
+)
+
+func (k MessageKind) aboutTransactions() bool {
+	return k >= MessageJoinTransaction && k <= MessageStageOffset
+}
+
+// Join is a partition's request to register an intent:
+//
+//	intent | partition u64 | kind u8 | number i32 | first offset i64 | length u16 | transactional ID
+type Join struct {
+	Intent    core.IntentID
+	Partition core.PartitionID
+	Kind      core.IntentKind
+	Number    int32       // of the transaction within its epoch for a Kafka client's offset, or -1
+	First     core.Offset // of a run, or -1
+	// TransactionalID is that of the request that caused the join. It is empty when a leader repeats
+	// a join on its own.
+	TransactionalID string
+	// CheckOnly asks about the intent without registering it. It is the high bit of the kind.
+	CheckOnly bool
+}
+
+// JoinResult is a coordinator's response to a Join. The numbers are sent between nodes.
+type JoinResult uint8
+
+const (
+	// JoinGranted means that the intent is part of the open transaction.
+	JoinGranted JoinResult = iota
+	// JoinCommitted and JoinAborted mean that the intent's transaction is decided.
+	JoinCommitted
+	JoinAborted
+	// JoinFenced means that the intent is not registered, and that its epoch has passed or its
+	// producer is unknown. The partition aborts the intent.
+	JoinFenced
+	// JoinRejected means that the intent is not registered and cannot be part of the open
+	// transaction. The partition aborts the intent.
+	JoinRejected
+	// JoinTooLarge is JoinRejected for a transaction that has core.IntentsPerTransactionMax intents.
+	JoinTooLarge
+	// JoinWrongID means that the producer ID belongs to another transactional ID. The partition
+	// fails the request that named this ID.
+	JoinWrongID
+	// JoinLater means that the coordinator has no room now. The partition asks again.
+	JoinLater
+)
+
+// joinCheckOnly is set in the kind of a Join that must not register its intent.
+const joinCheckOnly = 0x80
+
+// Append appends the encoding of the join.
+func (j *Join) Append(b []byte) []byte {
+	kind := uint8(j.Kind)
+	if j.CheckOnly {
+		kind |= joinCheckOnly
+	}
+	b = append(binary.BigEndian.AppendUint64(j.Intent.Append(b), uint64(j.Partition)), kind)
+	b = binary.BigEndian.AppendUint32(b, uint32(j.Number))
+	return appendText(binary.BigEndian.AppendUint64(b, uint64(j.First)), j.TransactionalID)
+}
+
+// ParseJoins decodes the Body of MessageJoinTransaction.
+func ParseJoins(body []byte) (joins []Join, ok bool) {
+	r := bodyReader{rest: body}
+	for len(r.rest) > 0 {
+		j := Join{Intent: r.intent(), Partition: core.PartitionID(r.u64())}
+		kind := r.take(1)[0]
+		j.Kind, j.CheckOnly = core.IntentKind(kind&^joinCheckOnly), kind&joinCheckOnly != 0
+		j.Number, j.First, j.TransactionalID = int32(r.u32()), core.Offset(r.u64()), r.text()
+		joins = append(joins, j)
+	}
+	return joins, !r.short
+}
+
+// Decision ends the intents of one transaction in one partition:
+//
+//	commit u8 | gap u8 | count u16 | intents
+type Decision struct {
+	Commit bool
+	// Gap is set for a Kafka client's transaction, whose marker takes one offset, as in Kafka.
+	Gap     bool
+	Intents []core.IntentID
+}
+
+// Append appends the encoding of the decision.
+func (d *Decision) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint16(append(b, flag(d.Commit), flag(d.Gap)), uint16(len(d.Intents)))
+	for _, id := range d.Intents {
+		b = id.Append(b)
+	}
+	return b
+}
+
+// ParseDecisions decodes the Body of MessageEndIntents.
+func ParseDecisions(body []byte) (decisions []Decision, ok bool) {
+	r := bodyReader{rest: body}
+	for len(r.rest) > 0 {
+		d := Decision{Commit: r.take(1)[0] != 0, Gap: r.take(1)[0] != 0}
+		for n := r.u16(); n > 0 && !r.short; n-- {
+			d.Intents = append(d.Intents, r.intent())
+		}
+		decisions = append(decisions, d)
+	}
+	return decisions, !r.short
+}
+
+// NumberQuery is the Body of MessageTransactionNumber:
+//
+//	producer ID i64 | epoch i16 | node u32 | connection u64 | token | greeted i64 | length u16 | ID
+type NumberQuery struct {
+	Transaction
+	Origin Origin
+}
+
+// Append appends the encoding of the query.
+func (q *NumberQuery) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(q.Producer.ID))
+	b = binary.BigEndian.AppendUint16(b, uint16(q.Producer.Epoch))
+	b = binary.BigEndian.AppendUint32(b, uint32(q.Origin.Node))
+	b = q.Origin.Token.Append(binary.BigEndian.AppendUint64(b, q.Origin.Connection))
+	return appendText(binary.BigEndian.AppendUint64(b, uint64(q.Origin.Greeted)), q.ID)
+}
+
+// ParseNumberQuery decodes the Body of MessageTransactionNumber.
+func ParseNumberQuery(body []byte) (q NumberQuery, ok bool) {
+	r := bodyReader{rest: body}
+	q.Producer = core.Producer{ID: core.ProducerID(r.u64()), Epoch: int16(r.u16())}
+	q.Origin = Origin{Node: core.NodeID(r.u32()), Connection: r.u64(), Token: r.token(),
+		Greeted: int64(r.u64())}
+	q.ID = r.text()
+	return q, !r.short && len(r.rest) == 0
+}
+
+// Append appends the encoding of the token:
+//
+//	leader epoch i32 | bindings u32
+func (t ChallengeToken) Append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, uint32(t.LeaderEpoch)),
+		t.Bindings)
+}
+
+// ParseChallengeToken decodes a token. It returns the zero token if the body has none.
+func ParseChallengeToken(body []byte) ChallengeToken {
+	r := bodyReader{rest: body}
+	if t := r.token(); !r.short {
+		return t
+	}
+	return ChallengeToken{}
+}
+
+// Err returns the error for a write whose join had this result, or nil if it was granted.
+func (j JoinResult) Err() *proto.Error {
+	switch j {
+	case JoinGranted:
+		return nil
+	case JoinFenced:
+		return proto.CodeInvalidProducerEpoch.Errorf("the transaction has already ended: it timed out, was aborted, or a newer producer has taken over its transactional ID")
+	case JoinTooLarge:
+		err := proto.CodeTransactionAborted.Errorf("a transaction can have at most %d partitions, offsets and sets of jobs in total: abort it, and split the work into smaller transactions",
+			core.IntentsPerTransactionMax)
+		err.Limit = core.IntentsPerTransactionMax
+		return err
+	case JoinWrongID:
+		return proto.CodeUnknownTransaction.Errorf("the producer ID belongs to another transactional ID")
+	}
+	return proto.CodeTransactionAborted.Errorf("the write is not part of an open transaction: abort the transaction and start a new one")
+}
+
+func flag(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+func appendText(b []byte, text string) []byte {
+	return append(binary.BigEndian.AppendUint16(b, uint16(len(text))), text...)
+}
+
+func (r *bodyReader) text() string { return string(r.take(int(r.u16()))) }
+
+func (r *bodyReader) intent() core.IntentID { return core.ParseIntentID(r.take(core.IntentIDBytes)) }
+
+func (r *bodyReader) token() ChallengeToken {
+	return ChallengeToken{core.LeaderEpoch(r.u32()), r.u32()}
+}

@@ -1,0 +1,96 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Marker is the payload of a FrameMarker. It ends intents, which are a transaction's work in the
+// partition, with the same outcome:
+//
+//	version u8 (1) | commit u8 | stable i64 | gap start i64 | intents u32 | ranges u32
+//	intents (see core.IntentID) | ranges: producer ID i64 | first i64 | next i64
+type Marker struct {
+	Commit bool
+	// Stable is the first offset of the oldest run that is still open after this marker, or the log
+	// end offset if there is none. Every transactional batch below it is decided.
+	Stable core.Offset
+	// GapStart is where the offsets without committed records that end at Stable begin. It equals
+	// Stable if there is no such gap.
+	GapStart core.Offset
+	Intents  []core.IntentID
+	// Aborted has a range for each run that the marker aborts.
+	Aborted []AbortedRange
+}
+
+// AbortedRange says that a producer's batches in the offsets [First, Next) are aborted.
+type AbortedRange struct {
+	Producer    core.ProducerID
+	First, Next core.Offset
+}
+
+const (
+	markerVersion     = 1
+	markerHeaderBytes = 26
+
+	// AbortedRangeBytes is the size of an encoded AbortedRange.
+	AbortedRangeBytes = 24
+)
+
+// ErrMarker reports a marker that this build cannot read.
+var ErrMarker = errors.New("transaction marker: malformed, or of an unknown version")
+
+// Append appends the encoding of the range.
+func (r AbortedRange) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Producer))
+	b = binary.BigEndian.AppendUint64(b, uint64(r.First))
+	return binary.BigEndian.AppendUint64(b, uint64(r.Next))
+}
+
+// ParseAbortedRange decodes the first AbortedRangeBytes of b.
+func ParseAbortedRange(b []byte) AbortedRange {
+	return AbortedRange{core.ProducerID(binary.BigEndian.Uint64(b)),
+		core.Offset(binary.BigEndian.Uint64(b[8:])), core.Offset(binary.BigEndian.Uint64(b[16:]))}
+}
+
+// Append appends the encoding of the marker.
+func (m *Marker) Append(b []byte) []byte {
+	var commit byte
+	if m.Commit {
+		commit = 1
+	}
+	b = binary.BigEndian.AppendUint64(append(b, markerVersion, commit), uint64(m.Stable))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.GapStart))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Intents)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Aborted)))
+	for _, id := range m.Intents {
+		b = id.Append(b)
+	}
+	for _, r := range m.Aborted {
+		b = r.Append(b)
+	}
+	return b
+}
+
+// Parse decodes a frame's payload into m, and reuses m's slices.
+func (m *Marker) Parse(b []byte) error {
+	if len(b) < markerHeaderBytes || b[0] != markerVersion || b[1] > 1 {
+		return ErrMarker
+	}
+	intents, ranges := int64(binary.BigEndian.Uint32(b[18:])), int64(binary.BigEndian.Uint32(b[22:]))
+	if int64(len(b)) != markerHeaderBytes+intents*core.IntentIDBytes+ranges*AbortedRangeBytes {
+		return ErrMarker
+	}
+	*m = Marker{Commit: b[1] == 1, Stable: core.Offset(binary.BigEndian.Uint64(b[2:])),
+		GapStart: core.Offset(binary.BigEndian.Uint64(b[10:])), Intents: m.Intents[:0],
+		Aborted: m.Aborted[:0]}
+	for b = b[markerHeaderBytes:]; intents > 0; intents, b = intents-1, b[core.IntentIDBytes:] {
+		m.Intents = append(m.Intents, core.ParseIntentID(b))
+	}
+	for ; len(b) > 0; b = b[AbortedRangeBytes:] {
+		m.Aborted = append(m.Aborted, ParseAbortedRange(b))
+	}
+	return nil
+}
