@@ -31,7 +31,7 @@ func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
 
 // nodeDecommission starts decommissioning a node. It fails if a topic would be left with more
 // replicas than there are nodes, because only an operator may lower a replication factor. The
-// exception is core.GroupsTopic, which cannot be altered and shrinks with the cluster.
+// exceptions are core.CoordinatorTopics, which cannot be altered and shrink with the cluster.
 func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	n, err := m.nodeChange(c.Node)
 	if err != nil || n.Decommissioning {
@@ -42,7 +42,7 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf("node %d is the last node in the cluster", c.Node)
 	}
 	m.byName.all(func(name string, topic *core.Topic) bool {
-		if desired := m.DesiredReplicas(topic); desired > left && name != core.GroupsTopic {
+		if desired := m.DesiredReplicas(topic); desired > left && !core.IsCoordinatorTopic(name) {
 			err = proto.CodeInvalidReplicationFactor.Errorf(
 				"removing node %d would leave %d nodes, but topic %s has %d replicas: add a node first, or lower the replication factor (pulsectl topic alter %s --replicas %d)",
 				c.Node, left, core.Quote(name), desired, name, left)

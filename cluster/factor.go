@@ -29,7 +29,7 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	topic := *before
 	topic.Replicas = int(c.Replicas)
 	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
-	m.adjustGroupsTopic()
+	m.adjustCoordinatorTopics()
 	if scheduled, ok := m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
 		return m.factorSet(&FactorSet{Topic: scheduled.ID, Replicas: c.Replicas})
 	}

@@ -23,6 +23,9 @@ func levelOf(c Command) core.Level {
 		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {
 			return core.LevelQueues
 		}
+		if create.Name == core.TransactionsTopic {
+			return core.LevelTransactions
+		}
 	}
 	if c.kind() >= kindNodeStart && c.kind() != kindFeatureFinalizeLater {
 		return core.LevelCluster
@@ -65,7 +68,7 @@ func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 		m.pinRetention()
 	}
 	m.featureLevel = max(m.featureLevel, level)
-	m.adjustGroupsTopic()
+	m.adjustCoordinatorTopics()
 	return nil
 }
 

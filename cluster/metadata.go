@@ -239,8 +239,8 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	}
 	m.partitionsAdd(topic, int(c.Partitions), c.Leader, c.Placement)
 	m.topicPut(topic, "")
-	if topic.Replicas > core.FactorAuto || topic.Name == core.GroupsTopic {
-		m.adjustGroupsTopic()
+	if topic.Replicas > core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
+		m.adjustCoordinatorTopics()
 	}
 	change.Topic = topic
 	return nil
@@ -266,7 +266,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	}
 	m.partitions -= len(topic.Partitions)
 	if m.footprint.add(topic, -1); topic.Replicas > core.FactorAuto {
-		m.adjustGroupsTopic()
+		m.adjustCoordinatorTopics()
 	}
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
 	if change.ScheduleTopic, ok = m.byName.get(proto.ScheduleTopic(topic.Name)); ok {

@@ -53,7 +53,7 @@ func (m *Metadata) sizeBytes() int {
 func sizeLimit(c Command) int {
 	switch c := c.(type) {
 	case *TopicCreate:
-		if _, scheduled := proto.ScheduledFor(c.Name); scheduled || c.Name == core.GroupsTopic {
+		if _, scheduled := proto.ScheduledFor(c.Name); scheduled || core.IsCoordinatorTopic(c.Name) {
 			return settingsBytesMax
 		}
 		return partitionsBytesMax

@@ -169,7 +169,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 			len(snapshot))
 	}
 	fresh.recount()
-	fresh.adjustGroupsTopic()
+	fresh.adjustCoordinatorTopics()
 	*m = *fresh
 	return nil
 }

@@ -60,29 +60,6 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	}, nil
 }
 
-// PlanGroups is like PlanCreate, for the topic that stores groups. Its log holds group records and
-// no messages. Old segments are deleted as soon as a state snapshot covers them.
-func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *proto.Error) {
-	if err := m.checkNameUnused(core.GroupsTopic); err != nil {
-		return nil, err
-	}
-	if err := m.partitionsAllowed(core.GroupsTopic, core.GroupsPartitions, 0, nil); err != nil {
-		return nil, err
-	}
-	placement, err := m.place(core.GroupsPartitions,
-		&core.Topic{Name: core.GroupsTopic, DependentReplicas: m.dependentReplicas()}, rules)
-	if err != nil {
-		return nil, err
-	}
-	return &TopicCreate{
-		Topic: id, Name: core.GroupsTopic, Partitions: core.GroupsPartitions,
-		Replicas: m.factorDefault(rules), Leader: rules.Node,
-		Overrides: []Setting{{"durability", "sync"}, {"retention.ms", "unlimited"},
-			{"segment.bytes", "4MB"}},
-		Placement: placement,
-	}, nil
-}
-
 // PlanDelete is like PlanCreate, for a deletion.
 func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto.Error) {
 	topic, err := m.topicNamed(r.Name, r.TopicID)

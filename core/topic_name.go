@@ -19,6 +19,14 @@ func TopicReserved(name string) bool {
 	return strings.HasPrefix(name, topicNameReserved) || slices.Contains(topicsReserved, name)
 }
 
+// CoordinatorTopics are the topics whose partition leaders are coordinators. Each is created on
+// first use, stores state instead of messages, and has a replication factor that follows the
+// cluster.
+var CoordinatorTopics = [...]string{GroupsTopic, TransactionsTopic}
+
+// IsCoordinatorTopic reports whether a name is one of CoordinatorTopics.
+func IsCoordinatorTopic(name string) bool { return slices.Contains(CoordinatorTopics[:], name) }
+
 var topicNameAllowed = fmt.Sprintf("use 1 to %d characters from A-Z a-z 0-9 . _ -",
 	TopicNameBytesMax)
 

@@ -72,8 +72,8 @@ type Topic struct {
 	Name string
 	// Replicas is the replication factor; 0 is auto. See Factor.
 	Replicas int
-	// DependentReplicas is set only for GroupsTopic. It is the replication factor with which the
-	// groups survive as many node failures as any other topic.
+	// DependentReplicas is set only for CoordinatorTopics. It is the replication factor with which
+	// their state survives as many node failures as any other topic.
 	DependentReplicas int
 	// Partitions is indexed by partition number.
 	Partitions []TopicPartition
@@ -86,11 +86,11 @@ type Topic struct {
 const FactorAuto = 3
 
 // Factor returns the topic's desired replica count in a cluster with the given number of nodes.
-// Auto never chooses 2, because every write would need both nodes. For GroupsTopic, the count is
-// capped at the number of nodes.
+// Auto never chooses 2, because every write would need both nodes. For CoordinatorTopics, the count
+// is capped at the number of nodes.
 func (t *Topic) Factor(nodes int) int {
 	switch {
-	case t.Name == GroupsTopic:
+	case IsCoordinatorTopic(t.Name):
 		return min(max(FactorAuto, t.DependentReplicas), nodes)
 	case t.Replicas > 0:
 		return t.Replicas

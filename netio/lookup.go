@@ -93,8 +93,8 @@ func UnknownTopicID(id core.TopicID) *proto.Error {
 
 // UnknownTopicName returns the error for a topic name that does not exist.
 func UnknownTopicName(name string) *proto.Error {
-	if problem := core.TopicNameProblem(name); problem != "" && name != core.GroupsTopic {
-		// core.GroupsTopic is exempt because it is created with the first group.
+	if problem := core.TopicNameProblem(name); problem != "" && !core.IsCoordinatorTopic(name) {
+		// A coordinator topic is exempt because it is created on first use.
 		return &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	}
 	return proto.CodeUnknownTopic.Errorf("there is no topic %s", core.Quote(name))

@@ -63,12 +63,17 @@ func (p *partition) coordinator() *group.Coordinator {
 // unsupported returns the error for a request that this kind of partition does not handle.
 func (p *partition) unsupported(r *mail.Request) *proto.Error {
 	switch {
-	case p.kind == kindGroups:
-		return group.ErrGroupsTopic
+	case p.kind&kindsCoordinator != 0:
+		return errInternalTopic(p.Topic)
 	case p.kind == kindSchedule:
 		return schedule.ErrScheduleTopic
 	}
 	core.Assert(r.Kind == mail.RequestGroup, "a reactor sends requests of known kinds")
 	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",
 		p.Number, p.Topic.Name)
+}
+
+// errInternalTopic returns the error for using a coordinator's topic like a user's.
+func errInternalTopic(topic *core.Topic) *proto.Error {
+	return proto.CodeInvalidRequest.Errorf("topic %s is internal and cannot be used for messages", topic.Name)
 }

@@ -18,16 +18,22 @@ import (
 type partitionKind uint8
 
 const (
-	kindData     partitionKind = 1 << iota // a partition of a user's topic
-	kindGroups                             // a partition of core.GroupsTopic
-	kindSchedule                           // the partition of a schedule topic
+	kindData         partitionKind = 1 << iota // a partition of a user's topic
+	kindGroups                                 // a partition of core.GroupsTopic
+	kindSchedule                               // the partition of a schedule topic
+	kindTransactions                           // a partition of core.TransactionsTopic
 )
+
+// kindsCoordinator are the partitions that store a coordinator's state instead of messages.
+const kindsCoordinator = kindGroups | kindTransactions
 
 func kindOf(topic *core.Topic) partitionKind {
 	if _, ok := proto.ScheduledFor(topic.Name); ok {
 		return kindSchedule
 	} else if topic.Name == core.GroupsTopic {
 		return kindGroups
+	} else if topic.Name == core.TransactionsTopic {
+		return kindTransactions
 	}
 	return kindData
 }

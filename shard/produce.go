@@ -8,7 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
@@ -101,8 +100,8 @@ func (p *appender) count(records, bytes int64) {
 // validate validates a batch against the topic's configuration.
 func (p *appender) validate(batch proto.Batch) *proto.Error {
 	m, config := p.Shard, &p.Topic.Config
-	if p.kind == kindGroups {
-		return group.ErrGroupsTopic
+	if p.kind&kindsCoordinator != 0 {
+		return errInternalTopic(p.Topic)
 	}
 	if limit := config.MessageBytesMax; int64(len(batch)) > int64(limit) {
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",

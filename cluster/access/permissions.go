@@ -81,8 +81,8 @@ func (p *Permissions) On(resource proto.Resource, name string) Rights {
 	}
 	n := &p.on[resource]
 	rights := n.exact[name] | n.forPrefix(name)
-	if resource == proto.ResourceTopic && name == core.GroupsTopic {
-		rights |= see // consumers need it to find their coordinator
+	if resource == proto.ResourceTopic && core.IsCoordinatorTopic(name) {
+		rights |= see // clients need it to find their coordinator
 	}
 	return rights
 }

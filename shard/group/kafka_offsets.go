@@ -183,7 +183,7 @@ func (c *offsetsCall) proceed() {
 
 func (c *offsetsCall) eachPartition(visit func(t *core.Topic, number int)) {
 	c.view.TopicsAfter("", func(t *core.Topic) bool {
-		for i := 0; i < len(t.Partitions) && t.Name != core.GroupsTopic; i++ {
+		for i := 0; i < len(t.Partitions) && !core.IsCoordinatorTopic(t.Name); i++ {
 			visit(t, i)
 		}
 		return true

@@ -54,7 +54,9 @@ func (s *Service) handle(r *mail.Request) {
 	case *mail.MetadataEpoch:
 		s.shard.Reply(r, &mail.MetadataEpoch{Epoch: s.state.Epoch()})
 	case *mail.CreateGroupsTopic:
-		s.createGroups(r)
+		s.createCoordinatorTopic(r, s.state.PlanGroups)
+	case *mail.CreateTransactionsTopic:
+		s.createCoordinatorTopic(r, s.state.PlanTransactions)
 	default:
 		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
 	}
@@ -150,11 +152,13 @@ func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	}
 }
 
-// createGroups creates the groups topic, which may already exist or be pending.
-func (s *Service) createGroups(r *mail.Request) {
+// createCoordinatorTopic creates one of core.CoordinatorTopics, which may already exist or be
+// pending.
+func (s *Service) createCoordinatorTopic(r *mail.Request,
+	plan func(core.TopicID, cluster.Rules) (*cluster.TopicCreate, *proto.Error)) {
 	group := &changeGroup{}
 	s.shard.StartTimeout(&group.RequestTimeout, r)
-	command, err := s.state.PlanGroups(s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
+	command, err := plan(s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
 	if err == nil {
 		group.remaining = 1
 		if err = s.submit(&change{service: s, command: command, group: group}); err != nil {
