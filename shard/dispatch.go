@@ -16,7 +16,7 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 		return m.missingPartitionError(r.Partition)
 	}
 	epoch := r.LeaderEpoch
-	if r.Kind == mail.RequestGroup { // group requests carry no leader epoch
+	if r.Kind == mail.RequestGroup || r.Kind == mail.RequestTransaction { // these carry no leader epoch
 		epoch = -1
 	}
 	if err := p.CheckServable(epoch); err != nil {

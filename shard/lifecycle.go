@@ -17,6 +17,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.counts.init()
+	m.coordinators.Shard = &m.Shard
 	m.replicas = newReplicas(m)
 	return m
 }

@@ -67,6 +67,9 @@ func (p *partition) unsupported(r *mail.Request) *proto.Error {
 		return errInternalTopic(p.Topic)
 	case p.kind == kindSchedule:
 		return schedule.ErrScheduleTopic
+	case r.Kind == mail.RequestTransaction:
+		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate transactions",
+			p.Number, p.Topic.Name)
 	}
 	core.Assert(r.Kind == mail.RequestGroup, "a reactor sends requests of known kinds")
 	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",

@@ -122,7 +122,8 @@ func (s *partitionState) RetentionHold() core.Offset {
 //	version u16 (2) | sections: section u8 | length u32 | bytes
 //
 // There are two exceptions. A data partition that has only producers stores just their section's
-// bytes, which start with version 1. A partition of the groups topic stores just its coordinator's.
+// bytes, which start with version 1. A partition of the groups topic stores just its coordinator's,
+// and so does a partition of the transactions topic.
 const (
 	stateVersion       = 2
 	stateHeaderBytes   = 2

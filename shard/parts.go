@@ -50,6 +50,9 @@ const (
 	sectionSchedule    section = 5
 )
 
+// sectionTransactions is a transaction coordinator. It is the only part of its partition.
+const sectionTransactions section = 7
+
 // partType registers a port.Part.
 type partType struct {
 	section section
@@ -74,6 +77,9 @@ func init() { // not an initializer, because newQueues refers back to the table
 	partTypes = []partType{
 		{section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
 			create: newCoordinator, eager: true},
+		{section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
+			create: newTransactionCoordinator, requests: []mail.RequestKind{mail.RequestTransaction},
+			eager: true},
 		{section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
 			create: producersOf, eager: true, storeEmpty: true},
 		{section: sectionCursors, kinds: kindData, frame: format.FrameState, create: newCursors,

@@ -95,6 +95,8 @@ func (m *Machine) Message(r *mail.Message) {
 		if !m.clustered() || m.replicas.servesAll(r) {
 			m.groups.ListOffsets(r)
 		}
+	case mail.MessageJoinTransaction, mail.MessageTransactionNumber:
+		m.handleCoordinatorMessage(r)
 	case mail.MessageScrubReplica:
 		m.replicas.scrub(r)
 	case mail.MessageListLagging:

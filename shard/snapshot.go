@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
+	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 )
 
 // PartitionSnapshot is a partition's statistics at one moment.
@@ -53,6 +54,8 @@ type Snapshot struct {
 	LagOthers   group.Lag          // the sum of the remaining groups
 	Queues      []group.QueueStats // the queue groups among those in Lags
 	QueueOthers group.QueueStats   // the sum of the remaining queue groups
+
+	Transactions coordinator.Stats
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -105,6 +108,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
+	s.Transactions = m.coordinators.Stats()
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()
 	s.Readers = m.groups.Lag.DoneReaders

@@ -50,6 +50,7 @@ func (m *Machine) Flush() {
 	m.BeginTurn()
 	m.advance()
 	m.runReads()
+	m.coordinators.SendMarkers()
 	m.queues.RunDeadLetterWriters()
 	m.schedules.Run()
 	if m.metadata != nil {
@@ -59,6 +60,7 @@ func (m *Machine) Flush() {
 	m.ReceiveLoopback(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
+	m.coordinators.Flush()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
 	m.Store.Flush(m.Now)
 	m.advance()
@@ -89,7 +91,7 @@ func (m *Machine) Busy() bool {
 		m.HasPendingMessages() || m.CanResumeReader() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}
-	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
+	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() || m.coordinators.Busy() ||
 		m.clustered() && m.replicas.busy()
 }
 
@@ -102,7 +104,7 @@ func (m *Machine) ParkTimeout(limit int64) int64 {
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no
 // write that it rejected is waiting to be retried.
 func (m *Machine) Idle() bool {
-	return m.groups.Idle() && m.Store.Quiet()
+	return m.groups.Idle() && m.coordinators.Idle() && m.Store.Quiet()
 }
 
 // Err returns the fatal error that must end the process, or nil.

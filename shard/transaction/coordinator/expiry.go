@@ -1,0 +1,135 @@
+package coordinator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// This file forgets idle IDs, when they expire or when the coordinator needs their space.
+
+const (
+	kafkaIDExpiry = 7 * 24 * time.Hour
+	sdkIDExpiry   = time.Hour
+
+	// evictionAgeMin protects an ID that was just initialized, or whose client may still ask for its
+	// last outcome.
+	evictionAgeMin = time.Minute
+
+	// sweepInterval is the time between two checks for expired IDs, and sweepIDsMax limits the IDs
+	// that one check forgets.
+	sweepInterval = 10 * time.Second
+	sweepIDsMax   = 1024
+)
+
+// useClass groups the IDs that expire and are evicted alike.
+type useClass uint8
+
+const (
+	// An ID is used once if it has ended at most one transaction. Flink leaves one per checkpoint.
+	usedOnceBySDK useClass = iota
+	usedOnceByKafka
+	reusedBySDK
+	reusedByKafka
+	// inUse IDs have an open or unfinished transaction, and are never forgotten.
+	inUse
+	useClasses
+)
+
+func (id *identity) useClass() useClass {
+	switch sdk := proto.IsSDKTransactionalID(id.name); {
+	case !id.idle():
+		return inUse
+	case id.ended <= 1 && sdk:
+		return usedOnceBySDK
+	case id.ended <= 1:
+		return usedOnceByKafka
+	case sdk:
+		return reusedBySDK
+	}
+	return reusedByKafka
+}
+
+func (class useClass) expiry() time.Duration {
+	if class == usedOnceBySDK || class == reusedBySDK {
+		return sdkIDExpiry
+	}
+	return kafkaIDExpiry
+}
+
+// used makes an ID the most recently used one of its class.
+func (c *Coordinator) used(id *identity) {
+	if id.use != nil {
+		c.byUse[id.class].Remove(id.use)
+	}
+	id.class = id.useClass()
+	id.use = c.byUse[id.class].PushBack(id)
+	if !c.sweep.Armed {
+		c.shard.Wheel.Arm(&c.sweep, c, c.shard.Now+int64(sweepInterval))
+	}
+}
+
+// orderByUse fills byUse when the coordinator starts.
+func (c *Coordinator) orderByUse() {
+	ids := slices.Clone(c.sorted)
+	slices.SortStableFunc(ids, func(a, b *identity) int { return cmp.Compare(a.usedAt, b.usedAt) })
+	for _, id := range ids {
+		c.used(id)
+	}
+}
+
+// oldest returns the least recently used ID of a class, if it has been idle for long enough. It
+// never returns keep.
+func (c *Coordinator) oldest(class useClass, idle time.Duration, keep *identity) *identity {
+	e := c.byUse[class].Front()
+	if e != nil && e.Value == keep {
+		e = e.Next()
+	}
+	if e == nil || c.shard.Age(e.Value.(*identity).usedAt) < int64(idle) {
+		return nil
+	}
+	return e.Value.(*identity)
+}
+
+// makeRoom evicts idle IDs other than keep until the state can grow by some bytes, and reports
+// whether it can.
+func (c *Coordinator) makeRoom(bytes int, keep *identity) bool {
+	for class := useClass(0); class < inUse && c.bytes+bytes > core.TransactionsBytesMax; {
+		if id := c.oldest(class, evictionAgeMin, keep); id != nil {
+			c.evict(id)
+		} else {
+			class++
+		}
+	}
+	return c.bytes+bytes <= core.TransactionsBytesMax
+}
+
+func (c *Coordinator) evict(id *identity) {
+	c.byUse[id.class].Remove(id.use)
+	c.leaveSession(id)
+	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
+}
+
+// Expire forgets the expired IDs. If the coordinator has been idle since the last time, it also
+// logs the finish entries that are waiting for a frame.
+func (c *Coordinator) Expire() {
+	left := sweepIDsMax
+	for class := useClass(0); class < inUse && left > 0; {
+		if id := c.oldest(class, class.expiry(), nil); id != nil {
+			c.evict(id)
+			left--
+		} else {
+			class++
+		}
+	}
+	if len(c.frames) > 0 && c.lastIndex == c.sweptIndex {
+		c.mustWrite = true
+		c.scheduleFlush()
+	}
+	if c.sweptIndex = c.lastIndex; len(c.sorted) > 0 {
+		c.shard.Wheel.Arm(&c.sweep, c, c.shard.Now+int64(sweepInterval))
+	}
+}

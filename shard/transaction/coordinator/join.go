@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// This file handles the requests of other shards.
+
+type rpcID struct {
+	from mail.Address
+	id   uint64
+}
+
+// rpcResponse waits until the state that it reports can no longer be lost.
+type rpcResponse struct {
+	coordinator *Coordinator
+	to          rpcID
+	answer      mail.Message
+}
+
+// Message handles mail.MessageJoinTransaction and mail.MessageTransactionNumber.
+func (c *Coordinator) Message(r *mail.Message) {
+	request := rpcID{r.From, r.RequestID}
+	if _, repeated := c.answering[request]; repeated || c.waiters >= waitersMax {
+		return // the sender repeats its request until it has a response
+	}
+	var answer mail.Message
+	if r.Kind == mail.MessageJoinTransaction {
+		answer = c.joinAll(r.Body)
+	} else if answer = c.transactionNumber(r.Body); answer.Code == proto.CodeNone || answer.Code == proto.CodeTransactionBusy {
+		// A stale number does no harm, because the join of the staged offset checks it again.
+		c.shard.AnswerRPC(r.From, r.RequestID, answer)
+		return
+	}
+	c.waiters++
+	c.answering[request] = struct{}{}
+	c.await(&rpcResponse{c, request, answer})
+}
+
+// Committed sends the response.
+func (r *rpcResponse) Committed() {
+	c := r.coordinator
+	c.waiters--
+	delete(c.answering, r.to)
+	c.shard.AnswerRPC(r.to.from, r.to.id, r.answer)
+}
+
+// Failed has the sender repeat its request, which the next coordinator then gets.
+func (r *rpcResponse) Failed(*proto.Error) {
+	r.answer = mail.Message{Code: proto.CodeNotLeader}
+	r.Committed()
+}
+
+func (c *Coordinator) joinAll(body []byte) mail.Message {
+	joins, ok := mail.ParseJoins(body)
+	if !ok {
+		return mail.Message{Code: proto.CodeInvalidRequest}
+	}
+	results := make([]byte, len(joins))
+	for i := range joins {
+		result := c.join(&joins[i])
+		switch results[i] = byte(result); result {
+		case mail.JoinFenced, mail.JoinRejected, mail.JoinTooLarge, mail.JoinWrongID:
+			c.shard.counters.RejectedJoins++
+		}
+	}
+	return mail.Message{Body: results}
+}
+
+// join registers an intent, or reports what has become of it.
+func (c *Coordinator) join(j *mail.Join) mail.JoinResult {
+	key := intentKey{j.Partition, j.Intent}
+	id, t := c.byProducer[j.Intent.Producer.ID], c.byIntent[key]
+	if t != nil {
+		id = t.id
+	}
+	switch {
+	case id == nil:
+		return mail.JoinFenced
+	case j.TransactionalID != "" && j.TransactionalID != id.name:
+		return mail.JoinWrongID
+	case t != nil && t.ending == notEnded:
+		return mail.JoinGranted
+	case t != nil && t.ending == committed:
+		return mail.JoinCommitted
+	case t != nil:
+		return mail.JoinAborted
+	case j.Intent.Producer != id.producer:
+		return mail.JoinFenced
+	case j.CheckOnly || !id.expects(j):
+		return mail.JoinRejected
+	case id.open != nil && len(id.open.intents) >= core.IntentsPerTransactionMax:
+		return mail.JoinTooLarge
+	}
+	growth := intentEntryBytes
+	if id.open == nil {
+		growth += transactionBytes
+	}
+	if !c.makeRoom(growth, id) {
+		return mail.JoinLater
+	}
+	c.begin(id)
+	c.write(appendIntent(c.shard.scratch, id.key, &intent{key, j.Kind, j.First}))
+	return mail.JoinGranted
+}
+
+// expects reports whether a new intent of the current epoch belongs to the current transaction. In
+// an explicit epoch it could be a late write of an earlier one.
+func (id *identity) expects(j *mail.Join) bool {
+	switch {
+	case j.Number >= 0 && j.Number != id.number:
+		return false
+	case !id.explicit:
+		return true
+	case id.open == nil:
+		return false
+	}
+	_, added := id.open.added[j.Partition]
+	return added || j.Number >= 0
+}
+
+// transactionNumber tells a group coordinator which transaction a TxnOffsetCommit belongs to.
+func (c *Coordinator) transactionNumber(body []byte) mail.Message {
+	q, ok := mail.ParseNumberQuery(body)
+	if !ok {
+		return mail.Message{Code: proto.CodeInvalidRequest}
+	}
+	id, err := c.holder(q.ID, q.Producer)
+	if err != nil {
+		return mail.Message{Code: err.Code}
+	}
+	if token, ok := c.admit(&id.offsets, &q.Origin); !ok {
+		return mail.Message{Code: proto.CodeTransactionBusy, Body: token.Append(nil)}
+	}
+	return mail.Message{Records: uint32(id.number)}
+}
