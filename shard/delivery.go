@@ -76,7 +76,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.source
 	s, p := h.subscription, h.partition
 	expiry.Filter(p.Partition, r)
-	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.HighWatermark() {
+	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.StableOffset() {
 		d.abort(r)
 		return
 	}
@@ -113,7 +113,7 @@ func (d *delivery) abort(r *segment.Read) {
 	case empty: // only frames without records
 		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		h.offset, h.lastEpoch = max(h.offset, next), -1
-	default: // the durability was raised during the read: wait for the records to reach it
+	default: // the stable offset moved back during the read: wait until the records are visible again
 	}
 	h.state = pushIdle
 	h.wake()

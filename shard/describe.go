@@ -23,12 +23,13 @@ func (p *partition) describe(r *mail.Request) {
 	storage := partitionStorage(m.Store, p.Log)
 	storage.Verifying = p.local.followersScrubbing() || storage.Verifying
 	storage.Followers = p.local.followerResults()
+	stable, blocked := p.Watermarks()
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerDescribe, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(),
 		Offset:      -1, Timestamp: -1, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: p.HighWatermark(),
-		LogEndOffset:  p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
+		HighWatermark: stable, Blocked: blocked,
+		LogEndOffset: p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
 		Body: storage,
 	}
 	m.Send(r.Reactor)

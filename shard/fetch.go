@@ -37,8 +37,10 @@ type fetch struct {
 	recordsLeft int
 	bytesMin    int
 	gaps        mail.Gaps
+	uncommitted bool
 	deadline    int64
-	wakeBytes   int64 // value of partition.appendedBytes at which there may be enough data
+	wakeBytes   int64       // value of partition.appendedBytes at which there may be enough data
+	wakeAbove   core.Offset // the fetch keeps waiting until its readEnd passes this offset
 
 	waiterIndex   int // index in partition.waiters, or -1
 	queued        bool
@@ -94,6 +96,7 @@ func (p *fetches) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
+	f.uncommitted = r.Uncommitted
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.AnswerChunkBytesMax)
@@ -113,6 +116,9 @@ func clampLimit(requested uint32, limit int) int {
 	return int(requested)
 }
 
+// readEnd returns the offset at which the fetch stops.
+func (f *fetch) readEnd() core.Offset { return f.partition.ReadEnd(f.uncommitted) }
+
 func (f *fetch) enqueue() {
 	f.queued = true
 	f.partition.shard.runnable.Push(f)
@@ -130,7 +136,7 @@ func (f *fetch) run() {
 		f.fail(err)
 		return
 	}
-	if f.offset >= p.HighWatermark() {
+	if f.offset >= f.readEnd() {
 		f.waitFor(0)
 		return
 	}
@@ -161,7 +167,7 @@ func (f *fetch) begin(want int64) {
 	f.reservedBytes = want
 	f.partition.Shard.ReserveMemory(f.client, f.reservedBytes)
 	f.reading = true
-	f.read.Offset, f.read.Limit = f.offset, f.partition.HighWatermark()
+	f.read.Offset, f.read.Limit, f.read.Uncommitted = f.offset, f.readEnd(), f.uncommitted
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
 }
 
@@ -202,9 +208,10 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.fail(err)
 		return
 	}
-	if r.Next > p.HighWatermark() {
+	if r.Next > f.readEnd() {
 		// The topic's durability setting was raised during the read, which moved the high watermark
-		// back. Wait until the records are visible again.
+		// back, or a follower has received its first transactional batch. Wait until the records
+		// are visible again.
 		r.Release()
 		f.releaseMemory()
 		f.enqueue()
@@ -213,12 +220,17 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	if f.gaps == mail.GapsHidden {
 		expiry.DropEmpty(p.Partition, r)
 	}
-	found := r.Bytes
-	p.ChargeRead(found)
-	if f.gaps == mail.GapsSkipped && f.skipGap(r) {
-		return
+	p.ChargeRead(r.Bytes)
+	if f.gaps == mail.GapsSkipped {
+		if f.skipGap(r) {
+			return
+		}
+		if endsInGap(r, f.readEnd()) {
+			endWithControlBatch(r, epochAt(p.Partition, r.Next-1))
+		}
 	}
-	if !f.moreFollows && !f.waitExpired && found < f.bytesMin && r.Next >= p.HighWatermark() &&
+	found := r.Bytes
+	if !f.moreFollows && !f.waitExpired && found < f.bytesMin && r.Next >= f.readEnd() &&
 		found < f.bytesLeft {
 		r.Release()
 		f.releaseMemory()
@@ -237,7 +249,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.offset, f.lastEpoch = max(f.offset, r.Next), -1
 		r.Release()
 		f.releaseMemory()
-		if f.offset < p.HighWatermark() {
+		if f.offset < f.readEnd() {
 			f.enqueue()
 		} else {
 			f.waitFor(0)
@@ -253,7 +265,7 @@ const skipGapMax = 1e9
 // skipGap continues reading if a read returned only empty batches and the log has more.
 func (f *fetch) skipGap(r *segment.Read) bool {
 	p := f.partition
-	if r.Bytes == 0 || r.Next >= p.HighWatermark() || p.Shard.Now >= f.deadline+skipGapMax ||
+	if r.Bytes == 0 || r.Next >= f.readEnd() || p.Shard.Now >= f.deadline+skipGapMax ||
 		expiry.HasRecords(r) {
 		return false
 	}
@@ -278,7 +290,7 @@ func (f *fetch) answer(r *segment.Read) {
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
 	f.recordsLeft -= r.Records
-	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < p.HighWatermark()
+	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < f.readEnd()
 	f.atReactor = true
 	f.send(m.Pack(r, f))
 	if !f.moreFollows {
@@ -293,10 +305,11 @@ func (f *fetch) send(batches *mail.Batches) {
 		return
 	}
 	p := f.partition
+	stable, blocked := p.Watermarks()
 	p.Shard.Answer = mail.Answer{
 		Kind: mail.AnswerFetch, More: f.moreFollows && batches != nil, Conn: f.conn, ID: f.id,
 		Partition: p.ID, LeaderEpoch: p.LeaderEpoch(), Offset: f.offset, Timestamp: -1,
-		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.HighWatermark(),
+		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: stable, Blocked: blocked,
 		LogEndOffset: p.Replica.LogEndOffset(),
 		Received:     f.received, Batches: batches,
 	}

@@ -82,7 +82,8 @@ func (s *fetchSet) start() {
 	s.sources = append(s.sources, nil)
 	s.routed = mail.Request{Kind: mail.RequestFetch, Reactor: r.Reactor, Gaps: r.Gaps, Conn: r.Conn,
 		ID: part.ID, Partition: part.Partition, LeaderEpoch: part.LeaderEpoch, LastEpoch: -1,
-		Offset: part.Offset, RecordsMax: r.RecordsMax, Received: r.Received, Body: s}
+		Offset: part.Offset, RecordsMax: r.RecordsMax, Received: r.Received, Body: s,
+		Uncommitted: r.Uncommitted}
 	s.watcher.machine.receiveForPartition(&s.routed)
 	s.next++
 }
@@ -92,7 +93,8 @@ func (s *fetchSet) accept(p *fetches) {
 	part := &s.parts[s.next]
 	s.sources[s.next], part.Next, part.Outcome = p, part.Offset, mail.FetchWatched
 	limit := min(int(part.BytesMax), s.room, core.AnswerChunkBytesMax)
-	if limit <= 0 || s.batches != nil && s.room < s.batchBytes || part.Offset >= p.HighWatermark() {
+	if limit <= 0 || s.batches != nil && s.room < s.batchBytes ||
+		part.Offset >= p.ReadEnd(s.request.Uncommitted) {
 		return
 	}
 	part.BytesMax, s.routed.BytesMax = uint32(limit), uint32(limit)
@@ -141,7 +143,7 @@ func (s *fetchSet) finish() {
 	} else {
 		for i, p := range s.sources {
 			if part := &s.parts[i]; part.Outcome != mail.FetchFailed {
-				w.watch(p, part)
+				w.watch(p, part, r.Uncommitted)
 			}
 		}
 		m.Answer = mail.Answer{Kind: mail.AnswerFetchSet, Conn: r.Conn, ID: r.ID,

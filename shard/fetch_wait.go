@@ -25,12 +25,14 @@ func (f *fetch) waitFor(found int) {
 		f.answerEmpty()
 		return
 	}
-	f.wakeBytes = 0
-	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden {
+	f.wakeBytes, f.wakeAbove = 0, f.readEnd()
+	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden &&
+		p.Transactions == nil {
 		// Wake up once the missing bytes have been appended. Bytes that are appended but not yet
 		// visible count toward them, because the found argument excludes those bytes. After the
 		// topic's durability is raised, acked records of unknown size may be hidden until their
-		// fsync. This calculation is skipped during that time.
+		// fsync. This calculation is skipped during that time. It is also skipped if the partition has
+		// transactions, because a marker reveals records without appending any.
 		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
 	}
 	f.waiterIndex = len(p.waiters)
@@ -50,18 +52,18 @@ func (f *fetch) stopWaiting() {
 	p.Shard.Wheel.Disarm(&f.timer)
 }
 
-// wake resumes the fetches that may have enough data, and reports whether the high watermark has
-// advanced.
+// wake resumes the fetches that may have enough data, and reports whether more records may be
+// visible. With transactions, the stable offset can advance without the high watermark.
 func (p *fetches) wake() bool {
 	visible := p.HighWatermark()
-	if visible <= p.visible {
+	if visible <= p.visible && p.Transactions == nil {
 		return false
 	}
-	p.visible = visible
+	p.visible = max(p.visible, visible)
 	p.signalWatches()
 	kept := p.waiters[:0]
 	for _, f := range p.waiters {
-		if p.writeStats.appendedBytes < f.wakeBytes {
+		if p.writeStats.appendedBytes < f.wakeBytes || f.readEnd() <= f.wakeAbove {
 			f.waiterIndex = len(kept)
 			kept = append(kept, f)
 			continue
@@ -88,7 +90,8 @@ func (p *fetches) truncated(next core.Offset) {
 	p.visible, p.hidden = min(p.visible, next), min(p.hidden, next)
 	p.endWatches()
 	for i := len(p.waiters) - 1; i >= 0; i-- {
-		if f := p.waiters[i]; f.offset > next {
+		f := p.waiters[i]
+		if f.wakeAbove = min(f.wakeAbove, next); f.offset > next {
 			f.stopWaiting()
 			f.enqueue()
 		}

@@ -33,6 +33,7 @@ type watch struct {
 	index   int
 	id      uint64
 
+	uncommitted           bool
 	counted               core.Offset // the records before this offset are included in available
 	available, readyBytes int
 }
@@ -77,7 +78,7 @@ func (w *watcher) Expire() {
 
 // watch stores the current state of a part's partition in the part, and starts its watch if it has
 // a WatchID.
-func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
+func (w *watcher) watch(p *fetches, part *mail.FetchPart, uncommitted bool) {
 	t := w.watches[part.Partition]
 	switch {
 	case t != nil:
@@ -88,7 +89,8 @@ func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
 		t = new(watch)
 		w.watches[part.Partition] = t
 	}
-	*t = watch{watcher: w, id: part.WatchID, counted: part.Next, readyBytes: int(part.ReadyBytes)}
+	*t = watch{watcher: w, id: part.WatchID, counted: part.Next, readyBytes: int(part.ReadyBytes),
+		uncommitted: uncommitted}
 	if p.Retired || p.Shard.Stopping {
 		part.Available, part.HighWatermark, part.LogStartOffset = part.ReadyBytes, -1, -1
 		return
@@ -101,12 +103,13 @@ func (w *watcher) watch(p *fetches, part *mail.FetchPart) {
 		p.watches = append(p.watches, t)
 	}
 	part.Available = uint32(t.available)
-	part.HighWatermark, part.LogStartOffset = p.HighWatermark(), p.Replica.LogStartOffset()
+	part.HighWatermark, part.Blocked = p.Watermarks()
+	part.LogStartOffset = p.Replica.LogStartOffset()
 }
 
 // count adds the bytes that have become visible, and reports whether there were any.
 func (t *watch) count(p *fetches) bool {
-	visible, missing := p.HighWatermark(), t.readyBytes-t.available
+	visible, missing := p.ReadEnd(t.uncommitted), t.readyBytes-t.available
 	if visible <= t.counted {
 		return false
 	}
@@ -121,10 +124,10 @@ func (t *watch) count(p *fetches) bool {
 }
 
 // signal reports the available bytes, and ends the watch if they are enough.
-func (t *watch) signal(highWatermark, logStartOffset core.Offset) {
+func (t *watch) signal(stable, blocked, logStartOffset core.Offset) {
 	w := t.watcher
 	w.machine.Answer = mail.Answer{Kind: mail.AnswerWatch, Conn: w.conn, ID: t.id,
-		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: highWatermark,
+		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: stable, Blocked: blocked,
 		LogStartOffset: logStartOffset}
 	w.machine.Send(w.reactor)
 	if t.available >= t.readyBytes {
@@ -149,7 +152,8 @@ func (t *watch) stop() {
 func (p *fetches) signalWatches() {
 	for i := len(p.watches) - 1; i >= 0; i-- {
 		if t := p.watches[i]; t.count(p) {
-			t.signal(p.HighWatermark(), p.Replica.LogStartOffset())
+			stable, blocked := p.Watermarks()
+			t.signal(stable, blocked, p.Replica.LogStartOffset())
 		}
 	}
 }
@@ -159,6 +163,6 @@ func (p *fetches) endWatches() {
 	for len(p.watches) > 0 {
 		t := p.watches[len(p.watches)-1]
 		t.available = t.readyBytes
-		t.signal(-1, -1)
+		t.signal(-1, 0, -1)
 	}
 }

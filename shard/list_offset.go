@@ -22,7 +22,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	case mail.LookupEarliest:
 		answerLookup(p, r, p.Replica.LogStartOffset(), -1)
 	case mail.LookupLatest:
-		answerLookup(p, r, p.HighWatermark(), -1)
+		answerLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
 	case mail.LookupEpochEnd:
 		answerEpochEnd(p, r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
@@ -44,7 +44,8 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	return nil
 }
 
-// LookupDone handles the store's result. A record above the high watermark counts as not found.
+// LookupDone handles the store's result. A record that the client can't read yet counts as not
+// found.
 func (l *lookup) LookupDone(found segment.Lookup, err error) {
 	p, r := l.partition, &l.Request
 	m := p.Shard
@@ -55,7 +56,7 @@ func (l *lookup) LookupDone(found segment.Lookup, err error) {
 		m.Refuse(r, p.RetiredErr)
 	case err != nil:
 		m.Refuse(r, port.StorageError(err))
-	case found.Offset < 0 || found.Offset >= p.HighWatermark():
+	case found.Offset < 0 || found.Offset >= p.ReadEnd(r.Uncommitted):
 		answerLookup(p, r, -1, -1)
 	default:
 		answerLookup(p, r, found.Offset, found.Timestamp)
@@ -70,10 +71,11 @@ func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timest
 	if offset >= 0 {
 		epoch = epochAt(p, offset)
 	}
+	stable, blocked := p.Watermarks()
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerListOffset, Conn: r.Conn, ID: r.ID, Partition: p.ID, LeaderEpoch: epoch,
 		Offset: offset, Timestamp: timestamp, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: p.HighWatermark(), LogEndOffset: p.Replica.LogEndOffset(),
+		HighWatermark: stable, Blocked: blocked, LogEndOffset: p.Replica.LogEndOffset(),
 		Received: r.Received,
 	}
 	m.Send(r.Reactor)

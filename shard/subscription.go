@@ -74,7 +74,7 @@ func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 	}
 	p.Shard.Answer = mail.Answer{Kind: mail.AnswerSubscribe, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: p.LeaderEpoch(), Offset: r.Offset, Timestamp: -1,
-		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.HighWatermark(),
+		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.StableOffset(),
 		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received}
 	p.Shard.Send(r.Reactor)
 	if old := s.Find(p.ID, p.list); old != nil {
@@ -124,7 +124,7 @@ func (s *subscription) End() { s.Subscription.End((*subscribedPartition).end) }
 
 // wake marks the partition as ready if it has unread data.
 func (h *subscribedPartition) wake() {
-	if h.state == pushIdle && h.offset < h.partition.HighWatermark() {
+	if h.state == pushIdle && h.offset < h.partition.StableOffset() {
 		h.state = pushReady
 		h.subscription.ready.Push(h)
 		h.subscription.Resume()

@@ -16,7 +16,7 @@ type trim struct {
 func (p *partition) trim(r *mail.Request) *proto.Error {
 	before := r.Offset
 	if before == -1 {
-		before = p.HighWatermark()
+		before = p.ReadEnd(r.Uncommitted)
 	}
 	if before < 0 || before > p.HighWatermark() {
 		return p.OutOfRange(before)
@@ -59,7 +59,7 @@ func (p *partition) answerTrim(r *mail.Request) {
 		Kind: mail.AnswerTrim, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(),
 		Offset:      -1, Timestamp: -1, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: p.HighWatermark(),
+		HighWatermark: p.StableOffset(),
 		LogEndOffset:  p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
 	}
 	m.Send(r.Reactor)

@@ -177,7 +177,7 @@ func deleteTopic(ctx context.Context, c *caller, in *struct {
 	d, err := c.Admin().DescribeTopic(ctx, in.Topic)
 	effect := Effect{Executed: in.Execute}
 	for _, p := range d.Partitions {
-		effect.Records += p.HighWatermark - p.LogStartOffset
+		effect.Records += p.ActualHighWatermark - p.LogStartOffset
 	}
 	switch {
 	case err != nil:

@@ -242,6 +242,9 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 		if i == len(t.Partitions) {
 			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
 		}
+		if err := j.awaitTransactions(ctx, d.Name, &p); err != nil {
+			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
+		}
 		w, err := newWriter(t.file(j.Folder, i), &t.Partitions[i])
 		if err != nil {
 			return Summary{}, err

@@ -56,7 +56,7 @@ func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 			before = -1
 		case s.To == nil:
 			targets[p.Number] = before + min(max(s.Shift, p.LogStartOffset-before),
-				p.HighWatermark-before)
+				max(p.HighWatermark, min(before, p.ActualHighWatermark))-before)
 		}
 		moves = append(moves, Move{p.Number, before, targets[p.Number]})
 	}
@@ -129,7 +129,7 @@ func (p Place) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
 		case timed[d.Number].Found():
 			offset = timed[d.Number].Offset
 		}
-		offsets[d.Number] = min(max(offset, d.LogStartOffset), d.HighWatermark)
+		offsets[d.Number] = min(max(offset, d.LogStartOffset), d.ActualHighWatermark)
 	}
 	return offsets, nil
 }

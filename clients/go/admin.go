@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,7 +201,8 @@ func describePartition(number int, p *proto.PartitionDescription) PartitionDescr
 		TopicPartition: TopicPartition{Number: uint32(number), Leader: p.Leader,
 			LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas},
 		LogStartOffset: p.LogStartOffset, HighWatermark: p.HighWatermark,
-		LogEndOffset: p.LogEndOffset, SizeBytes: p.SizeBytes,
+		ActualHighWatermark: cmp.Or(p.ActualHighWatermark, p.HighWatermark),
+		LogEndOffset:        p.LogEndOffset, SizeBytes: p.SizeBytes,
 		Storage: describeStorage(p.Storage), Err: p.Error.Err(),
 	}
 }

@@ -64,10 +64,13 @@ type PartitionDescription struct {
 	TopicPartition
 	LogStartOffset int64 // the oldest retained offset
 	HighWatermark  int64 // one more than the last offset that consumers may see
-	LogEndOffset   int64 // the next offset to be assigned
-	SizeBytes      uint64
-	Storage        *PartitionStorage // nil if the broker does not report it
-	Err            error
+	// ActualHighWatermark also includes the messages that wait for an open transaction. It equals
+	// HighWatermark if there are none.
+	ActualHighWatermark int64
+	LogEndOffset        int64 // the next offset to be assigned
+	SizeBytes           uint64
+	Storage             *PartitionStorage // nil if the broker does not report it
+	Err                 error
 }
 
 // PartitionStorage describes the integrity of a partition's stored data.

@@ -35,6 +35,8 @@ type fetch struct {
 	number  uint32 // of the exchange
 	serial  uint64 // counts the connection's fetches
 
+	uncommitted bool // the isolation level is read_uncommitted
+
 	topics []fetchTopic
 	parts  []fetchPart
 	sets   []mail.FetchSet // by shard
@@ -95,10 +97,23 @@ type fetchPart struct {
 	redirected bool
 	hint       leaderHint
 
-	code                          code
-	highWatermark, logStartOffset core.Offset
-	shard                         core.ShardID
-	batches                       *mail.Batches
+	code    code
+	bounds  logBounds
+	shard   core.ShardID
+	batches *mail.Batches
+}
+
+// logBounds holds the offsets that a Fetch response reports for a partition.
+type logBounds struct{ start, stable, highWatermark core.Offset }
+
+var unknownBounds = logBounds{-1, -1, -1}
+
+func answerBounds(a *mail.Answer) logBounds {
+	return logBounds{a.LogStartOffset, a.HighWatermark, a.HighWatermark + a.Blocked}
+}
+
+func partBounds(p *mail.FetchPart) logBounds {
+	return logBounds{p.LogStartOffset, p.HighWatermark, p.HighWatermark + p.Blocked}
 }
 
 var _ call = (*fetch)(nil)
@@ -186,7 +201,8 @@ func (f *fetch) readSingle() {
 func (f *fetch) request(kind mail.RequestKind, part int) mail.Request {
 	r := f.session.reactor
 	return mail.Request{Kind: kind, ID: requestID(f.number, part), Received: r.Now(),
-		RecordsMax: uint32(r.settings.FetchRecordsMax), Gaps: gapsFor(f.header.version)}
+		RecordsMax: uint32(r.settings.FetchRecordsMax), Gaps: gapsFor(f.header.version),
+		Uncommitted: f.uncommitted}
 }
 
 // setAlarm has a shard end the wait on time, because records are waiting for it. The reactor's own
@@ -211,7 +227,7 @@ func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 	default:
 		core.Assert(!a.More, "a FETCH must get each partition's data in a single response")
 		f.inFlight--
-		p.highWatermark, p.logStartOffset = a.HighWatermark, a.LogStartOffset
+		p.bounds = answerBounds(a)
 		f.storeBatches(p, shard, a.Batches)
 	}
 	f.resume()

@@ -80,12 +80,12 @@ func (f *fetch) writePart(w *writer, part int) {
 	p, version := &f.parts[part], f.header.version
 	w.i32(p.number)
 	w.i16(int16(p.code))
-	w.i64(int64(p.highWatermark))
-	w.i64(int64(p.highWatermark)) // the last stable offset: there are no transactions
+	w.i64(int64(p.bounds.highWatermark))
+	w.i64(int64(p.bounds.stable))
 	if version >= 5 {
-		w.i64(int64(p.logStartOffset))
+		w.i64(int64(p.bounds.start))
 	}
-	w.length(0) // aborted transactions
+	w.length(0) // no aborted transactions, because the shard has removed their records
 	if p.redirected {
 		w.i32(int32(p.preferred))
 	} else if version >= 11 {

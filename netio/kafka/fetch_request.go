@@ -15,13 +15,13 @@ func (f *fetch) parse(x *exchange) bool {
 		r.i32() // replica
 	}
 	wait, bytesMin, bytesMax := int64(r.i32())*1e6, r.i32(), r.i32()
-	r.i8() // isolation level, irrelevant without transactions
+	isolation := r.i8()
 	if version >= 7 {
 		r.i64() // session and its epoch
 	}
 	*f = fetch{session: s, header: x.header, number: x.number, serial: f.serial + 1,
 		topics: f.topics[:0], parts: f.parts[:0], sets: f.sets, heads: f.heads[:0],
-		splices: f.splices[:0], largestBefore: f.largest,
+		splices: f.splices[:0], largestBefore: f.largest, uncommitted: isolation == readUncommitted,
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
 		bytesMax: s.answerBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
@@ -67,7 +67,7 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		topic = s.authorize(t.name, topic.Topic, proto.RightConsume)
 	}
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
+		p := fetchPart{number: r.i32(), epoch: -1, bounds: unknownBounds}
 		if version >= 9 {
 			p.epoch = r.i32()
 		}

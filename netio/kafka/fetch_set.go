@@ -87,7 +87,7 @@ func (f *fetch) storeSet(shard core.ShardID) {
 		}
 		f.inFlight--
 		p := &f.parts[uint32(result.ID)]
-		p.highWatermark, p.logStartOffset = result.HighWatermark, result.LogStartOffset
+		p.bounds = partBounds(result)
 		s.watches.start(p, result)
 		switch {
 		case p.preferred != 0:
@@ -97,7 +97,7 @@ func (f *fetch) storeSet(shard core.ShardID) {
 			f.storeBatches(p, shard, result.Batches)
 		default:
 			f.update(p, &watch{available: result.Available, readyBytes: result.ReadyBytes,
-				highWatermark: result.HighWatermark, logStartOffset: result.LogStartOffset})
+				bounds: p.bounds})
 			f.skipped = f.skipped ||
 				result.Outcome == mail.FetchWatched && result.BytesMax > 0 && result.Available > 0
 		}

@@ -19,7 +19,8 @@ const (
 
 // listOffsets handles ListOffsets, with one part per partition.
 func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
-	l := &listOffsetsParts{session: s, response: kmsg.NewPtrListOffsetsResponse()}
+	l := &listOffsetsParts{session: s, response: kmsg.NewPtrListOffsetsResponse(),
+		uncommitted: m.IsolationLevel == readUncommitted}
 	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))
 	for i := range m.Topics {
 		t := &l.response.Topics[i]
@@ -41,6 +42,8 @@ type listOffsetsParts struct {
 	session  *session
 	parts    []offsetLookup
 	response *kmsg.ListOffsetsResponse
+
+	uncommitted bool
 }
 
 type offsetLookup struct {
@@ -56,7 +59,7 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 	if e != nil {
 		return 0, e
 	}
-	q.Kind, q.Partition = mail.RequestListOffset, partition.ID
+	q.Kind, q.Partition, q.Uncommitted = mail.RequestListOffset, partition.ID, l.uncommitted
 	q.LeaderEpoch = expectedEpoch(partition, p.epoch)
 	switch {
 	case p.timestamp >= 0:

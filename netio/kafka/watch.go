@@ -51,11 +51,12 @@ type watch struct {
 	fetch uint64 // serial of the last Fetch that listed the partition
 	part  int32  // its index in that Fetch
 
-	id                            uint64 // 0 if the shard is not known to watch the partition
-	epoch                         core.LeaderEpoch
-	offset                        core.Offset // that the client is expected to fetch next
-	available, readyBytes         uint32
-	highWatermark, logStartOffset core.Offset
+	id                    uint64 // 0 if the shard is not known to watch the partition
+	epoch                 core.LeaderEpoch
+	offset                core.Offset // that the client is expected to fetch next
+	available, readyBytes uint32
+	uncommitted           bool
+	bounds                logBounds
 }
 
 // attach links a part that is about to be added to the Fetch with its partition's entry. If the
@@ -134,7 +135,7 @@ func (w *watches) start(p *fetchPart, result *mail.FetchPart) {
 		entry.offset = result.Next
 	}
 	entry.available, entry.readyBytes = result.Available, result.ReadyBytes
-	entry.highWatermark, entry.logStartOffset = result.HighWatermark, result.LogStartOffset
+	entry.uncommitted, entry.bounds = w.session.fetch.uncommitted, partBounds(result)
 }
 
 // signal handles a shard's report of available bytes.
@@ -145,7 +146,7 @@ func (w *watches) signal(a *mail.Answer) {
 	}
 	s, entry := w.session, &w.all[i]
 	if entry.available = uint32(a.SizeBytes); a.HighWatermark >= 0 {
-		entry.highWatermark, entry.logStartOffset = a.HighWatermark, a.LogStartOffset
+		entry.bounds = answerBounds(a)
 	}
 	f := &s.fetch
 	if s.call == call(f) && entry.fetch == f.serial && f.parts[entry.part].state == partWatched {
@@ -215,7 +216,7 @@ func (f *fetch) useWatch(p *fetchPart) bool {
 		return false
 	}
 	w := &f.session.watches.all[p.watch]
-	if w.id == 0 || w.offset != p.offset || w.epoch != p.leaderEpoch() ||
+	if w.id == 0 || w.offset != p.offset || w.epoch != p.leaderEpoch() || w.uncommitted != f.uncommitted ||
 		w.readyBytes != f.readyBytes(p) || len(f.parts) == 1 || p.preferred != 0 || f.wait == 0 {
 		return false
 	}
@@ -225,7 +226,7 @@ func (f *fetch) useWatch(p *fetchPart) bool {
 
 // update copies a watch's state to its part.
 func (f *fetch) update(p *fetchPart, w *watch) {
-	p.state, p.highWatermark, p.logStartOffset = partWatched, w.highWatermark, w.logStartOffset
+	p.state, p.bounds = partWatched, w.bounds
 	if w.available >= w.readyBytes {
 		f.setAvailable(p, max(f.bytesMin, 1))
 	} else {

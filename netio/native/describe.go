@@ -86,7 +86,18 @@ func (d *describeParts) answered(i int, a *mail.Answer) {
 		LogEndOffset:   int64(a.LogEndOffset),
 		SizeBytes:      uint64(max(0, a.SizeBytes)),
 		Storage:        d.storage(a),
+
+		ActualHighWatermark: actualHighWatermark(a),
 	}
+}
+
+// actualHighWatermark returns the tagged field of that name. It is 0, and therefore absent, unless
+// records are waiting for an open transaction.
+func actualHighWatermark(a *mail.Answer) int64 {
+	if a.Blocked == 0 {
+		return 0
+	}
+	return int64(a.HighWatermark + a.Blocked)
 }
 
 // storage returns the leader's storage details for a partition, trimmed to the response's limit.

@@ -74,6 +74,9 @@ func (o *offsetParts) answered(i int, a *mail.Answer) {
 		TimestampMs: a.Timestamp,
 		LeaderEpoch: int32(a.LeaderEpoch),
 	}
+	if o.request.Items[i].Kind == proto.OffsetKindLatest {
+		o.response.Items[i].ActualHighWatermark = actualHighWatermark(a)
+	}
 }
 
 func (o *offsetParts) finish() proto.Message { return &o.response }

@@ -71,9 +71,11 @@ type Answer struct {
 	// Timestamp is the append time or the found record's timestamp in milliseconds, or -1 for none.
 	Timestamp      int64
 	LogStartOffset core.Offset
-	HighWatermark  core.Offset
-	LogEndOffset   core.Offset
-	SizeBytes      int64
+	// HighWatermark is the stable offset, which native clients know by this name. Blocked counts the
+	// offsets from there to the actual high watermark. They wait for an open transaction.
+	HighWatermark, Blocked core.Offset
+	LogEndOffset           core.Offset
+	SizeBytes              int64
 
 	// Received is copied from the request, to measure end-to-end latency.
 	Received int64

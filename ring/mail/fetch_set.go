@@ -29,11 +29,12 @@ type FetchPart struct {
 	BytesMax uint32
 
 	// The shard sets the remaining fields.
-	Available                     uint32 // bytes from Next on, at most ReadyBytes
-	Outcome                       FetchOutcome
-	Next                          core.Offset
-	HighWatermark, LogStartOffset core.Offset
-	Batches                       *Batches // nil if there are none; also linked from Answer.Batches
+	Available              uint32 // bytes from Next on, at most ReadyBytes
+	Outcome                FetchOutcome
+	Next                   core.Offset
+	HighWatermark, Blocked core.Offset // as in Answer
+	LogStartOffset         core.Offset
+	Batches                *Batches // nil if there are none; also linked from Answer.Batches
 }
 
 // FetchOutcome says what a shard did with a FetchPart.

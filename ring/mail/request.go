@@ -30,7 +30,7 @@ const (
 	RequestVerify
 	// RequestReplicas asks a leader for its followers' progress.
 	RequestReplicas
-	// RequestTrim deletes records before Offset (-1: the high watermark).
+	// RequestTrim deletes records before Offset (-1: all that the client can read).
 	RequestTrim
 	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
 	// of a schedule topic. It is answered by AnswerAdmin.
@@ -138,6 +138,9 @@ type Request struct {
 	TrustTime bool
 	// Gaps is for RequestFetch and RequestFetchSet.
 	Gaps Gaps
+	// Uncommitted is for a Kafka client's fetch, lookup or trim. It extends the request to the high
+	// watermark instead of the stable offset, and a fetch also returns aborted records.
+	Uncommitted bool
 
 	Conn ConnRef
 	ID   uint64 // the request ID from the wire, or the subscription ID
@@ -178,13 +181,15 @@ type Request struct {
 // ReleaseLeases is the Body of a RequestUnlease from a member that shuts down gracefully.
 type ReleaseLeases struct{}
 
-// Gaps selects how a reader sees the offsets of expired or duplicate records.
+// Gaps selects how a reader sees the offsets of expired, duplicate or aborted records, and those that
+// end a Kafka producer's transaction.
 type Gaps uint8
 
 const (
 	// GapsShown covers each gap with an empty batch.
 	GapsShown Gaps = iota
 	// GapsSkipped keeps reading if a response would have only empty batches and the log has more.
+	// A response that would still end in a gap ends in a control batch.
 	GapsSkipped
 	// GapsHidden never sends an empty batch. The reader stays before a gap until a record follows
 	// it.

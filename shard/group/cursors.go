@@ -399,7 +399,7 @@ func (cs *Cursors) state(group string) mail.CursorState {
 	return mail.CursorState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
 		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
-		LogStartOffset: cs.Replica.LogStartOffset(), HighWatermark: cs.HighWatermark(),
+		LogStartOffset: cs.Replica.LogStartOffset(), HighWatermark: cs.LagEnd(core.Offset(s.Offset)),
 	}
 }
 

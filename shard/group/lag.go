@@ -130,9 +130,9 @@ func (l *lagPass) dropped(index int) {
 // scanPartition adds up to limit groups of the current partition, and returns how many. After the
 // last group, it advances to the next partition.
 func (l *lagPass) scanPartition(p *Cursors, limit int) (scanned int) {
-	end, start, now := p.HighWatermark(), p.Replica.LogStartOffset(), l.shard.Now
+	end, start, now := p.RecordsEnd(), p.Replica.LogStartOffset(), l.shard.Now
 	marks, table := &p.marks, &p.Table
-	marks.observe(end, now)
+	marks.observe(p.HighWatermark(), now)
 	if !l.partial {
 		l.oldest = end
 	}

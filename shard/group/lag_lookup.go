@@ -52,7 +52,7 @@ func (l *lagLookups) start(p *Cursors, index int) {
 			}
 			l.reading++
 			r := &lagRead{lookups: l, partition: p}
-			r.read = segment.Read{Offset: offset, Limit: p.HighWatermark(), BytesMax: 1,
+			r.read = segment.Read{Offset: offset, Limit: p.StableOffset(), BytesMax: 1,
 				RecordsMax: 1, Owner: r, Internal: true}
 			p.Read(&r.read)
 		}

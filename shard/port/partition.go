@@ -33,7 +33,8 @@ type Partition struct {
 	readTurn  int64 // the turn that readBytes counts
 }
 
-// HighWatermark returns the offset below which consumers may read.
+// HighWatermark returns the offset below which records are durable enough to be read. Most readers
+// stop earlier, at StableOffset.
 func (p *Partition) HighWatermark() core.Offset {
 	return p.Replica.HighWatermark(p.Topic.Config.Durability)
 }

@@ -48,7 +48,7 @@ func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpo
 }
 
 func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {
-	earliest, latest := p.Replica.LogStartOffset(), p.HighWatermark()
+	earliest, latest := p.Replica.LogStartOffset(), p.StableOffset()
 	err := proto.CodeOffsetOutOfRange.Errorf("offset %d is out of range: partition %d of topic %s starts at offset %d, and its next offset is %d",
 		offset, p.Number, p.TopicLabel(), earliest, latest)
 	err.Offsets = &proto.OffsetRange{Earliest: int64(earliest), Latest: int64(latest)}

@@ -31,7 +31,7 @@ func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want ReadRange
 	s.inFlight++
 	d.Reserved = want.Bytes
 	s.Shard.ReserveMemory(s.Client, d.Reserved)
-	d.Read.Offset, d.Read.Limit = want.Offset, p.HighWatermark()
+	d.Read.Offset, d.Read.Limit = want.Offset, p.StableOffset()
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
 }
 

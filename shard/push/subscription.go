@@ -131,7 +131,7 @@ func (s *Subscription[S]) AnswerOf(kind mail.AnswerKind, p *port.Partition, offs
 	a := s.Answer(kind)
 	a.Partition, a.LeaderEpoch, a.Offset, a.Batches = p.ID, p.LeaderEpoch(), offset, batches
 	a.LogStartOffset, a.HighWatermark, a.LogEndOffset = p.Replica.LogStartOffset(),
-		p.HighWatermark(), p.Replica.LogEndOffset()
+		p.StableOffset(), p.Replica.LogEndOffset()
 	return a
 }
 

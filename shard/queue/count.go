@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/group"
 )
@@ -27,7 +28,7 @@ func (q *queueGroup) stats() group.QueueStats {
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
 		w := v.window
-		unread = max(unread, int64(w.Unadmitted())+int64(q.partition.HighWatermark())-w.High())
+		unread = max(unread, int64(w.Unadmitted())+int64(q.partition.LagEnd(core.Offset(w.High())))-w.High())
 		g.Ready += int64(w.Ready() + w.KeyWaiting())
 		g.Records = max(g.Records, int64(w.Records()))
 		g.Leased += int64(w.Leased())
@@ -57,5 +58,5 @@ func (q *queueGroup) stats() group.QueueStats {
 func (v *level) full() bool {
 	w, q := v.window, v.queue
 	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&
-		int64(q.partition.HighWatermark()) > w.High()
+		int64(q.partition.RecordsEnd()) > w.High()
 }

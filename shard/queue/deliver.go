@@ -64,8 +64,8 @@ func (q *queueGroup) Serve() push.Next {
 		}
 		q.ready.Push(q.ready.Pop())
 		if span.Records == 0 {
-			// This worker can't take any of the remaining records: they are above the high
-			// watermark or on their final attempt.
+			// This worker can't take any of the remaining records: they are not visible yet or
+			// are on their final attempt.
 			without++
 			continue
 		}
@@ -115,7 +115,7 @@ func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 func (v *level) deliverySize(credit int64) int64 {
 	q, available := v.queue, int64(v.window.Ready())
 	if v.scanner == nil {
-		available += max(0, int64(q.partition.HighWatermark())-v.window.High())
+		available += max(0, int64(q.partition.RecordsEnd())-v.window.High())
 	} else if available >= readAheadRecords {
 		available += v.newRecords() // the scanner stopped only because it has admitted enough
 	}
@@ -167,6 +167,9 @@ func (q *queueGroup) trim() {
 	}
 	if unsettled > 0 {
 		q.countRemoved(uint64(unsettled))
+	}
+	if q.partition.Transactions != nil {
+		q.passFinalGap()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -71,7 +72,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	p, g := q.partition, q.stats()
 	d := proto.QueuePartition{
 		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: math.MaxInt64,
-		HighWatermark: int64(p.HighWatermark()), Leased: uint64(g.Leased),
+		Leased:  uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
 		Blockers: q.blockers(),
@@ -89,6 +90,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)
+	d.HighWatermark = int64(p.LagEnd(core.Offset(d.HighOffset)))
 	slices.SortFunc(ranges, func(a, b window.DeadRange) int { return cmp.Compare(a.Base, b.Base) })
 	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
 		d.DeadPlaces = append(d.DeadPlaces,

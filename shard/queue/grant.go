@@ -53,7 +53,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
 		return
-	case r.Next > p.HighWatermark():
+	case r.Next > p.StableOffset():
 		// The topic's durability setting was raised during the read. Records that are not that
 		// durable yet must wait.
 		g.drop()
@@ -102,6 +102,9 @@ func (g *grant) leaseBatches(r *segment.Read) {
 			core.Assert(err == nil, "a log read must return whole batches")
 			begin := len(slice) - len(rest)
 			base, next := batch.BaseOffset(), batch.NextOffset()
+			if batch.Count() == 0 {
+				base = next
+			}
 			g.skip(at, base)
 			if g.lease(max(at, base), next) {
 				if keep < 0 {

@@ -203,7 +203,7 @@ func (s *consumer) start(r *mail.Request) {
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerLease, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(), Offset: core.Offset(known.Offset), Timestamp: -1,
-		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.HighWatermark(),
+		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.StableOffset(),
 		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received,
 	}
 	m.Send(r.Reactor)

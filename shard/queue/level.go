@@ -97,7 +97,7 @@ func (q *queueGroup) searching() bool {
 	if q.searchUntil != 0 && q.shard().Now < q.searchUntil {
 		for _, v := range q.levels[1:] {
 			if w := v.window; w.Ready()+w.Leased()+w.Delayed()+w.KeyWaiting() == 0 &&
-				w.Unread() < int64(q.partition.HighWatermark()) {
+				w.Unread() < int64(q.partition.RecordsEnd()) {
 				return true
 			}
 		}
@@ -159,7 +159,7 @@ func (v *level) claimLimits(records int64) window.ClaimLimits {
 		room = v.window.Records() + max(0, grow)
 	}
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		End: int64(p.HighWatermark()), WindowMax: room, AttemptsMax: q.attemptsMax(),
+		End: int64(p.RecordsEnd()), WindowMax: room, AttemptsMax: q.attemptsMax(),
 		Now: p.shard.Now}
 }
 

@@ -68,7 +68,7 @@ func (q *queueGroup) rescan() {
 // has not been read yet.
 func (q *queueGroup) recoveringLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
-		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
+		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.RecordsEnd()))
 	})
 }
 
@@ -166,7 +166,7 @@ func (s *scanner) begin() {
 	p, r := s.level.queue.partition, &s.read
 	s.busy = true
 	p.shard.Memory.Answers += queueGrantBytes
-	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.HighWatermark()
+	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.StableOffset()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
 	p.Read(r)
 }

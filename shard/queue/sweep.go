@@ -31,7 +31,7 @@ func (q *queueGroup) needsSweep() bool {
 	return len(q.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
 		!q.settings.Paused && !p.Retired && !q.shard().Stopping &&
 		slices.ContainsFunc(q.levels, func(v *level) bool {
-			return v.window.Low() < int64(p.HighWatermark())
+			return v.window.Low() < int64(p.RecordsEnd())
 		})
 }
 
@@ -71,7 +71,7 @@ func (s *sweeper) Expire() {
 		return
 	}
 	v := q.levels[s.turn%len(q.levels)]
-	first := s.claim(v, 1, int64(p.HighWatermark()))
+	first := s.claim(v, 1, int64(p.RecordsEnd()))
 	v.window.Unclaim(first.Tag, first.Base, first.Next)
 	if first.Records == 0 || !p.shard.HasReadMemory(queueGrantBytes) {
 		s.nextLevel()
@@ -80,7 +80,7 @@ func (s *sweeper) Expire() {
 	s.level = v
 	p.shard.Memory.Answers += queueGrantBytes
 	r := &s.read
-	r.Offset, r.Limit = core.Offset(first.Base), p.HighWatermark()
+	r.Offset, r.Limit = core.Offset(first.Base), p.StableOffset()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, queueGrantRecordsMax, s
 	p.Read(r)
 }

@@ -1,0 +1,36 @@
+package port
+
+import "github.com/pulsemq/pulsemq/core"
+
+// ReadEnd returns the offset at which a reader stops.
+func (p *Partition) ReadEnd(uncommitted bool) core.Offset {
+	if uncommitted {
+		return p.HighWatermark()
+	}
+	return p.StableOffset()
+}
+
+// Watermarks returns the stable offset, and the number of offsets from there to the high watermark.
+func (p *Partition) Watermarks() (stable, blocked core.Offset) {
+	stable = p.StableOffset()
+	if p.Transactions != nil {
+		blocked = p.HighWatermark() - stable
+	}
+	return stable, blocked
+}
+
+// RecordsEnd returns the stable offset without the gap that transactions have left just before it.
+// A group that has got this far has read everything.
+func (p *Partition) RecordsEnd() core.Offset {
+	stable := p.StableOffset()
+	if p.Transactions == nil {
+		return stable
+	}
+	return min(stable, max(p.Transactions.GapStart(stable), p.Replica.LogStartOffset()))
+}
+
+// LagEnd returns the end offset to report with a group's position. Clients subtract the position to
+// get the lag, so the result is RecordsEnd unless the group has already passed that.
+func (p *Partition) LagEnd(position core.Offset) core.Offset {
+	return max(p.RecordsEnd(), min(position, p.HighWatermark()))
+}
