@@ -76,6 +76,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.source
 	s, p := h.subscription, h.partition
 	expiry.Filter(p.Partition, r)
+	showFinalGap(p.Partition, r)
 	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.StableOffset() {
 		d.abort(r)
 		return

@@ -217,11 +217,13 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.enqueue()
 		return
 	}
-	if f.gaps == mail.GapsHidden {
-		expiry.DropEmpty(p.Partition, r)
-	}
 	p.ChargeRead(r.Bytes)
-	if f.gaps == mail.GapsSkipped {
+	switch f.gaps {
+	case mail.GapsShown:
+		showFinalGap(p.Partition, r)
+	case mail.GapsHidden:
+		expiry.DropEmpty(r)
+	case mail.GapsSkipped:
 		if f.skipGap(r) {
 			return
 		}

@@ -9,20 +9,36 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Some Kafka clients don't move their position past an empty batch at the end of a response. They
 // fetch it again in a busy loop, or never reach the end offset that they are waiting for. All of them
 // pass a control batch, because Kafka ends every transaction with one.
 
-// endsInGap reports whether a read's last batch is empty, or whether the read has found no batch up
-// to the given end of the partition, as happens after compaction.
+// endsInGap reports whether a read's last batch is empty, or whether it has found only a final gap.
 func endsInGap(r *segment.Read, end core.Offset) bool {
 	if r.Bytes == 0 {
-		return r.Offset < r.Next && r.Next >= end
+		return isFinalGap(r, end)
 	}
 	last := r.Slices[len(r.Slices)-1]
 	return mayEndInEmptyBatch(last) && bytesWithRecords(last) < len(last)
+}
+
+// isFinalGap reports whether a read has reached the given end of the partition without finding a
+// batch, as happens after compaction.
+func isFinalGap(r *segment.Read, end core.Offset) bool {
+	return r.Bytes == 0 && r.Err == nil && r.Offset < r.Next && r.Next >= end
+}
+
+// showFinalGap gives a native consumer an empty batch if compaction has removed the batches that
+// transactions left at the end of the partition. Its position would otherwise never reach the end.
+func showFinalGap(p *port.Partition, r *segment.Read) {
+	if p.Transactions != nil && !p.Retired && isFinalGap(r, p.StableOffset()) {
+		epoch := epochAt(p, r.Next-1)
+		r.Replace(proto.AppendEmptyBatch(nil, int64(r.Offset), int64(r.Next), int32(epoch)))
+		r.Term = core.Term(epoch)
+	}
 }
 
 // mayEndInEmptyBatch saves most reads a walk through their batches. An empty batch is only a header,

@@ -238,11 +238,12 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 		return Summary{}, err
 	}
 	before, missed := t.summary().Records, int64(0)
+	describe := func() (pulsemq.TopicDescription, error) { return j.describeTopic(ctx, d.Name) }
 	for i, p := range d.Partitions {
 		if i == len(t.Partitions) {
 			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
 		}
-		if err := j.awaitTransactions(ctx, d.Name, &p); err != nil {
+		if err := awaitTransactions(&p, j.Timeout, describe); err != nil {
 			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
 		}
 		w, err := newWriter(t.file(j.Folder, i), &t.Partitions[i])

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,20 +11,21 @@ import (
 // awaitTransactions waits until the transactions that were open when p was described have ended, and
 // then raises p.HighWatermark to include their records. A transaction becomes visible one partition
 // at a time. Without the wait, a backup could save its input as consumed and miss its output.
-func (j *Job) awaitTransactions(ctx context.Context, topic string, p *pulsemq.PartitionDescription) error {
-	deadline := time.Now().Add(j.Timeout)
+func awaitTransactions(p *pulsemq.PartitionDescription, timeout time.Duration,
+	describe func() (pulsemq.TopicDescription, error)) error {
+	deadline := time.Now().Add(timeout)
 	for stable := p.HighWatermark; stable < p.ActualHighWatermark; {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the transaction that starts at offset %d is still open after %v; try again when it has ended, or raise --timeout",
-				stable, j.Timeout)
+				stable, timeout)
 		}
 		time.Sleep(pollTime)
-		now, err := j.describeTopic(ctx, topic)
+		now, err := describe()
 		if err != nil {
 			return err
 		}
 		if int(p.Number) >= len(now.Partitions) {
-			return fmt.Errorf("topic %s was recreated during the backup", topic)
+			return errors.New("the topic was recreated during the backup")
 		}
 		current := &now.Partitions[p.Number]
 		if current.Err != nil {

@@ -119,7 +119,7 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 	}
 	cursor := strings.Split(s.Cursor, ".")
 	for i, p := range partitions {
-		at, end := places[p.Number], p.HighWatermark
+		at, end := min(places[p.Number], p.HighWatermark), p.HighWatermark
 		if s.Cursor != "" && i < len(cursor) { // later partitions are newer than the cursor
 			if at, err = strconv.ParseInt(cursor[i], 36, 64); err != nil {
 				return nil, Inputf("%.40q is not a valid cursor; use the value of next from the previous response", s.Cursor)

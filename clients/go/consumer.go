@@ -139,7 +139,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 	}
 	end := make([]int64, len(numbers))
 	if k.config.stopAtEnd {
-		if end, err = k.offsets(ctx, topic, numbers, StartLatest()); err != nil {
+		if end, err = k.ends(ctx, topic, numbers, begin); err != nil {
 			return err
 		}
 	}
@@ -171,6 +171,22 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 		}
 	}
 	return nil
+}
+
+// ends returns where ConsumerStopAtEnd stops in each partition. A partition that begins among the
+// messages that wait for an open transaction has nothing to read, so it ends where it begins.
+func (k *Consumer) ends(ctx context.Context, topic string, numbers []uint32, begin []int64) ([]int64, error) {
+	end, err := k.offsets(ctx, topic, numbers, StartLatest())
+	var actual []int64
+	for i := 0; i < len(end) && err == nil; i++ {
+		if begin[i] > end[i] && actual == nil {
+			actual, err = k.offsets(ctx, topic, numbers, Start{kind: startActualEnd})
+		}
+		if actual != nil && begin[i] <= actual[i] {
+			end[i] = max(end[i], begin[i])
+		}
+	}
+	return end, err
 }
 
 func (k *Consumer) assigned(topic string, number uint32) bool {
@@ -206,6 +222,8 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		return found, nil
 	case startLatest:
 		spec = OffsetLatest()
+	case startActualEnd:
+		spec = OffsetSpec{kind: proto.OffsetKindLatest, actual: true}
 	case startTime:
 		spec = OffsetSpec{kind: proto.OffsetKindTimestamp, ms: at.ms}
 	}

@@ -98,6 +98,9 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 				}
 				if results[i].Err == nil {
 					results[i].Offset, results[i].LeaderEpoch = found.Offset, found.LeaderEpoch
+					if spec.actual {
+						results[i].Offset = max(found.Offset, found.ActualHighWatermark)
+					}
 					if found.TimestampMs >= 0 {
 						results[i].Timestamp = time.UnixMilli(found.TimestampMs)
 					}

@@ -12,6 +12,7 @@ const (
 	startLatest
 	startOffset
 	startTime
+	startActualEnd // after the messages that wait for an open transaction
 )
 
 // Start is a position in a partition. The zero value is the oldest retained message.

@@ -136,6 +136,8 @@ type ConfigEntry struct {
 type OffsetSpec struct {
 	kind proto.OffsetKind
 	ms   int64
+	// actual makes OffsetKindLatest include the messages that wait for an open transaction.
+	actual bool
 }
 
 // OffsetEarliest selects the oldest retained message.

@@ -46,7 +46,7 @@ func HasRecords(r *segment.Read) bool {
 }
 
 // DropEmpty removes the batches without records from a read.
-func DropEmpty(p *port.Partition, r *segment.Read) {
+func DropEmpty(r *segment.Read) {
 	empty := 0
 	for batch := range Batches(r) {
 		if batch.Count() == 0 {
@@ -62,7 +62,6 @@ func DropEmpty(p *port.Partition, r *segment.Read) {
 			out = append(out, batch...)
 		}
 	}
-	p.ChargeRead(empty)
 	r.Replace(out)
 }
 

@@ -164,6 +164,7 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 			pd.Error = *refusal
 		} else {
 			pd.LogStartOffset, pd.HighWatermark, pd.LogEndOffset = p.Start, p.End, p.End
+			pd.ActualHighWatermark = p.ActualEnd
 			for _, b := range p.Batches {
 				pd.SizeBytes += uint64(len(b))
 			}
@@ -263,7 +264,8 @@ func (s *session) listOffset(item *proto.ListOffsetsItem) proto.ListOffsetsResul
 	case proto.OffsetKindEarliest:
 		return proto.ListOffsetsResult{Offset: p.Start, TimestampMs: -1, LeaderEpoch: p.leaderEpoch}
 	case proto.OffsetKindLatest:
-		return proto.ListOffsetsResult{Offset: p.End, TimestampMs: -1, LeaderEpoch: p.leaderEpoch}
+		return proto.ListOffsetsResult{Offset: p.End, TimestampMs: -1, LeaderEpoch: p.leaderEpoch,
+			ActualHighWatermark: p.ActualEnd}
 	}
 	best := proto.ListOffsetsResult{Offset: -1, TimestampMs: -1, LeaderEpoch: -1}
 	for _, r := range p.Records() {

@@ -17,6 +17,8 @@ type Log struct {
 	End     int64
 	Batches []proto.Batch
 	Damage  []proto.DamagedRange
+	// ActualEnd is reported as the actual high watermark, as if a transaction were open at End.
+	ActualEnd int64
 
 	producers map[int64]*producer
 }
