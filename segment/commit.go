@@ -55,6 +55,18 @@ func (l *Log) AppliedIndex() core.Index {
 	return l.replica.applied
 }
 
+// AppliedOffset returns the offset after the entry at AppliedIndex.
+func (l *Log) AppliedOffset() core.Offset {
+	if l.replica == nil {
+		return l.durable
+	}
+	return l.replica.appliedOffset
+}
+
+// AwaitsMarkerSync reports whether a replicated log has a transaction marker that is not durable
+// yet. Markers are fsynced at every durability level, so the replica must not acknowledge it before.
+func (l *Log) AwaitsMarkerSync() bool { return l.durableIndex < l.applier.unapplied.lastMarker }
+
 func (r *logApplier) commitTo(index core.Index) {
 	u := &r.unapplied
 	for ; u.committed < len(u.frames) && u.frames[u.committed].Index <= index; u.committed++ {
@@ -118,6 +130,7 @@ type unappliedFrames struct {
 	excerpts         []byte
 	excerptAt        int // start of the excerpt of the frame at head
 	uncommittedBytes int64
+	lastMarker       core.Index // of the newest transaction marker, or of the last frame left by a truncation
 }
 
 type unappliedFrame struct {
@@ -139,6 +152,9 @@ func (u *unappliedFrames) pushExcerpt(h format.FrameHeader, excerpt []byte) {
 	u.frames = append(u.frames, unappliedFrame{h, len(excerpt)})
 	u.excerpts = append(u.excerpts, excerpt...)
 	u.uncommittedBytes += int64(h.Bytes)
+	if h.Kind == format.FrameMarker {
+		u.lastMarker = h.Index
+	}
 }
 
 // pop removes and returns the oldest frame, which stays valid until compact.
@@ -182,6 +198,7 @@ func (r *logApplier) truncate(next core.Index) {
 		u.excerpts = u.excerpts[:len(u.excerpts)-u.frames[n].excerptBytes]
 		u.frames = u.frames[:n]
 	}
+	u.lastMarker = min(u.lastMarker, next-1)
 	if r.commit >= next {
 		u.committed = len(u.frames)
 		r.commit, r.commitOffset = r.lastBefore(next)

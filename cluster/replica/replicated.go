@@ -159,9 +159,10 @@ func (l *Replicated) TermAt(index core.Index) core.Term {
 // TermStarts returns where each term begins.
 func (l *Replicated) TermStarts() []format.EpochStart { return l.log.Epochs().Starts }
 
-// DurableIndex returns the last index stored at the topic's durability.
+// DurableIndex returns the last index stored at the topic's durability. A transaction marker counts
+// only once it is fsynced.
 func (l *Replicated) DurableIndex() core.Index {
-	if l.synced {
+	if l.synced || l.log.AwaitsMarkerSync() {
 		return l.log.DurableIndex()
 	}
 	return l.log.WrittenIndex()
