@@ -16,6 +16,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
+	m.intents.Shard = &m.Shard
 	m.counts.init()
 	m.replicas = newReplicas(m)
 	return m
@@ -40,6 +41,7 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 				p.Topic.Name, p.ID, err))
 			continue
 		}
+		p.noteRecoveredCorruption(logs[i].Log)
 		r.begin(logs[i].Log, logs[i].Owner)
 	}
 }

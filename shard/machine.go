@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // Machine is one shard. See the package's documentation.
@@ -38,6 +39,7 @@ type Machine struct {
 	groupCounts   []*groupCount
 	queues        queue.Shard
 	schedules     schedule.Shard
+	intents       intent.Shard
 
 	lookups int // pending lookups by time
 	ids     idBudget

@@ -180,7 +180,10 @@ func (d *messageIDs) Replay(h *format.FrameHeader, excerpt []byte) error {
 		if excerpt = rest; batch.HasAttributes() {
 			d.partition.AttributesEnd = core.Offset(batch.NextOffset())
 			d.budget.inUse.Store(true)
-			d.table.Replay(ids, h.AppendTime)
+			// A transaction may have IDs only while deduplication is off, and may have been aborted.
+			if d.partition.Transactions == nil || !core.ProducerID(batch.ProducerID()).Transactional() {
+				d.table.Replay(ids, h.AppendTime)
+			}
 		}
 	}
 	return nil

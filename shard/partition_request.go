@@ -29,6 +29,9 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestReplicas:
 		p.describeReplicas(r)
 		return nil
+	case mail.RequestProducers:
+		p.describeProducers(r)
+		return nil
 	case mail.RequestTrim:
 		if p.kind == kindData {
 			return p.trim(r)

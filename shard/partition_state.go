@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // partitionState is everything that a partition derives from its log.
@@ -26,6 +27,10 @@ type partitionState struct {
 	producers producerTable
 	ids       messageIDs
 	replayErr error // from the first frame that could not be replayed
+
+	intents *intent.State // nil until a transaction uses the partition
+	// corruptUntil is the last recovered index if recovery skipped corrupt entries, and otherwise 0.
+	corruptUntil core.Index
 }
 
 // init makes s the state of an empty log.
@@ -38,6 +43,7 @@ func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic
 
 func (s *partitionState) reset() {
 	s.parts, s.replayErr, s.AttributesEnd = nil, nil, 0
+	s.intents, s.Transactions, s.corruptUntil = nil, nil, 0
 	s.producers = producerTable{expiry: int64(s.Shard.Options.ProducerExpiry)}
 	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids, table: new(dedup.Table)}
 	for i := range partTypes {
@@ -72,7 +78,7 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 		batch, rest := proto.Batch(payload[:n]), payload[n:]
 		if batch.HasAttributes() {
 			b = s.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
-		} else if batch.ProducerID() != proto.ProducerIDNone {
+		} else if batch.ProducerID() != proto.ProducerIDNone || batch.Count() == 0 {
 			b = append(b, batch[:proto.BatchHeaderBytes]...)
 		}
 		payload = rest
@@ -96,6 +102,9 @@ func (s *partitionState) Replay(h *format.FrameHeader, excerpt []byte) {
 				s.replayErr = err
 			}
 		}
+	}
+	if h.Kind == format.FrameData && s.intents.Active() {
+		s.intents.ReplayBatches(h, excerpt)
 	}
 }
 

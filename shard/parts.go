@@ -42,6 +42,7 @@ const (
 	sectionQueues      section = 3
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
+	sectionIntents     section = 6
 )
 
 // partType registers a port.Part.
@@ -77,6 +78,7 @@ func init() { // not an initializer, because newQueues refers back to the table
 		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
 			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
 			eager: true, storeEmpty: true},
+		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
 		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
 			eager: true},
 	}

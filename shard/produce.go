@@ -35,6 +35,9 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if last.id >= core.DeadLetterProducerMin {
 		return errBrokerProducer
 	}
+	if (r.Body != nil || last.id.Transactional()) && p.inTransaction(r) {
+		return p.appendTransactional(r, last)
+	}
 	if batch.HasAttributes() && p.kind != kindSchedule {
 		if err := p.checkAttributes(batch); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // producerTable is the port.Part for idempotent producers. It is derived entirely from the log's
@@ -20,7 +21,8 @@ import (
 type producerTable struct {
 	byID           map[core.ProducerID]*producer // nil until the first producer
 	oldest, newest *producer
-	expiry         int64 // idle nanoseconds after which a producer may be evicted
+	expiry         int64         // idle nanoseconds after which a producer may be evicted
+	intents        *intent.State // the partition's transaction state, or nil
 }
 
 // producer is one producer's last batches in this partition.
@@ -193,6 +195,12 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 			p.appended = now
 			continue
 		}
+		if p := t.oldest; p.id.Transactional() && t.intents.Active() && !t.intents.Evict(p.id) {
+			t.unlink(p)
+			t.link(p)
+			p.appended = now
+			continue
+		}
 		delete(t.byID, t.oldest.id)
 		t.unlink(t.oldest)
 	}
@@ -226,7 +234,7 @@ func (t *producerTable) unlink(p *producer) {
 }
 
 // reset forgets everything.
-func (t *producerTable) reset() { *t = producerTable{expiry: t.expiry} }
+func (t *producerTable) reset() { *t = producerTable{expiry: t.expiry, intents: t.intents} }
 
 // producerStateVersion is the version of the snapshot's layout:
 //

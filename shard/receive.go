@@ -110,6 +110,8 @@ func (m *Machine) Message(r *mail.Message) {
 				queues.PermitsReserved(r.Group)
 			}
 		}
+	case mail.MessageEndIntents:
+		m.endIntents(r)
 	case mail.MessageAppendInternal:
 		m.appendInternal(r)
 	case mail.MessageReplicaOrder:

@@ -43,6 +43,8 @@ type localReplica struct {
 
 	corruptTransferAt int64 // monotonic; earliest next leadership transfer because of corruption
 
+	receivedMarker bool // the log has or had a transaction marker, possibly not applied yet
+
 	advanceQueued, watched bool // in replicas.toAdvance and replicas.watched
 	removed                bool
 }
@@ -155,6 +157,9 @@ func (r *localReplica) Advanced(log *segment.Log) {
 	} else if r.log != nil && r.log.MayServe() {
 		r.scheduleAdvance()
 	}
+	if p := r.followerReads; p != nil && p.Transactions != nil {
+		p.Advanced(log) // its readers wait for the applied offset
+	}
 }
 
 // RolledBack is called after a failed write. In a cluster, a leader has already stepped down.
@@ -171,10 +176,18 @@ func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
 func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(b) }
 
 // Restore replaces the applied state, at startup or when a full copy is installed.
-func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
+func (r *localReplica) Restore(state []byte) error {
+	err := r.applied.Restore(state)
+	r.limitFollowerReads()
+	return err
+}
 
 // Excerpt appends to b the part of a log entry that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	if h.Kind == format.FrameMarker {
+		r.receivedMarker = true
+		r.limitFollowerReads()
+	}
 	return r.applied.Excerpt(b, h, payload)
 }
 

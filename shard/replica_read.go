@@ -41,6 +41,7 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 		// A follower does not count appended bytes, so every commit wakes the waiting fetches.
 		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes
+		r.limitFollowerReads()
 		r.watch()
 	}
 	return r.followerReads.receive(q)

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // PartitionSnapshot is a partition's statistics at one moment.
@@ -54,6 +55,10 @@ type Snapshot struct {
 	Queues      []group.QueueStats // the queue groups among those in Lags
 	QueueOthers group.QueueStats   // the sum of the remaining queue groups
 
+	Intents           intent.Counts
+	OpenIntents       int   // in the partitions that the shard leads
+	OldestIntentNanos int64 // for how long the shard has had the oldest of them
+
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
@@ -96,6 +101,10 @@ func (m *Machine) Snapshot() *Snapshot {
 		if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
 			s.Scheduled = append(s.Scheduled, scheduler.Stats())
 		}
+		if p.intents != nil {
+			count, oldest := p.intents.OpenIntents()
+			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
+		}
 		if p.kind == kindGroups {
 			c := p.coordinator()
 			coordinators = append(coordinators, c)
@@ -105,6 +114,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
+	s.Intents = m.intents.Counts
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()
 	s.Readers = m.groups.Lag.DoneReaders

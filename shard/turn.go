@@ -55,11 +55,13 @@ func (m *Machine) Flush() {
 	if m.metadata != nil {
 		m.metadata.Run()
 	}
+	m.intents.Flush()
 	m.groups.CheckClaims()
 	m.ReceiveLoopback(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
+	m.intents.Flush()
 	m.Store.Flush(m.Now)
 	m.advance()
 	m.SendPending()
@@ -90,7 +92,7 @@ func (m *Machine) Busy() bool {
 		return true
 	}
 	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
-		m.clustered() && m.replicas.busy()
+		m.intents.Busy() || m.clustered() && m.replicas.busy()
 }
 
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.
@@ -102,7 +104,7 @@ func (m *Machine) ParkTimeout(limit int64) int64 {
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no
 // write that it rejected is waiting to be retried.
 func (m *Machine) Idle() bool {
-	return m.groups.Idle() && m.Store.Quiet()
+	return m.groups.Idle() && m.intents.Idle() && m.Store.Quiet()
 }
 
 // Err returns the fatal error that must end the process, or nil.

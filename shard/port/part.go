@@ -73,7 +73,7 @@ type EraCounter interface {
 }
 
 // NextBatchExcerpt splits the first batch off a data frame's excerpt. The excerpt lists the batches
-// that have a producer ID or attributes:
+// that have a producer ID, have attributes or are empty:
 //
 //	batch header | only with attributes: length u32 | message IDs (see package dedup)
 func NextBatchExcerpt(excerpt []byte) (header proto.Batch, ids, rest []byte) {

@@ -1,0 +1,33 @@
+// Package intent keeps a data partition's transaction state.
+//
+// An intent is one transaction's work in the partition: a run (the batches of one producer ID and
+// epoch), a staged offset, or held jobs. It is identified by where it starts in the log, and it is
+// open until a marker names it. Readers stop at the first offset of the oldest open run.
+//
+// # Joins
+//
+// The leader appends an intent immediately, and meanwhile asks the transaction's coordinator to
+// register it. That request is a join. A write is acknowledged once it is committed and its join is
+// granted, so a transaction that commits includes every acknowledged write. If the coordinator
+// rejects the join, the partition aborts the intent itself. A leader repeats the join of each open
+// intent when it starts serving and every ten seconds, so no intent stays open forever.
+//
+// # Markers
+//
+// A marker is written even if it ends nothing, because its commit proves that this node was still
+// the leader, and that no other leader has the intent. An intent accepts no more batches once its
+// marker is appended. Readers, staged offsets and held jobs see the outcome once it is committed.
+//
+// Markers without intents have two more uses:
+//
+//   - One precedes a partition's first run. Releases 0.1 and 0.2 stored any producer ID that a client
+//     made up, so only the batches after a partition's first marker can be transactional.
+//   - Every replica fsyncs a marker before it acknowledges it. On a replicated topic that does not
+//     use fsync, a marker after the turn's transactional writes makes them durable on a quorum.
+//
+// # Lost log entries
+//
+// If the log has lost entries, an intent that seems open may have lost its marker. Registering it
+// again could commit it with a later transaction. Such an intent is in doubt: it accepts no batches,
+// and its join only asks for the outcome. It is aborted if the coordinator no longer knows it.
+package intent

@@ -1,0 +1,162 @@
+package intent
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Batch describes a transactional batch.
+type Batch struct {
+	Producer   core.Producer
+	Base, Next core.Offset
+	RecordsCRC uint32
+}
+
+// logTail tracks where the log's committed records end. The plain produce path does not report to
+// it: offsets that are neither transactional nor empty must hold plain records.
+type logTail struct {
+	committedEnd core.Offset // the end of the last committed record that is known
+	trackedEnd   core.Offset // the end of the last transactional or empty batch
+}
+
+// skip records that the offsets [base, next) hold no plain records.
+func (t *logTail) skip(base, next core.Offset) {
+	if base > t.trackedEnd {
+		t.committedEnd = base
+	}
+	t.trackedEnd = next
+}
+
+// CheckRun returns an error if the transaction's open run, if it has one, accepts no batches from
+// the request.
+func (s *State) CheckRun(t *mail.Transaction) *proto.Error {
+	in := s.byProducer[t.Producer]
+	switch {
+	case in == nil:
+		return nil
+	case in.closed != nil:
+		return in.closed
+	case in.inDoubt():
+		return errInDoubt
+	case in.transactionalID != "" && in.transactionalID != t.ID:
+		return mail.JoinWrongID.Err()
+	}
+	return nil
+}
+
+// PrepareAppend returns an error if the partition has no room for a producer's next batch. Before
+// the partition's first run, it appends an empty marker.
+func (s *State) PrepareAppend(producer core.Producer) *proto.Error {
+	newIntents := 1
+	if s.byProducer[producer] != nil {
+		newIntents = 0
+	}
+	if err := s.Admit(newIntents); err != nil || s.active {
+		return err
+	}
+	if err := s.append(&marker{state: s}); err != nil {
+		return port.StorageError(err)
+	}
+	return nil
+}
+
+// Appended records the batch that was just appended. It notifies w once the batch is committed and
+// its run is registered.
+func (s *State) Appended(b Batch, transactionalID string, w port.CommitWaiter) {
+	index := s.Replica.LastIndex()
+	in := s.extendRun(b, core.Term(s.LeaderEpoch()), index)
+	in.lastIndex = index
+	if waiter := in.wait(transactionalID, w); !s.awaitQuorumSync(waiter) {
+		s.Commits.Wait(index, port.CommitDurable, waiter)
+	}
+}
+
+// Retried handles a batch with the sequence numbers of the stored batch at b.Base. It returns an
+// error unless that batch is in the open run, because acknowledging a batch of an earlier
+// transaction would drop this one silently. Otherwise it notifies w like Appended.
+func (s *State) Retried(b Batch, transactionalID string, w port.CommitWaiter) *proto.Error {
+	in := s.byProducer[b.Producer]
+	switch {
+	case in == nil || b.Base < in.first:
+		return proto.CodeOutOfOrderSequence.Errorf("producer %d resent a batch of a transaction that has already ended",
+			b.Producer.ID)
+	case b.Base == in.first && b.RecordsCRC != in.firstCRC:
+		// Some clients reuse the sequence of a failed batch in their next transaction.
+		return proto.CodeOutOfOrderSequence.Errorf("producer %d reused the sequence numbers of a stored batch for different records",
+			b.Producer.ID)
+	}
+	if err := s.Admit(0); err != nil {
+		return err
+	}
+	if waiter := in.wait(transactionalID, w); !s.awaitQuorumSync(waiter) {
+		s.Confirm(in.lastIndex, waiter) // a deposed leader would not know that the run has ended
+	}
+	return nil
+}
+
+// extendRun adds a batch in the given frame to its producer's run, which it opens if necessary.
+func (s *State) extendRun(b Batch, term core.Term, index core.Index) *intent {
+	s.tail.skip(b.Base, b.Next)
+	in := s.byProducer[b.Producer]
+	if in == nil {
+		// A frame spans fewer than 2^32 offsets, so the offset's low bits are unique within it.
+		id := core.IntentID{Producer: b.Producer, Term: term, Index: index, Position: uint32(b.Base)}
+		in = &intent{Intent: port.Intent{ID: id, Kind: core.IntentRun, Number: -1}, first: b.Base,
+			firstCRC: b.RecordsCRC, committedEnd: s.tail.committedEnd}
+		s.add(in)
+	}
+	in.next = b.Next
+	return in
+}
+
+// ReplayBatches applies the excerpt of a data frame.
+func (s *State) ReplayBatches(h *format.FrameHeader, excerpt []byte) {
+	for len(excerpt) > 0 {
+		var header proto.Batch
+		header, _, excerpt = port.NextBatchExcerpt(excerpt)
+		base, next := core.Offset(header.BaseOffset()), core.Offset(header.NextOffset())
+		if id := core.ProducerID(header.ProducerID()); id.Transactional() {
+			s.extendRun(Batch{Producer: core.Producer{ID: id, Epoch: header.ProducerEpoch()},
+				Base: base, Next: next, RecordsCRC: RecordsCRC(header)}, h.Term, h.Index)
+		} else if header.Count() == 0 && header.ProducerID() == proto.ProducerIDNone &&
+			!header.HasAttributes() {
+			s.tail.skip(base, next)
+		}
+	}
+}
+
+// checksummedFrom is where the bytes that a batch's checksum covers begin.
+const checksummedFrom = 21
+
+// RecordsCRC is like proto.Batch.RecordsCRC, but needs only the batch's header.
+func RecordsCRC(header proto.Batch) uint32 {
+	size, _ := proto.BatchBytes(header)
+	return proto.CRCCombine(proto.CRC(header[checksummedFrom:proto.BatchHeaderBytes]),
+		header.StoredCRC(), int(size)-proto.BatchHeaderBytes)
+}
+
+// OpenFrom returns the first offset of each producer's oldest open run.
+func (s *State) OpenFrom() map[core.ProducerID]core.Offset {
+	offsets := make(map[core.ProducerID]core.Offset, len(s.runCounts))
+	for e := s.runs.Back(); e != nil; e = e.Prev() {
+		in := e.Value.(*intent)
+		offsets[in.ID.Producer.ID] = in.first
+	}
+	return offsets
+}
+
+// Evict is called before the partition forgets a transactional producer's sequence. It returns false
+// if the producer has an open run, and must be kept.
+func (s *State) Evict(id core.ProducerID) bool {
+	if s.runCounts[id] > 0 {
+		return false
+	}
+	s.evicted = true
+	return true
+}
+
+// HasEvicted reports whether the partition has ever forgotten a transactional producer.
+func (s *State) HasEvicted() bool { return s.evicted }

@@ -1,0 +1,94 @@
+package intent
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// The stored state lists the open intents in log order:
+//
+//	version u8 (1) | flags u8 | in doubt until index u64 | stable i64 | gap start i64
+//	committed end i64 | tracked end i64 | intents u32
+//	each: ID | kind u8 | number i32 | first i64 | next i64 | committed end i64 | first checksum u32
+//	aborted ranges (see aborted.Table)
+const (
+	stateVersion      = 1
+	stateHeaderBytes  = 46
+	storedIntentBytes = core.IntentIDBytes + 33
+
+	flagActive  = 1
+	flagEvicted = 2
+)
+
+// AppendState appends the state, or nothing if no transaction has used the partition.
+func (s *State) AppendState(b []byte) []byte {
+	if !s.active && len(s.byID) == 0 {
+		return b
+	}
+	var flags byte
+	if s.active {
+		flags |= flagActive
+	}
+	if s.evicted {
+		flags |= flagEvicted
+	}
+	be := binary.BigEndian
+	b = be.AppendUint64(append(b, stateVersion, flags), uint64(s.doubtfulUntil))
+	b = appendOffsets(b, s.stable, s.gapStart, s.tail.committedEnd, s.tail.trackedEnd)
+	b = be.AppendUint32(b, uint32(len(s.byID)))
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		in := e.Value.(*intent)
+		b = be.AppendUint32(append(in.ID.Append(b), byte(in.Kind)), uint32(in.Number))
+		b = be.AppendUint32(appendOffsets(b, in.first, in.next, in.committedEnd), in.firstCRC)
+	}
+	return s.aborted.AppendState(b)
+}
+
+// Restore loads the output of AppendState.
+func (s *State) Restore(state []byte) error {
+	if len(state) < stateHeaderBytes || state[0] != stateVersion || state[1] > flagActive|flagEvicted {
+		return fmt.Errorf("transaction state of %d bytes: unsupported format; this build reads version %d",
+			len(state), stateVersion)
+	}
+	be := binary.BigEndian
+	s.active, s.evicted = state[1]&flagActive != 0, state[1]&flagEvicted != 0
+	s.doubtfulUntil = core.Index(be.Uint64(state[2:]))
+	b := parseOffsets(state[10:], &s.stable, &s.gapStart, &s.tail.committedEnd, &s.tail.trackedEnd)
+	count := be.Uint32(b)
+	if b = b[4:]; uint64(count)*storedIntentBytes > uint64(len(b)) {
+		return fmt.Errorf("transaction state of %d bytes is truncated", len(state))
+	}
+	for range count {
+		in := new(intent)
+		in.ID, b = core.ParseIntentID(b), b[core.IntentIDBytes:]
+		in.Kind, in.Number = core.IntentKind(b[0]), int32(be.Uint32(b[1:]))
+		b = parseOffsets(b[5:], &in.first, &in.next, &in.committedEnd)
+		in.firstCRC, b = be.Uint32(b), b[4:]
+		if in.Kind < core.IntentRun || in.Kind > core.IntentJobs || s.byID[in.ID] != nil ||
+			in.Kind == core.IntentRun && (!s.active || s.byProducer[in.ID.Producer] != nil) {
+			return fmt.Errorf("transaction state of %d bytes: an intent of producer %d is malformed",
+				len(state), in.ID.Producer.ID)
+		}
+		s.add(in)
+	}
+	if s.active {
+		s.Transactions = s
+	}
+	return s.aborted.Restore(b)
+}
+
+func appendOffsets(b []byte, offsets ...core.Offset) []byte {
+	for _, offset := range offsets {
+		b = binary.BigEndian.AppendUint64(b, uint64(offset))
+	}
+	return b
+}
+
+func parseOffsets(b []byte, offsets ...*core.Offset) (rest []byte) {
+	for _, offset := range offsets {
+		*offset, b = core.Offset(binary.BigEndian.Uint64(b)), b[8:]
+	}
+	return b
+}

@@ -1,0 +1,253 @@
+package intent
+
+import (
+	"container/list"
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/aborted"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Host connects a State to the partition's other parts.
+type Host interface {
+	// IntentHolder returns the part that stores staged offsets and held jobs, or nil.
+	IntentHolder() port.IntentHolder
+	// TransactionsActivated is called at the partition's first marker.
+	TransactionsActivated()
+}
+
+// State is the port.Part for a partition's transactions. It implements port.Intents and
+// port.TransactionView.
+//
+// Invariants: byID and open hold the intents whose markers are not appended. runs, byProducer and
+// runCounts hold the runs among them. Both lists are in log order.
+type State struct {
+	*port.Partition
+	shared *Shard
+	host   Host
+
+	active        bool       // the log has a marker, so batches can be transactional
+	evicted       bool       // the partition has forgotten a transactional producer's sequence
+	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
+
+	byID       map[core.IntentID]*intent
+	byProducer map[core.Producer]*intent
+	runCounts  map[core.ProducerID]int
+	open, runs list.List // of *intent
+	tail       logTail
+
+	// These reflect only committed markers.
+	aborted          aborted.Table
+	stable, gapStart core.Offset // of the last marker
+
+	// The remaining fields are used only while the partition serves.
+	serving bool
+	// readLimits has an item for each uncommitted marker that ends a run: the first offset of the
+	// oldest run that was open before it.
+	readLimits core.Queue[core.Offset]
+	unwritten  core.Queue[*marker] // markers for which the log had no room
+	requests   map[requestKey]bool // the coordinators' requests that are not answered yet
+	unsynced   []*waiter           // writes that need a marker to be fsynced by a quorum
+	waiters    int                 // in all intents
+	dirty      bool                // in Shard.dirty
+}
+
+// intent is an open intent.
+type intent struct {
+	port.Intent
+	state          *State
+	inOpen, inRuns *list.Element
+	ending         bool // set only while a marker that names it is being built
+
+	// These fields describe a run.
+	first, next core.Offset // the start of its first batch, and the end of its last
+	firstCRC    uint32      // of the records in its first batch
+	// committedEnd is the end of the committed records that start before this run. It is complete
+	// once this is the oldest run.
+	committedEnd core.Offset
+
+	joining
+}
+
+// New returns the transaction state of an empty log.
+func (m *Shard) New(of *port.Partition, host Host) *State {
+	s := &State{Partition: of, shared: m, host: host, byID: map[core.IntentID]*intent{},
+		byProducer: map[core.Producer]*intent{}, runCounts: map[core.ProducerID]int{}}
+	s.aborted.Limit = of.Shard.Options.AbortedRangesMax
+	return s
+}
+
+// Active reports whether batches with a transactional producer ID belong to transactions. s may be
+// nil.
+func (s *State) Active() bool { return s != nil && s.active }
+
+// activate handles the partition's first marker, which is at the given offset.
+func (s *State) activate(at core.Offset) {
+	if !s.active {
+		s.active, s.Transactions, s.tail = true, s, logTail{at, at}
+		s.host.TransactionsActivated()
+	}
+}
+
+func (s *State) add(in *intent) {
+	in.state, in.inOpen, s.byID[in.ID] = s, s.open.PushBack(in), in
+	if in.Kind == core.IntentRun {
+		in.inRuns, s.byProducer[in.ID.Producer] = s.runs.PushBack(in), in
+		s.runCounts[in.ID.Producer.ID]++
+	}
+	if s.serving {
+		in.since, in.fresh = s.Shard.Now, true
+		in.askAfter(joinInterval)
+	}
+}
+
+// remove ends an intent whose marker has been appended or is being replayed.
+func (s *State) remove(in *intent, commit bool) {
+	delete(s.byID, in.ID)
+	s.open.Remove(in.inOpen)
+	if in.Kind != core.IntentRun {
+		return
+	}
+	committedEnd := in.committedEnd
+	if commit {
+		committedEnd = max(committedEnd, in.next)
+	}
+	s.tail.committedEnd = max(s.tail.committedEnd, committedEnd)
+	if e := in.inRuns.Next(); e != nil {
+		later := e.Value.(*intent)
+		later.committedEnd = max(later.committedEnd, committedEnd)
+	}
+	s.runs.Remove(in.inRuns)
+	producer := in.ID.Producer
+	delete(s.byProducer, producer)
+	if s.runCounts[producer.ID]--; s.runCounts[producer.ID] == 0 {
+		delete(s.runCounts, producer.ID)
+	}
+}
+
+// Admit returns an error if the partition cannot take another n intents now.
+func (s *State) Admit(n int) *proto.Error {
+	if len(s.byID)+n > core.IntentsPerPartitionMax {
+		return errTooManyIntents
+	}
+	if s.waiters >= waitersMax {
+		return errTooManyWaiters
+	}
+	return nil
+}
+
+// Open records a staged offset or a set of held jobs. It ignores an intent that is already open.
+func (s *State) Open(i port.Intent) {
+	if s.byID[i.ID] == nil {
+		s.add(&intent{Intent: i, first: -1})
+	}
+}
+
+// Doubt puts the intents that start at or before an index in doubt, because the log may have lost
+// their markers.
+func (s *State) Doubt(until core.Index) { s.doubtfulUntil = max(s.doubtfulUntil, until) }
+
+// Restored puts all open intents in doubt, because the log may have lost committed entries.
+func (s *State) Restored(int64) {
+	if e := s.open.Back(); e != nil {
+		s.Doubt(e.Value.(*intent).ID.Index)
+	}
+}
+
+func (in *intent) inDoubt() bool { return !in.fresh && in.ID.Index <= in.state.doubtfulUntil }
+
+// oldestRun returns the first offset of the oldest run whose marker is not appended.
+func (s *State) oldestRun() core.Offset {
+	if e := s.runs.Front(); e != nil {
+		return e.Value.(*intent).first
+	}
+	return math.MaxInt64
+}
+
+// ReadLimit returns the first offset of the oldest run whose marker is not committed.
+func (s *State) ReadLimit() core.Offset {
+	if s.readLimits.Len() > 0 {
+		return *s.readLimits.Front()
+	}
+	return s.oldestRun()
+}
+
+// GapStart returns where the offsets without committed records that end at stable begin.
+func (s *State) GapStart(stable core.Offset) core.Offset {
+	if stable != s.stable {
+		return stable
+	}
+	return min(stable, max(s.gapStart, s.Replica.LogStartOffset()))
+}
+
+// Aborted returns the most recent aborted ranges.
+func (s *State) Aborted() *aborted.Table { return &s.aborted }
+
+// OpenIntents returns the number of open intents, and for how many nanoseconds this leader has had
+// the oldest one.
+func (s *State) OpenIntents() (count int, oldestNanos int64) {
+	if e := s.open.Front(); e != nil && s.serving {
+		oldestNanos = s.Shard.Now - e.Value.(*intent).since
+	}
+	return len(s.byID), oldestNanos
+}
+
+// Replay applies a marker.
+func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
+	var m format.Marker
+	if err := m.Parse(payload); err != nil {
+		return err
+	}
+	s.activate(h.BaseOffset)
+	var held []core.IntentID
+	for _, id := range m.Intents {
+		if in := s.byID[id]; in != nil {
+			if s.remove(in, m.Commit); in.Kind != core.IntentRun {
+				held = append(held, id)
+			}
+		}
+	}
+	s.apply(&m, held)
+	return nil
+}
+
+// apply makes a committed marker visible. The held argument lists the staged offsets and held jobs
+// that it ends.
+func (s *State) apply(m *format.Marker, held []core.IntentID) {
+	for _, r := range m.Aborted {
+		s.aborted.Add(r)
+	}
+	s.stable, s.gapStart = m.Stable, m.GapStart
+	for _, id := range held {
+		if holder := s.host.IntentHolder(); holder != nil {
+			holder.EndIntent(id, m.Commit)
+		}
+	}
+}
+
+// Start repeats the join of every open intent.
+func (s *State) Start() {
+	if s.Unavailable != nil {
+		return
+	}
+	s.serving, s.requests = true, map[requestKey]bool{}
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		in := e.Value.(*intent)
+		in.since = s.Shard.Now
+		in.ask()
+	}
+}
+
+// Stop fails the writes that wait for a join, and the markers that are not in the log.
+func (s *State) Stop(why *proto.Error) {
+	s.serving, s.unsynced = false, nil
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		e.Value.(*intent).close(why)
+	}
+	for s.unwritten.Len() > 0 {
+		s.unwritten.Pop().Failed(why)
+	}
+}

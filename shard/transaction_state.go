@@ -1,0 +1,150 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/aborted"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
+)
+
+// This file connects a data partition's transaction state (package intent) to the shard.
+
+func (m *Machine) transactionsEnabled() bool {
+	view := m.Ports.View()
+	return view != nil && view.Level() >= core.LevelTransactions
+}
+
+func newIntents(s *partitionState) port.Part {
+	s.intents = s.machine.intents.New(&s.Partition, s)
+	s.intents.Doubt(s.corruptUntil)
+	s.producers.intents = s.intents
+	return s.intents
+}
+
+// transactions returns the transaction state of a data partition, and creates it on first use.
+func (s *partitionState) transactions() *intent.State {
+	if s.intents == nil {
+		s.partBySection(sectionIntents)
+	}
+	return s.intents
+}
+
+// IntentHolder returns the part that stores staged offsets and held jobs, or nil.
+func (s *partitionState) IntentHolder() port.IntentHolder {
+	for _, p := range s.parts {
+		if holder, ok := p.Part.(port.IntentHolder); ok {
+			return holder
+		}
+	}
+	return nil
+}
+
+// TransactionsActivated forgets the plain producers that made up a transactional ID, so that they
+// cannot fence the transaction that gets the same one.
+func (s *partitionState) TransactionsActivated() {
+	t := &s.producers
+	for p := t.oldest; p != nil; {
+		next := p.next
+		if p.id.Transactional() {
+			delete(t.byID, p.id)
+			t.unlink(p)
+		}
+		p = next
+	}
+}
+
+// noteRecoveredCorruption puts the intents in a recovered log in doubt if recovery skipped corrupt
+// entries, which may have been their markers.
+func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
+	if len(log.CorruptRanges()) == 0 {
+		return
+	}
+	if s.corruptUntil = log.LastIndex(); s.intents != nil {
+		s.intents.Doubt(s.corruptUntil)
+	}
+}
+
+// endIntents handles a coordinator's request to write markers.
+func (m *Machine) endIntents(r *mail.Message) {
+	p, err := m.servingPartition(r.Partition, -1)
+	code := proto.CodeNotLeader // the coordinator resends the request
+	switch {
+	case err != nil:
+		code = err.Code
+	case p.kind != kindData:
+		code = proto.CodeInvalidRequest
+	case !m.transactionsEnabled(): // this node's metadata is behind
+	case p.local != nil && p.local.transferee != 0 && p.local.corrupt(): // it may lack an aborted run
+	default:
+		p.transactions().EndIntents(r)
+		return
+	}
+	m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: code})
+}
+
+// describeProducers responds with the clients' producers that the partition remembers.
+func (p *partition) describeProducers(r *mail.Request) {
+	var openFrom map[core.ProducerID]core.Offset
+	if p.intents != nil {
+		openFrom = p.intents.OpenFrom()
+	}
+	states := make([]mail.ProducerState, 0, len(p.producers.byID))
+	for known := p.producers.oldest; known != nil; known = known.next {
+		if known.id >= core.DeadLetterProducerMin {
+			continue
+		}
+		last := known.batches[known.count-1]
+		state := mail.ProducerState{Producer: core.Producer{ID: known.id, Epoch: known.epoch},
+			LastSequence: proto.SequenceAdd(last.sequence, last.span-1),
+			LastTime:     known.appended / int64(time.Millisecond), OpenFrom: -1}
+		if first, open := openFrom[known.id]; open {
+			state.OpenFrom = first
+		}
+		states = append(states, state)
+	}
+	p.Shard.Reply(r, states)
+}
+
+// followerTransactions is the port.TransactionView of a follower's readers. It uses the committed
+// state, and stops at the applied offset, because the high watermark can pass a transactional batch
+// that the state does not include yet.
+type followerTransactions struct {
+	applied *partitionState
+	none    aborted.Table // used until the first marker is applied
+}
+
+// limitFollowerReads gives the follower's readers a transaction view once the replica has received a
+// marker. One precedes the partition's first transactional batch.
+func (r *localReplica) limitFollowerReads() {
+	if p := r.followerReads; p != nil && p.Transactions == nil &&
+		(r.receivedMarker || r.applied.intents.Active()) {
+		p.Transactions = &followerTransactions{applied: r.applied}
+	}
+}
+
+func (f *followerTransactions) ReadLimit() core.Offset {
+	limit := f.applied.Log.AppliedOffset()
+	if state := f.applied.intents; state != nil {
+		return min(limit, state.ReadLimit())
+	}
+	return limit
+}
+
+func (f *followerTransactions) GapStart(stable core.Offset) core.Offset {
+	if state := f.applied.intents; state != nil {
+		return state.GapStart(stable)
+	}
+	return stable
+}
+
+func (f *followerTransactions) Aborted() *aborted.Table {
+	if state := f.applied.intents; state != nil {
+		return state.Aborted()
+	}
+	return &f.none
+}
