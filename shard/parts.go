@@ -18,16 +18,22 @@ import (
 type partitionKind uint8
 
 const (
-	kindData     partitionKind = 1 << iota // a partition of a user's topic
-	kindGroups                             // a partition of core.GroupsTopic
-	kindSchedule                           // the partition of a schedule topic
+	kindData         partitionKind = 1 << iota // a partition of a user's topic
+	kindGroups                                 // a partition of core.GroupsTopic
+	kindSchedule                               // the partition of a schedule topic
+	kindTransactions                           // a partition of core.TransactionsTopic
 )
+
+// kindsCoordinator are the partitions that store a coordinator's state instead of messages.
+const kindsCoordinator = kindGroups | kindTransactions
 
 func kindOf(topic *core.Topic) partitionKind {
 	if _, ok := proto.ScheduledFor(topic.Name); ok {
 		return kindSchedule
 	} else if topic.Name == core.GroupsTopic {
 		return kindGroups
+	} else if topic.Name == core.TransactionsTopic {
+		return kindTransactions
 	}
 	return kindData
 }
@@ -42,6 +48,7 @@ const (
 	sectionQueues      section = 3
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
+	sectionIntents     section = 6
 )
 
 // partType registers a port.Part.
@@ -77,6 +84,7 @@ func init() { // not an initializer, because newQueues refers back to the table
 		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
 			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
 			eager: true, storeEmpty: true},
+		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
 		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
 			eager: true},
 	}
