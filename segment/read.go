@@ -48,9 +48,10 @@ func (s *Store) Read(r *Read) bool {
 	}
 	if cached {
 		s.readChunks(r, i, limit)
-		return true
+	} else if !s.reads.begin(r, limit) {
+		return false
 	}
-	return s.reads.begin(r, limit)
+	return r.Aborted == nil || s.reads.hideAborted(r)
 }
 
 // cached returns the position in l.chunks of the chunk that holds an offset, if it is in memory.

@@ -520,8 +520,11 @@ func (d *diskRead) finish(err error) {
 	if d.inline {
 		return
 	}
+	s := d.reads
 	d.free()
-	r.Owner.ReadDone(r)
+	if r.Aborted == nil || s.hideAborted(r) {
+		r.Owner.ReadDone(r)
+	}
 }
 
 func (d *diskRead) free() {

@@ -3,6 +3,7 @@ package segment
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -39,6 +40,9 @@ type Read struct {
 	Internal bool
 	// Uncommitted marks a reader that also wants the batches of aborted transactions.
 	Uncommitted bool
+	// Aborted, if not nil, hides the batches of aborted transactions: each sequence of them becomes
+	// one empty batch. Every transaction below Limit must be decided, and the table must reflect that.
+	Aborted *aborted.Table
 
 	// Slices hold consecutive whole batches, and the first may begin before Offset. They are valid
 	// until Release.
@@ -59,7 +63,9 @@ type Read struct {
 	// Filtered counts the records that the read's owner removed from the result. Records still
 	// includes them.
 	Filtered int
-	Err      error
+	// AbortedBytes is the size of the batches that Aborted hid. Bytes and Records exclude them.
+	AbortedBytes int
+	Err          error
 
 	copySlab   *core.Slab
 	copyAt     int
@@ -71,7 +77,7 @@ func (r *Read) Reset() {
 	r.Slices, r.Slabs = r.Slices[:0], r.Slabs[:0]
 	r.Bytes, r.Records, r.Next, r.Term, r.FirstAppendTime, r.Err, r.copySlab, r.copyAt = 0, 0, 0, 0, 0, nil,
 		nil, 0
-	r.Expired, r.Filtered = 0, 0
+	r.Expired, r.Filtered, r.AbortedBytes = 0, 0, 0
 }
 
 // Release frees the memory that backs Slices.

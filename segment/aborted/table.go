@@ -1,10 +1,10 @@
-// Package aborted decides which batches belong to aborted transactions.
+// Package aborted decides which batches belong to aborted transactions, and removes them. Reads,
+// lookups and compaction all use its Filter.
 package aborted
 
 import (
 	"encoding/binary"
 	"errors"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -18,7 +18,7 @@ type Table struct {
 	// Limit is the number of ranges that the table keeps. 0 means RangesDefault.
 	Limit int
 
-	ranges       []format.AbortedRange // in the order of their markers
+	ranges       format.RangeSet // in the order of their markers
 	completeFrom core.Offset
 }
 
@@ -28,8 +28,8 @@ func (t *Table) Add(r format.AbortedRange) {
 	if limit == 0 {
 		limit = RangesDefault
 	}
-	for t.ranges = append(t.ranges, r); len(t.ranges) > limit; t.ranges = t.ranges[1:] {
-		t.completeFrom = max(t.completeFrom, t.ranges[0].Next)
+	for t.ranges.Add(r); t.ranges.Len() > limit; {
+		t.completeFrom = max(t.completeFrom, t.ranges.RemoveOldest().Next)
 	}
 }
 
@@ -38,17 +38,18 @@ func (t *Table) CompleteFrom() core.Offset { return t.completeFrom }
 
 // Hides reports whether the table has a range with the producer's batch at an offset.
 func (t *Table) Hides(producer core.ProducerID, offset core.Offset) bool {
-	return slices.ContainsFunc(t.ranges, func(r format.AbortedRange) bool {
-		return r.Producer == producer && r.First <= offset && offset < r.Next
-	})
+	return t.ranges.Hides(producer, offset)
 }
+
+// Set returns the table's ranges. It changes with the table, and the caller must not modify it.
+func (t *Table) Set() *format.RangeSet { return &t.ranges }
 
 // AppendState appends the table:
 //
 //	complete from i64 | ranges (see format.AbortedRange), to the end
 func (t *Table) AppendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(t.completeFrom))
-	for _, r := range t.ranges {
+	for _, r := range t.ranges.Ranges() {
 		b = r.Append(b)
 	}
 	return b

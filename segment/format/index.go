@@ -46,9 +46,9 @@ type Index struct {
 	// AppendTimeLast is the newest frame's wall clock time, for retention by age. 0 means unknown.
 	AppendTimeLast int64
 
-	// CursorBytes is the space used by state frames, such as consumer progress. Retention by size
-	// counts only records, so it excludes this space. The padding before each state frame is
-	// included, because every write is padded to the disk block size.
+	// CursorBytes is the space used by transaction markers and by state frames, such as consumer
+	// progress. Retention by size counts only records, so it excludes this space. The padding before
+	// each such frame is included, because every write is padded to the disk block size.
 	CursorBytes int64
 
 	LastEntry int64 // position of the last entry
@@ -107,7 +107,7 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 		})
 		x.LastEntry = position
 	}
-	if h.Kind == FrameState {
+	if h.Kind == FrameState || h.Kind == FrameMarker {
 		before := x.Framed
 		if before == 0 {
 			before = position

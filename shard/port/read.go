@@ -20,8 +20,17 @@ const (
 )
 
 // Read reads record batches. It calls r.Owner when it has finished, possibly before it returns.
+//
+// Unless r.Uncommitted is set, the batches of aborted transactions are replaced by empty batches,
+// and r.Limit must not exceed the stable offset.
 func (p *Partition) Read(r *segment.Read) {
+	if r.Aborted = nil; p.Transactions != nil && !r.Uncommitted {
+		r.Aborted = p.Transactions.Aborted()
+	}
 	if p.Replica.Read(r) {
+		if r.AbortedBytes > 0 {
+			p.ChargeRead(r.AbortedBytes)
+		}
 		r.Owner.ReadDone(r)
 	}
 }

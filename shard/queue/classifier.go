@@ -50,6 +50,9 @@ func (s *classifier) needsDecompression(slices [][]byte) (any bool) {
 // classify appends the runs found in a read.
 func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
 	eachBatch(r.Slices, func(b proto.Batch) {
+		if b.Count() == 0 { // a gap, such as an aborted transaction
+			return
+		}
 		s.add(run{next: b.BaseOffset(), kind: runOther})
 		// A batch that can't be decoded is delivered as is, and the worker gets the error.
 		if (!s.mustDecode(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {

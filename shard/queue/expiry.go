@@ -19,10 +19,11 @@ type expiredClaim struct {
 
 // skipExpired finishes a delivery's expired records without delivering them. Each time all records
 // of a delivery have expired, it checks twice as many of the following records. Otherwise a worker
-// that takes one job at a time would need a read for every job in an expired backlog.
+// that takes one job at a time would need a read for every job in an expired backlog. The same
+// applies to the records of aborted transactions.
 func (v *level) skipExpired(span window.Span, r *segment.Read) {
-	if !expiry.MayContainExpired(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
-		v.queue.recoveringLocks() {
+	if r.AbortedBytes == 0 && !expiry.MayContainExpired(v.queue.partition.Partition, r) ||
+		v.endExpired(span, r) < span.Records || v.queue.recoveringLocks() {
 		v.expiredRun = 0
 		return
 	}
@@ -35,12 +36,14 @@ func (v *level) skipExpired(span window.Span, r *segment.Read) {
 
 // endExpired finishes the records that were reserved for a delivery but must not be delivered:
 // those that have expired or were replayed for another group, and the gaps left by dropped
-// duplicates. It returns how many it finished.
+// duplicates and aborted transactions. It returns how many it finished.
 func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	c := expiredClaim{level: v, span: span}
 	for batch := range expiry.Batches(r) {
 		switch old := batch.NextOffset() <= int64(r.Expired); {
 		case batch.NextOffset() <= span.Base || batch.BaseOffset() >= span.Next:
+		case batch.Count() == 0:
+			c.end(batch.BaseOffset(), batch.NextOffset(), false)
 		case batch.HasAttributes():
 			c.endRecords(batch, old)
 		case old:

@@ -102,6 +102,9 @@ func (g *grant) leaseBatches(r *segment.Read) {
 			core.Assert(err == nil, "a log read must return whole batches")
 			begin := len(slice) - len(rest)
 			base, next := batch.BaseOffset(), batch.NextOffset()
+			if batch.Count() == 0 { // a gap, such as an aborted transaction
+				base = next
+			}
 			g.skip(at, base)
 			if g.lease(max(at, base), next) {
 				if keep < 0 {
