@@ -50,7 +50,7 @@ func (s *classifier) needsDecompression(slices [][]byte) (any bool) {
 // classify appends the runs found in a read.
 func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
 	eachBatch(r.Slices, func(b proto.Batch) {
-		if b.Count() == 0 {
+		if b.Count() == 0 { // a gap, such as an aborted transaction
 			return
 		}
 		s.add(run{next: b.BaseOffset(), kind: runOther})
