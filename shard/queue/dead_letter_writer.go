@@ -195,6 +195,7 @@ func (b *deadLetterWriter) begin() {
 	m.Memory.Answers += b.reservedBytes
 	b.state = deadLetterReading
 	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
+	b.read.Uncommitted = true // it uses only jobs that were leased, and so are committed
 	b.read.BytesMax, b.read.Owner, b.read.Internal = core.AnswerChunkBytesMax, b, true
 	p.Read(&b.read)
 }

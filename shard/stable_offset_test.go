@@ -1,0 +1,185 @@
+package shard_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// blockedPartition has plain records at offsets 0 and 1, an open transaction at 2 to 4, and a plain
+// record at 5.
+func blockedPartition(t *testing.T, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.TransactionalProducer) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, settings...).Partitions[0].ID
+	tx := n.NewTransactionalProducer("a")
+	shardtest.ProduceN(n, id, 1, 2, 100)
+	n.Clock.Advance(time.Second)
+	tx.Produce(id, 3)
+	shardtest.ProduceN(n, id, 1, 1, 100)
+	return n, id, tx
+}
+
+func wantOffsets(t *testing.T, what string, a mail.Answer, want ...int64) {
+	t.Helper()
+	var got []int64
+	for _, r := range shardtest.RecordsIn(t, a.Batches) {
+		got = append(got, r.Offset)
+	}
+	if a.Err != nil || !slices.Equal(got, want) {
+		t.Errorf("%s: got offsets %v and error %v, want %v", what, got, a.Err, want)
+	}
+}
+
+func onlyAnswer(n *shardtest.Node) mail.Answer {
+	n.T.Helper()
+	got := n.Answers()
+	if len(got) != 1 {
+		n.T.Fatalf("got %d responses, want 1: %+v", len(got), got)
+	}
+	return got[0]
+}
+
+func TestFetchStopsAtTheStableOffset(t *testing.T) {
+	n, id, tx := blockedPartition(t)
+	committed, uncommitted := n.FetchRequest(id, 0), n.FetchRequest(id, 0)
+	uncommitted.Uncommitted = true
+	a := n.One(committed)
+	if wantOffsets(t, "open", a, 0, 1); a.HighWatermark != 2 || a.Blocked != 4 {
+		t.Errorf("got stable offset %d and %d blocked offsets, want 2 and 4", a.HighWatermark, a.Blocked)
+	}
+	wantOffsets(t, "open, above the stable offset", n.One(n.FetchRequest(id, 5)))
+	wantOffsets(t, "open, uncommitted", n.One(uncommitted), 0, 1, 2, 3, 4, 5)
+	tx.Abort()
+	wantOffsets(t, "aborted, uncommitted", n.One(uncommitted), 0, 1, 2, 3, 4, 5)
+	wantOffsets(t, "aborted", n.One(committed), 0, 1, 5)
+}
+
+// The marker of an SDK's transaction appends no bytes and does not move the high watermark.
+func TestMarkerWakesAWaitingFetch(t *testing.T) {
+	for _, durability := range []string{"sync", "batch", "none"} {
+		for _, bytesMin := range []uint32{1, 500} {
+			n, id, tx := blockedPartition(t, "durability", durability)
+			f := n.FetchRequest(id, 0)
+			want := []int64{0, 1, 2, 3, 4, 5, 6, 7}
+			if f.BytesMin, f.Wait = bytesMin, int64(10*time.Second); bytesMin == 1 {
+				f.Offset, want = 2, want[2:]
+			}
+			if got := n.Ask(f); len(got) != 0 {
+				t.Fatalf("blocked records count toward a minimum of %d bytes: %+v", bytesMin, got)
+			}
+			reads := n.Machines[0].Store.Stats().ReadsCached
+			shardtest.ProduceN(n, id, 2, 1, 100)
+			if more := n.Machines[0].Store.Stats().ReadsCached - reads; more != 0 {
+				t.Errorf("blocked records caused %d reads", more)
+			}
+			tx.Commit()
+			wantOffsets(t, durability, onlyAnswer(n), want...)
+		}
+	}
+}
+
+func TestFirstTransactionWakesAnEarlierFetch(t *testing.T) {
+	for _, uncommitted := range []bool{false, true} {
+		n := shardtest.New(t, 1)
+		id := n.Create("t", 1).Partitions[0].ID
+		tx := n.NewTransactionalProducer("a")
+		f := n.FetchRequest(id, 0)
+		f.BytesMin, f.Wait, f.Uncommitted = 100, int64(10*time.Second), uncommitted
+		n.Ask(f)
+		if tx.Produce(id, 2); !uncommitted {
+			if got := n.Answers(); len(got) != 0 {
+				t.Fatalf("got %+v before the commit", got)
+			}
+			tx.Commit()
+		}
+		wantOffsets(t, "the waiting fetch", onlyAnswer(n), 0, 1)
+	}
+}
+
+func TestSubscriptionStopsAtTheStableOffset(t *testing.T) {
+	n, id, tx := blockedPartition(t)
+	a := n.One(mail.Request{Kind: mail.RequestSubscribe, Partition: id, ID: 7, LeaderEpoch: -1, LastEpoch: -1})
+	if a.HighWatermark != 2 {
+		t.Errorf("got high watermark %d, want 2", a.HighWatermark)
+	}
+	n.Send(&mail.Request{Kind: mail.RequestCredit, ID: 7, Bytes: 1 << 20})
+	n.RunUntilIdle()
+	wantOffsets(t, "open", onlyAnswer(n), 0, 1)
+	tx.Commit()
+	wantOffsets(t, "committed", onlyAnswer(n), 2, 3, 4, 5)
+	tx.Produce(id, 2)
+	tx.Abort()
+	a = onlyAnswer(n)
+	if wantOffsets(t, "aborted", a); a.Offset != 8 || a.HighWatermark != 8 {
+		t.Errorf("the push ends at %d of %d, want 8", a.Offset, a.HighWatermark)
+	}
+}
+
+func TestLookupsStopAtTheStableOffset(t *testing.T) {
+	n, id, _ := blockedPartition(t)
+	for _, c := range []struct {
+		lookup                 mail.Lookup
+		committed, uncommitted core.Offset
+	}{{mail.LookupLatest, 2, 6}, {mail.LookupTime, -1, 2}, {mail.LookupMaxTimestamp, -1, 2}} {
+		for uncommitted, want := range map[bool]core.Offset{false: c.committed, true: c.uncommitted} {
+			a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1, Lookup: c.lookup,
+				Timestamp: n.Clock.Wall/1e6 - 500, Uncommitted: uncommitted})
+			if a.Err != nil || a.Offset != want || a.Blocked != 4 {
+				t.Errorf("lookup %d, uncommitted %v: got %+v, want offset %d", c.lookup, uncommitted, a, want)
+			}
+		}
+	}
+	a := n.One(mail.Request{Kind: mail.RequestDescribe, Partition: id, LeaderEpoch: -1})
+	if a.HighWatermark != 2 || a.Blocked != 4 {
+		t.Errorf("the description has stable offset %d and %d blocked offsets, want 2 and 4", a.HighWatermark, a.Blocked)
+	}
+	// A consumer that resets to the latest offset must not skip the transaction.
+	if a := n.One(n.FetchRequest(id, 7)); a.Err == nil || a.Err.Offsets.Latest != 2 {
+		t.Errorf("got %+v, want an error with the latest offset 2", a.Err)
+	}
+}
+
+func TestTrimDoesNotWaitForATransaction(t *testing.T) {
+	n, id, tx := blockedPartition(t)
+	for _, c := range []struct{ before, want core.Offset }{{-1, 2}, {5, 5}} {
+		a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: c.before})
+		if a.Err != nil || a.LogStartOffset != c.want || a.HighWatermark != c.want {
+			t.Errorf("before %d: got %+v, want an empty log at %d", c.before, a, c.want)
+		}
+	}
+	tx.Commit()
+	wantOffsets(t, "after the commit", n.One(n.FetchRequest(id, 5)), 5)
+}
+
+func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
+	n, id, tx := blockedPartition(t)
+	n.Own(id, "g", 1)
+	wantLag := func(committed, want int64) {
+		t.Helper()
+		s := n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: committed, LastEpoch: -1})
+		metric := n.Owner(id).Snapshot().Lags[0].Records
+		if got := int64(s.HighWatermark) - s.Offset; s.Offset != committed || got != want || metric != want {
+			t.Errorf("at offset %d, clients compute a lag of %d and the metric is %d, want %d", s.Offset, got, metric, want)
+		}
+	}
+	wantLag(1, 1)
+	wantLag(2, 0)
+	wantLag(4, 0) // above the stable offset
+	tx.Commit()
+	wantLag(4, 2)
+	kafka := n.NewKafkaTransactionalProducer("k")
+	kafka.Produce(id, 2)
+	kafka.Commit()
+	kafka.Produce(id, 3)
+	kafka.Abort()
+	for committed := int64(7); committed <= 13; committed++ { // the last record is at offset 7
+		wantLag(committed, max(0, 8-committed))
+	}
+	_, err := n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 14})
+	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
+}
