@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -145,6 +146,24 @@ func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
 	r.commitAll()
 	if leader.commitAll(); r.applied != 3 || r.sum != leader.sum {
 		t.Fatalf("applied %d entries, to %d instead of %d", r.applied, r.sum, leader.sum)
+	}
+}
+
+func TestFollowerFsyncsAMarkerAtEveryDurability(t *testing.T) {
+	leader, r := newReplica(t, nil), newReplica(t, nil)
+	leader.lead(1)
+	r.catchUp(leader)
+	options := r.log.options
+	options.Durability, options.FlushNanos = core.DurabilityBatch, 1<<60
+	r.store.SetOptions(r.log, options)
+	payload := new(format.Marker).Append(nil)
+	h := format.FrameHeader{Kind: format.FrameMarker, Partition: replicaID, Index: 2, Term: 1,
+		Bytes: uint32(len(payload)), PayloadCRC: proto.CRC(payload)}
+	if err := r.store.AppendReplicated(r.log, &h, payload); err != nil || !r.log.AwaitsMarkerSync() {
+		t.Fatalf("the follower may acknowledge a marker that is not durable: %v", err)
+	}
+	if r.settle(); r.log.AwaitsMarkerSync() {
+		t.Fatal("the follower did not fsync the marker")
 	}
 }
 

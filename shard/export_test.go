@@ -77,3 +77,11 @@ func RestoreState(state []byte) ([]byte, error) {
 	err := s.Restore(state)
 	return s.AppendState(nil), err
 }
+
+// FollowerReads returns what a partition's readers would see if this replica were a follower.
+func (x *Machine) FollowerReads(id core.PartitionID) *port.Partition {
+	r := x.replicas.byID[id]
+	err := r.serveFollowerRead(&mail.Request{Kind: mail.RequestDescribe, Partition: id, LastEpoch: -1})
+	core.Assert(err == nil, "the replica can describe itself")
+	return &r.followerReads.Partition
+}

@@ -26,12 +26,14 @@ type Node struct {
 	View     core.View
 	incoming [][]mail.Message
 	Faults   *MessageFaults // nil: messages between shards arrive, once and in order
-	ids      byte
-	requests uint64
-	Held     bool // disk operations do not complete
-	Defaults core.TopicConfig
-	Store    segment.Options
-	null     *NullDiskNode // set if the disk stores nothing
+	// Intercept, if set, sees each message between shards, and returns true to consume it.
+	Intercept func(*mail.Message) bool
+	ids       byte
+	requests  uint64
+	Held      bool // disk operations do not complete
+	Defaults  core.TopicConfig
+	Store     segment.Options
+	null      *NullDiskNode // set if the disk stores nothing
 }
 
 // Config is the default topic configuration.

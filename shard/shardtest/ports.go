@@ -72,6 +72,9 @@ func (o *Out) Message(m *mail.Message) bool {
 	if m.To.Node != nodeID { // a broadcast to the other nodes
 		return true
 	}
+	if intercept := o.node.Intercept; intercept != nil && intercept(m) {
+		return true
+	}
 	shard := m.To.Shard
 	if f := o.node.Faults; f != nil {
 		f.take(o.node.T, *m)
