@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // Machine is one shard. See the package's documentation.
@@ -39,6 +40,7 @@ type Machine struct {
 	groupCounts   []*groupCount
 	queues        queue.Shard
 	schedules     schedule.Shard
+	intents       intent.Shard
 
 	coordinators coordinator.Shard // of transactions
 

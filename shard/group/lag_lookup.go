@@ -53,7 +53,7 @@ func (l *lagLookups) start(p *Cursors, index int) {
 			l.reading++
 			r := &lagRead{lookups: l, partition: p}
 			r.read = segment.Read{Offset: offset, Limit: p.HighWatermark(), BytesMax: 1,
-				RecordsMax: 1, Owner: r, Internal: true}
+				RecordsMax: 1, Owner: r, Internal: true, Uncommitted: true}
 			p.Read(&r.read)
 		}
 	}
