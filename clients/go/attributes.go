@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -122,9 +123,9 @@ func (m *Message) ignoredAttribute() string {
 }
 
 // warnIgnored logs the first attribute that the application passes as a header.
-func (p *Producer) warnIgnored(m *Message) {
-	if name := m.ignoredAttribute(); name != "" && !p.warnedIgnored.Swap(true) {
-		p.client.config.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
+func (c *clientConfig) warnIgnored(m *Message, warned *atomic.Bool) {
+	if name := m.ignoredAttribute(); name != "" && !warned.Swap(true) {
+		c.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
 			"topic", m.Topic, "header", name)
 	}
 }

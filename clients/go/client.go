@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -17,10 +18,14 @@ type Client struct {
 	cluster  *cluster.Cluster
 	patience *conn.Patience // of all connections
 
-	mu     sync.Mutex
-	closed bool
-	ended  chan struct{} // closed when everything has ended
-	users  map[user]struct{}
+	txNames         txNames
+	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
+
+	mu          sync.Mutex
+	closed      bool
+	ended       chan struct{} // closed when everything has ended
+	users       map[user]struct{}
+	topicGroups map[string][]string // by topic, up to two consumer groups that have read it
 }
 
 // user is a producer, consumer or group member that is closed together with its client. abandon
@@ -62,10 +67,12 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	c := &Client{
-		config:   config,
-		patience: patience,
-		ended:    make(chan struct{}),
-		users:    map[user]struct{}{},
+		config:      config,
+		patience:    patience,
+		ended:       make(chan struct{}),
+		users:       map[user]struct{}{},
+		txNames:     txNames{taken: make(chan struct{}, txNamesMax)},
+		topicGroups: map[string][]string{},
 		cluster: cluster.New(seeds, conn.Backoff{Min: config.reconnectMin,
 			Max: config.reconnectMax}, config.metadataAge, connOptions, config.hook()),
 	}
@@ -90,6 +97,7 @@ func (c *Client) ClusterID() string { return c.cluster.ID() }
 // Close closes all connections and any of the client's producers and consumers that are still open.
 // Unacknowledged messages fail with [ErrClosed], so close producers first to flush them. Group
 // consumers commit and leave their groups within about a second, or five if the broker is slow.
+// Open transactions abort, and those that are committing return [ErrOutcomeUnknown].
 //
 // Every call returns only when the shutdown is complete, including any [Producer.Close] in
 // progress. Do not call Close from a callback.

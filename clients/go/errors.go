@@ -69,6 +69,10 @@ const (
 	ErrGroupFull                = proto.CodeGroupFull
 	ErrInvalidTimeout           = proto.CodeInvalidTimeout
 	ErrLeaseLost                = proto.CodeLeaseLost
+	ErrTransactionAborted       = proto.CodeTransactionAborted
+	ErrUnknownTransaction       = proto.CodeUnknownTransaction
+	ErrInvalidTransactionState  = proto.CodeInvalidTransactionState
+	ErrTransactionBusy          = proto.CodeTransactionBusy
 )
 
 // These errors originate in the client.
@@ -106,7 +110,8 @@ var (
 // busy or unreachable, or the leader moved. An error caused only by the caller's own context is not
 // retriable.
 func Retriable(err error) bool {
-	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) ||
+		errors.Is(err, ErrOutcomeUnknown) {
 		return false
 	}
 	var code proto.Code

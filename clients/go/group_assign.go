@@ -108,7 +108,7 @@ func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
 		g.mu.Lock()
 		busy := slices.ContainsFunc(keys, func(key partKey) bool {
 			_, handed := g.atHand.handed[key]
-			return handed
+			return handed || g.owned[key] != nil && g.owned[key].acks.open != nil
 		})
 		moved := g.atHand.moved.wait()
 		g.mu.Unlock()
@@ -306,6 +306,9 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 		return
 	}
 	begin, stopped := g.begins(ctx, got, found)
+	for _, t := range got {
+		g.client.noteGroup(t.key.topic, g.group)
+	}
 	var places []GroupPartition
 	g.mu.Lock()
 	for _, t := range got {

@@ -28,6 +28,11 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	// Collect the offsets without releasing the lock. Otherwise, a partition that is lost in
 	// between would be neither committed nor reported.
 	commits := g.uncommitted(nil)
+	for key, p := range g.owned {
+		if p.acks.blocked() {
+			failed = append(failed, errBlocked(key))
+		}
+	}
 	g.mu.Unlock()
 	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))
 }
@@ -111,6 +116,12 @@ func (g *GroupConsumer) astray(key partKey) error {
 
 // commitExactly commits one offset and returns the group's resulting offset.
 func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, error) {
+	g.mu.Lock()
+	open := g.owned[c.key] != nil && g.owned[c.key].acks.open != nil
+	g.mu.Unlock()
+	if open {
+		return 0, errBlocked(c.key)
+	}
 	done := g.client.commitOffsets(ctx, g.group, []commit{c}, false)[0]
 	if done.err != nil {
 		g.refused(done)
@@ -140,7 +151,7 @@ func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
-			p.processed > p.committed {
+			p.processed > p.committed && !p.acks.blocked() {
 			commits = append(commits, commit{key, p.owner, p.processed, p.epoch})
 		}
 	}
@@ -234,7 +245,7 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	if p == nil || about.Stopped || about.Next <= p.committed ||
+	if p == nil || about.Stopped || about.Next <= p.committed || p.acks.blocked() ||
 		g.config.commit == 0 && p.processed > max(p.committed, p.began) {
 		g.mu.Unlock()
 		return

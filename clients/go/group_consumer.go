@@ -44,21 +44,22 @@ type GroupConsumer struct {
 
 	events chan struct{} // wakes a waiting Poll
 
-	mu       sync.Mutex
-	closed   bool          // no more records are handed out
-	over     chan struct{} // closed when Close has ended, with its error in overErr
-	overErr  error
-	fatal    error // why the member cannot continue
-	told     []*PartitionError
-	memberID string
-	joined   bool
-	epoch    int64
-	applied  int64    // version of the assignment that is in force
-	settled  bool     // the member is reading all its assigned partitions
-	settling signal   // fires when settled becomes true
-	absent   []string // topics that did not exist when the member was created
-	owned    map[partKey]*groupPart
-	atHand   atHand
+	mu        sync.Mutex
+	closed    bool          // no more records are handed out
+	over      chan struct{} // closed when Close has ended, with its error in overErr
+	overErr   error
+	fatal     error // why the member cannot continue
+	told      []*PartitionError
+	memberID  string
+	joined    bool
+	epoch     int64
+	applied   int64    // version of the assignment that is in force
+	settled   bool     // the member is reading all its assigned partitions
+	settling  signal   // fires when settled becomes true
+	absent    []string // topics that did not exist when the member was created
+	owned     map[partKey]*groupPart
+	atHand    atHand
+	rewinding bool // a partition's transaction did not commit, so a poll must rewind it
 }
 
 // groupPart is a partition that the member owns.
@@ -68,6 +69,7 @@ type groupPart struct {
 	processed int64 // offset of the next record to process; -1 none yet
 	epoch     int32 // leader epoch of the record before it
 	committed int64 // last offset confirmed by the broker; -1 if none
+	acks      groupAcks
 
 	starting bool // GroupOnAssigned is running; reading has not started
 	sought   bool // by GroupOnAssigned
@@ -81,6 +83,9 @@ func (p *groupPart) place(key partKey) GroupPartition {
 	at := p.processed
 	if at < 0 {
 		at = p.began
+	}
+	if p.acks.blocked() {
+		at = p.resume()
 	}
 	return GroupPartition{key.topic, key.number, at}
 }
@@ -200,7 +205,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	}
 	g.mu.Lock()
 	g.atHand.forget(key)
-	p.processed, p.began = -1, -1
+	p.processed, p.began, p.acks = -1, -1, groupAcks{}
 	g.mu.Unlock()
 	if err := g.reader.assign(ctx, topic, []uint32{partition}, to, true); err != nil {
 		return err

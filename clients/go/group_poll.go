@@ -141,6 +141,9 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		if err := g.news(ctx); err != nil {
 			return taken{}, err
 		}
+		if err := g.rewind(ctx); err != nil {
+			return taken{}, err
+		}
 		most := g.reader.config.pollRecords
 		if paced {
 			g.mu.Lock()
@@ -168,7 +171,8 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 
 // ask counts the delivered records as processed, because the application is asking for more. The
 // exception is a record at which it exited its loop: unless committed, that record is delivered
-// again. ask reports whether there is an error to return before the next record.
+// again. ask reports whether there is an error to return or a partition to rewind before the next
+// record.
 func (g *GroupConsumer) ask() (news bool) {
 	g.mu.Lock()
 	h := &g.atHand
@@ -189,7 +193,7 @@ func (g *GroupConsumer) ask() (news bool) {
 	}
 	h.polling, h.looping, h.stuck = true, false, false
 	h.moved.fire()
-	news = g.closed || g.fatal != nil || len(g.told) > 0
+	news = g.closed || g.fatal != nil || len(g.told) > 0 || g.rewinding
 	g.mu.Unlock()
 	switch {
 	case left == nil:
@@ -294,6 +298,7 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 	case p == nil || about.Stopped:
 	case about.Next < p.processed:
 		p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
+		p.began, p.acks.acked = min(p.began, about.Next), min(p.acks.acked, about.Next)
 	default:
 		// A reported gap counts as processed, so the next owner doesn't report it again.
 		g.atHand.handed[key] = handedOut{about.Next, -1}

@@ -171,7 +171,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 	var headers [8]proto.Header
 	kind, list := m.batchKind(), protoHeaders(headers[:0], m.Headers)
 	if len(list) < len(m.Headers) {
-		p.warnIgnored(m)
+		p.client.config.warnIgnored(m, &p.warnedIgnored)
 	}
 	if kind != batchPlain {
 		attributes := attributeHeaderPool.Get().(*attributeHeaders)

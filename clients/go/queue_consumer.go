@@ -339,10 +339,11 @@ func (q *QueueConsumer) giveBackLeft() {
 }
 
 // settleBy settles a message unless the application already has. A message whose Nack could not be
-// sent is given back instead of acknowledged.
+// sent, or whose transaction did not commit, is given back instead of acknowledged.
 func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, reason string) {
 	m.consumer.mu.Lock()
-	settled, unsent := m.settled, m.unsent
+	m.passed = m.tx != nil
+	settled, unsent := m.settled || m.passed, m.unsent
 	m.consumer.mu.Unlock()
 	if unsent != nil && outcome == proto.SettlementAck {
 		outcome, reason = proto.SettlementNack, unsent.Error()

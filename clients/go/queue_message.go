@@ -33,7 +33,10 @@ type QueueMessage struct {
 	adrift    bool         // its connection ended; see the consumer's adrift
 	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given
-	unsent    error        // why a Nack or Snooze was not sent; prevents the automatic ack
+	tx        *Tx          // the open transaction that acknowledges it, or nil
+	holding   bool         // a transaction holds or has acked it, so lease renewals are expected to fail
+	passed    bool         // its loop or handler moved on while the transaction was open
+	unsent    error        // why a Nack, Snooze or transaction failed; prevents the automatic ack
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
 	ended     func(error)
@@ -118,6 +121,8 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		s = &m.final
 	}
 	switch {
+	case m.tx != nil && outcome != proto.SettlementExtend:
+		return &QueueOutcome{consumer: q, over: true, err: errJobInTransaction}
 	case m.settled && outcome == m.final.outcome:
 		return &m.final
 	case m.settled:
@@ -193,7 +198,7 @@ func cut(text string, bytes int) string {
 // lose marks a message's lease as lost, and reports that if the message was handed out. The caller
 // must hold the consumer's lock.
 func (m *QueueMessage) lose(err error) {
-	if m.lost != nil {
+	if m.lost != nil || m.holding {
 		return
 	}
 	m.lost = err

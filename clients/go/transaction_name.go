@@ -1,0 +1,154 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// txNamesMax limits the transactions that are writing, and also the idle names.
+	txNamesMax = 256
+
+	// txNameIdleMax is how long an unused name is kept. A broker forgets it after an hour.
+	txNameIdleMax = 10 * time.Minute
+
+	// txAbortWait limits the attempt to abort. If that fails, the broker aborts the transaction when
+	// the connection closes or the timeout expires.
+	txAbortWait = 2 * time.Second
+)
+
+// txName is a transactional ID. It runs one transaction at a time.
+type txName struct {
+	ref     proto.TransactionRef
+	timeout time.Duration
+	conn    *conn.Conn // the broker retires the name when this connection closes
+	used    time.Time
+}
+
+// txNames is a client's pool of transactional IDs.
+type txNames struct {
+	taken  chan struct{} // has an element for each name in use
+	mu     sync.Mutex
+	unused []*txName // least recently used first
+}
+
+// take returns a name with the given timeout. The caller must call give afterward.
+func (p *txNames) take(ctx context.Context, c *Client, timeout time.Duration) (*txName, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	select {
+	case p.taken <- struct{}{}:
+	case <-ctx.Done():
+		return nil, fmt.Errorf("waiting for one of %d other transactions to end: %w", txNamesMax,
+			ctx.Err())
+	case <-c.ended:
+		return nil, ErrClosed
+	}
+	if n := p.reuse(timeout); n != nil {
+		return n, nil
+	}
+	n := &txName{timeout: timeout}
+	if err := n.initialize(ctx, c); err != nil {
+		p.give(nil)
+		return nil, err
+	}
+	return n, nil
+}
+
+// reuse removes a usable name from the pool, or returns nil. It discards the retired ones it meets.
+func (p *txNames) reuse(timeout time.Duration) *txName {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, n := range slices.Backward(p.unused) {
+		if n.timeout != timeout {
+			continue
+		}
+		p.unused = slices.Delete(p.unused, i, i+1)
+		if n.conn.Err() == nil && time.Since(n.used) < txNameIdleMax {
+			return n
+		}
+	}
+	return nil
+}
+
+// give ends the use of a name. Pass nil if the name must not be used again.
+func (p *txNames) give(n *txName) {
+	if n != nil {
+		n.used = time.Now()
+		p.mu.Lock()
+		if p.unused = append(p.unused, n); len(p.unused) > txNamesMax {
+			p.unused = slices.Delete(p.unused, 0, 1)
+		}
+		p.mu.Unlock()
+	}
+	<-p.taken
+}
+
+// initialize gets the name's first producer ID.
+func (n *txName) initialize(ctx context.Context, c *Client) error {
+	err := c.txRetry(ctx, proto.TransactionsTopic, c.config.requestTimeout, func() (err error) {
+		// After a lost response, the closed connection has retired the name.
+		n.ref.Name = newMemberID()
+		if n.conn, err = c.txCoordinator(ctx, n.ref.Name); err != nil {
+			return err
+		}
+		answer, err := conn.Call[proto.InitTransactionResponse](ctx, n.conn,
+			&proto.InitTransactionRequest{Name: n.ref.Name, TimeoutMs: millis(n.timeout)})
+		if err == nil {
+			n.ref.ProducerID, n.ref.ProducerEpoch = answer.ProducerID, answer.ProducerEpoch
+		}
+		return c.answeredBy(n.conn.Hello.NodeID, err)
+	})
+	if errors.Is(err, ErrUnknownCommand) {
+		return ErrUnknownCommand.Errorf("the broker does not support transactions; upgrade it to release 0.3 or later")
+	}
+	return err
+}
+
+// commit commits the name's transaction, and retries until the outcome is known or ctx is done.
+func (n *txName) commit(ctx context.Context, c *Client) (unknown bool, err error) {
+	sent, err := n.end(ctx, c, true)
+	aborted := sent == 0 || errors.Is(err, ErrTransactionAborted) ||
+		sent == 1 && errors.Is(err, ErrUnknownTransaction)
+	return err != nil && !aborted, err
+}
+
+// abort aborts the name's transaction, even if ctx is done. Consumers wait for the transaction until
+// it ends. A failure changes nothing, because a transaction cannot commit unless its client asks.
+func (n *txName) abort(ctx context.Context, c *Client) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), txAbortWait)
+	defer cancel()
+	_, _ = n.end(ctx, c, false)
+}
+
+// end sends END_TRANSACTION with retries, and returns how many attempts may have reached a broker.
+func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err error) {
+	request := &proto.EndTransactionRequest{Transaction: n.ref, Commit: commit}
+	err = c.txRetry(ctx, proto.TransactionsTopic, 0, func() error {
+		live, err := c.txCoordinator(ctx, n.ref.Name)
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		sent++
+		answer, err := conn.Call[proto.EndTransactionResponse](ctx, live, request)
+		if err == nil {
+			n.ref.ProducerID, n.ref.ProducerEpoch = answer.ProducerID, answer.ProducerEpoch
+			if sent == 1 { // otherwise keep the old connection, whose loss has retired the name
+				n.conn = live
+			}
+		}
+		return c.answeredBy(live.Hello.NodeID, err)
+	})
+	return sent, err
+}

@@ -1,0 +1,273 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// This file commits a GroupConsumer's offsets in transactions. From a transaction's Ack until its
+// commit, or else until the rewind that follows, the consumer commits nothing for the partition on
+// its own.
+
+// groupAcks is the state of the transactions that acknowledge a partition's records. The consumer's
+// lock guards it, and its zero value means that there were none.
+type groupAcks struct {
+	open  *txOffset // of the open transaction, or nil
+	acked int64     // the offset that the last committed transaction stored
+
+	// rewind is set if a transaction did not commit. The next poll returns to the resume offset.
+	rewind bool
+	// failed is that transaction's last record. Later ones cannot be acknowledged before it is.
+	failed int64
+	// unknown is set if that transaction may have committed, which only the broker can tell.
+	unknown bool
+}
+
+// blocked reports whether committing the processed offset could skip a transaction's record.
+func (a *groupAcks) blocked() bool { return a.open != nil || a.rewind }
+
+// resume returns the offset at which reading continues after an abort. It is the committed offset,
+// unless the group has none or the application has moved to another position.
+func (p *groupPart) resume() int64 {
+	return max(p.began, p.acks.acked, min(p.committed, p.processed))
+}
+
+// awaitsRetry reports whether the record of an aborted transaction is still unacknowledged.
+func (p *groupPart) awaitsRetry() bool { return p.acks.rewind && p.acks.failed >= p.resume() }
+
+// txOffset is an offset that a transaction commits.
+type txOffset struct {
+	commit
+	consumer *GroupConsumer
+	part     *groupPart
+	tx       *Tx
+}
+
+// ackIn finds the consumer that delivered the record, and acknowledges the record there.
+func (r *Record) ackIn(tx *Tx) error {
+	c, key := tx.client, partKey{r.Topic, r.Partition}
+	var consumers []*GroupConsumer
+	c.mu.Lock()
+	groups := slices.Clone(c.topicGroups[r.Topic])
+	for u := range c.users {
+		if g, ok := u.(*GroupConsumer); ok {
+			consumers = append(consumers, g)
+		}
+	}
+	c.mu.Unlock()
+	switch len(groups) {
+	case 0:
+		return ErrInvalidRequest.Errorf("this client has no consumer group on topic %q; pass Ack a job, or a record from a GroupConsumer",
+			r.Topic)
+	case 1:
+		for _, g := range consumers {
+			if g.owns(key) {
+				return g.claim(tx, r)
+			}
+		}
+		return ErrStaleEpoch.Errorf("topic %q partition %d is no longer assigned to this consumer", key.topic,
+			key.number)
+	}
+	return ErrInvalidRequest.Errorf("this client has consumed topic %q in the groups %q and %q; use AckFrom to name the record's consumer",
+		r.Topic, groups[0], groups[1])
+}
+
+// noteGroup records that a group consumes a topic. Two groups are enough to know that a record's
+// group is ambiguous. The note outlives the consumer, as its records may.
+func (c *Client) noteGroup(topic, group string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if groups := c.topicGroups[topic]; len(groups) < 2 && !slices.Contains(groups, group) {
+		c.topicGroups[topic] = append(groups, group)
+	}
+}
+
+func (g *GroupConsumer) owns(key partKey) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.owned[key] != nil
+}
+
+// claim makes a transaction commit the offset after a record.
+func (g *GroupConsumer) claim(tx *Tx, r *Record) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.atHand.alive()
+	key := partKey{r.Topic, r.Partition}
+	p := g.owned[key]
+	if p == nil {
+		return g.astray(key)
+	}
+	reject := func(why string) error {
+		return ErrInvalidTransactionState.Errorf("cannot acknowledge offset %d of topic %q partition %d: %s",
+			r.Offset, r.Topic, r.Partition, why)
+	}
+	o := p.acks.open
+	switch {
+	case r.Offset < max(p.began, p.acks.acked):
+		return reject("the consumer has already committed or skipped it")
+	case r.Offset >= max(p.processed, g.atHand.handed[key].offset):
+		return reject("the consumer has moved back since it delivered the record, and will deliver it again")
+	case o != nil && o.tx != tx:
+		g.needRewind(p, r.Offset)
+		return reject("another transaction is open on this partition; process its records in order")
+	case p.acks.unknown:
+		return reject("the outcome of an earlier transaction is unknown; poll again")
+	case p.awaitsRetry() && r.Offset > p.acks.failed && (o == nil || o.offset <= p.acks.failed):
+		return reject("the transaction for an earlier record was aborted; poll again")
+	case o == nil:
+		o = &txOffset{commit: commit{key: key, owner: p.owner}, consumer: g, part: p, tx: tx}
+		p.acks.open, tx.offsets = o, append(tx.offsets, o)
+	}
+	if r.Offset >= o.offset {
+		o.offset, o.epoch = r.Offset+1, r.LeaderEpoch
+	}
+	return nil
+}
+
+// needRewind records that the transaction for a record did not commit. The caller must hold the lock.
+func (g *GroupConsumer) needRewind(p *groupPart, offset int64) {
+	if !p.awaitsRetry() || offset < p.acks.failed {
+		p.acks.failed = offset
+	}
+	p.acks.rewind, g.rewinding = true, true
+	g.event()
+}
+
+// stage writes the offset. It takes effect when the transaction commits.
+func (o *txOffset) stage(ctx context.Context, c *Client, ref *proto.TransactionRef) error {
+	err := c.txWrite(ctx, o.key, func(live *conn.Conn, t *cluster.Topic) error {
+		answer, err := conn.Call[proto.CommitOffsetResponse](ctx, live, &proto.CommitOffsetRequest{
+			Group: o.consumer.group, Transaction: ref,
+			Items: []proto.CommitOffsetItem{{TopicID: t.ID, Partition: o.key.number, OwnerEpoch: o.owner,
+				Offset: o.offset, LastEpoch: o.epoch}}})
+		if err != nil {
+			return err
+		}
+		if len(answer.Items) != 1 {
+			return ErrInternal.Errorf("the broker returned %d results for 1 commit", len(answer.Items))
+		}
+		return answer.Items[0].Error.Err()
+	})
+	if err != nil {
+		o.consumer.refused(committed{commit: o.commit, err: err})
+	}
+	return err
+}
+
+// transactionEnded records the transaction's outcome in the consumer.
+func (o *txOffset) transactionEnded(committed, unknown bool) {
+	g, p := o.consumer, o.part
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.atHand.alive()
+	g.atHand.moved.fire()
+	if p.acks.open != o {
+		return // the application has called Seek
+	}
+	p.acks.open = nil
+	if !committed {
+		p.acks.unknown = unknown
+		g.needRewind(p, o.offset-1)
+		return
+	}
+	p.acks.acked, p.committed = o.offset, max(p.committed, o.offset)
+	if o.offset > p.processed {
+		p.processed, p.epoch = o.offset, o.epoch
+	}
+	if p.acks.rewind {
+		g.event()
+	}
+}
+
+// rewind moves back the partitions whose transactions did not commit.
+func (g *GroupConsumer) rewind(ctx context.Context) error {
+	for {
+		unknown, ok := g.rewindKnown()
+		if !ok {
+			return nil
+		}
+		if err := g.learnOutcome(ctx, unknown); err != nil {
+			return err
+		}
+	}
+}
+
+// rewindKnown rewinds the partitions whose committed offset is known, and returns one of the others
+// if there is any.
+func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.rewinding {
+		return unknown, false
+	}
+	g.rewinding = false
+	for key, p := range g.owned {
+		switch {
+		case !p.acks.rewind:
+		case p.acks.open != nil:
+			g.rewinding = true
+		case p.acks.unknown:
+			g.rewinding, unknown, ok = true, taking{key, p.owner}, true
+		default:
+			at := p.resume()
+			p.processed, p.epoch, p.acks.rewind = at, -1, false
+			g.atHand.forget(key)
+			g.reader.rewind(key, at)
+		}
+	}
+	return unknown, ok
+}
+
+// learnOutcome takes over the partition again. The broker responds with the committed offset once
+// the transaction has ended.
+func (g *GroupConsumer) learnOutcome(ctx context.Context, t taking) error {
+	var found *proto.FetchOffsetsResult
+	err := g.client.txWrite(ctx, t.key, func(live *conn.Conn, _ *cluster.Topic) error {
+		answer, err := g.own(ctx, live.Hello.NodeID, []taking{t})
+		if err != nil {
+			return err
+		}
+		if found = &answer.Items[0]; found.Error.Code == ErrOffsetOutOfRange {
+			return nil // reading reports it
+		}
+		return found.Error.Err()
+	})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, ErrStaleEpoch):
+		g.drop([]partKey{t.key}, t.owner)
+		return nil
+	case Retriable(err):
+		return g.news(ctx) // try again, unless the consumer is closed
+	case err != nil:
+		return err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.owned[t.key]; p != nil && p.owner == t.owner {
+		p.committed, p.acks.unknown = max(p.committed, found.Committed), false
+	}
+	return nil
+}
+
+// rewind discards a partition's prefetched records and continues at an offset.
+func (k *Consumer) rewind(key partKey, offset int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if p := k.parts[key]; p != nil && !k.closed {
+		p.start(p.id, offset, false)
+	}
+}
+
+// errBlocked explains why a partition's offset cannot be committed outside a transaction.
+func errBlocked(key partKey) error {
+	return ErrInvalidTransactionState.Errorf("the offset of topic %q partition %d was not committed, because a transaction on its records is open or did not commit",
+		key.topic, key.number)
+}
