@@ -29,6 +29,16 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 		return r.connect(o, f)
 	case "producer", "consumer", "group", "queue":
 		f["client"] = r.object(cmp.Or(f["client"], r.client)).name
+	case "transaction":
+		f["client"] = r.object(cmp.Or(f["client"], r.client)).name
+		f["transaction_timeout"] = cmp.Or(f["transaction_timeout"], "600000") // for slow machines
+	case "ack":
+		f["from"] = r.object(f["from"]).name
+	case "begin_commit":
+		o.pending = o.begin("commit", f)
+		return nil, nil
+	case "outcome":
+		return o.finish()
 	case "fault", "cut", "down", "silent", "http", "heal", "move", "ping", "seen":
 		return r.doProxy(o, verb, f)
 	case "submit":

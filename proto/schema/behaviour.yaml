@@ -6,7 +6,7 @@ connection: [FRAME_TOO_LARGE, HANDSHAKE_REQUIRED, WINDOW_EXCEEDED, TOO_MANY_CONN
 brokers:
   - {broker: the partition's leader, commands: [PRODUCE, FETCH, SUBSCRIBE, LIST_OFFSETS, DELETE_RECORDS, FETCH_OFFSETS, COMMIT_OFFSET, LEASE, SETTLE, DESCRIBE_QUEUE]}
   - {broker: 'the group''s [coordinator](#the-coordinator)', commands: [JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP, DESCRIBE_GROUP, DELETE_GROUP]}
-  - {broker: the transaction's coordinator, commands: [INIT_TRANSACTION, END_TRANSACTION, DESCRIBE_TRANSACTIONS, ABORT_TRANSACTION]}
+  - {broker: 'the transaction''s [coordinator](#names)', commands: [INIT_TRANSACTION, END_TRANSACTION, DESCRIBE_TRANSACTIONS, ABORT_TRANSACTION]}
   - {broker: every coordinator (merge the responses), commands: [LIST_GROUPS]}
   - {broker: any broker (partitions that it does not lead get NOT_LEADER), commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
   - {broker: any broker, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
@@ -116,3 +116,4 @@ defaults:
   - {name: commit interval, value: 1s, doc: 'Between commits of processed offsets.'}
   - {name: start, value: earliest, doc: 'Where a group without committed offsets starts.'}
   - {name: handle timeout, value: 1h, doc: 'How long the client keeps extending a lease.'}
+  - {name: transaction timeout, value: 10s, doc: 'From a transaction''s first write until the broker aborts it.'}

@@ -48,7 +48,11 @@ func (a *Adapter) call(name, verb string, f line.Fields) (line.Fields, error) {
 		ctx, cancel = context.WithTimeout(ctx, f.Duration("timeout"))
 		defer cancel()
 	}
-	if maker := makers[verb]; maker != nil {
+	maker := makers[verb]
+	if verb == "transaction" {
+		maker = a.newTransaction
+	}
+	if maker != nil {
 		found, _ := a.objects.Load(f["client"])
 		parent, _ := found.(client)
 		made, err := maker(ctx, parent.Client, f)

@@ -58,6 +58,8 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 			"setting": config[f["setting"]]}, err
 	case "request":
 		return c.request(ctx, f)
+	case "transactions":
+		return c.transactions(ctx, f)
 	case "topics":
 		found, err := admin.ListTopics(ctx)
 		return list("names", found, func(t pulsemq.Topic) any { return t.Name }), err

@@ -57,6 +57,7 @@ type consumer struct {
 	}
 	next  func() (*pulsemq.Record, error)
 	close func(context.Context) error
+	last  *pulsemq.Record
 }
 
 var resets = map[string]pulsemq.ConsumerResetPolicy{
@@ -72,7 +73,7 @@ func newConsumer(ctx context.Context, c *pulsemq.Client, f line.Fields) (object,
 	if err != nil {
 		return nil, err
 	}
-	return &consumer{k, steps(k.Records), func(context.Context) error { return k.Close() }},
+	return &consumer{k, steps(k.Records), func(context.Context) error { return k.Close() }, nil},
 		k.AssignTopic(ctx, f["topic"], start(f))
 }
 
@@ -92,6 +93,7 @@ func (k *consumer) call(ctx context.Context, verb string, f line.Fields) (line.F
 		if err != nil {
 			return nil, err
 		}
+		k.last = r
 		return record(r), nil
 	}
 	return nil, errUnsupported
@@ -127,7 +129,7 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 	if err != nil {
 		return nil, err
 	}
-	g.member, g.consumer = member, consumer{member, steps(member.Records), member.Close}
+	g.member, g.consumer = member, consumer{member, steps(member.Records), member.Close, nil}
 	if f["decode"] == "json" {
 		g.next = steps(func(ctx context.Context) iter.Seq2[*pulsemq.Record, error] {
 			return func(yield func(*pulsemq.Record, error) bool) {
