@@ -56,6 +56,9 @@ type Ingest struct {
 	begunTick int64 // Reactor.ticks when the batch was listed
 
 	deadLetters deadLetterCheck
+
+	named       *mail.Transaction // Destination.Transaction of the current batch
+	transaction *mail.Transaction // of the last transactional batch, with its producer
 }
 
 // Destination specifies a batch's partition and the options that its shard needs.
@@ -70,6 +73,11 @@ type Destination struct {
 	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
 	TrustTime   bool  // with RepairTime: a plausible max timestamp in a compressed batch is not checked
 	Wait        int64 // how long the request may take, in nanoseconds
+
+	// Transaction is nil for a plain batch. Otherwise, the session has authorized its ID and must not
+	// change it afterward. If it has a Producer, the batch must have the same one. If not, the batch
+	// must have Kafka's transactional bit, and supplies the producer.
+	Transaction *mail.Transaction
 }
 
 // NewIngest returns an Ingest with no batch in progress.
@@ -78,7 +86,7 @@ func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 // Begin starts receiving a batch of size bytes. b holds all input received so far from the batch's
 // first byte on, so it may be shorter or longer than the batch.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
-	in.Corrupt = false
+	in.Corrupt, in.named = false, to.Transaction
 	if e := in.checkSize(to.Topic, size); e != nil {
 		return e
 	}
@@ -190,6 +198,9 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 	r.partial[in.shard].remove(in)
 	in.request.RecordsCRC = in.recordsCRC
 	in.request.Received = r.now
+	if in.named != nil {
+		in.request.Body = in.transaction
+	}
 	if !in.conn.TrySubmit(in.shard, &in.request) {
 		in.Drop()
 		return ErrOverloaded
@@ -255,6 +266,9 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.Bytes = uint32(len(b))
 	q.Wait = to.Wait
 	q.Received = r.now
+	if in.named != nil {
+		q.Body = in.transaction
+	}
 	r.commitRequest(shard, q)
 	c.usedShards |= 1 << shard
 	r.Stats.ingested(b)
@@ -272,6 +286,11 @@ func checkRecords(b proto.Batch, repairTime bool) error {
 
 // checkHeader checks a batch's header. The rest of the batch need not have arrived.
 func (in *Ingest) checkHeader(batch []byte, repairTime bool) *proto.Error {
+	if in.named != nil || core.ProducerID(proto.Batch(batch).ProducerID()).Transactional() {
+		if e := in.checkTransaction(batch); e != nil {
+			return e
+		}
+	}
 	var err error
 	if header := batch[:proto.BatchHeaderBytes]; repairTime {
 		err = proto.ValidateRepairableHeader(header, len(batch))

@@ -23,8 +23,8 @@ func (c *Conn) Permissions() *access.Permissions {
 	return c.Principal.permissions
 }
 
-// May reports whether the connection has a permission on a topic, a group, or the cluster, whose
-// name is empty.
+// May reports whether the connection has a permission on a topic, a group, a transactional ID, or
+// the cluster, whose name is empty.
 func (c *Conn) May(resource proto.Resource, name string, right proto.Right) bool {
 	return c.Permissions().On(resource, name).Has(right)
 }
@@ -99,6 +99,27 @@ func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.
 	return c.reactor.partitionOf(topic, number)
 }
 
+// AllowTransaction authorizes a transactional ID: produce uses it, see describes it, and manage
+// aborts its transaction. Only the owner of an SDK's ID may use it, and the owner needs no grant to
+// use or see it.
+func (c *Conn) AllowTransaction(id string, right proto.Right) *proto.Error {
+	if right != proto.RightManage && c.login.endReason == "" &&
+		access.OwnsTransaction(c.Principal.Name, id) {
+		return nil
+	}
+	return c.Allow(proto.ResourceTransaction, id, right)
+}
+
+// VisibleTransactions returns a function that reports whether the connection may see a
+// transactional ID. Other threads may call it.
+func (c *Conn) VisibleTransactions() func(id string) bool {
+	principal, permissions := c.Principal.Name, c.Permissions()
+	return func(id string) bool {
+		return permissions.On(proto.ResourceTransaction, id).Has(proto.RightSee) ||
+			access.OwnsTransaction(principal, id)
+	}
+}
+
 // AllowAnyTopic requires a permission on at least one topic.
 func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
 	if c.Permissions().OnAnyTopic().Has(right) {
@@ -151,6 +172,9 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 	// "see" permission first. Name the permissions that they really need.
 	if resource == proto.ResourceTopic && right == proto.RightSee {
 		on += "; sending messages needs produce and reading them needs consume, and both include see"
+	}
+	if resource == proto.ResourceTransaction && right == proto.RightSee {
+		on += "; using a transactional ID needs produce, which includes see"
 	}
 	if c.Principal == Anonymous {
 		on += "; without authentication, use the socket in the data directory: pulsectl --brokers unix:DATA/" +

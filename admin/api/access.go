@@ -29,7 +29,7 @@ type Principal struct {
 	Grants   []Grant  `json:"grants,omitempty"`
 }
 
-// Grant is a permission on a topic, a group or the cluster.
+// Grant is a permission on a topic, a group, a transactional ID or the cluster.
 type Grant struct {
 	Right    string `json:"right"`
 	Resource string `json:"resource"`

@@ -151,7 +151,7 @@ func checkLevel(batches [][]pulsemq.AccessChange, clusterLevel func() (core.Leve
 		return fmt.Errorf("no users were restored, because the cluster's feature level could not be checked: %w", err)
 	}
 	if level < needed {
-		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials or quotas that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
+		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials, quotas or transaction grants that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
 			needed, level)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -40,11 +41,45 @@ func TestGrants(t *testing.T) {
 		{"join on group:a* (exact)", "join on group:a* (exact)", true},
 		{"operate on cluster", "see on group:a", true},
 		{"operate on cluster", "consume on topic:a", false},
+		{"operate on cluster", "see on transaction:a", true},
+		{"operate on cluster", "produce on transaction:a", false},
+		{"produce on transaction:a-*", "produce on transaction:a-1", true},
+		{"produce on transaction:a-*", "see on transaction:a-1", true},
+		{"produce on transaction:a-*", "manage on transaction:a-1", false},
+		{"produce on topic:a", "produce on transaction:a", false},
+		{"manage on transaction:~user:a/*", "manage on transaction:~user:a/1", true},
 	} {
 		w, _ := ParseGrant(c.wish)
 		if permissions(c.grant).On(w.Resource, w.Name).Has(w.Right) != c.allowed {
 			t.Errorf("%+v", c)
 		}
+	}
+}
+
+func TestOnlyTheOwnerMayUseAnSDKTransactionalID(t *testing.T) {
+	id := proto.SDKTransactionalID("cert:a/b", "1")
+	if rights := Everything.On(proto.ResourceTransaction, id); rights != see|manage {
+		t.Errorf("an administrator has the permissions %b, want only see and manage", rights)
+	}
+	if _, err := ParseGrant("produce on transaction:~cert:a/*"); err == nil {
+		t.Error("a grant that could never apply was accepted")
+	}
+	for principal, want := range map[string]bool{"cert:a/b": true, "cert:a": false, "cert:a/b/1": false} {
+		if got := OwnsTransaction(principal, id); got != want {
+			t.Errorf("%s owns %s: got %v, want %v", principal, id, got, want)
+		}
+	}
+	if OwnsTransaction("user:a", "xuser:a/1") {
+		t.Error("a Kafka client's ID has an owner")
+	}
+}
+
+func TestTransactionGrantsNeedTheirFeatureLevel(t *testing.T) {
+	a := Alteration{Changes: []proto.AccessChange{
+		{Op: proto.AccessOpSetQuota, Principal: Default}, // needs an earlier level
+		{Op: proto.AccessOpGrant, Grant: &Grant{Resource: proto.ResourceTransaction}}}}
+	if got := a.Level(); got != core.LevelTransactions {
+		t.Errorf("got %v, want %v", got, core.LevelTransactions)
 	}
 }
 

@@ -37,16 +37,20 @@ type Alteration struct {
 
 // Level returns the feature level that is needed to store the alteration.
 func (a *Alteration) Level() core.Level {
+	level := core.LevelCluster
 	for _, c := range a.Changes {
+		if c.Grant != nil && c.Grant.Resource == proto.ResourceTransaction {
+			return core.LevelTransactions
+		}
 		newVerifier := c.Op == proto.AccessOpSetVerifier || c.Verifier != nil ||
 			c.Secret != nil && len(c.Secret.Verifiers) > 0
 		newQuota := c.Principal == Default ||
 			c.Quota != nil && c.Quota.Topics|c.Quota.Partitions|c.Quota.Groups != 0
 		if newVerifier || newQuota {
-			return core.LevelSafeguards
+			level = core.LevelSafeguards
 		}
 	}
-	return core.LevelCluster
+	return level
 }
 
 var invalid = proto.CodeInvalidRequest.Errorf

@@ -32,13 +32,15 @@ var grantable = [...]Rights{
 	proto.ResourceTopic:   see | produce | consume | manage,
 	proto.ResourceGroup:   see | join | manage,
 	proto.ResourceCluster: operate | manage | secure,
+
+	proto.ResourceTransaction: see | produce | manage,
 }
 
 // GrantProblem returns the reason why a grant is invalid, or "".
 func GrantProblem(g *Grant) string {
 	switch {
 	case !g.Resource.Valid() || !grantable[g.Resource].Has(g.Right):
-		return fmt.Sprintf("%v is not a permission on a %v: the valid permissions are see, produce, consume and manage on a topic; see, join and manage on a group; and operate, manage and secure on the cluster",
+		return fmt.Sprintf("%v is not a permission on a %v: the valid permissions are see, produce, consume and manage on a topic; see, join and manage on a group; see, produce and manage on a transaction; and operate, manage and secure on the cluster",
 			g.Right, g.Resource)
 	case g.Resource == proto.ResourceCluster && (g.Name != "" || g.Prefix):
 		return "a grant on the cluster cannot have a name"
@@ -46,6 +48,11 @@ func GrantProblem(g *Grant) string {
 		return ""
 	case g.Resource == proto.ResourceGroup:
 		return core.GroupNameProblem(g.Name)
+	case g.Resource == proto.ResourceTransaction && g.Right == proto.RightProduce &&
+		proto.IsSDKTransactionalID(g.Name):
+		return "transactional IDs that start with ~ belong to SDK clients, which need no grant to use their own and cannot use another principal's"
+	case g.Resource == proto.ResourceTransaction:
+		return core.TransactionalIDProblem(g.Name, core.TransactionalIDBytesMax)
 	}
 	return core.TopicNameProblem(g.Name)
 }

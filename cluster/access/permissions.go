@@ -48,6 +48,7 @@ func (p *Permissions) add(grants []Grant) {
 		if g.Right == proto.RightOperate {
 			p.on[proto.ResourceTopic].add("", true, see)
 			p.on[proto.ResourceGroup].add("", true, see)
+			p.on[proto.ResourceTransaction].add("", true, see)
 		}
 	}
 }
@@ -74,17 +75,28 @@ func (n *names) forPrefix(text string) (rights Rights) {
 	return rights
 }
 
-// On returns the permissions on a topic, a group or the cluster. For the cluster, name is empty.
+// On returns the permissions on a topic, a group, a transactional ID or the cluster. For the
+// cluster, name is empty.
 func (p *Permissions) On(resource proto.Resource, name string) Rights {
 	if resource == proto.ResourceTopic {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
 	}
 	n := &p.on[resource]
 	rights := n.exact[name] | n.forPrefix(name)
-	if resource == proto.ResourceTopic && name == core.GroupsTopic {
-		rights |= see // consumers need it to find their coordinator
+	switch {
+	case resource == proto.ResourceTopic && (name == core.GroupsTopic || name == core.TransactionsTopic):
+		rights |= see // clients need it to find their coordinator
+	case resource == proto.ResourceTransaction && proto.IsSDKTransactionalID(name):
+		rights &^= produce // no grant gives the use of an SDK's ID; see OwnsTransaction
 	}
 	return rights
+}
+
+// OwnsTransaction reports whether id is one of the transactional IDs that the broker makes for a
+// principal's SDK clients. The principal may use and see those without a grant.
+func OwnsTransaction(principal, id string) bool {
+	slash := strings.LastIndexByte(id, '/')
+	return proto.IsSDKTransactionalID(id) && slash > 0 && id[1:slash] == principal
 }
 
 // SeesGroup reports whether a group may be listed.

@@ -61,7 +61,7 @@ func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
 		return nil, fmt.Errorf("unknown permission %q: must be see, produce, consume, manage, join, operate or secure",
 			right)
 	case !g.Resource.Valid():
-		return nil, fmt.Errorf("permissions apply to a topic, a group or the cluster, not to %q",
+		return nil, fmt.Errorf("permissions apply to a topic, a group, a transaction or the cluster, not to %q",
 			resource)
 	case problem != "":
 		return nil, errors.New(problem)

@@ -10,9 +10,10 @@ import (
 )
 
 const rightsHelp = `Permissions:
-  on a topic       see, produce, consume, manage
-  on a group       see, join, manage
-  on the cluster   operate, manage, secure
+  on a topic         see, produce, consume, manage
+  on a group         see, join, manage
+  on a transaction   see, produce, manage (NAME is a Kafka client's transactional.id)
+  on the cluster     operate, manage, secure
 
 A NAME that ends with * matches every name with that prefix. A principal is user:NAME (or
 just NAME), cert:NAME, token:NAME, group:NAME (a group claimed by a token) or role:NAME.`
@@ -23,6 +24,7 @@ func newGrant(s *session) *cobra.Command {
 	cmd.Example = `  pulsectl grant produce 'orders.*' --to shop
   pulsectl grant consume 'orders.*' --as 'billing-*' --to billing
   pulsectl grant manage 'billing-*' --on group --to cert:deploy
+  pulsectl grant produce 'billing-*' --on transaction --to billing
   pulsectl grant role:operator --to group:platform-team`
 	return cmd
 }
@@ -80,7 +82,7 @@ type grantWords struct {
 
 func (w *grantWords) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.on, "on", "",
-		"resource type: topic, group or cluster (default: group for join, cluster for operate and secure, otherwise topic)")
+		"resource type: topic, group, transaction or cluster (default: group for join, cluster for operate and secure, otherwise topic)")
 }
 
 func (w grantWords) readAll(rights string, name []string, group string) ([]*access.Grant, error) {

@@ -41,6 +41,12 @@ var aclRights = map[proto.Resource][]aclMapping{
 		{proto.RightJoin, 1 << kmsg.ACLOperationRead},
 		{proto.RightManage, 1 << kmsg.ACLOperationDelete},
 	},
+	// Kafka has no operation for aborting another client's transaction. ALTER stands for it.
+	proto.ResourceTransaction: {
+		{proto.RightSee, 1 << kmsg.ACLOperationDescribe},
+		{proto.RightProduce, 1 << kmsg.ACLOperationWrite},
+		{proto.RightManage, 1 << kmsg.ACLOperationAlter},
+	},
 	proto.ResourceCluster: {
 		{proto.RightOperate, operationsDescribe},
 		{proto.RightManage, 1 << kmsg.ACLOperationAlter},
@@ -52,6 +58,8 @@ var aclResources = [...]kmsg.ACLResourceType{
 	proto.ResourceTopic:   kmsg.ACLResourceTypeTopic,
 	proto.ResourceGroup:   kmsg.ACLResourceTypeGroup,
 	proto.ResourceCluster: kmsg.ACLResourceTypeCluster,
+
+	proto.ResourceTransaction: kmsg.ACLResourceTypeTransactionalId,
 }
 
 const (
@@ -113,7 +121,7 @@ func targetOf(a *acl) (t aclTarget, e *proto.Error) {
 	case a.Host != aclWildcard:
 		return t, invalidACL("ACLs for the host %s are not supported: the host must be *", core.Quote(a.Host))
 	case !t.resource.Valid():
-		return t, invalidACL("ACLs on %v are not supported: the resource type must be TOPIC, GROUP or CLUSTER",
+		return t, invalidACL("ACLs on %v are not supported: the resource type must be TOPIC, GROUP, TRANSACTIONAL_ID or CLUSTER",
 			a.ResourceType)
 	case !t.prefix && a.ResourcePatternType != kmsg.ACLResourcePatternTypeLiteral:
 		return t, invalidACL("invalid pattern type %v: must be LITERAL or PREFIXED", a.ResourcePatternType)
