@@ -24,6 +24,10 @@ const (
 	apiDeleteRecords           api = 21
 	apiInitProducerID          api = 22
 	apiOffsetForLeaderEpoch    api = 23
+	apiAddPartitionsToTxn      api = 24
+	apiAddOffsetsToTxn         api = 25
+	apiEndTxn                  api = 26
+	apiTxnOffsetCommit         api = 28
 	apiDescribeACLs            api = 29
 	apiCreateACLs              api = 30
 	apiDeleteACLs              api = 31
@@ -40,6 +44,9 @@ const (
 	apiDescribeSCRAMUsers      api = 50
 	apiAlterSCRAMUsers         api = 51
 	apiDescribeCluster         api = 60
+	apiDescribeProducers       api = 61
+	apiDescribeTransactions    api = 65
+	apiListTransactions        api = 66
 	apiConsumerHeartbeat       api = 68
 	apiDescribeConsumerGroups  api = 69
 	apiDescribeTopicPartitions api = 75

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -23,46 +25,74 @@ func (p *plan) ensureGroupsTopic() {
 }
 
 func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
-	p := &plan{session: s}
+	keys := m.CoordinatorKeys
+	if m.Version < 4 {
+		keys = []string{m.CoordinatorKey}
+	}
+	p, denied := &plan{session: s}, make([]*proto.Error, len(keys))
+	for i, key := range keys {
+		denied[i] = s.allowCoordinator(m.CoordinatorType, key)
+	}
 	if m.CoordinatorType == coordinatorTypeGroup {
 		p.ensureGroupsTopic()
+	} else if r := s.reactor; slices.Contains(denied, nil) && r.View().TopicByName(core.TransactionsTopic) == nil {
+		p.admin(&mail.CreateTransactionsTopic{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
 	}
 	p.then(func() kmsg.Response {
-		if m.Version < 4 {
-			c := s.coordinatorOf(m.CoordinatorType, m.CoordinatorKey)
-			return &kmsg.FindCoordinatorResponse{ErrorCode: c.ErrorCode,
-				ErrorMessage: c.ErrorMessage,
-				NodeID:       c.NodeID, Host: c.Host, Port: c.Port}
-		}
 		response := &kmsg.FindCoordinatorResponse{}
-		for _, key := range m.CoordinatorKeys {
+		for i, key := range keys {
 			response.Coordinators = append(response.Coordinators,
-				s.coordinatorOf(m.CoordinatorType, key))
+				s.coordinatorOf(m.CoordinatorType, key, denied[i]))
+		}
+		if m.Version < 4 {
+			c := response.Coordinators[0]
+			return &kmsg.FindCoordinatorResponse{ErrorCode: c.ErrorCode, ErrorMessage: c.ErrorMessage,
+				NodeID: c.NodeID, Host: c.Host, Port: c.Port}
 		}
 		return response
 	})
 }
 
-func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+// allowCoordinator checks that the client may look up the coordinator of a key.
+func (s *session) allowCoordinator(kind int8, key string) *proto.Error {
+	switch kind {
+	case coordinatorTypeGroup:
+		return s.allowGroup(key, proto.RightSee)
+	case coordinatorTypeTransaction:
+		return s.allowTransaction(key, proto.RightSee)
+	}
+	return proto.CodeInvalidRequest.Errorf("only group and transaction coordinators are supported")
+}
+
+func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg.FindCoordinatorResponseCoordinator {
 	refused := func(c code, why string) kmsg.FindCoordinatorResponseCoordinator {
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1,
 			ErrorCode: int16(c), ErrorMessage: &why}
 	}
 	topic, number := s.groupPartition(key)
+	notReady := errNoGroupsYet
+	if kind == coordinatorTypeTransaction {
+		topic, number = s.transactionPartition(key)
+		notReady = errNoTransactionsYet
+	}
 	switch {
-	case kind == coordinatorTypeTransaction:
-		return refused(codeTransactionalID, errTransactions.Text)
-	case kind != coordinatorTypeGroup:
-		return refused(codeInvalidRequest, "only group coordinators are supported")
-	case s.allowGroup(key, proto.RightSee) != nil:
-		return refused(codeGroupNotAllowed, errGroupNotAllowed.Text)
-	case topic == nil:
-		return refused(codeCoordinatorNotAvailable, errNoGroupsYet.Text)
+	case denied == nil:
+	case denied.Code.Retriable():
+		return refused(codeCoordinatorNotAvailable, denied.Text)
+	case kind == coordinatorTypeTransaction && denied != errTransactionNotAllowed:
+		// This is the only code for which both Java and librdkafka give up and show the message.
+		s.logTransactionError(key, denied)
+		return refused(codeClusterNotAllowed, denied.Text)
+	default:
+		return refused(codeOf(denied), denied.Text)
+	}
+	if topic == nil {
+		return refused(codeCoordinatorNotAvailable, notReady.Text)
 	}
 	broker, ok := s.broker(topic.Partitions[number].Leader)
 	if !ok {
 		return refused(codeCoordinatorNotAvailable,
-			"the group's coordinator is down or has no Kafka listener (kafka.port)")
+			"the coordinator is down or has no Kafka listener (kafka.port)")
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: broker.NodeID,
 		Host: broker.Host, Port: broker.Port}

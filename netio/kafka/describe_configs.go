@@ -168,6 +168,7 @@ func brokerConfigs(c *core.Config) []describedConfig {
 		"num.partitions", strconv.Itoa(c.Partitions.DefaultCount),
 		"group.initial.rebalance.delay.ms",
 		strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
+		"transaction.max.timeout.ms", strconv.FormatInt(c.Transactions.TimeoutMax.Milliseconds(), 10),
 		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax)}
 	for _, config := range topicConfigs(&core.Topic{Config: c.TopicDefaults()}, 1) {
 		switch config.Name {

@@ -7,7 +7,8 @@
 // from the socket into a shard's memory and becomes one shard request. Batches need no conversion,
 // because PulseMQ uses Kafka's batch format. Fetch is also parsed by hand (fetch*.go), and can wait
 // on many partitions at once (watch.go). Other requests are less frequent: package kmsg decodes and
-// encodes them, and a plan (plan.go) queries the shards. Groups are in package shard/group.
+// encodes them, and a plan (plan.go) queries the shards. Groups are in package shard/group,
+// and transactions (transaction*.go, challenge.go) in shard/transaction.
 //
 // Responses are sent in request order (pipeline.go).
 //

@@ -6,63 +6,73 @@ import "github.com/pulsemq/pulsemq/proto"
 type code int16
 
 const (
-	codeUnknownServerError       code = -1
-	codeNone                     code = 0
-	codeOffsetOutOfRange         code = 1
-	codeCorruptMessage           code = 2
-	codeUnknownTopicOrPartition  code = 3
-	codeLeaderNotAvailable       code = 5
-	codeNotLeader                code = 6
-	codeRequestTimedOut          code = 7
-	codeMessageTooLarge          code = 10
-	codeOffsetMetadataTooLarge   code = 12
-	codeCoordinatorLoading       code = 14
-	codeCoordinatorNotAvailable  code = 15
-	codeNotCoordinator           code = 16
-	codeInvalidTopic             code = 17
-	codeNotEnoughReplicas        code = 19
-	codeInvalidRequiredAcks      code = 21
-	codeIllegalGeneration        code = 22
-	codeInconsistentGroup        code = 23
-	codeInvalidGroupID           code = 24
-	codeUnknownMember            code = 25
-	codeInvalidSessionTimeout    code = 26
-	codeInvalidCommitSize        code = 28
-	codeTopicNotAllowed          code = 29
-	codeGroupNotAllowed          code = 30
-	codeClusterNotAllowed        code = 31
-	codeInvalidTimestamp         code = 32
-	codeUnsupportedMechanism     code = 33
-	codeIllegalSASLState         code = 34
-	codeUnsupportedVersion       code = 35
-	codeTopicAlreadyExists       code = 36
-	codeInvalidPartitions        code = 37
-	codeInvalidReplication       code = 38
-	codeInvalidReplicaAssignment code = 39
-	codeInvalidConfig            code = 40
-	codeInvalidRequest           code = 42
-	codePolicyViolation          code = 44
-	codeOutOfOrderSequence       code = 45
-	codeInvalidProducerEpoch     code = 47
-	codeTransactionalID          code = 53
-	codeSecurityDisabled         code = 54
-	codeStorageError             code = 56
-	codeSASLFailed               code = 58
-	codeNonEmptyGroup            code = 68
-	codeGroupIDNotFound          code = 69
-	codeFencedLeaderEpoch        code = 74
-	codeUnknownLeaderEpoch       code = 75
-	codeUnsupportedCompression   code = 76
-	codeGroupMaxSizeReached      code = 81
-	codeInvalidRecord            code = 87
-	codeResourceNotFound         code = 91
-	codeDuplicateResource        code = 92
-	codeUnacceptableCredential   code = 93
-	codeUnknownTopicID           code = 100
-	codeMismatchedEndpointType   code = 114
-	codeInvalidRecordState       code = 121
-	codeShareSessionNotFound     code = 122
-	codeInvalidShareEpoch        code = 123
+	codeUnknownServerError        code = -1
+	codeNone                      code = 0
+	codeOffsetOutOfRange          code = 1
+	codeCorruptMessage            code = 2
+	codeUnknownTopicOrPartition   code = 3
+	codeLeaderNotAvailable        code = 5
+	codeNotLeader                 code = 6
+	codeRequestTimedOut           code = 7
+	codeMessageTooLarge           code = 10
+	codeOffsetMetadataTooLarge    code = 12
+	codeCoordinatorLoading        code = 14
+	codeCoordinatorNotAvailable   code = 15
+	codeNotCoordinator            code = 16
+	codeInvalidTopic              code = 17
+	codeNotEnoughReplicas         code = 19
+	codeInvalidRequiredAcks       code = 21
+	codeIllegalGeneration         code = 22
+	codeInconsistentGroup         code = 23
+	codeInvalidGroupID            code = 24
+	codeUnknownMember             code = 25
+	codeInvalidSessionTimeout     code = 26
+	codeInvalidCommitSize         code = 28
+	codeTopicNotAllowed           code = 29
+	codeGroupNotAllowed           code = 30
+	codeClusterNotAllowed         code = 31
+	codeInvalidTimestamp          code = 32
+	codeUnsupportedMechanism      code = 33
+	codeIllegalSASLState          code = 34
+	codeUnsupportedVersion        code = 35
+	codeTopicAlreadyExists        code = 36
+	codeInvalidPartitions         code = 37
+	codeInvalidReplication        code = 38
+	codeInvalidReplicaAssignment  code = 39
+	codeInvalidConfig             code = 40
+	codeInvalidRequest            code = 42
+	codePolicyViolation           code = 44
+	codeOutOfOrderSequence        code = 45
+	codeInvalidProducerEpoch      code = 47
+	codeInvalidTxnState           code = 48
+	codeInvalidProducerIDMapping  code = 49
+	codeInvalidTransactionTimeout code = 50
+	codeConcurrentTransactions    code = 51
+	codeTransactionNotAllowed     code = 53
+	codeSecurityDisabled          code = 54
+	codeNotAttempted              code = 55
+	codeStorageError              code = 56
+	codeSASLFailed                code = 58
+	codeNonEmptyGroup             code = 68
+	codeGroupIDNotFound           code = 69
+	codeFencedLeaderEpoch         code = 74
+	codeUnknownLeaderEpoch        code = 75
+	codeUnsupportedCompression    code = 76
+	codeGroupMaxSizeReached       code = 81
+	codeInvalidRecord             code = 87
+	codeProducerFenced            code = 90
+	codeResourceNotFound          code = 91
+	codeDuplicateResource         code = 92
+	codeUnacceptableCredential    code = 93
+	codeUnknownTopicID            code = 100
+	codeTransactionalIDNotFound   code = 105
+	codeStaleMemberEpoch          code = 113
+	codeMismatchedEndpointType    code = 114
+	codeTransactionAbortable      code = 120
+	codeInvalidRecordState        code = 121
+	codeShareSessionNotFound      code = 122
+	codeInvalidShareEpoch         code = 123
+	codeInvalidRegularExpression  code = 128
 )
 
 // codes maps PulseMQ errors to Kafka errors. Each is chosen for how clients react to it: by
@@ -125,6 +135,11 @@ var codes = map[proto.Code]code{
 	proto.CodeUnauthenticated:        codeSASLFailed,
 	proto.CodeLoginEnded:             codeSASLFailed,
 	proto.CodeNotAllowed:             codeTopicNotAllowed,
+	// Some of these depend on the request's version; see codeForVersion.
+	proto.CodeTransactionAborted:      codeTransactionAbortable,
+	proto.CodeUnknownTransaction:      codeInvalidProducerIDMapping,
+	proto.CodeInvalidTransactionState: codeInvalidTxnState,
+	proto.CodeTransactionBusy:         codeConcurrentTransactions,
 }
 
 // codeOf returns the Kafka code for an error.
@@ -132,8 +147,8 @@ func codeOf(e *proto.Error) code {
 	switch {
 	case e == nil:
 		return codeNone
-	case e == errTransactions:
-		return codeTransactionalID
+	case e == errTransactionNotAllowed:
+		return codeTransactionNotAllowed
 	case e == errReplicaAssignment || e == errReassignedReplicas:
 		return codeInvalidReplicaAssignment
 	case e == errCompactedTopic:
@@ -146,7 +161,7 @@ func codeOf(e *proto.Error) code {
 		return codeUnknownTopicID
 	case e == errSecurityDisabled || e == errACLsHidden:
 		return codeSecurityDisabled
-	case e == errAcks:
+	case e == errAcks || e == errTransactionAcks:
 		return codeInvalidRequiredAcks
 	}
 	if c, ok := codes[e.Code]; ok {
@@ -163,9 +178,8 @@ func errorOf(e *proto.Error) (int16, *string) {
 	return int16(codeOf(e)), &e.Text
 }
 
-var errAcks = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks must be -1 (all), 0 or 1"}
-
-// errTransactions rejects requests that need transactions. Clients treat its code as fatal and
-// report it to the application, whereas they would retry other codes.
-var errTransactions = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "PulseMQ does not support transactions: remove transactional.id (idempotent producers work without it)"}
+var (
+	errAcks            = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks must be -1 (all), 0 or 1"}
+	errTransactionAcks = &proto.Error{Code: proto.CodeInvalidRequest,
+		Text: "a transactional producer needs acks=all"}
+)

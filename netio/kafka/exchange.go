@@ -58,8 +58,10 @@ func commandOf(a api) proto.Command {
 		return proto.CommandJoinGroup
 	case apiHeartbeat, apiConsumerHeartbeat, apiShareHeartbeat:
 		return proto.CommandHeartbeat
-	case apiOffsetCommit:
+	case apiOffsetCommit, apiTxnOffsetCommit:
 		return proto.CommandCommitOffset
+	case apiEndTxn:
+		return proto.CommandEndTransaction
 	}
 	return proto.CommandMetadata
 }

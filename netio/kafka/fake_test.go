@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"net"
 	"slices"
@@ -96,6 +97,7 @@ type testView struct {
 	core.View
 	topics []*core.Topic
 	policy *access.Policy
+	level  core.Level // 0 for the newest
 }
 
 func (v *testView) Access() *access.Policy { return v.policy }
@@ -119,7 +121,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	return nil
 }
 func (v *testView) Epoch() uint64     { return 0 }
-func (v *testView) Level() core.Level { return core.LevelNewest }
+func (v *testView) Level() core.Level { return cmp.Or(v.level, core.LevelNewest) }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
 func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}
@@ -161,6 +163,11 @@ type bench struct {
 	failing    *proto.Error          // what produces are answered with
 	epoch      uint64                // of the metadata; that of the view is 0
 	moves      []proto.PartitionMove // that are pending
+
+	// These play the coordinators. Without them, requests for a coordinator fail.
+	coordinator func(*mail.TransactionCommand) mail.TransactionResult
+	groups      func(*mail.GroupOffsets)
+	producers   []mail.ProducerState // of every partition
 }
 
 func newBench(t testing.TB) *bench { return newBenchWith(t, 0, nil) }
@@ -277,8 +284,17 @@ func (b *bench) serve(q *mail.Request) {
 	case mail.RequestDescribe, mail.RequestTrim:
 		b.answer(q, mail.Answer{Kind: mail.AnswerDescribe,
 			HighWatermark: core.Offset(len(b.logs[q.Partition]))})
-	case mail.RequestGroup:
-		b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: errShuttingDown})
+	case mail.RequestGroup, mail.RequestTransaction:
+		a := mail.Answer{Kind: mail.AnswerError, Err: errShuttingDown}
+		if command, ok := q.Body.(*mail.TransactionCommand); ok && b.coordinator != nil {
+			a = mail.Answer{Kind: mail.AnswerAdmin, Body: new(b.coordinator(command))}
+		} else if !ok && b.groups != nil {
+			b.groups(q.Body.(*mail.GroupCommand).Kafka.Request.(*mail.GroupOffsets))
+			a = mail.Answer{Kind: mail.AnswerAdmin}
+		}
+		b.answer(q, a)
+	case mail.RequestProducers:
+		b.answer(q, mail.Answer{Kind: mail.AnswerAdmin, Body: b.producers})
 	case mail.RequestAdmin:
 		b.admin(q)
 	}

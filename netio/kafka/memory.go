@@ -96,7 +96,8 @@ func listsState(m kmsg.Request) bool {
 	a := api(m.Key())
 	return a == apiListGroups || a == apiDescribeGroups || a == apiDescribeConsumerGroups ||
 		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs ||
-		a == apiDeleteACLs
+		a == apiDeleteACLs || a == apiDescribeProducers || a == apiDescribeTransactions ||
+		a == apiListTransactions
 }
 
 // canDecode reports whether the memory budget has room to decode the connection's oldest request.
@@ -225,6 +226,8 @@ func answerBytes(body any) (bytes int) {
 		for i := 0; body.Op == mail.OffsetsFetchAll && i < len(body.Offsets); i++ {
 			bytes += offsetBytes + len(body.Offsets[i].Metadata)
 		}
+	case []mail.ProducerState:
+		return listedBytes * len(body)
 	case []kmsg.ListGroupsResponseGroup:
 		for i := range body {
 			bytes += groupBytes + len(body[i].Group)
@@ -241,12 +244,20 @@ func answerBytes(body any) (bytes int) {
 	return bytes
 }
 
-// responseFull reports whether the oldest exchange must not ask for another group, because its
-// response has reached the limit. Clients retry only the groups that failed.
+// responseFull reports whether the oldest exchange must not ask for another group,
+// transaction or list of producers, because its response has reached the limit. Clients retry only
+// the items that failed.
 func (s *session) responseFull(q *mail.Request) bool {
-	if s.ended || q.Kind != mail.RequestGroup {
-		return false
-	}
-	x := *s.exchanges.Front()
-	return x.api != apiListGroups && x.memory.Bytes() > s.reactor.ReservationMax()
+	return (q.Kind == mail.RequestGroup || hasLargeAnswer(q)) && s.responseTooLarge() &&
+		(*s.exchanges.Front()).api != apiListGroups
+}
+
+// responseTooLarge reports whether the oldest exchange has more memory than one request may have.
+func (s *session) responseTooLarge() bool {
+	return !s.ended && (*s.exchanges.Front()).memory.Bytes() > s.reactor.ReservationMax()
+}
+
+// hasLargeAnswer reports whether a shard may respond to q with thousands of items.
+func hasLargeAnswer(q *mail.Request) bool {
+	return q.Kind == mail.RequestProducers || q.Kind == mail.RequestTransaction
 }

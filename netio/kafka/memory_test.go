@@ -37,6 +37,14 @@ var worstCases = []kmsg.Request{
 	&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "orders"}}},
 	&kmsg.InitProducerIDRequest{},
 	&kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders"}}},
+	&kmsg.AddPartitionsToTxnRequest{TransactionalID: "a", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders"}}},
+	&kmsg.AddOffsetsToTxnRequest{TransactionalID: "a", Group: "g"},
+	&kmsg.EndTxnRequest{TransactionalID: "a"},
+	&kmsg.TxnOffsetCommitRequest{TransactionalID: "a", Group: "g", Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeTransactionsRequest{},
+	&kmsg.ListTransactionsRequest{},
+	&kmsg.FindCoordinatorRequest{CoordinatorType: coordinatorTypeTransaction},
 	&kmsg.DescribeACLsRequest{},
 	&kmsg.CreateACLsRequest{Creations: []acl{aclTarget{principal: "user:app", name: "t"}.acl(kmsg.ACLOperationAll)}},
 	&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filterFor(nil)}},
@@ -75,7 +83,8 @@ const (
 
 func newMemoryBench(t *testing.T) *bench {
 	b := newBenchWith(t, testRequestMemory, nil)
-	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
+	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1),
+		testTopic(3, core.TransactionsTopic, 48, core.TransactionsPartitions))
 	return b
 }
 

@@ -34,6 +34,23 @@ func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
 	w.results = append(w.results, offsetResult{index, result})
 }
 
+// addCommit adds an offset to commit, or sets the result to the reason why it is invalid.
+func (w *offsetWrites) addCommit(topic authorizedTopic, p *kmsg.OffsetCommitRequestTopicPartition,
+	result *int16) {
+	// Replace invalid UTF-8, as Kafka does, because native clients accept only valid text.
+	switch metadata := string([]rune(textOf(p.Metadata))); {
+	case topic.err != nil:
+		*result = int16(codeOf(topic.err))
+	case !hasOffsets(topic, p.Partition):
+		*result = int16(codeUnknownTopicOrPartition)
+	case len(metadata) > core.KafkaMetadataBytesMax:
+		*result = int16(codeOffsetMetadataTooLarge)
+	default:
+		w.add(mail.GroupOffset{Topic: topic.Topic, Number: core.PartitionNumber(p.Partition),
+			Offset: max(p.Offset, -1), LastEpoch: max(p.LeaderEpoch, -1), Metadata: metadata}, result)
+	}
+}
+
 // offsetCodeOf returns the Kafka code for the result of writing an offset.
 func offsetCodeOf(o *mail.GroupOffset) int16 {
 	switch o.Code {
@@ -67,21 +84,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			// Replace invalid UTF-8, as Kafka does, because native clients accept only valid text.
-			switch metadata := string([]rune(textOf(p.Metadata))); {
-			case topic.err != nil:
-				results[i].ErrorCode = int16(codeOf(topic.err))
-			case !hasOffsets(topic, p.Partition):
-				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
-			case len(metadata) > core.KafkaMetadataBytesMax:
-				results[i].ErrorCode = int16(codeOffsetMetadataTooLarge)
-			default:
-				w.add(mail.GroupOffset{Topic: topic.Topic,
-					Number: core.PartitionNumber(p.Partition),
-					Offset: max(p.Offset, -1), LastEpoch: max(p.LeaderEpoch, -1),
-					Metadata: metadata},
-					&results[i].ErrorCode)
-			}
+			w.addCommit(topic, &p, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,
 			kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})

@@ -196,7 +196,8 @@ func (s *session) parseHeader(r *reader) {
 	case apiMetadata, apiListOffsets, apiOffsetCommit, apiOffsetFetch, apiOffsetForLeaderEpoch,
 		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
 		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
-		apiListReassignments, apiDescribeTopicPartitions:
+		apiListReassignments, apiDescribeTopicPartitions, apiAddPartitionsToTxn, apiTxnOffsetCommit,
+		apiDescribeProducers:
 		limit = max(limit, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {

@@ -32,6 +32,10 @@ const (
 	acksLeader = 1
 )
 
+// produceNewEpochVersion is the first version of Produce whose transactional producers get a new
+// epoch for every transaction (KIP-890). Their sequences therefore always start at 0.
+const produceNewEpochVersion = 12
+
 // parseProduce reads PRODUCE up to its topics.
 func (s *session) parseProduce(r *reader) {
 	in := &s.in
@@ -49,10 +53,15 @@ func (s *session) parseProduce(r *reader) {
 		s.producing = true
 		s.reactor.Stats.Producers++
 	}
-	in.refusal = nil
+	in.refusal, in.to.Transaction = nil, nil
 	switch {
+	case transaction != nil && acks != acksAll:
+		in.refusal = errTransactionAcks
 	case transaction != nil:
-		in.refusal = errTransactions
+		if s.transaction == nil || s.transaction.ID != string(transaction) {
+			s.transaction = &mail.Transaction{ID: string(transaction)}
+		}
+		in.refusal, in.to.Transaction = s.allowTransaction(s.transaction.ID, proto.RightProduce), s.transaction
 	case acks < acksAll || acks > acksLeader:
 		in.refusal = errAcks
 	}
@@ -136,6 +145,9 @@ func (s *session) beginPart(number int32, size int) {
 	in.phase, in.batchLeft, in.batchStarted, in.skipping = phaseBatch, max(size, 0), false, false
 	in.headBytes, in.to.AnySequence = 0, !s.awaitsFirstBatch(topicPartition{in.topic.name, number})
 	x := in.exchange
+	if in.to.Transaction != nil && x.version >= produceNewEpochVersion {
+		in.to.AnySequence = false
+	}
 	in.to.Request = requestID(x.number, len(x.parts))
 	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
 		appendTime: -1, logStartOffset: -1})
@@ -213,7 +225,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 		return
 	}
 	p := &x.parts[part]
-	p.code, p.text, p.hint = codeOf(e), e.Text, hintOf(e)
+	p.code, p.text, p.hint = codeForVersion(codeOf(e), x.header), e.Text, hintOf(e)
 	if len(p.keyless) > 0 {
 		p.code = codeInvalidRecord
 	}

@@ -11,21 +11,19 @@ import (
 // initProducerID assigns an ID to an idempotent producer. The ID is always new, even if the
 // producer has one and requests an epoch bump.
 func (s *session) initProducerID(m *kmsg.InitProducerIDRequest) {
-	w := &producerIDParts{session: s, transaction: m.TransactionalID != nil,
-		response: kmsg.NewPtrInitProducerIDResponse()}
-	s.scatter(1, w)
+	if m.TransactionalID != nil {
+		s.initTransactions(m)
+		return
+	}
+	s.scatter(1, &producerIDParts{session: s, response: kmsg.NewPtrInitProducerIDResponse()})
 }
 
 type producerIDParts struct {
-	session     *session
-	transaction bool
-	response    *kmsg.InitProducerIDResponse
+	session  *session
+	response *kmsg.InitProducerIDResponse
 }
 
 func (w *producerIDParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
-	if w.transaction {
-		return 0, errTransactions
-	}
 	if w.session.conn.AllowAnyTopic(proto.RightProduce) != nil {
 		return 0, errClusterNotAllowed
 	}

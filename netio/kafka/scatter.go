@@ -10,7 +10,7 @@ import (
 )
 
 // changesInFlightMax limits the metadata changes of one request that are in flight, because all
-// clients share their queue.
+// clients share their queue. It also limits the parts whose responses can be large.
 const changesInFlightMax = 2
 
 // parts is a request that is split into several shard requests.
@@ -67,7 +67,7 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 		return false, e
 	case s.responseFull(&q):
 		return false, netio.ErrOverloaded
-	case q.Kind == mail.RequestAdmin && c.InFlight() >= changesInFlightMax:
+	case (q.Kind == mail.RequestAdmin || hasLargeAnswer(&q)) && c.InFlight() >= changesInFlightMax:
 		return false, nil
 	}
 	return s.conn.TrySubmit(shard, &q), nil

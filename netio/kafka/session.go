@@ -45,6 +45,9 @@ type session struct {
 	exactTimes   bool                     // the client library is known to write exact batch headers
 	unaudited    []proto.AccessChange     // changes of users and grants that await their outcome
 
+	transaction *mail.Transaction // of the last transactional Produce request, without a producer
+	challenges  challenges
+
 	call      call
 	sasl      sasl
 	fetch     fetch

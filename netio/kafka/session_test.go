@@ -53,12 +53,9 @@ func TestVersionsThatAreOffered(t *testing.T) {
 				}
 			case apiFindCoordinator:
 				m := kmsg.NewPtrFindCoordinatorRequest()
-				m.Version, m.CoordinatorType, m.CoordinatorKeys = version, 1, []string{"t"}
+				m.Version, m.CoordinatorType, m.CoordinatorKey, m.CoordinatorKeys = version, 1, "t", []string{"t"}
 				got := ask(b, m, kmsg.NewPtrFindCoordinatorResponse())
-				want := codeTransactionalID
-				if version == 0 { // it knows groups only
-					want = codeCoordinatorNotAvailable
-				}
+				want := codeCoordinatorNotAvailable // the fake shard does not create the topic
 				if version < 4 && got.ErrorCode != int16(want) ||
 					version >= 4 && got.Coordinators[0].ErrorCode != int16(want) {
 					t.Errorf("FindCoordinator %d: %+v", version, got)
@@ -99,8 +96,8 @@ func TestVersionsThatAreOffered(t *testing.T) {
 				}
 				m.TransactionalID = new(string)
 				if got := ask(b, m, kmsg.NewPtrInitProducerIDResponse()); got.ErrorCode !=
-					int16(codeTransactionalID) {
-					t.Errorf("InitProducerID %d with a transaction: %+v", version, got)
+					int16(codeInvalidRequest) {
+					t.Errorf("InitProducerID %d with an empty transactional ID: %+v", version, got)
 				}
 			default:
 				// tools/kafka compares these responses with Kafka's.
@@ -182,11 +179,6 @@ func TestProduceThatIsRefused(t *testing.T) {
 	}
 	if got := code(produce(9, 2, batch, 0)); got != codeInvalidRequiredAcks {
 		t.Errorf("acks 2: %d", got)
-	}
-	transaction := produce(9, -1, batch, 0)
-	transaction.TransactionID = new(string)
-	if got := code(transaction); got != codeTransactionalID {
-		t.Errorf("a transaction: %d", got)
 	}
 	b.slabs.empty = true
 	m := ask(b, produce(9, -1, batch, 0), kmsg.NewPtrProduceResponse())

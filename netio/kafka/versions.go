@@ -3,6 +3,7 @@ package kafka
 import (
 	"strings"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -15,13 +16,29 @@ func (s *session) versions(x *exchange) {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
+		s.greet()
 	}
+	addFeatures(m, s.reactor.View().Level())
 	for i := range apis {
 		key := kmsg.NewApiVersionsResponseApiKey()
 		key.ApiKey, key.MinVersion, key.MaxVersion = int16(apis[i].api), apis[i].min, apis[i].max
 		m.ApiKeys = append(m.ApiKeys, key)
 	}
 	s.answer(m)
+}
+
+// addFeatures tells clients that they may use a new epoch for every transaction (KIP-890), once
+// transactions are available.
+func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
+	const name, version = "transaction.version", 2
+	// A minimum of 0, which Kafka reports, makes older Java clients reject the response.
+	m.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
+		{Name: name, MinVersion: version, MaxVersion: version}}
+	if level >= core.LevelTransactions {
+		m.FinalizedFeaturesEpoch = int64(level) // clients use the features with the highest epoch
+		m.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
+			{Name: name, MinVersionLevel: version, MaxVersionLevel: version}}
+	}
 }
 
 // writesExactTimes reports whether a client library is known to put the max timestamp of a batch's

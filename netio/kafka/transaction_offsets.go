@@ -1,0 +1,74 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// txnOffsetCommit has the group's coordinator stage offsets in a transaction.
+func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
+	x, b := (*s.exchanges.Front()).header, binding{id: m.TransactionalID, offsets: true}
+	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsCommit, Member: m.MemberID,
+		Instance: textOf(m.InstanceID), Generation: m.Generation, Origin: s.origin(b),
+		Transaction: &mail.Transaction{ID: m.TransactionalID,
+			Producer: producerOf(m.ProducerID, m.ProducerEpoch)}}}
+	denied := s.allowTransaction(m.TransactionalID, proto.RightProduce)
+	response := &kmsg.TxnOffsetCommitResponse{}
+	_, right := s.memberRights(m.Group)
+	for _, t := range m.Topics {
+		topic := authorizedTopic{err: denied}
+		if denied == nil {
+			topic = s.topic(t.Topic, right)
+		}
+		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			results[i].Partition = p.Partition
+			w.addCommit(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition,
+				Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}, &results[i].ErrorCode)
+		}
+		response.Topics = append(response.Topics,
+			kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	if len(w.Offsets) == 0 {
+		s.answer(response)
+		return
+	}
+	p := &plan{session: s}
+	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
+		func(_ *mail.Answer, e *proto.Error) {
+			for _, r := range w.results {
+				*r.code = int16(codeForVersion(stagedCodeOf(&w.Offsets[r.index], e), x))
+			}
+			switch {
+			case e != nil:
+			case w.Offsets[0].Code == proto.CodeTransactionBusy:
+				s.keepToken(b, w.Origin.Token)
+			default:
+				s.keepToken(b, mail.ChallengeToken{})
+			}
+		})
+	p.answer(response)
+}
+
+// stagedCodeOf returns the Kafka code for the result of staging an offset. e is the error of the
+// whole request, if any. A challenge becomes COORDINATOR_LOAD_IN_PROGRESS, because older clients do
+// not retry CONCURRENT_TRANSACTIONS here.
+func stagedCodeOf(o *mail.GroupOffset, e *proto.Error) code {
+	var c code
+	switch {
+	case e != nil:
+		c = code(groupCodeOf(e))
+	case o.Code == proto.CodeInvalidProducerEpoch, o.Code == proto.CodeTransactionAborted,
+		o.Code == proto.CodeUnknownTransaction, o.Code == proto.CodeInvalidTransactionState:
+		c = codes[o.Code]
+	default:
+		c = code(offsetCodeOf(o))
+	}
+	if c == codeGroupIDNotFound || c == codeStaleMemberEpoch {
+		// A producer aborts after ILLEGAL_GENERATION. The two other codes would be fatal.
+		return codeIllegalGeneration
+	}
+	return c
+}
