@@ -84,7 +84,7 @@ func (p *Permissions) On(resource proto.Resource, name string) Rights {
 	n := &p.on[resource]
 	rights := n.exact[name] | n.forPrefix(name)
 	switch {
-	case resource == proto.ResourceTopic && (name == core.GroupsTopic || name == core.TransactionsTopic):
+	case resource == proto.ResourceTopic && core.IsCoordinatorTopic(name):
 		rights |= see // clients need it to find their coordinator
 	case resource == proto.ResourceTransaction && proto.IsSDKTransactionalID(name):
 		rights &^= produce // no grant gives the use of an SDK's ID; see OwnsTransaction
