@@ -31,6 +31,10 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	if s.autoCreated(a) {
 		return
 	}
+	if result, ok := a.Body.(*mail.TransactionResult); ok {
+		a = &mail.Answer{Kind: a.Kind, ID: a.ID, Err: result.Err,
+			Body: s.transactionResponse(a.ID, result)}
+	}
 	waiting := s.endPending(a.ID)
 	s.logChange(a.ID, a.Err)
 	if a.Err != nil && s.listing != nil {

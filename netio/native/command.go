@@ -57,6 +57,9 @@ func (s *session) handle(p []byte) {
 		proto.CommandFenceGroup, proto.CommandListGroups,
 		proto.CommandDescribeGroup, proto.CommandDeleteGroup:
 		s.groupCommand(h.RequestID, h.Command, p)
+	case proto.CommandInitTransaction, proto.CommandEndTransaction, proto.CommandDescribeTransactions,
+		proto.CommandAbortTransaction:
+		s.transactionCommand(h.RequestID, h.Command, p)
 	case proto.CommandLease:
 		s.lease(h.RequestID, p)
 	case proto.CommandSettle:

@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"net"
 	"slices"
@@ -128,6 +129,7 @@ func (k *kicks) Kick() { k.count++ }
 // testView is a fixed set of topics.
 type testView struct {
 	epoch  uint64
+	level  core.Level // 0 for the newest
 	topics []*core.Topic
 }
 
@@ -153,7 +155,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
-func (v *testView) Level() core.Level { return core.LevelNewest }
+func (v *testView) Level() core.Level { return cmp.Or(v.level, core.LevelNewest) }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
 func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}
@@ -371,6 +373,12 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		mail.RequestSettle, mail.RequestQueue, mail.RequestQueues:
 		f.serveQueue(reactor, q, a)
 		return
+	case mail.RequestTransaction:
+		result := &mail.TransactionResult{Producer: core.Producer{Epoch: 1}}
+		if q.Body.(*mail.TransactionCommand).ID == "unknown" {
+			result.Err = proto.CodeUnknownTransaction.Errorf("unknown")
+		}
+		a.Kind, a.Body = mail.AnswerAdmin, result
 	case mail.RequestReturn:
 		for b := q.Batches; b != nil; b = b.Next {
 			f.unreturned--

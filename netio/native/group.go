@@ -47,7 +47,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	// too, and just be missing from this node's outdated metadata. Try to create the topic to find
 	// out.
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
-		s.createGroupsTopic(id, m)
+		s.createInternalTopic(id, m, &mail.CreateGroupsTopic{})
 	default:
 		s.refuse(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
 	}
@@ -101,12 +101,13 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 	}
 }
 
-// createGroupsTopic creates core.GroupsTopic for the first group. The command resumes afterward.
-func (s *session) createGroupsTopic(id uint64, m proto.Message) {
+// createInternalTopic creates the coordinators' topic for the first group or transaction. The command
+// resumes afterward.
+func (s *session) createInternalTopic(id uint64, m proto.Message, create any) {
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
 		Wait: s.reactor.settings.RequestTimeout, Received: s.reactor.Now(),
-		Body: &mail.CreateGroupsTopic{},
+		Body: create,
 	}
 	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
 		s.refuse(id, netio.ErrOverloaded)

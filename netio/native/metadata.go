@@ -104,6 +104,10 @@ func (s *session) autoCreated(a *mail.Answer) bool {
 		s.metadataPage(a.ID, page)
 		return true
 	}
+	if m.Command() == proto.CommandInitTransaction {
+		s.sendTransaction(a.ID, m, false)
+		return true
+	}
 	name, _ := groupOf(m)
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if topic == nil {

@@ -21,6 +21,15 @@ func (s *session) commitOffset(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
+	if parts.request.Seek && parts.request.Transaction != nil {
+		e = proto.CodeInvalidRequest.Errorf("a transaction cannot reset offsets: unset seek, or omit the transaction")
+	} else {
+		parts.transaction, e = s.transactionOf(parts.request.Transaction)
+	}
+	if e != nil {
+		s.refuse(id, e)
+		return
+	}
 	parts.scope = topics
 	if sc := s.gather(id, len(parts.request.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
@@ -42,9 +51,10 @@ func (s *session) cursorScope(as proto.Command, group string, items int) (scope,
 }
 
 type commitParts struct {
-	scope    scope
-	request  proto.CommitOffsetRequest
-	response proto.CommitOffsetResponse
+	scope       scope
+	transaction *mail.Transaction // or nil
+	request     proto.CommitOffsetRequest
+	response    proto.CommitOffsetResponse
 }
 
 func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
@@ -66,7 +76,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	}
 	return c.scope.cursorRequest(q, item.TopicID, item.Partition, &mail.Cursor{
 		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: item.Offset,
-		LastEpoch: item.LastEpoch, Metadata: item.Metadata,
+		LastEpoch: item.LastEpoch, Metadata: item.Metadata, Transaction: c.transaction,
 	})
 }
 

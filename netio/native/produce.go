@@ -93,6 +93,14 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 	if e != nil {
 		return e
 	}
+	if head.Transaction != nil {
+		if head.Acks != proto.AcksDurable {
+			return proto.CodeInvalidRequest.Errorf("acks must be 1 (durable) in a transaction")
+		}
+		if to.Transaction, e = s.transactionOf(head.Transaction); e != nil {
+			return e
+		}
+	}
 	to.Topic, to.Partition = topic, partition
 	to.Request, to.Version = s.in.header.RequestID, s.in.header.Version
 	to.LeaderEpoch, to.Acks = core.LeaderEpoch(head.LeaderEpoch), head.Acks

@@ -28,10 +28,15 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
+	transaction, e := s.transactionOf(m.Transaction)
+	if e != nil {
+		s.refuse(id, e)
+		return
+	}
 	request := mail.Request{
 		Kind: mail.RequestSettle, Version: 1, ID: id, Partition: partition.ID, LeaderEpoch: -1,
 		Wait: r.settings.RequestTimeout, Received: r.Now(),
-		Body: &mail.Settle{Group: m.Group, Member: m.MemberID, Ranges: m.Ranges},
+		Body: &mail.Settle{Group: m.Group, Member: m.MemberID, Ranges: m.Ranges, Transaction: transaction},
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
 		s.refuse(id, netio.ErrOverloaded)
@@ -63,6 +68,8 @@ func validateSettle(m *proto.SettleRequest) *proto.Error {
 		case !r.Outcome.Valid():
 			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard) or 6 (retry)",
 				i, uint8(r.Outcome))
+		case m.Transaction != nil && r.Outcome != proto.SettlementAck:
+			return invalid("range %d: the outcome is %s, but a transaction can only ack", i, r.Outcome)
 		case m.MemberID == "" && mail.NeedsLease(m.MemberID, r):
 			return invalid("member_id is empty, but range %d has the outcome %s: the only outcomes that work without a member ID are discard, retry, and a reject whose attempt is 0",
 				i,

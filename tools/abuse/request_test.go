@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -24,6 +25,16 @@ func (b *broker) requests(t *testing.T) (all []request) {
 		}
 		m := proto.NewRequest(info.Command)
 		b.fill(t, reflect.ValueOf(m).Elem(), "")
+		// A write is sent both in a transaction and without one.
+		if field := reflect.ValueOf(m).Elem().FieldByName("Transaction"); field.Kind() == reflect.Pointer {
+			if p, ok := m.(*proto.ProduceRequest); ok {
+				proto.Batch(p.Batch).SetProducer(p.Transaction.ProducerID, p.Transaction.ProducerEpoch, 0)
+			}
+			all = append(all, request{info.Name, proto.AppendFrame(nil, 77, m)})
+			m = proto.NewRequest(info.Command)
+			b.fill(t, reflect.ValueOf(m).Elem(), "")
+			reflect.ValueOf(m).Elem().FieldByName("Transaction").SetZero()
+		}
 		all = append(all, request{info.Name, proto.AppendFrame(nil, 77, m)})
 	}
 	if len(all) < 10 || all[0].name != "HELLO" {
@@ -43,6 +54,11 @@ func (b *broker) fill(t *testing.T, v reflect.Value, field string) {
 		return
 	case field == "LeaderEpoch" || field == "LastEpoch":
 		v.SetInt(-1)
+		return
+	case v.Type() == reflect.TypeFor[proto.TransactionRef]():
+		coordinator := proto.TransactionCoordinator("abuse", core.TransactionsPartitions)
+		v.Set(reflect.ValueOf(proto.TransactionRef{Name: "abuse",
+			ProducerID: int64(core.TransactionalProducer(core.PartitionNumber(coordinator), 1))}))
 		return
 	case field == "Name" || field == "Topic":
 		v.SetString("partial")
