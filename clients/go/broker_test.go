@@ -26,9 +26,9 @@ func TestMain(m *testing.M) {
 	}
 	flag.Parse()
 	if testing.Short() {
-		// The broker in memory keeps no groups, and an example cannot skip itself.
+		// The broker in memory has no groups or transactions, and an example cannot skip itself.
 		skip := flag.Lookup("test.skip").Value
-		if err := skip.Set(strings.TrimPrefix(skip.String()+"|^Example(Group|Queue)",
+		if err := skip.Set(strings.TrimPrefix(skip.String()+"|^Example(Group|Queue|Client_Transact)",
 			"|")); err != nil {
 			panic(err)
 		}

@@ -64,6 +64,11 @@
 // leases, it drops the prefetched jobs and cancels the contexts of the running ones. A worker that
 // was removed from its group rejoins immediately and can still settle the jobs it had started.
 //
+// # Transactions
+//
+// [Client.Transact] sends messages and acknowledges jobs or a consumer group's records atomically.
+// It needs no producer and no transactional ID. Consumers see only committed messages.
+//
 // # Errors
 //
 // Test for a protocol error code with errors.Is(err, pulsemq.ErrUnknownTopic), and get its details
@@ -90,5 +95,6 @@ package pulsemq
 //	a group repeats or skips a message           group_poll.go (ask), group_commit.go
 //	a group's partition hangs                    group_assign.go, group_member.go, group_callbacks.go
 //	a job is late or runs twice                  queue_lease.go, queue_settle.go, queue_member.go (extend)
+//	a transaction aborts or hangs                transaction.go, transaction_name.go
 //	a connection drops or fails                  internal/conn, internal/cluster/link.go
 //	a request goes to the wrong leader           internal/cluster/metadata.go

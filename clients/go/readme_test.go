@@ -12,7 +12,7 @@ import (
 func TestReadme(t *testing.T) {
 	readme := file(t, "README.md")
 	examples := file(t, "example_test.go") + file(t, "example_group_test.go") +
-		file(t, "example_queue_test.go")
+		file(t, "example_queue_test.go") + file(t, "example_transaction_test.go")
 	parts := strings.Split(readme, "```")
 	if len(parts) < 5 {
 		t.Fatal("the README has no snippets")

@@ -102,7 +102,8 @@ type Ackable interface{ ackIn(tx *Tx) error }
 // of its partition. Process each partition in order, with one transaction at a time. After an
 // abort, the consumer returns to its committed offset at the next poll. Until then you may retry
 // the record, but Ack rejects later ones. The record must come from a [GroupConsumer] of this
-// client. If the client consumes the topic in several groups, use [Tx.AckFrom].
+// client. If the client consumes the topic in several groups, use [Tx.AckFrom]. If you
+// poll again before you call Ack, turn off [GroupAutoCommit].
 func (tx *Tx) Ack(item Ackable) error {
 	return tx.acknowledge(func() error { return item.ackIn(tx) })
 }

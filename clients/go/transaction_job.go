@@ -17,6 +17,9 @@ var errJobInTransaction = fmt.Errorf("%w: an open transaction has acknowledged i
 
 // ackIn reserves the job for a transaction. Its lease is still renewed until the transaction ends.
 func (m *QueueMessage) ackIn(tx *Tx) error {
+	if m.consumer == nil {
+		return ErrInvalidRequest.Errorf("the job has no lease; pass Ack a job from a QueueConsumer")
+	}
 	m.consumer.mu.Lock()
 	defer m.consumer.mu.Unlock()
 	switch {

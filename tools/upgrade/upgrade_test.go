@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -139,12 +140,27 @@ func (s *site) wantAttributes(taken bool) {
 	}
 }
 
+// transact sends two messages in a transaction whose function returns outcome. They are so large that
+// the first is written even if the transaction aborts.
+func (s *site) transact(value string, outcome error) error {
+	client := must(pulsemq.Connect(s.Context(), s.address))
+	defer client.Close()
+	return client.Transact(s.Context(), func(tx *pulsemq.Tx) error {
+		m := &pulsemq.Message{Topic: "outcomes", Value: fmt.Appendf(nil, "%-200000s", value)}
+		return cmp.Or(tx.Send(m), tx.Send(m), outcome)
+	}, pulsemq.TxTimeout(time.Minute))
+}
+
 func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	s := &site{T: t, folder: t.TempDir(), address: must(process.FreeAddress())}
 	must(0, s.start(old))
 	s.ctl(old, "topic create numbers --partitions 1")
 	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
 	s.ctl(old, "topic create ids --partitions 1")
+	s.ctl(old, "topic create outcomes --partitions 1")
+	if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnknownCommand) {
+		t.Fatalf("a transaction on the earlier release: %v", err)
+	}
 	s.wantAttributes(level >= core.LevelQueues)
 	stop := s.produce()
 
@@ -177,8 +193,18 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	must(0, s.start(current))
 	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
 	s.wantAttributes(level >= core.LevelQueues)
+	if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnsupportedVersion) ||
+		!strings.Contains(err.Error(), "upgrade finalize") {
+		t.Fatalf("a transaction before the upgrade is final: %v", err)
+	}
 	s.ctl(current, "upgrade finalize --execute")
 	s.wantAttributes(true)
+	refused := errors.New("refused")
+	for _, outcome := range []error{refused, nil, refused, nil, refused} {
+		if err := s.transact(fmt.Sprint(outcome == nil), outcome); err != outcome {
+			t.Fatalf("a transaction returned %v, want %v", err, outcome)
+		}
+	}
 	must(0, s.broker.Terminate())
 	if level < core.LevelNewest && s.start(old) == nil {
 		t.Fatal("the earlier release starts on a level that it does not know")
@@ -186,6 +212,12 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	must(0, s.start(current))
 	if s.ctl(old, "consume numbers") != all {
 		t.Fatal("records are missing after the upgrade is final")
+	}
+	for _, how := range []string{"", "-g readers -n 4", "-g workers --queue -n 4"} {
+		got := strings.ReplaceAll(s.ctl(old, "consume outcomes "+how), " ", "")
+		if got != strings.Repeat("true\n", 4) {
+			t.Fatalf("consume %s: of committed and aborted messages the earlier client reads %q", how, got)
+		}
 	}
 	for _, how := range []string{"", "-g late --queue -n 1"} {
 		if got := s.ctl(old, "consume ids "+how); got != "stays\n" {
