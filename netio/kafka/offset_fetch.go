@@ -11,6 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
+// codeUnstableOffsetCommit makes a client fetch the offset again.
+const codeUnstableOffsetCommit code = 88
+
 type fetchedOffset = kmsg.OffsetFetchResponseGroupTopicPartition
 
 // offsetFetch handles OffsetFetch, which covers one group before version 8 and several from then
@@ -30,7 +33,7 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 	}
 	if !slices.ContainsFunc(groups,
 		func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }) {
-		s.fetchGroups(m.Version, groups, true)
+		s.fetchGroups(m, groups, true)
 		return
 	}
 	// To find all offsets of a group, the coordinator asks the partition leaders that this node's
@@ -41,10 +44,10 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 		s.reactor.Refresh()
 		current = e == nil && s.reactor.View().Epoch() >= a.Body.(*mail.MetadataEpoch).Epoch
 	})
-	p.next(func() { s.fetchGroups(m.Version, groups, current) })
+	p.next(func() { s.fetchGroups(m, groups, current) })
 }
 
-func (s *session) fetchGroups(version int16, groups []kmsg.OffsetFetchRequestGroup,
+func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFetchRequestGroup,
 	viewIsCurrent bool) {
 	response := &kmsg.OffsetFetchResponse{Groups: make([]kmsg.OffsetFetchResponseGroup,
 		len(groups))}
@@ -53,24 +56,24 @@ func (s *session) fetchGroups(version int16, groups []kmsg.OffsetFetchRequestGro
 		response.Groups[i].Group = g.Group
 		switch {
 		case g.Topics != nil:
-			p.fetchOffsets(g.Topics, &response.Groups[i])
+			p.fetchOffsets(g.Topics, m.RequireStable, &response.Groups[i])
 		case viewIsCurrent:
-			p.fetchAllOffsets(&response.Groups[i])
+			p.fetchAllOffsets(m.RequireStable, &response.Groups[i])
 		default:
 			response.Groups[i].ErrorCode = int16(codeCoordinatorLoading)
 		}
 	}
 	p.then(func() kmsg.Response {
-		if version < 8 {
+		if m.Version < 8 {
 			return offsetsOfOneGroup(&response.Groups[0])
 		}
 		return response
 	})
 }
 
-func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
+func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable bool,
 	group *kmsg.OffsetFetchResponseGroup) {
-	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch}
+	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: stable}
 	var indexes []*fetchedOffset
 	requested := make(map[core.PartitionID]bool)
 	for _, t := range topics {
@@ -101,19 +104,20 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 			group.ErrorCode = fetchedCodeOf(wanted, e)
 			for i, index := range indexes {
 				*index = fetched(&wanted.Offsets[i])
-				index.ErrorCode = group.ErrorCode
+				index.ErrorCode = cmp.Or(group.ErrorCode, index.ErrorCode)
 			}
 		})
 }
 
-func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
-	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll}
+func (p *plan) fetchAllOffsets(stable bool, group *kmsg.OffsetFetchResponseGroup) {
+	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll, Stable: stable}
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: found},
 		func(_ *mail.Answer, e *proto.Error) {
 			group.ErrorCode = fetchedCodeOf(found, e)
 			for i := range found.Offsets {
 				o := &found.Offsets[i]
-				if o.Offset < 0 || group.ErrorCode != 0 || !p.session.canSee(o.Topic.Name) {
+				missing := o.Offset < 0 && o.Code != proto.CodeTransactionBusy
+				if missing || group.ErrorCode != 0 || !p.session.canSee(o.Topic.Name) {
 					continue
 				}
 				if n := len(group.Topics); n == 0 || group.Topics[n-1].Topic != o.Topic.Name {
@@ -129,10 +133,13 @@ func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
 
 // fetchedCodeOf returns the error code for a group in an OffsetFetch response. If any partition
 // failed, the whole group fails, because clients retry only group errors. Reporting "no offset" for
-// the partition would make them reset their position.
+// the partition would make them reset their position. The exception is an offset that is not stable
+// yet, which clients expect to be reported for its partition.
 func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 	for i := range offsets.Offsets {
-		if c := offsets.Offsets[i].Code; c != proto.CodeNone && c != proto.CodeUnknownTopic {
+		switch offsets.Offsets[i].Code {
+		case proto.CodeNone, proto.CodeUnknownTopic, proto.CodeTransactionBusy:
+		default:
 			return int16(codeCoordinatorLoading)
 		}
 	}
@@ -142,8 +149,12 @@ func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 // fetched converts an offset, reporting epoch 0 as unknown. PulseMQ's epochs start at 1, so a
 // consumer would interpret 0 as log truncation.
 func fetched(o *mail.GroupOffset) fetchedOffset {
-	return fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
+	result := fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
 		LeaderEpoch: cmp.Or(o.LastEpoch, -1)}
+	if o.Code == proto.CodeTransactionBusy {
+		result.ErrorCode = int16(codeUnstableOffsetCommit)
+	}
+	return result
 }
 
 func offsetsOfOneGroup(group *kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {

@@ -24,9 +24,9 @@ func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest)
 				Partitions: t.Partitions})
 		}
 		if found[i].Group = g.GroupID; g.Topics == nil {
-			p.fetchAllOffsets(&found[i])
+			p.fetchAllOffsets(false, &found[i])
 		} else {
-			p.fetchOffsets(topics, &found[i])
+			p.fetchOffsets(topics, false, &found[i])
 		}
 	}
 	p.then(func() kmsg.Response {

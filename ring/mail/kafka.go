@@ -48,6 +48,10 @@ type GroupOffsets struct {
 	Transaction *Transaction
 	Origin      Origin
 
+	// Stable is OffsetFetch's require_stable. An offset gets TRANSACTION_BUSY if an open transaction
+	// may still change it.
+	Stable bool
+
 	Offsets []GroupOffset
 }
 

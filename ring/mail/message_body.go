@@ -27,6 +27,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	QUEUE_REPORT         as SET_OFFSET
 //	QUEUE_PERMITS        as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
+//	GET_STABLE_OFFSET    as GET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
 //	LIST_LAGGING         request u64
 //	SCRUB_REPLICA        request u64 | body
@@ -60,7 +61,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
 		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
-	case MessageFindGroup, MessageGetOffset:
+	case MessageFindGroup, MessageGetOffset, MessageGetStableOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
@@ -120,7 +121,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.epochAfterGroup()
 	case MessageDeleteOffsets:
 		m.Owner, m.Epoch = int64(r.u64()), r.epochAfterGroup()
-	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
+	case MessageFindGroup, MessageGetOffset, MessageGetStableOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset:
@@ -140,7 +141,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	switch kind {
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
-		MessageQueuePermits:
+		MessageQueuePermits, MessageGetStableOffset:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

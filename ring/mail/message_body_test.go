@@ -53,6 +53,8 @@ func vectors(t testing.TB) []struct {
 			Body: []byte{1, 2}}, "0000000000000005000000000000001200000000000000070002010267"},
 		{Message{Kind: MessageGetOffset, RequestID: 6, Partition: 18, Group: "g"},
 			"0000000000000006000000000000001267"},
+		{Message{Kind: MessageGetStableOffset, RequestID: 6, Partition: 18, Group: "g"},
+			"0000000000000006000000000000001267"},
 		{Message{Kind: MessageListLagging, RequestID: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},
 		{Message{Kind: MessageAppendInternal, RequestID: 4, Partition: 99, Batch: testBatch(t)},

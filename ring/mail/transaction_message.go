@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Messages about transactions. They need core.LevelTransactions. Each has a Partition and a Body.
+// Messages about transactions. They need core.LevelTransactions. Each has a Partition.
 const (
 	// MessageJoinTransaction asks a coordinator to register intents. Body is a list of Join. The
 	// response's Body has a JoinResult for each, one byte long.
@@ -22,10 +22,13 @@ const (
 	// MessageStageOffset asks a partition to stage a Kafka client's offset. Package shard/group
 	// defines its Body.
 	MessageStageOffset MessageKind = 0x73
+	// MessageGetStableOffset is a MessageGetOffset that first waits for the transactions that have
+	// staged an offset for Group. It gets TRANSACTION_BUSY if they take too long.
+	MessageGetStableOffset MessageKind = 0x74
 )
 
 func (k MessageKind) aboutTransactions() bool {
-	return k >= MessageJoinTransaction && k <= MessageStageOffset
+	return k >= MessageJoinTransaction && k <= MessageGetStableOffset
 }
 
 // Join is a partition's request to register an intent:
