@@ -99,7 +99,8 @@ func (m *Machine) Message(r *mail.Message) {
 		m.replicas.scrub(r)
 	case mail.MessageListLagging:
 		m.listLagging(r)
-	case mail.MessageSetOffset, mail.MessageGetOffset:
+	case mail.MessageSetOffset, mail.MessageGetOffset, mail.MessageStageOffset,
+		mail.MessageGetStableOffset:
 		m.handleOffsetMessage(r)
 	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport,
 		mail.MessageCountGroups:
@@ -170,6 +171,8 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 	case r.Kind == mail.MessageSetOffset:
 		p.cursors().SetOffset(r)
+	case r.Kind == mail.MessageStageOffset:
+		p.cursors().StageOffset(r)
 	case p.local != nil:
 		p.local.holdQuery(r)
 	default:

@@ -32,11 +32,12 @@ func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 		string(b[offsetHeadBytes:]), proto.CodeNone
 }
 
-// ListOffsets responds with this shard's partitions in which a group has an offset.
+// ListOffsets responds with this shard's partitions in which a group has a committed or
+// staged offset.
 func (m *Shard) ListOffsets(r *mail.Message) {
 	var ids []byte
 	for _, cs := range m.cursorPartitions {
-		if s, _ := cs.Table.Get(r.Group); s.Offset >= 0 && !cs.Retired {
+		if s, _ := cs.Table.Get(r.Group); (s.Offset >= 0 || cs.hasStagedOffset(r.Group)) && !cs.Retired {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
 	}
@@ -45,6 +46,10 @@ func (m *Shard) ListOffsets(r *mail.Message) {
 
 // GetOffset responds with a group's committed offset.
 func (cs *Cursors) GetOffset(r *mail.Message) {
+	if r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {
+		cs.delayGetOffset(*r)
+		return
+	}
 	s, _ := cs.Table.Get(r.Group)
 	cs.Groups.AnswerRPC(r.From, r.RequestID,
 		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})
@@ -88,11 +93,11 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 
 // unchanged reports whether a commit repeats the stored one and need not be written. Idle consumers
 // commit the same offsets every few seconds. A repeat is still written occasionally, because a
-// recent commit keeps the group from expiring.
+// recent commit keeps the group from expiring. It is also written if it overrides a staged offset.
 func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 	m := cs.Groups
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
-		known.Metadata == e.Metadata &&
+		known.Metadata == e.Metadata && !cs.hasStagedOffset(e.Group) &&
 		cs.Durable() && !cs.hasNewerOwner(e.Group, known.Owner) &&
 		(e.Offset < 0 ||
 			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)

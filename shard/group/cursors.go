@@ -44,11 +44,14 @@ type Cursors struct {
 	registered     bool       // in Shard.cursorPartitions
 	changedBy      core.Index // the last frame that changed Table
 	marks          LagMarks
+	serving        bool // false for the instance that only replays the log
+	staging        staging
 }
 
-// NewCursors creates the group state of a partition.
-func (m *Shard) NewCursors(of *port.Partition) *Cursors {
-	return &Cursors{Partition: of, Groups: m}
+// NewCursors creates the group state of a partition. The intents function returns the partition's
+// transaction state, and creates it on first use.
+func (m *Shard) NewCursors(of *port.Partition, intents func() port.Intents) *Cursors {
+	return &Cursors{Partition: of, Groups: m, staging: staging{intents: intents}}
 }
 
 // cursorFrame is a frame in the commit queue.
@@ -89,6 +92,8 @@ type QueueGroups interface {
 	HasPendingEntries() bool
 	// Changed is called after an entry from another source, such as a seek, changed a group.
 	Changed(*cursor.Entry)
+	// HoldEnded is called after a marker has acknowledged or released an intent's jobs.
+	HoldEnded(intent *cursor.Entry, commit bool)
 	// Fail fails everything that is not in a frame yet.
 	Fail(*proto.Error)
 	// GroupStats returns a group's metrics, or false if it is not a queue group.
@@ -153,6 +158,14 @@ func (cs *Cursors) Receive(request mail.Request) {
 		m.Refuse(r, StaleOwner(c.Group, cs.Partition, c.Owner, known.Owner))
 		return
 	}
+	if c.Transaction != nil {
+		cs.stageCommit(*r, e)
+		return
+	}
+	if e.Kind == cursor.Own && cs.hasStagedOffset(c.Group) {
+		cs.delayTakeover(*r, c.Owner > known.Owner)
+		return
+	}
 	if e.Kind == cursor.Own && known.Owner == c.Owner {
 		// This is a retry. Ownership takes effect only when durable, so respond now.
 		cs.answerOwned(r, c.Group)
@@ -173,16 +186,25 @@ func (cs *Cursors) Receive(request mail.Request) {
 	}
 	w := &cursorRequest{CursorWrite: CursorWrite{Entry: e, Growth: cs.Table.Growth(&e)},
 		cursors: cs}
-	if held := cs.Table.Bytes() + cs.Growth; w.Growth > 0 && held+w.Growth > core.CursorBytesMax {
-		err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
-			cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.CursorBytesMax)
-		err.Limit = core.CursorBytesMax
+	if err := cs.checkRoom(w.Growth); err != nil {
 		m.Refuse(r, err)
 		return
 	}
 	w.Waiter = w
 	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.CursorWrite)
+}
+
+// checkRoom returns an error if the table cannot grow by the given number of bytes.
+func (cs *Cursors) checkRoom(growth int) *proto.Error {
+	held := cs.Table.Bytes() + cs.Growth
+	if growth <= 0 || held+growth <= core.CursorBytesMax {
+		return nil
+	}
+	err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
+		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.CursorBytesMax)
+	err.Limit = core.CursorBytesMax
+	return err
 }
 
 func StaleOwner(group string, p *port.Partition, epoch, owner int64) *proto.Error {
@@ -251,7 +273,7 @@ func (cs *Cursors) flush() bool {
 		e := &cs.pending[n].Entry
 		payload = e.Append(payload)
 		// A new owner starts reading after the response, so ownership must survive a power loss.
-		sync = sync || e.Kind != cursor.Commit
+		sync = sync || e.Kind != cursor.Commit || e.Staged()
 	}
 	// The journal runs one fsync at a time. Queue group changes that arrive during an fsync are
 	// held back until it ends. They still make the next fsync, and share one log entry instead of
@@ -288,6 +310,9 @@ func (cs *Cursors) flush() bool {
 		cs.queueFrames++
 	}
 	cs.Commits.Wait(index, commit, f)
+	if cs.staging.pending > 0 {
+		cs.openIntents(f)
+	}
 	m.Counts.CursorFrames++
 	return !cs.hasPending()
 }
@@ -306,7 +331,7 @@ func (f *cursorFrame) Committed() {
 		if outcome == cursor.Done {
 			cs.changedBy = f.index
 		}
-		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit {
+		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit && !w.Entry.Staged() {
 			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
@@ -315,6 +340,9 @@ func (f *cursorFrame) Committed() {
 			}
 		}
 		w.Waiter.Written(w, outcome)
+		if cs.staging.waiting > 0 {
+			cs.wake(w.Entry.Group)
+		}
 	}
 	if f.queues != nil {
 		cs.queueFrames--
@@ -412,7 +440,7 @@ func (m *Shard) Committed(r *mail.Request) {
 	group := r.Body.(string)
 	var found []mail.CursorState
 	for _, cs := range m.cursorPartitions {
-		if _, ok := cs.Table.Get(group); ok && !cs.Retired {
+		if s, _ := cs.Table.Get(group); s != cursor.None && !cs.Retired {
 			found = append(found, cs.state(group))
 		}
 	}
@@ -429,7 +457,7 @@ func (m *Shard) Committed(r *mail.Request) {
 
 // Start makes the restored offsets visible to shard-wide queries.
 func (cs *Cursors) Start() {
-	if cs.Table.Groups() > 0 {
+	if cs.serving = true; cs.Table.Groups() > 0 {
 		cs.Register()
 	}
 }
@@ -439,6 +467,7 @@ func (cs *Cursors) Stop(why *proto.Error) {
 	if cs.Queues != nil {
 		cs.Queues.Fail(why)
 	}
+	cs.failWaits(why)
 	gathered := cs.pending
 	cs.pending = nil
 	cs.failWrites(gathered, why)
@@ -457,8 +486,11 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 }
 
 // Replay applies a frame from the log, as Committed does.
-func (cs *Cursors) Replay(_ *format.FrameHeader, payload []byte) error {
+func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	return cs.Table.Parse(payload, func(e *cursor.Entry) error {
+		if e.Staged() {
+			cs.openIntent(e, h.Term, h.Index)
+		}
 		if cs.Table.Apply(e) == cursor.Unreadable {
 			return fmt.Errorf("stored offsets (%d bytes): this build cannot read a queue group's entry",
 				len(payload))
@@ -481,6 +513,9 @@ func (cs *Cursors) Restore(state []byte) error { return cs.Table.Restore(state) 
 // hasNewerOwner reports whether the group has, or is about to have, an owner with a higher epoch.
 func (cs *Cursors) hasNewerOwner(group string, epoch int64) bool {
 	if s, _ := cs.Table.Get(group); s.Owner > epoch || cs.Table.StartEpoch(group) > epoch {
+		return true
+	}
+	if slices.ContainsFunc(cs.Table.Intents(group), func(in *cursor.Entry) bool { return in.Epoch > epoch }) {
 		return true
 	}
 	above := func(w *CursorWrite) bool {

@@ -124,6 +124,9 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 		if s.Offset >= 0 {
 			answer.Time = m.later(answer.Time, s.Time)
 		}
+		if cs.hasStagedOffset(r.Group) { // it counts as a commit that was made just now
+			answer.Time = m.later(answer.Time, m.StampMillis())
+		}
 		if cs.needsProgress(r.Group, s.Offset) {
 			answer.Records++
 		}

@@ -7,6 +7,7 @@
 //	coordinator.go  the groups of one partition; coordinator_log.go stores what changed in a turn
 //	group.go        one group: its members, and which partitions each of them has
 //	cursors.go      one partition's committed offsets; package cursor holds the table
+//	intents.go      stages offsets and job acks in transactions; see below
 //	deletion.go     deletes a group and its offsets on all shards
 //	claim.go        deletes offsets written for a group that no longer exists
 //	kafka.go        Kafka requests; classic.go implements client-side assignment
@@ -35,6 +36,18 @@
 // handover is needed. Instead of a target and a holder, a partition has a list of members: all
 // subscribers of its topic, as long as that fits. They use it under their member epochs, so only
 // the end of a membership fences them.
+//
+// # Transactions
+//
+// An offset that is committed in a transaction is staged: it is stored as an intent, and takes
+// effect when the transaction's commit marker arrives. It then obeys the usual rules, so the higher
+// epoch wins and an operator's later reset stands. Deleting the group discards it.
+//
+// A partition's next owner must not start from an offset that an open transaction may still move,
+// or it would process records twice. So a takeover, and a Kafka client's fetch of stable offsets,
+// wait until the group has no staged offset in the partition (staged_offset.go). The previous owner
+// must not stage an offset afterward. For a native client, the owner epoch prevents that. For a
+// Kafka client, the coordinator checks the member again after staging (kafka_transaction.go).
 //
 // # Epochs
 //

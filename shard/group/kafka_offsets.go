@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -33,6 +34,11 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	name := command.Kafka.Group
 	call := &offsetsCall{shard: c.shard(), request: *r, group: name, body: b}
 	e := c.ByName[name]
+	if b.Transaction != nil {
+		if call.transaction, err = c.newTransactionalCommit(call); err != nil {
+			return err
+		}
+	}
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
 		if e == nil {
 			c.reply(r, nil, b, nil)
@@ -66,6 +72,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	case kind == Queue && len(e.Members) > 0, kind == Stream && !e.checkDelete(b):
 		return notEmpty(e)
 	}
+	call.state = e
 	if call.epoch = e.commitEpoch(); e.Dirty {
 		c.Changed(e)
 	}
@@ -99,28 +106,33 @@ func (e *groupState) commitEpoch() int64 {
 // checkCommit refuses the offsets that their sender may not commit.
 func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	var m *Member
-	code := kafkaNone
+	code, stale := kafkaNone, kafkaStaleMemberEpoch
+	if b.Transaction != nil {
+		stale = kafkaIllegalGeneration // producers do not know the other code
+	}
 	switch {
 	case b.Generation < 0 && len(e.Members) == 0:
+	case b.Generation < 0 && b.Transaction != nil && b.Member == "" && b.Instance == "":
+		// The producer knows only the group's name.
 	case e.classic != nil:
 		m, code = e.classicMember(b.Member, b.Instance, b.Generation)
-		if code == kafkaNone && e.classic.phase == classicSyncing {
+		if code == kafkaNone && e.classic.phase == classicSyncing && b.Transaction == nil {
 			code = kafkaRebalanceInProgress
 		}
 	default:
 		m, code = e.kafkaMember(b.Member, b.Instance)
 		if code == kafkaNone && b.Generation != kafkaEpoch(m.Epoch) {
-			code = kafkaStaleMemberEpoch
+			code = stale
 		}
 	}
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
-		o.RejectCode = code
+		o.RejectCode = cmp.Or(o.RejectCode, code)
 		// Kafka lets a member commit offsets for another member's partition. Refuse that if the
 		// holder is a native client, because the commit's new epoch would fence it.
 		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
 		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
-			o.RejectCode = kafkaStaleMemberEpoch
+			o.RejectCode = stale
 		}
 	}
 }
@@ -137,8 +149,9 @@ func (e *groupState) checkDelete(b *mail.GroupOffsets) bool {
 	return known
 }
 
-// offsetsCall queries the partitions for one request. Once started, it needs no coordinator. Each
-// connection's limit on requests in flight bounds the number of calls.
+// offsetsCall queries the partitions for one request. Once started, it needs no coordinator, unless
+// it is part of a transaction. Each connection's limit on requests in flight bounds the number of
+// calls.
 type offsetsCall struct {
 	shard   *Shard
 	request mail.Request
@@ -146,6 +159,10 @@ type offsetsCall struct {
 	view    core.View // for OffsetsFetchAll
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
+
+	state       *groupState          // for writes
+	transaction *transactionalCommit // nil except for TxnOffsetCommit
+	unstable    bool                 // a partition's wait for a stable offset has timed out
 
 	timer       port.Timer
 	rpcs        []*offsetRPC
@@ -163,6 +180,10 @@ type offsetRPC struct {
 }
 
 func (c *offsetsCall) proceed() {
+	if c.transaction != nil {
+		c.transaction.begin()
+		return
+	}
 	if c.body.Op == mail.OffsetsFetchAll {
 		// Leaders may have changed while the request waited, so its own view is not used. The
 		// leaders, their shards and the epoch must all come from one view.
@@ -217,14 +238,26 @@ func (c *offsetsCall) advance() {
 		}
 		message := mail.Message{Kind: mail.MessageGetOffset,
 			Partition: o.Topic.Partitions[o.Number].ID}
-		if c.epoch != 0 {
+		switch {
+		case c.transaction != nil:
+			message.Kind, message.Body = mail.MessageStageOffset, c.transaction.stageBody(o)
+		case c.epoch != 0:
 			message.Kind, message.Owner = mail.MessageSetOffset, c.epoch
 			message.Body = appendOffset(o.Offset, o.LastEpoch, o.Metadata)
+		case c.unstable: // the client will ask again, so do not add more waits
+			o.Code = proto.CodeTransactionBusy
+			continue
+		case b.Stable && m.transactionsEnabled():
+			message.Kind = mail.MessageGetStableOffset
 		}
 		c.send(o, &message)
 	}
 	if c.outstanding > 0 {
 		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
+		return
+	}
+	if c.transaction != nil {
+		c.transaction.confirm()
 		return
 	}
 	m.Wheel.Disarm(&c.timer)
@@ -241,6 +274,7 @@ func (q *offsetRPC) Answered(answer *mail.Message) {
 		}
 	case answer.Code != proto.CodeNone || c.epoch != 0:
 		o.Code = answer.Code
+		c.unstable = c.unstable || o.Code == proto.CodeTransactionBusy
 	default:
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = parseOffset(answer.Body)
 	}
@@ -252,6 +286,9 @@ func (q *offsetRPC) Answered(answer *mail.Message) {
 func (c *offsetsCall) Expire() {
 	for _, q := range c.rpcs {
 		q.Cancel()
+	}
+	if c.transaction != nil {
+		c.transaction.cancel()
 	}
 	c.shard.Refuse(&c.request, port.ErrTimedOutRequest)
 }

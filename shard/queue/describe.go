@@ -139,6 +139,9 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 		b.State = proto.QueueRecordStateDying
 	case window.Dead:
 		b.State = proto.QueueRecordStateDead
+	case window.Held:
+		b.State = proto.QueueRecordStateLeased
+		b.Reason = "acknowledged in a transaction that has not ended"
 	case window.Delayed:
 		b.State, b.UntilMs = proto.QueueRecordStateDelayed,
 			m.WallMillis()+info.Delay-m.SteadyWall()

@@ -21,6 +21,8 @@
 // partition's other groups. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.
 //
+// An ack in a transaction holds the record until the transaction ends (hold.go).
+//
 // # Which record is next
 //
 //	settings.go           the group's settings, from the metadata

@@ -164,16 +164,21 @@ func (t *opBatch) apply() {
 		s.stored(stale)
 	}
 	if q.started() {
-		for _, v := range q.levels {
-			if int64(v.trimmed) <= v.window.Low() {
-				v.trimmed = 0
-			}
-		}
-		q.arm()
-		q.writeDeadLetters()
-		q.enqueue()
+		q.windowsChanged()
 	}
 	q.done(t)
+}
+
+// windowsChanged resumes the work that a stored change to the windows may have unblocked.
+func (q *queueGroup) windowsChanged() {
+	for _, v := range q.levels {
+		if int64(v.trimmed) <= v.window.Low() {
+			v.trimmed = 0
+		}
+	}
+	q.arm()
+	q.writeDeadLetters()
+	q.enqueue()
 }
 
 func addsLevel(op window.Op) bool { return op.Kind == window.AddLevel }

@@ -24,6 +24,15 @@ var errOverloadedSettle = port.Overloaded("too many acks and nacks for this part
 
 // Settle handles a SETTLE request.
 func (p *Partition) Settle(r *mail.Request) {
+	b := r.Body.(*mail.Settle)
+	if q := p.byName[b.Group]; q != nil && q.givesUpHeldJobs(b) {
+		q.delaySettle(*r)
+		return
+	}
+	p.settleNow(r)
+}
+
+func (p *Partition) settleNow(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Settle)
 	q, err := p.existing(b.Group)
 	if err == nil && p.settles+len(b.Ranges) > settleRangesWaitMax {
@@ -31,6 +40,10 @@ func (p *Partition) Settle(r *mail.Request) {
 	}
 	if err != nil {
 		m.Refuse(r, err)
+		return
+	}
+	if b.Transaction != nil {
+		q.hold(r, b)
 		return
 	}
 	results := make([]proto.SettledResult, len(b.Ranges))
@@ -226,7 +239,7 @@ func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {
 		for i := range st.results {
-			st.results[i] = proto.SettledResult{Error: *proto.CodeLeaseLost.Errorf("the group's offsets were reset or the group was deleted, which ended all of its leases")}
+			st.results[i] = proto.SettledResult{Error: *group.ErrLeasesEnded}
 		}
 	}
 	if st.Stop() {

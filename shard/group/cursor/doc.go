@@ -5,6 +5,10 @@
 //	payload  version u8 (1) | entries to the end
 //	entry    kind u8 | group: length uvarint, bytes | body: length uvarint, bytes
 //
+// An entry of kind 6 stages another entry in a transaction (intent.go). Its body is:
+//
+//	producer ID i64 | epoch i16 | number i32 | the other entry's kind u8 | the other entry's body
+//
 // Entries take effect in log order once they are stored. An entry's effect depends only on the
 // table, never on the request that caused it, so replay produces the same table.
 package cursor

@@ -61,6 +61,9 @@ type Table struct {
 	windows []*groupEntry // groups with a window
 	entry   Entry         // being parsed
 	ops     []window.Op   // operations of the entry being applied
+
+	intents     map[core.IntentID]*Entry // of all groups
+	intentsPeak int                      // peak size of intents
 }
 
 // groupEntry is a group's entry in a table.
@@ -70,6 +73,7 @@ type groupEntry struct {
 	index      int              // index in list
 	levels     []*window.Window // a started queue group's windows, by priority
 	startEpoch int64            // owner epoch of the member that started the group
+	intents    []*Entry         // in log order
 }
 
 // entryBytes is a group's size in a snapshot, excluding its name and metadata.
@@ -129,6 +133,10 @@ func (t *Table) Growth(e *Entry) int {
 	switch {
 	case e.Kind == Delete:
 		return 0
+	case e.Staged() && s == nil:
+		return entryBytes + len(e.Group) + intentBytes(e)
+	case e.Staged():
+		return intentBytes(e)
 	case s == nil:
 		return entryBytes + len(e.Group) + len(e.Metadata)
 	}
@@ -137,6 +145,9 @@ func (t *Table) Growth(e *Entry) int {
 
 // Apply applies a stored entry.
 func (t *Table) Apply(e *Entry) Outcome {
+	if e.Staged() {
+		return t.stage(e)
+	}
 	now, known := t.Get(e.Group)
 	after := now
 	if t.Window(e.Group) != nil && (e.Kind == Own || e.Kind == Commit) {
@@ -153,7 +164,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 		}
 		after.Owner = e.Epoch
 	case Commit:
-		if !known || e.Epoch != now.Owner {
+		if now.Superseded(e) {
 			return Stale
 		}
 		if now.Covers(e) {
@@ -161,7 +172,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
 	case Seek:
-		if e.Epoch <= now.Owner {
+		if now.Superseded(e) {
 			return Stale
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
@@ -175,16 +186,25 @@ func (t *Table) Apply(e *Entry) Outcome {
 		t.remove(e.Group)
 		return Done
 	case Queue:
-		head, ops, err := window.Parse(e.Queue, t.ops[:0])
-		if t.ops = ops; err != nil {
-			return Unreadable
-		}
-		return t.ApplyQueue(e.Group, head, ops)
+		return t.applyQueueEntry(e)
 	default:
 		core.Assert(false, "an offset table must receive only entries of known kinds")
 	}
 	t.put(e.Group, after)
+	if len(t.intents) > 0 && after.Owner != now.Owner {
+		t.discardIntents(t.byGroup[e.Group], func(in *Entry) bool {
+			return in.Kind == Queue || after.Superseded(in)
+		})
+	}
 	return Done
+}
+
+func (t *Table) applyQueueEntry(e *Entry) Outcome {
+	head, ops, err := window.Parse(e.Queue, t.ops[:0])
+	if t.ops = ops; err != nil {
+		return Unreadable
+	}
+	return t.ApplyQueue(e.Group, head, ops)
 }
 
 func (t *Table) put(group string, after State) {
@@ -208,6 +228,9 @@ func (t *Table) remove(group string) {
 		i := slices.Index(t.windows, p)
 		t.windows = slices.Delete(t.windows, i, i+1)
 	}
+	for _, in := range p.intents {
+		t.forgetIntent(in)
+	}
 	t.bytes -= stateBytes(group, &p.State)
 	if p.index < t.walked {
 		t.walked--
@@ -229,13 +252,24 @@ func (t *Table) swap(a, b int) {
 // snapshotVersion is the version of the snapshot's layout:
 //
 //	version u16 | groups u32 | in the order of names: name u16+bytes | owner i64 | offset i64 | last epoch i32 | time i64 | metadata u16+bytes
-const snapshotVersion = 1
+//
+// A table with intents has intentsVersion instead. Its intents follow the groups, to the end:
+//
+//	term u32 | index u64 | position u32 | entry, as in a frame
+const (
+	snapshotVersion = 1
+	intentsVersion  = 2
+)
 
 // AppendSnapshot appends the table to b.
 func (t *Table) AppendSnapshot(b []byte) []byte {
-	b = binary.BigEndian.AppendUint16(b, snapshotVersion)
+	version, groups := uint16(snapshotVersion), t.names()
+	if len(t.intents) > 0 {
+		version = intentsVersion
+	}
+	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(t.byGroup)))
-	for _, group := range t.names() {
+	for _, group := range groups {
 		s := t.byGroup[group]
 		b = binary.BigEndian.AppendUint16(b, uint16(len(group)))
 		b = append(b, group...)
@@ -246,7 +280,7 @@ func (t *Table) AppendSnapshot(b []byte) []byte {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(s.Metadata)))
 		b = append(b, s.Metadata...)
 	}
-	return b
+	return t.appendIntents(b, groups)
 }
 
 // Restore replaces the table with the output of AppendSnapshot. Empty input means an empty table.
@@ -260,9 +294,9 @@ func (t *Table) Restore(b []byte) error {
 		*t = Table{}
 		return fmt.Errorf("the stored consumer offsets (%d bytes) are corrupt after the first %d groups", len(b), n)
 	}
-	if len(b) < 6 || binary.BigEndian.Uint16(b) != snapshotVersion {
-		return fmt.Errorf("the stored consumer offsets (%d bytes) have an unsupported format; this build reads version %d",
-			len(b), snapshotVersion)
+	if len(b) < 6 || b[0] != 0 || b[1] != snapshotVersion && b[1] != intentsVersion {
+		return fmt.Errorf("the stored consumer offsets (%d bytes) have an unsupported format; this build reads versions %d and %d",
+			len(b), snapshotVersion, intentsVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]
 	for range count {
@@ -284,7 +318,7 @@ func (t *Table) Restore(b []byte) error {
 		t.put(string(group), s)
 		rest = after
 	}
-	if len(rest) != 0 {
+	if (len(rest) != 0) != (b[1] == intentsVersion) || !t.restoreIntents(rest) {
 		return bad()
 	}
 	return nil

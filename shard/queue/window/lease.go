@@ -15,8 +15,8 @@ const NoHolder = 0
 // and marks them as being settled. If there is no such run, base equals next.
 func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, end int64) {
 	for i, to := w.slots(from, next); i < to; i++ {
-		if w.isHeld(i, holder, attempts) {
-			for base = w.offsetOf(i); i < to && w.isHeld(i, holder, attempts); i++ {
+		if w.isLeasedTo(i, holder, attempts) {
+			for base = w.offsetOf(i); i < to && w.isLeasedTo(i, holder, attempts); i++ {
 				r := w.at(i)
 				if holder == NoHolder {
 					// If the write of this outcome is lost, the record becomes available
@@ -55,7 +55,7 @@ func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
 	}
 }
 
-func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
+func (w *Window) isLeasedTo(i slot, holder uint32, attempts uint16) bool {
 	r := w.at(i)
 	if holder == NoHolder {
 		return (r.mark == backingOff || r.mark == free && r.state == Available) &&
@@ -68,7 +68,7 @@ func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
 // and returns their number. It serves workers that lost their connection but kept working.
 func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
-		if !w.isHeld(i, NoHolder, attempts) {
+		if !w.isLeasedTo(i, NoHolder, attempts) {
 			continue
 		}
 		r := w.at(i)
@@ -85,7 +85,7 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 // Extend renews leases and returns the number renewed.
 func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
-		if w.isHeld(i, holder, attempts) {
+		if w.isLeasedTo(i, holder, attempts) {
 			w.at(i).at = deadline
 			records++
 		}
@@ -131,7 +131,7 @@ func (w *Window) InheritLeases(old *Window, end int64) {
 		}
 		// Apply the attempt count here, because with queue.attempts=relaxed it is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
-		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, NoHolder, was.attempts) {
+		if at, to := w.slots(offset, offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
 			if r.at, r.tag = was.at, was.tag; r.tag == NoHolder {
 				m = backingOff

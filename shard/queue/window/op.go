@@ -36,6 +36,8 @@ const (
 	CloseBreaker OpKind = 10
 	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
 	Fail OpKind = 11
+	// Hold acknowledges records in a transaction. It needs core.LevelTransactions.
+	Hold OpKind = 12
 )
 
 // kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
@@ -80,7 +82,7 @@ type Op struct {
 	Kind       OpKind
 	Level      uint8  // priority level, which selects the group's window
 	Reason     Reason // for MarkDying and MarkDead
-	Attempts   uint16 // for Lease, Retry and Fail: the new attempt count
+	Attempts   uint16 // for Lease, Retry, Fail and Hold: the new attempt count
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds; 0 for none
 	Text       string // for MarkDying, MarkDead and Fail: the worker's error text
@@ -134,7 +136,7 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	switch op.Kind {
 	case Begin, AddLevel:
 		b = binary.BigEndian.AppendUint64(b, op.Identity)
-	case Lease:
+	case Lease, Hold:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
 	case Retry, Fail:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
@@ -254,7 +256,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 		switch op.Kind {
 		case Begin, AddLevel:
 			op.Identity = r.u64()
-		case Lease:
+		case Lease, Hold:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 		case Settle, Compact, OpenBreaker, CloseBreaker:
 		case Retry, Fail:

@@ -31,6 +31,8 @@ import (
 // that many last errors:
 //
 //	error  offset minus the previous error's offset: uvarint | reason u8, text
+//
+// From core.LevelTransactions on, a run may have the state Held.
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -161,7 +163,7 @@ func Restore(b []byte) (*Window, error) {
 			n, d.state = 1, Settled
 		}
 		switch d.state {
-		case Available, Settled, Dead:
+		case Available, Settled, Dead, Held:
 		case Delayed:
 			d.at = r.time()
 		case Dying:

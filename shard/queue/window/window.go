@@ -21,12 +21,14 @@ const (
 	Dying
 	// Dead records are never delivered again.
 	Dead
+	// Held records were acknowledged in a transaction that has not ended (held.go).
+	Held
 
 	states
 )
 
 // ended reports whether the record will never be delivered to a worker again.
-func (s State) ended() bool { return s != Available && s != Delayed }
+func (s State) ended() bool { return s >= Settled && s != Held }
 
 // mark is a record's transient state. It exists only in memory.
 type mark uint8
@@ -120,8 +122,10 @@ func (w *Window) Records() int { return int(w.high - w.low) }
 // Ready returns the number of records that can be leased now.
 func (w *Window) Ready() int { return w.readyCount }
 
-// Leased returns the number of records that are claimed, leased or being settled.
-func (w *Window) Leased() int { return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] }
+// Leased returns the number of records that are claimed, leased, being settled or held.
+func (w *Window) Leased() int {
+	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Held]
+}
 
 // Claims returns the number of records that are claimed but not delivered yet.
 func (w *Window) Claims() int { return w.byMark[claimed] }
@@ -313,7 +317,7 @@ func (w *Window) Apply(op *Op, room int) {
 	w.extendTo(max(next, w.high))
 	for i := base; i < next; i++ {
 		r := w.at(i)
-		if r.state == Settled {
+		if r.state == Settled || r.state == Held && op.Kind != Settle {
 			continue
 		}
 		switch op.Kind {
@@ -341,6 +345,11 @@ func (w *Window) Apply(op *Op, room int) {
 			room -= w.setCause(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
+		case Hold:
+			if !r.state.ended() {
+				r.attempts, r.at, r.tag = op.Attempts, 0, NoHolder
+				w.set(i, r, Held, free, false)
+			}
 		}
 	}
 	if (op.Kind == Settle || op.Kind == MarkDead) && base == w.low {

@@ -1,0 +1,72 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// intentWaitMax is how long a request waits for a group's intents to end. It is shorter than
+// offsetsTimeout and than the clients' request timeouts.
+const intentWaitMax = 2 * time.Second
+
+// intentWait is a request that waits for a group's intents to end.
+type intentWait struct {
+	timer    port.Timer
+	cursors  *Cursors
+	group    string
+	takeover bool // no offset may be staged during the wait
+	blocked  func() bool
+	proceed  func(*proto.Error)
+}
+
+// AwaitIntents calls proceed once blocked returns false, which is checked whenever the group's
+// state changes. Proceed gets an error if that takes too long or the partition stops.
+func (cs *Cursors) AwaitIntents(group string, blocked func() bool, proceed func(*proto.Error)) {
+	cs.wait(&intentWait{group: group, blocked: blocked, proceed: proceed})
+}
+
+func (cs *Cursors) wait(w *intentWait) {
+	s, m := &cs.staging, cs.Groups
+	if s.waiting >= CursorWritesMax {
+		w.proceed(errIntentsOpen)
+		return
+	}
+	if w.cursors = cs; s.waits == nil {
+		s.waits = make(map[string][]*intentWait)
+	}
+	s.waits[w.group] = append(s.waits[w.group], w)
+	s.waiting++
+	m.Wheel.Arm(&w.timer, w, m.Now+int64(intentWaitMax))
+}
+
+// wake continues the group's requests that are no longer blocked.
+func (cs *Cursors) wake(group string) {
+	for _, w := range slices.Clone(cs.staging.waits[group]) {
+		if !w.blocked() {
+			w.end(nil)
+		}
+	}
+}
+
+// Expire ends a wait that has taken too long.
+func (w *intentWait) Expire() { w.end(errIntentsOpen) }
+
+func (w *intentWait) end(err *proto.Error) {
+	s := &w.cursors.staging
+	w.cursors.Groups.Wheel.Disarm(&w.timer)
+	removeFrom(s.waits, w.group, w)
+	s.waiting--
+	w.proceed(err)
+}
+
+func (cs *Cursors) failWaits(why *proto.Error) {
+	for _, group := range slices.Sorted(maps.Keys(cs.staging.waits)) {
+		for _, w := range slices.Clone(cs.staging.waits[group]) {
+			w.end(why)
+		}
+	}
+}

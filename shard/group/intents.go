@@ -1,0 +1,233 @@
+package group
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/group/cursor"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file writes intents, which are staged offsets and held jobs, and applies the markers that end
+// them. Markers and cursor frames wait in the same commit queue, so they take effect in log order,
+// as they do in a replay.
+
+var _ port.IntentHolder = (*Cursors)(nil)
+
+// staging is a partition's in-memory state for intents.
+type staging struct {
+	intents  func() port.Intents
+	writes   map[string][]*intentWrite // by group; not in Table yet, in log order
+	pending  int                       // writes that are not in a frame yet
+	requests int                       // intentRequests with steps left; at most CursorWritesMax
+
+	waits   map[string][]*intentWait // by group, oldest first
+	waiting int                      // in waits; at most CursorWritesMax
+}
+
+// intentRequest is a request that waits until its intents are stored and have joined their
+// transaction. Each of those is one step.
+type intentRequest struct {
+	cursors         *Cursors
+	transactionalID string
+	steps           int
+	respond         func(*proto.Error) // nil once it has been called
+}
+
+// Committed completes a step.
+func (r *intentRequest) Committed() { r.step(nil) }
+
+// Failed fails the request.
+func (r *intentRequest) Failed(err *proto.Error) { r.step(err) }
+
+func (r *intentRequest) step(err *proto.Error) {
+	if r.steps--; r.steps == 0 {
+		r.cursors.staging.requests--
+	}
+	if respond := r.respond; respond != nil && (err != nil || r.steps == 0) {
+		r.respond = nil
+		respond(err)
+	}
+}
+
+// intentWrite is the write of a new intent.
+type intentWrite struct {
+	CursorWrite
+	request *intentRequest
+	retries []*intentRequest // arrived while the write was in progress
+}
+
+// retriedIntent is a retry's step for an intent that is already stored. The retry appends nothing,
+// so it needs a quorum's confirmation that this node is still the leader.
+type retriedIntent struct {
+	*intentRequest
+	id core.IntentID
+}
+
+// Committed checks that the intent is still part of its transaction.
+func (r retriedIntent) Committed() {
+	r.cursors.staging.intents().Join(r.id, r.transactionalID, r.intentRequest)
+}
+
+func (m *Shard) transactionsEnabled() bool {
+	view := m.Ports.View()
+	return view != nil && view.Level() >= core.LevelTransactions
+}
+
+// Intents iterates over a group's intents in log order, including those that are being written.
+func (cs *Cursors) Intents(group string) iter.Seq[*cursor.Entry] {
+	return func(yield func(*cursor.Entry) bool) {
+		for _, in := range cs.Table.Intents(group) {
+			if !yield(in) {
+				return
+			}
+		}
+		for _, w := range cs.staging.writes[group] {
+			if !yield(&w.Entry) {
+				return
+			}
+		}
+	}
+}
+
+// AdmitIntent returns an error if Stage must not be called with this entry, which may be nil.
+func (cs *Cursors) AdmitIntent(e *cursor.Entry) *proto.Error {
+	switch {
+	case cs.staging.requests >= CursorWritesMax || cs.Writes >= CursorWritesMax:
+		return ErrOverloadedCursor
+	case e == nil:
+		return nil
+	case !cs.Groups.transactionsEnabled():
+		return errNoTransactions
+	case !e.Intent.Producer.ID.Transactional():
+		return proto.CodeUnknownTransaction.Errorf("producer ID %d does not belong to a transactional ID",
+			e.Intent.Producer.ID)
+	}
+	if err := cs.checkRoom(cs.Table.Growth(e)); err != nil {
+		return err
+	}
+	return cs.staging.intents().Admit(cs.staging.pending + 1)
+}
+
+// Stage writes a new intent, unless e is nil. Retried lists the results of Intents that the request
+// repeats. Stage calls respond once all of them are stored and have joined their transaction, or
+// after the first error.
+func (cs *Cursors) Stage(transactionalID string, e *cursor.Entry, retried []*cursor.Entry,
+	respond func(*proto.Error)) {
+	s := &cs.staging
+	s.requests++
+	r := &intentRequest{cursors: cs, transactionalID: transactionalID, steps: 1 + len(retried),
+		respond: respond}
+	for _, in := range retried {
+		writes := s.writes[in.Group]
+		if i := slices.IndexFunc(writes, func(w *intentWrite) bool { return &w.Entry == in }); i >= 0 {
+			writes[i].retries = append(writes[i].retries, r)
+		} else {
+			cs.Confirm(0, retriedIntent{r, in.Intent})
+		}
+	}
+	if e == nil {
+		r.Committed()
+		return
+	}
+	w := &intentWrite{CursorWrite: CursorWrite{Entry: *e, Growth: cs.Table.Growth(e)}, request: r}
+	if w.Waiter = w; s.writes == nil {
+		s.writes = make(map[string][]*intentWrite)
+	}
+	s.writes[e.Group] = append(s.writes[e.Group], w)
+	s.pending++
+	cs.Write(&w.CursorWrite)
+}
+
+// openIntents opens the intents of a frame that has just been appended. Their joins run in parallel
+// with the frame's fsync.
+func (cs *Cursors) openIntents(f *cursorFrame) {
+	for position, write := range f.writes {
+		if w, ok := write.Waiter.(*intentWrite); ok {
+			cs.staging.pending--
+			w.Entry.Intent.Position = uint32(position)
+			cs.openIntent(&w.Entry, core.Term(cs.LeaderEpoch()), f.index)
+			w.request.steps++
+			cs.staging.intents().Join(w.Entry.Intent, w.request.transactionalID, w.request)
+		}
+	}
+}
+
+// openIntent completes the ID of a staged entry, and reports the intent to the partition. The intent
+// is open even if the entry turns out to be stale, because its join has been sent by then.
+func (cs *Cursors) openIntent(e *cursor.Entry, term core.Term, index core.Index) {
+	e.Intent.Term, e.Intent.Index = term, index
+	in := port.Intent{ID: e.Intent, Kind: core.IntentOffset, Number: e.Number}
+	if e.Kind == cursor.Queue {
+		in.Kind = core.IntentJobs
+	}
+	cs.staging.intents().Open(in)
+}
+
+// Written completes the step of storing the intent.
+func (w *intentWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
+	cs, e := w.request.cursors, &w.Entry
+	switch {
+	case outcome == cursor.Done:
+		w.finish(nil)
+	case e.Kind == cursor.Queue:
+		w.finish(ErrLeasesEnded)
+	default:
+		now, _ := cs.Table.Get(e.Group)
+		w.finish(StaleOwner(e.Group, cs.Partition, e.Epoch, now.Owner))
+	}
+}
+
+// Failed fails the requests that wait for the intent.
+func (w *intentWrite) Failed(_ *CursorWrite, err *proto.Error) {
+	if w.Entry.Intent.Index == 0 {
+		w.request.cursors.staging.pending--
+	}
+	w.finish(err)
+}
+
+func (w *intentWrite) finish(err *proto.Error) {
+	cs := w.request.cursors
+	removeFrom(cs.staging.writes, w.Entry.Group, w)
+	w.request.step(err)
+	for _, r := range w.retries {
+		if err != nil {
+			r.Failed(err)
+		} else {
+			cs.Confirm(0, retriedIntent{r, w.Entry.Intent})
+		}
+	}
+}
+
+// removeFrom removes an item from a group's list, and drops the list if it is then empty.
+func removeFrom[T comparable](lists map[string][]T, group string, item T) {
+	list := lists[group]
+	if i := slices.Index(list, item); len(list) == 1 {
+		delete(lists, group)
+	} else if i == 0 {
+		clear(list[:1])
+		lists[group] = list[1:]
+	} else {
+		lists[group] = slices.Delete(list, i, i+1)
+	}
+}
+
+// EndIntent applies a committed marker to a staged offset or to held jobs.
+func (cs *Cursors) EndIntent(id core.IntentID, commit bool) {
+	in, applied := cs.Table.EndIntent(id, commit)
+	if in == nil || !cs.serving {
+		return
+	}
+	switch {
+	case in.Kind == cursor.Queue:
+		cs.Queues.HoldEnded(in, commit)
+	case applied && in.Kind == cursor.Seek:
+		cs.Groups.claimed(in) // the group may have been deleted just before the offset was staged
+		fallthrough
+	case applied:
+		cs.Groups.Counts.Commits++
+	}
+	cs.wake(in.Group)
+}

@@ -1,0 +1,158 @@
+package group
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group/cursor"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file is a data partition's side of offsets in transactions.
+
+// hasStagedOffset reports whether an open transaction may still change the group's offset.
+func (cs *Cursors) hasStagedOffset(group string) bool {
+	return len(cs.Table.Intents(group))+len(cs.staging.writes[group]) > 0 &&
+		cs.Table.Window(group) == nil
+}
+
+// stageCommit handles a native client's commit in a transaction.
+func (cs *Cursors) stageCommit(r mail.Request, e cursor.Entry) {
+	transaction, pending := r.Body.(*mail.Cursor).Transaction, new(port.RequestTimeout)
+	e.Intent.Producer, e.Number = transaction.Producer, -1
+	cs.Groups.StartTimeout(pending, &r)
+	cs.stageOffset(transaction.ID, &e, func(err *proto.Error) {
+		switch {
+		case !pending.Stop():
+		case err != nil:
+			cs.Groups.Refuse(&pending.Request, err)
+		default:
+			cs.answer(&pending.Request, e.Group, nil)
+		}
+	})
+}
+
+// StageOffset handles a Kafka client's commit in a transaction, on behalf of the group's coordinator.
+func (cs *Cursors) StageOffset(r *mail.Message) {
+	from, requestID := r.From, r.RequestID
+	respond := func(err *proto.Error) {
+		var answer mail.Message
+		if err != nil {
+			answer.Code = err.Code
+		}
+		cs.Groups.AnswerRPC(from, requestID, answer)
+	}
+	transactionalID, e, ok := parseStageOffset(r.Body)
+	if !ok {
+		respond(&proto.Error{Code: proto.CodeMalformedRequest})
+		return
+	}
+	e.Time = cs.Groups.StampMillis()
+	if cs.Table.Window(e.Group) != nil {
+		respond(&proto.Error{Code: proto.CodeGroupKindMismatch})
+		return
+	}
+	cs.stageOffset(transactionalID, &e, respond)
+}
+
+// stageOffset stages a commit or a seek, unless it is stale or a retry.
+func (cs *Cursors) stageOffset(transactionalID string, e *cursor.Entry, respond func(*proto.Error)) {
+	known, _ := cs.Table.Get(e.Group)
+	original, overtaken := cs.findOriginal(e)
+	fresh, retried := e, []*cursor.Entry(nil)
+	var err *proto.Error
+	switch {
+	case known.Superseded(e) || overtaken:
+		err = StaleOwner(e.Group, cs.Partition, e.Epoch, known.Owner)
+	case original != nil:
+		fresh, retried = nil, []*cursor.Entry{original}
+		original.RetryEpoch = max(original.RetryEpoch, e.Epoch)
+	case slices.ContainsFunc(cs.staging.waits[e.Group], func(w *intentWait) bool { return w.takeover }):
+		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition; nothing was changed",
+			core.Quote(e.Group), cs.Number, cs.Topic.Name)
+	}
+	if err == nil {
+		err = cs.AdmitIntent(fresh)
+	}
+	if err != nil {
+		respond(err)
+		return
+	}
+	cs.Stage(transactionalID, fresh, retried, respond)
+}
+
+// findOriginal returns the intent that e repeats, or nil.
+//
+// A Kafka client's retry has a higher epoch than the original. The original can stand for it only
+// if nothing lies between the two epochs. A delayed commit from between them is therefore reported
+// as overtaken, and must be rejected.
+func (cs *Cursors) findOriginal(e *cursor.Entry) (original *cursor.Entry, overtaken bool) {
+	for in := range cs.Intents(e.Group) {
+		switch {
+		case in.Intent.Producer != e.Intent.Producer || in.Number != e.Number || in.Kind != e.Kind:
+		case in.Offset != e.Offset || in.LastEpoch != e.LastEpoch || in.Metadata != e.Metadata:
+			overtaken = overtaken || e.Kind == cursor.Seek && in.Epoch < e.Epoch && e.Epoch < in.RetryEpoch
+		case in.Epoch == e.Epoch:
+			return in, false
+		case e.Kind == cursor.Seek && in.Epoch < e.Epoch:
+			original = in
+		}
+	}
+	if original != nil && cs.hasNewerOwner(e.Group, original.Epoch) {
+		original = nil
+	}
+	return original, overtaken
+}
+
+// delayTakeover handles a request for ownership once the group has no staged offset. The current
+// owner waits too, because it repeats the request to learn where its last transaction ended.
+func (cs *Cursors) delayTakeover(r mail.Request, newOwner bool) {
+	group := r.Body.(*mail.Cursor).Group
+	cs.wait(&intentWait{group: group, takeover: newOwner,
+		blocked: func() bool { return cs.hasStagedOffset(group) },
+		proceed: func(err *proto.Error) {
+			if err != nil {
+				cs.Groups.Refuse(&r, err)
+			} else {
+				cs.Receive(r)
+			}
+		}})
+}
+
+// delayGetOffset responds with the committed offset once the group has no staged offset.
+func (cs *Cursors) delayGetOffset(r mail.Message) {
+	cs.AwaitIntents(r.Group, func() bool { return cs.hasStagedOffset(r.Group) },
+		func(err *proto.Error) {
+			switch err {
+			case nil:
+				cs.GetOffset(&r)
+			case errIntentsOpen:
+				cs.Groups.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeTransactionBusy})
+			default:
+				cs.Groups.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+			}
+		})
+}
+
+// appendStageOffset encodes the body of mail.MessageStageOffset:
+//
+//	transactional ID: length uvarint, bytes | the payload of a cursor frame with one staged seek
+func appendStageOffset(transactionalID string, e *cursor.Entry) []byte {
+	b := append(binary.AppendUvarint(nil, uint64(len(transactionalID))), transactionalID...)
+	return e.Append(cursor.AppendHeader(b))
+}
+
+func parseStageOffset(body []byte) (transactionalID string, e cursor.Entry, ok bool) {
+	id, payload, ok := cutText(body)
+	entries := 0
+	ok = ok && new(cursor.Table).Parse(payload, func(parsed *cursor.Entry) error {
+		e, entries = *parsed, entries+1
+		return nil
+	}) == nil
+	return string(id), e, ok && entries == 1 && e.Staged() && e.Kind == cursor.Seek &&
+		len(id) <= core.TransactionalIDBytesMax && core.GroupNameProblem(e.Group) == "" &&
+		len(e.Metadata) <= core.KafkaMetadataBytesMax
+}
