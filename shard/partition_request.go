@@ -29,6 +29,9 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestReplicas:
 		p.describeReplicas(r)
 		return nil
+	case mail.RequestProducers:
+		p.describeProducers(r)
+		return nil
 	case mail.RequestTrim:
 		if p.kind == kindData {
 			return p.trim(r)
@@ -67,6 +70,9 @@ func (p *partition) unsupported(r *mail.Request) *proto.Error {
 		return errInternalTopic(p.Topic)
 	case p.kind == kindSchedule:
 		return schedule.ErrScheduleTopic
+	case r.Kind == mail.RequestTransaction:
+		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate transactions",
+			p.Number, p.Topic.Name)
 	}
 	core.Assert(r.Kind == mail.RequestGroup, "a reactor sends requests of known kinds")
 	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",

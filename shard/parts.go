@@ -48,7 +48,11 @@ const (
 	sectionQueues      section = 3
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
+	sectionIntents     section = 6
 )
+
+// sectionTransactions is a transaction coordinator. It is the only part of its partition.
+const sectionTransactions section = 7
 
 // partType registers a port.Part.
 type partType struct {
@@ -74,6 +78,9 @@ func init() { // not an initializer, because newQueues refers back to the table
 	partTypes = []partType{
 		{section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
 			create: newCoordinator, eager: true},
+		{section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
+			create: newTransactionCoordinator, requests: []mail.RequestKind{mail.RequestTransaction},
+			eager: true},
 		{section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
 			create: producersOf, eager: true, storeEmpty: true},
 		{section: sectionCursors, kinds: kindData, frame: format.FrameState, create: newCursors,
@@ -83,6 +90,7 @@ func init() { // not an initializer, because newQueues refers back to the table
 		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
 			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
 			eager: true, storeEmpty: true},
+		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
 		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
 			eager: true},
 	}
