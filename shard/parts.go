@@ -99,7 +99,9 @@ func init() { // not an initializer, because newQueues refers back to the table
 func newCoordinator(s *partitionState) port.Part {
 	return s.machine.groups.NewCoordinator(&s.Partition)
 }
-func newCursors(s *partitionState) port.Part   { return s.machine.groups.NewCursors(&s.Partition) }
+func newCursors(s *partitionState) port.Part {
+	return s.machine.groups.NewCursors(&s.Partition, func() port.Intents { return s.transactions() })
+}
 func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
 func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
 
