@@ -56,8 +56,9 @@ func TestFinalGapIsNoBacklogAndTakesNoRoom(t *testing.T) {
 		tx.Produce(id, 30)
 		tx.Abort()
 		w.Lease(0)
-		if d, g := w.Describe(), queueMetrics(n, id); d.HighWatermark != 5 || g.Ready != 5 {
-			t.Errorf("got end %d and %d ready jobs, want 5", d.HighWatermark, g.Ready)
+		if d, g := w.Describe(), queueMetrics(n, id); d.HighWatermark != max(5, d.HighOffset) ||
+			d.Available != 5 || g.Ready != 5 {
+			t.Errorf("got %+v and %d ready jobs, want 5 and none after the window", d, g.Ready)
 		}
 		shardtest.WantRecords(t, "before the gap", w.Credit(20), shardtest.Records(1, 0, 5))
 		if g := queueMetrics(n, id); g.Ready != 0 || g.Records != 5 || g.WindowsFull != 0 {
@@ -84,12 +85,13 @@ func TestRetentionDeletesAFinalGapWithoutWorkers(t *testing.T) {
 	}
 }
 
-func TestAbortedJobsDoNotExpireIntoDeadLetters(t *testing.T) {
+func TestAbortedJobsDoNotCountAsExpired(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "message.ttl.ms", "1s")
 	w, tx := n.Worker(id, 1), n.NewKafkaTransactionalProducer("k")
 	tx.Produce(id, 3)
 	tx.Abort()
 	n.Clock.Advance(2 * time.Second)
+	n.RunUntilIdle()
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	w.Lease(0)
 	shardtest.WantRecords(t, "after the gap", w.Credit(10), shardtest.Records(1, 4, 5))

@@ -1,0 +1,123 @@
+package kafka
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// sendTo produces values to one partition of the topic "orders".
+func sendTo(t *testing.T, c *kgo.Client, partition int32, values ...string) {
+	t.Helper()
+	for _, v := range values {
+		must(t, c.ProduceSync(within(t), &kgo.Record{Topic: "orders", Partition: partition, Value: []byte(v)}).FirstErr())
+	}
+}
+
+func expectValues(t *testing.T, c *kgo.Client, want ...string) {
+	t.Helper()
+	var got []string
+	for ctx := within(t); len(got) < len(want); {
+		fetches := c.PollFetches(ctx)
+		must(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("read %q, want %q", got, want)
+	}
+}
+
+// pulsectl reads, measures and backs up a partition that has an open transaction, and then one that
+// ends in a gap.
+func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
+	b := startBroker(t)
+	createTopic(t, newClient(t, b), "orders", 1)
+	producer := newClient(t, b, kgo.TransactionalID("writer"), kgo.TransactionTimeout(answerWait))
+	expectOutput := func(want string, arguments ...string) {
+		t.Helper()
+		if got := b.pulsectl("", arguments...); got != want {
+			t.Errorf("pulsectl %v printed %q, want %q", arguments, got, want)
+		}
+	}
+	b.pulsectl("plain\n", "produce", "orders")
+	must(t, producer.BeginTransaction())
+	sendTo(t, producer, 0, "one", "two")
+	expectOutput("plain\n", "consume", "orders")
+	expectOutput("", "consume", "orders", "--from", "2")
+
+	directory := t.TempDir()
+	out, err := exec.Command(filepath.Join(b.folder, "pulsectl"), "--brokers", b.native, "--timeout", "2s",
+		"backup", directory).CombinedOutput()
+	if err == nil {
+		t.Errorf("the backup did not wait for the transaction: %s", out)
+	}
+
+	must(t, producer.EndTransaction(within(t), kgo.TryCommit))
+	must(t, producer.BeginTransaction())
+	sendTo(t, producer, 0, "aborted")
+	must(t, producer.EndTransaction(within(t), kgo.TryAbort))
+	b.pulsectl("", "backup", directory) // waits for the markers
+	expectOutput("plain\none\ntwo\n", "consume", "orders")
+	expectOutput("", "consume", "orders", "--from", "3")
+	if got := b.pulsectl("", "consume", "orders", "-g", "readers", "-n", "3"); !strings.Contains(got, "two") {
+		t.Errorf("the group read %q", got)
+	}
+	client, err := pulsemq.Connect(within(t), b.native)
+	must(t, err)
+	defer client.Close()
+	eventually(t, "no lag", func() bool {
+		offsets, err := client.Admin().GroupOffsets(within(t), "readers")
+		return err == nil && len(offsets) == 1 && offsets[0].Lag() == 0
+	})
+
+	b.pulsectl("", "topic", "delete", "orders")
+	b.pulsectl("", "restore", directory)
+	expectOutput("plain\none\ntwo\n", "consume", "orders")
+}
+
+func TestFollowerServesBothIsolationLevels(t *testing.T) {
+	nodes := startCluster(t, "broker.rack=near")
+	createTopic(t, newClient(t, nodes[0]), "orders", 1)
+	manual := kgo.RecordPartitioner(kgo.ManualPartitioner())
+	plain := newClient(t, nodes[0], manual)
+	sendTo(t, plain, 0, "plain")
+	if leader, _, _ := plain.PartitionLeader("orders", 0); leader == 3 {
+		transferLeader(t, nodes[0], "orders", 0, 1)
+	}
+	nearby := func(level kgo.IsolationLevel) (*kgo.Client, *batchSource) {
+		source := new(batchSource)
+		c := newClient(t, nodes[0], kgo.ConsumeTopics("orders"), kgo.Rack("near"), kgo.WithHooks(source),
+			kgo.FetchMaxWait(100*time.Millisecond), kgo.FetchIsolationLevel(level))
+		expectValues(t, c, "plain")
+		return c, source
+	}
+	committed, committedFrom := nearby(kgo.ReadCommitted())
+	uncommitted, uncommittedFrom := nearby(kgo.ReadUncommitted())
+	eventually(t, "records from the follower", func() bool {
+		sendTo(t, plain, 0, "plain")
+		expectValues(t, committed, "plain")
+		expectValues(t, uncommitted, "plain")
+		return committedFrom.node.Load() == 3 && uncommittedFrom.node.Load() == 3
+	})
+
+	producer := newClient(t, nodes[0], manual, kgo.TransactionalID("writer"), kgo.TransactionTimeout(answerWait))
+	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+		must(t, producer.BeginTransaction())
+		sendTo(t, producer, 0, "inside")
+		sendTo(t, plain, 0, "after")
+		expectValues(t, uncommitted, "inside", "after")
+		must(t, producer.EndTransaction(within(t), end))
+		if end == kgo.TryCommit {
+			expectValues(t, committed, "inside", "after")
+		} else {
+			expectValues(t, committed, "after")
+		}
+	}
+}
