@@ -224,6 +224,7 @@ func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level
 		AppendTime: s.wall,
 	}
 	h.Put(c.slab.Bytes[at:])
+	c.ranges += format.CountAborted(kind, payload)
 	s.frameAdded(l, c, at, format.FrameHeaderBytes+len(payload), level, l.end, flags)
 	return nil
 }

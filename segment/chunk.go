@@ -52,6 +52,7 @@ type chunk struct {
 	firstIndex, lastIndex core.Index // lastIndex < firstIndex while there is no frame
 	base, next            core.Offset
 	maxTimestamp          int64 // greatest record timestamp, or TimestampNone
+	ranges                int   // at least the number of ranges that its markers abort
 	direct                bool  // the slab arrived with its batch
 	burst                 burstState
 	level                 core.Durability

@@ -89,7 +89,8 @@ func (c *compactor) reclaim(l *Log) bool {
 
 // compactable returns the segments that a compaction pass may rewrite. Each must be fully fsynced,
 // and at least two later segments must have a valid state file. Recovery replays the log from a
-// state file, so it then never replays compacted data.
+// state file, so it then never replays compacted data. The segments must also be below the stable
+// offset, so that no open transaction has a batch in them.
 func (l *Log) compactable() []compact.Segment {
 	states, n := 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {
@@ -101,8 +102,9 @@ func (l *Log) compactable() []compact.Segment {
 		}
 	}
 	var segments []compact.Segment
+	recent, stable := l.transactions()
 	for _, g := range l.segments[:n] {
-		if g.lastIndex > l.sealed.Index || g.removing {
+		if g.lastIndex > l.sealed.Index || g.removing || recent != nil && g.next > stable {
 			break
 		}
 		segments = append(segments, compact.Segment{Header: g.header, End: g.end()})
@@ -165,6 +167,10 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
 	job.Stopped, job.OnDone = c.stop.Load, c.passDone
+	if recent, _ := l.transactions(); recent != nil {
+		job.Transactions = &compact.Transactions{Aborted: slices.Clone(recent.Set().Ranges()),
+			CompleteFrom: recent.CompleteFrom()}
+	}
 	l.nextSegment += core.SegmentNumber(len(job.Segments))
 	c.running, c.target, c.job = true, l, job
 	c.waiting = !c.ports.Workers.Submit(job)

@@ -81,7 +81,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 		if c.err = err; early {
 			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
-			p.Frames, p.Compacted = own.Frames, own.Compacted
+			p.Frames, p.Compacted, p.AfterLoss = own.Frames, own.Compacted, own.AfterLoss
 		}
 		c.write()
 	})

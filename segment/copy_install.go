@@ -136,16 +136,16 @@ func (c *Copy) install() {
 	g := l.active()
 	g.lastIndex, g.next, g.statePoint, g.stateVerified = l.index, l.end, l.index, true
 	l.sealed, l.term = g.end(), l.lastTerm()
+	r.copy, r.paused, r.epochStart, r.unapplied = nil, false, 0, unappliedFrames{}
+	l.setApplied(l.index, l.end)
+	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
 	for _, gap := range c.dataDir.Gaps {
-		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
+		if gap.Next.Offset > l.start && (gap.Next.Offset > gap.Start.Offset || l.transactional()) {
 			s.recordCorruption(l, CorruptRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
 				Cause: errCopyGap}, msgMissingRecords)
 		}
 	}
-	r.copy, r.paused, r.epochStart, r.unapplied = nil, false, 0, unappliedFrames{}
-	l.setApplied(l.index, l.end)
-	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)
 	s.stats.Copies++

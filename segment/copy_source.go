@@ -20,6 +20,7 @@ type pieceRead struct {
 	next     core.Index // the next entry to read
 	bytesMax int
 	piece    transfer.Piece
+	skipped  bool // it has skipped corrupt entries
 	done     func(*transfer.Piece, error)
 
 	segment *segment
@@ -122,11 +123,12 @@ func (r *pieceRead) Done() {
 	switch {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
+		r.piece.AfterLoss = r.piece.Compacted && (r.skipped || j.AfterHole) && l.transactional()
 		r.finish()
 	case j.IndexLimit > l.replica.applied: // a state must follow an intact entry
 		r.done(&r.piece, nil)
 	default:
-		r.next = j.IndexLimit
+		r.next, r.skipped = j.IndexLimit, true
 		r.step()
 	}
 }

@@ -72,12 +72,12 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 }
 
 // recordHoles records the holes that a segment scan found. It returns the number of new holes, and
-// how many of them contained records.
+// how many of them contained records or may have contained a transaction marker.
 func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, message string) (added,
 	records int) {
 	for i := range holes {
 		h := &holes[i]
-		if h.OffsetFirst >= h.OffsetNext {
+		if h.OffsetFirst >= h.OffsetNext && (h.IndexFirst >= h.IndexNext || !l.transactional()) {
 			if s.recordHarmlessCorruption(l, file, h.Start, h.Cause, message) {
 				added++
 			}
@@ -93,6 +93,16 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 	}
 	return added, records
 }
+
+// recordLostMarker records that entries are missing before an offset, unless that is known. An index
+// file remembers such a loss across a restart, but the list of corrupt ranges does not.
+func (s *environment) recordLostMarker(l *Log, at core.Offset) {
+	if !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool { return d.Start <= at && at <= d.Next }) {
+		s.recordCorruption(l, CorruptRange{Start: at, Next: at, Cause: errEntriesLost}, msgCorruptRead)
+	}
+}
+
+var errEntriesLost = errors.New("log entries are missing, which may include a transaction marker")
 
 // clearUnreadable drops the read errors recorded for indexes [first, next) of a file, after that
 // range was read successfully.

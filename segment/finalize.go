@@ -27,6 +27,9 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 	j := s.newJob()
 	j.header, j.path, j.end = g.header, g.path, g.position
 	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexMerged {
+		if !l.transactional() {
+			g.index.Markers.ForgetLoss()
+		}
 		j.index, j.indexTempPath = g.index, g.stem()+format.IndexExtension+format.TempSuffix
 	}
 	s.jobs.submit(j)

@@ -67,6 +67,8 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})
 		}
 		level = core.DurabilitySync
+	case format.FrameMarker:
+		c.ranges += format.CountAborted(h.Kind, payload)
 	case format.FrameMembership:
 		level = core.DurabilitySync
 	}

@@ -28,6 +28,8 @@ type indexJob struct {
 	active  bool  // index the active segment, below upTo
 	upTo    int64 // file position
 
+	transactional bool
+
 	index   *format.Index
 	holes   []format.Hole
 	rebuilt bool
@@ -61,14 +63,11 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 	s.jobs.submitFirst(g.indexJob)
 }
 
-func (s *indexLoader) newJob(g *segment, w indexWaiter) *indexJob {
+func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
-		waiters: []indexWaiter{w}}
+		transactional: g.log.transactional(), waiters: waiters}
 	if g == g.log.active() {
-		j.active, j.upTo = true, g.position
-		if g.index != nil {
-			j.upTo = g.indexFrom
-		}
+		j.active, j.upTo = true, g.indexStart()
 	}
 	return j
 }
@@ -78,8 +77,7 @@ func (j *indexJob) Run() {
 	var sc format.Scanner
 	if !j.active {
 		j.index, j.rebuilt, j.err = format.OpenIndex(j.indexes.ports.FS, j.stem, &j.header,
-			j.sealed,
-			&sc)
+			j.sealed, j.transactional, &sc)
 		j.holes = sc.Holes
 		if j.index != nil {
 			j.saveErr, j.err = j.err, nil // only costs another rebuild at the next load
@@ -104,6 +102,12 @@ func (j *indexJob) Run() {
 // Done installs the index on the shard's thread.
 func (j *indexJob) Done() {
 	g, s := j.segment, j.indexes
+	if j.active && j.err == nil && g.indexStart() != j.upTo && !g.removing && g.log.state != logDropped {
+		// A failed write has discarded the rest of the index. The result alone would lack markers.
+		g.indexJob = s.newJob(g, j.waiters...)
+		s.jobs.submitFirst(g.indexJob)
+		return
+	}
 	g.indexJob = nil
 	if err := errors.Join(j.err, j.saveErr); err != nil {
 		s.log.Warn("cannot load or write a segment's index file", "segment", j.stem, "error", err)

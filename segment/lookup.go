@@ -39,9 +39,11 @@ type timeLookup struct {
 	chunk    core.Index         // chunks up to this index have been searched
 	pinned   *segment
 	fullScan bool // for Max: the indexed record is gone, so scan everything
+
+	committed *committedMax // only for LookupMaxCommitted
 }
 
-func (s *lookups) enqueue(l *Log, q lookup.Query, owner LookupOwner) {
+func (s *lookups) enqueue(l *Log, q lookup.Query, owner LookupOwner) *timeLookup {
 	q.First, q.Limit = l.start, l.ReachedOffset(l.options.Durability)
 	if l.replica != nil {
 		q.Limit = l.replica.commitOffset
@@ -49,6 +51,7 @@ func (s *lookups) enqueue(l *Log, q lookup.Query, owner LookupOwner) {
 	l.usedAt = s.mono
 	u := &timeLookup{lookups: s, log: l, query: q, owner: owner}
 	s.waiting = append(s.waiting, u) // Flush starts it, so the owner is never called synchronously
+	return u
 }
 
 // step continues all waiting lookups.
@@ -72,12 +75,13 @@ func (u *timeLookup) step() {
 			if g == l.active() && g.indexComplete() {
 				continue // its index is loaded
 			}
-			u.pin(g)
-			if !u.lookups.indexes.load(g, u) {
-				u.requeue()
-			}
+			u.load(g)
 			return
 		}
+	}
+	if u.committed != nil {
+		u.stepCommitted()
+		return
 	}
 	if u.query.Max {
 		u.stepMax()
@@ -91,10 +95,7 @@ func (u *timeLookup) step() {
 			continue
 		}
 		if !g.indexComplete() {
-			u.pin(g)
-			if !u.lookups.indexes.load(g, u) {
-				u.requeue()
-			}
+			u.load(g)
 			return
 		}
 		u.through, u.last = g.lastIndex, g.header.Segment
@@ -144,10 +145,7 @@ func (u *timeLookup) stepMax() {
 		}
 		if !g.indexComplete() {
 			if !u.fullScan {
-				u.pin(g)
-				if !u.lookups.indexes.load(g, u) {
-					u.requeue()
-				}
+				u.load(g)
 				return
 			}
 			sources = append(sources, l.lookupSource(g, format.IndexEntry{}))
@@ -195,12 +193,22 @@ func (u *timeLookup) searchDone(j *lookup.Job) {
 	switch {
 	case j.Err != nil:
 		u.finish(Lookup{Offset: -1, Timestamp: -1}, j.Err)
+	case u.committed != nil:
+		u.committedScanDone(j)
 	case j.Found:
 		u.finish(Lookup{Offset: j.Hit.Offset, Timestamp: j.Hit.Timestamp, Epoch: j.Hit.Epoch}, nil)
 	case u.query.Max && u.fullScan:
 		u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
 	default:
 		u.fullScan = u.query.Max
+		u.requeue()
+	}
+}
+
+// load loads a segment's index, and then continues the lookup.
+func (u *timeLookup) load(g *segment) {
+	u.pin(g)
+	if !u.lookups.indexes.load(g, u) {
 		u.requeue()
 	}
 }

@@ -1,8 +1,12 @@
 package segment
 
 import (
+	"errors"
+	"fmt"
 	"iter"
+	"slices"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -10,13 +14,156 @@ import (
 
 // This file removes the batches of aborted transactions from the result of a read.
 
+// errMarkerLost is the cause of a CorruptError for records that are intact themselves.
+var errMarkerLost = errors.New("the outcome of their transaction is unknown, because a later part of the log is corrupt")
+
 // hideAborted applies Read.Aborted to a read's result, and reports whether the read has finished.
+// Otherwise the read's owner is called later.
 func (s *reads) hideAborted(r *Read) bool {
 	if r.Err != nil {
 		return true
 	}
-	r.hide(aborted.Filter{r.Aborted.Set()})
+	if r.Offset >= r.Aborted.CompleteFrom() {
+		r.hide(aborted.Filter{r.Aborted.Set()})
+		return true
+	}
+	var o *oldRead
+	if n := len(s.oldPool); n > 0 {
+		o, s.oldPool = s.oldPool[n-1], s.oldPool[:n-1]
+	} else {
+		o = &oldRead{reads: s}
+	}
+	o.read = r
+	o.search.reset(r.Offset, r.Next)
+	return o.step()
+}
+
+// oldRead is a read whose batches may be in ranges that the table has evicted.
+type oldRead struct {
+	reads   *reads
+	read    *Read
+	search  abortSearch
+	loading *segment // pinned while its index loads
+}
+
+// step continues the search, and reports whether the read has finished. The table and the log start
+// may have changed since the last step.
+func (o *oldRead) step() bool {
+	s, r, l := o.reads, o.read, o.read.Log
+	until := r.transactionalEnd(r.Aborted.CompleteFrom())
+	switch {
+	case until == 0: // the table is enough
+	case l.state == logDropped:
+		return o.fail(ErrLogDropped)
+	case l.swapping():
+		return o.fail(ErrStoreBusy)
+	case r.Offset < l.start: // the markers may have been removed
+		return o.fail(&RangeError{Offset: r.Offset, Start: l.start, End: l.end})
+	default:
+		if g := o.search.advance(l, until, s.mono); g != nil {
+			if s.count >= readsMax {
+				return o.fail(ErrStoreBusy)
+			}
+			s.count++
+			g.readers++
+			o.loading = g
+			s.indexes.await(g, o)
+			return false
+		}
+	}
+	o.search.filter = append(o.search.filter, r.Aborted.Set())
+	if len(o.search.unknown) > 0 {
+		if err := o.stopAtUnknown(until); err != nil {
+			return o.fail(err)
+		}
+	}
+	r.hide(o.search.filter)
+	o.free()
 	return true
+}
+
+// indexLoaded resumes the search.
+func (o *oldRead) indexLoaded(err error) {
+	s, r, g := o.reads, o.read, o.loading
+	s.count--
+	g.readers--
+	s.removals.removeIfUnused(g)
+	if errors.Is(err, format.ErrSegmentUnreadable) {
+		o.search.unreadable, err = g, nil
+	}
+	if err != nil {
+		o.fail(fmt.Errorf("index of %s: %w", g.path, err))
+	} else if !o.step() {
+		return
+	}
+	r.Owner.ReadDone(r)
+}
+
+// fail discards the result and ends the read. It returns true, like a step that has finished.
+func (o *oldRead) fail(err error) bool {
+	r := o.read
+	r.Release()
+	r.Next, r.Err = r.Offset, err
+	o.free()
+	return true
+}
+
+func (o *oldRead) free() {
+	o.read, o.loading = nil, nil
+	o.search.reset(0, 0)
+	o.reads.oldPool = append(o.reads.oldPool, o)
+}
+
+// stopAtUnknown ends the result before the first batch below until whose marker may be lost. If the
+// result starts with such batches, it returns an error for them.
+func (o *oldRead) stopAtUnknown(until core.Offset) error {
+	r, q := o.read, &o.search
+	var known []byte
+	var lost format.OffsetRange // the first sequence of such batches
+	var markerAt core.Offset
+	records, term := 0, core.Term(0)
+	for batch := range r.batches() {
+		base, next := core.Offset(batch.BaseOffset()), core.Offset(batch.NextOffset())
+		i := slices.IndexFunc(q.unknown, func(u format.OffsetRange) bool { return u.Overlaps(base, next) })
+		if i >= 0 && next <= until && aborted.Transactional(batch) && !q.filter.Hides(batch) {
+			if lost.Next == 0 {
+				lost.First, markerAt = base, q.unknown[i].Next
+			}
+			lost.Next = next
+			continue
+		}
+		if lost.Next > 0 {
+			break
+		}
+		known = append(known, batch...)
+		records, term = records+int(batch.Count()), core.Term(batch.LeaderEpoch())
+	}
+	if lost.Next == 0 {
+		return nil
+	}
+	o.reads.recordLostMarker(r.Log, markerAt)
+	if len(known) == 0 {
+		return &CorruptError{Start: r.Offset, Next: lost.Next, Cause: errMarkerLost}
+	}
+	r.Replace(known)
+	r.Next, r.Term, r.Records, r.Expired = lost.First, term, records, min(r.Expired, lost.First)
+	return nil
+}
+
+// transactionalEnd returns the end of the result's last transactional batch that ends at or below an
+// offset, or 0 if there is none.
+func (r *Read) transactionalEnd(limit core.Offset) (end core.Offset) {
+	for batch := range r.batches() {
+		if !aborted.Transactional(batch) {
+			continue
+		}
+		next := core.Offset(batch.NextOffset())
+		if next > limit {
+			break
+		}
+		end = next
+	}
+	return end
 }
 
 // batches iterates over the result. The batches were validated when they were stored.

@@ -31,6 +31,7 @@ type reads struct {
 	indexes   *indexLoader
 	count     int // in progress
 	pool      []*diskRead
+	oldPool   []*oldRead
 	finished  []*frameRead // finished; the next Flush calls their callbacks
 }
 

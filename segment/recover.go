@@ -26,6 +26,7 @@ type recoveredFrame struct {
 	appendTime   int64       // wall clock
 	logStart     core.Offset // the log start that the frame sets, or 0
 	excerpt      []byte      // the part that the owner needs
+	marker       []byte      // the payload, if the frame is a transaction marker
 }
 
 // path returns the file of the segment that holds the frame; "" when the journal does.
@@ -476,6 +477,8 @@ func (f *recoveredFrame) parse(h *format.FrameHeader, payload []byte) error {
 		if start, err := format.ParseLogStart(payload); err == nil {
 			f.logStart = start
 		}
+	case format.FrameMarker:
+		f.marker = slices.Clone(payload)
 	}
 	return nil
 }

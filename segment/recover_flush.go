@@ -24,7 +24,7 @@ func (s *Store) flushNow(l *Log) error {
 	for l.issued < l.chunks.len() {
 		c := l.chunks.at(l.issued)
 		g := l.active()
-		if g == nil || l.writing.rollWanted && !g.empty() ||
+		if g == nil || l.writing.rollWanted && !g.empty() || !g.empty() && !g.hasRoomForRanges(c.ranges) ||
 			!g.empty() && g.position+int64(c.bytes()) > l.options.SegmentBytes {
 			var err error
 			if g, err = s.createSegmentNow(l, c); err != nil {
@@ -216,11 +216,8 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 			}
 			mark(frame)
 		}
-		t := format.TimestampNone
-		if h.Kind == format.FrameData {
-			t = format.PayloadMaxTimestamp(raw[format.FrameHeaderBytes:])
-		}
-		g.index.Add(&h, at+int64(len(b)), t)
+		g.index.NoteGap(&h)
+		g.index.AddFrame(&h, at+int64(len(b)), raw[format.FrameHeaderBytes:])
 		b = append(b, raw...)
 		if g.appendFirst == 0 {
 			g.appendFirst = h.AppendTime

@@ -241,8 +241,11 @@ func (r *recovery) replayAccepted() error {
 				g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
 				g.indexFrom = format.FileHeaderBytes
 				if r.state != nil && r.state.Segment == g.header.Segment {
-					g.indexFrom = r.state.Position
+					g.indexFrom, g.index.LastIndex = r.state.Position, r.state.Index
 				}
+			}
+			if g.index.NoteGap(&h); h.Kind == format.FrameMarker {
+				g.index.Markers.Add(&h, f.marker)
 			}
 			g.index.Add(&h, f.Position, f.maxTimestamp)
 			if h.Index == g.header.BaseIndex {
@@ -252,7 +255,7 @@ func (r *recovery) replayAccepted() error {
 			g.lastIndex, g.next = h.Index, h.Next()
 		}
 		r.replay(&h, f, h.Index <= commit)
-		f.excerpt = nil
+		f.excerpt, f.marker = nil, nil
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
 	}
 	if l.options.OnlyReplica {

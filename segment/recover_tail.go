@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // This file loads a recovered log's journal-only frames and sets its final offsets and indexes.
@@ -50,6 +51,7 @@ func (r *recovery) loadTail() error {
 			c.firstIndex, c.base = f.Index, f.Base
 		}
 		c.addPoint(f.Base, at)
+		c.ranges += format.CountAborted(f.Kind, raw[format.FrameHeaderBytes:])
 		c.maxTimestamp = max(c.maxTimestamp, f.maxTimestamp)
 		c.used, c.lastIndex, c.next = at+len(raw), f.Index, f.Next()
 		l.index, l.end = f.Index, f.Next()

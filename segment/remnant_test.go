@@ -61,7 +61,7 @@ func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
 	g := o.log.segments[0]
 	_ = r.fs.Remove(g.stem() + format.IndexExtension)
 	var sc format.Scanner
-	x, _, err := format.OpenIndex(r.fs, g.stem(), &g.header, g.end(), &sc)
+	x, _, err := format.OpenIndex(r.fs, g.stem(), &g.header, g.end(), false, &sc)
 	if err != nil || x.LastIndex != g.lastIndex {
 		t.Fatalf("%s ends at index %d, and its index at %d (%v)", g.path, g.lastIndex, x.LastIndex,
 			err)

@@ -23,21 +23,27 @@ func (g *segment) indexComplete() bool {
 	return g.index != nil && g.indexFrom <= format.FileHeaderBytes
 }
 
+// indexStart returns the file position from which the loaded index covers the segment.
+func (g *segment) indexStart() int64 {
+	if g.index == nil {
+		return g.position
+	}
+	return g.indexFrom
+}
+
 // indexChunk adds a chunk's frames to the index of its segment.
 func (g *segment) indexChunk(c *chunk) {
 	if g.index == nil {
 		g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
-		g.indexFrom = g.position // earlier frames are indexed on demand
+		g.indexFrom, g.index.LastIndex = g.position, g.lastIndex // earlier frames are indexed on demand
 	}
 	g.statsKnown = false
 	for at := c.start + format.FrameHeaderBytes; at < c.used; {
 		b := c.slab.Bytes[at:]
 		h := format.DecodeFrameHeader(b)
-		t := format.TimestampNone
-		if h.Kind == format.FrameData {
-			t = format.PayloadMaxTimestamp(b[format.FrameHeaderBytes : format.FrameHeaderBytes+int(h.Bytes)])
-		}
-		g.index.Add(&h, c.position+int64(at-c.start), t)
+		g.index.NoteGap(&h)
+		g.index.AddFrame(&h, c.position+int64(at-c.start),
+			b[format.FrameHeaderBytes:format.FrameHeaderBytes+int(h.Bytes)])
 		if h.Index == g.header.BaseIndex {
 			g.appendFirst = h.AppendTime
 		}

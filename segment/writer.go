@@ -146,6 +146,7 @@ func (s *writers) startOne(l *Log) {
 	if g != nil && g.ended {
 		g = nil
 	} else if g != nil && (l.writing.rollWanted && !g.empty() ||
+		!g.empty() && !g.hasRoomForRanges(first.ranges) ||
 		!g.empty() && g.position+int64(first.bytes()) > l.options.SegmentBytes) {
 		if l.lastIssuedIndex() > l.sealed.Index {
 			// The segment must be durable before the next one is created.
@@ -272,7 +273,7 @@ func (s *writers) writeChunks(w *writer) {
 		s.submitChain(w)
 		return
 	}
-	total := int64(0)
+	total, ranges := int64(0), 0
 	n := l.writableChunks()
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
@@ -284,6 +285,9 @@ func (s *writers) writeChunks(w *writer) {
 		}
 		b := int64(c.bytes())
 		if i > 0 && (total+b > writerBytesMax || g.position+total+b > l.options.SegmentBytes) {
+			break
+		}
+		if ranges += c.ranges; i > 0 && !g.hasRoomForRanges(ranges) {
 			break
 		}
 		total += b

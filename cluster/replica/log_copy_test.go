@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -44,6 +45,7 @@ func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); retur
 func (n *storedNode) Advanced(*segment.Log)                       {}
 func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) {}
 func (n *storedNode) RetentionHold() core.Offset                  { return segment.NoHold }
+func (n *storedNode) Transactions() (*aborted.Table, core.Offset) { return nil, 0 }
 func (n *storedNode) Replay(h *format.FrameHeader, excerpt []byte) {
 	n.sum = 31*n.sum + h.PayloadCRC
 	if format.IsRestored(h, excerpt) {

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -30,6 +31,12 @@ func (r *Replica) LookupTime(millis int64, owner segment.LookupOwner) {
 // LookupMaxTimestamp finds the first record with the greatest timestamp.
 func (r *Replica) LookupMaxTimestamp(owner segment.LookupOwner) {
 	r.store.LookupMaxTimestamp(r.log, owner)
+}
+
+// LookupMaxCommitted finds the first committed record with the greatest timestamp. See
+// segment.Store.LookupMaxCommitted.
+func (r *Replica) LookupMaxCommitted(stable core.Offset, recent *aborted.Table, owner segment.LookupOwner) {
+	r.store.LookupMaxCommitted(r.log, stable, recent, owner)
 }
 
 // Epochs returns the log's table of leader epochs, which must not be modified.

@@ -14,6 +14,7 @@ import (
 type StateMachine interface {
 	segment.LogOwner
 	segment.RetentionHolder
+	segment.TransactionOwner
 }
 
 // Replicated owns a storage engine log and connects it to a replicator. It implements Log for the

@@ -67,6 +67,8 @@ type outputWriter struct {
 	marked  int // position of the last mark in buf
 	written int64
 
+	lastMarker core.Index // of the inputs; 0 if they have none
+
 	empty    format.FrameHeader // merged run of frames with no records left
 	hasEmpty bool
 }
@@ -91,7 +93,7 @@ func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 		}
 	}()
 	w := &outputWriter{file: f, header: &o.Header, durable: last.End.Index,
-		at: format.FileHeaderBytes}
+		at: format.FileHeaderBytes, lastMarker: c.lastMarker(group...)}
 	for i := range group {
 		if err := c.walk(&group[i], func(h *format.FrameHeader,
 			payload []byte) error {
@@ -115,14 +117,18 @@ func mixSalt(seed, n uint64) uint64 {
 	return x ^ x>>31
 }
 
-// changesState reports whether a frame is an offset commit or a similar change of state.
-func changesState(h *format.FrameHeader) bool {
+// obsolete reports whether a frame only changes state that the .state files contain, as an offset
+// commit does. The lastMarker argument is the index of the output's last transaction marker.
+func obsolete(h *format.FrameHeader, payload []byte, lastMarker core.Index) bool {
+	if h.Kind == format.FrameMarker {
+		return h.Index != lastMarker && format.CountAborted(h.Kind, payload) == 0
+	}
 	return h.Kind == format.FrameState || h.Kind == format.FrameControl
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {
 	if !c.TrimOnly && !c.KeepState &&
-		(changesState(h) || h.Kind == format.FrameData && h.Span == 0) {
+		(obsolete(h, payload, w.lastMarker) || h.Kind == format.FrameData && h.Span == 0) {
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}

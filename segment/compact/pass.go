@@ -27,7 +27,8 @@ import (
 // span. Readers skip such frames.
 //
 // Frames that only change the partition's state, such as offset commits, are dropped unless
-// KeepState or TrimOnly is set: the .state files already contain their effect.
+// KeepState or TrimOnly is set: the .state files already contain their effect. Transactions
+// describes what happens to transaction markers and aborted batches.
 //
 // Records without a key are kept. A tombstone (a null value) is kept until all older records of its
 // key are gone and TombstoneRetention has passed since.
@@ -68,6 +69,8 @@ type Pass struct {
 	// that contain only such frames. Release 0.2 can misread the order of segments if those
 	// segments are removed.
 	KeepState bool
+	// Transactions is nil if no transaction has used the partition.
+	Transactions *Transactions
 	// TombstoneRetention is in nanoseconds.
 	TombstoneRetention int64
 	// TooRecent, if not nil, reports whether a frame with this append time is too young to compact.
@@ -83,8 +86,9 @@ type Pass struct {
 	// CleanNext is the offset up to which the log is compacted once the outputs are in place.
 	CleanNext core.Offset
 	// Skipped lists the segments that were not rewritten, because they are corrupt or contain
-	// frames that later frames replaced. If any segment is skipped, no tombstone is dropped,
-	// because an older record with the same key may remain in that segment indefinitely.
+	// frames that later frames replaced, or batches whose marker may be lost. If any segment is
+	// skipped, no tombstone is dropped, because an older record with the same key may remain in that
+	// segment indefinitely.
 	Skipped []core.SegmentNumber
 	// AppendLast is the append time of the last frame of each input that is not skipped.
 	AppendLast map[core.SegmentNumber]int64
@@ -95,6 +99,7 @@ type Pass struct {
 	droppable core.Offset // tombstones below this may be dropped
 	producers map[int64]core.Offset
 	skipped   map[core.SegmentNumber]bool
+	outcomes  outcomes
 	scanner   format.Scanner
 	records   proto.RecordIterator
 	filter    proto.BatchFilter
@@ -168,7 +173,7 @@ func (c *Pass) Run() {
 		}
 		c.Outputs = nil
 	}
-	c.keys, c.producers, c.payload = nil, nil, nil
+	c.keys, c.producers, c.payload, c.outcomes = nil, nil, nil, outcomes{}
 }
 
 // LongRunning marks the pass as a job that can occupy a worker for minutes.
@@ -183,7 +188,11 @@ func (c *Pass) run() error {
 	c.producers = map[int64]core.Offset{}
 	c.skipped = map[core.SegmentNumber]bool{}
 	c.AppendLast = map[core.SegmentNumber]int64{}
+	c.outcomes.bySegment = map[core.SegmentNumber]segmentOutcomes{}
 	for i := range c.Segments {
+		if h := &c.Segments[i].Header; i > 0 && h.BaseIndex > c.Segments[i-1].End.Index+1 {
+			c.outcomes.noteLoss(c.outcomes.stable, h.BaseOffset)
+		}
 		if err := c.inspect(&c.Segments[i]); err != nil {
 			return err
 		}
@@ -194,6 +203,7 @@ func (c *Pass) run() error {
 		}
 		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return points })
 	}
+	c.excludeUndecided()
 	if len(c.Skipped) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)
 	}
@@ -264,20 +274,28 @@ func (s *Segment) path(dir string) string {
 }
 
 // inspect adds a segment to Skipped if it must not be rewritten, and records each producer's last
-// batch.
+// batch and the outcomes of transactions.
 func (c *Pass) inspect(s *Segment) error {
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
 	regular, appended := true, int64(0)
+	found, stable := segmentOutcomes{}, c.outcomes.stable
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 		if h.Index <= index || h.BaseOffset != next {
 			regular = false
 		}
+		if h.Index > index+1 && s.Header.ReplacesNext == 0 && c.Transactions != nil {
+			regular = false // an output would no longer show that a marker may be missing
+		}
 		index, next, appended = h.Index, h.Next(), h.AppendTime
+		if h.Kind == format.FrameMarker {
+			return c.outcomes.addMarker(&found, h.Index, payload, c.CleanNext)
+		}
 		if h.Kind != format.FrameData {
 			return nil
 		}
 		return format.EachBatch(payload, func(_ int, b proto.Batch) error {
 			if id := b.ProducerID(); id != proto.ProducerIDNone {
+				found.addBatch(b)
 				c.producers[id] = core.Offset(b.BaseOffset())
 				c.limitProducers()
 			}
@@ -286,19 +304,25 @@ func (c *Pass) inspect(s *Segment) error {
 	})
 	switch {
 	case errors.Is(err, format.ErrFrameUnknown), errors.Is(err, format.ErrBatch),
-		errors.Is(err, format.ErrFileHeader):
+		errors.Is(err, format.ErrFileHeader), errors.Is(err, format.ErrMarker):
 		regular = false
 	case err != nil:
 		return fmt.Errorf("compaction: %s: %w", s.path(c.Dir), err)
 	}
 	if !regular || len(c.scanner.Holes) > 0 || c.scanner.Torn || index != s.End.Index ||
 		next != s.End.NextOffset {
-		c.skipped[s.Header.Segment] = true
-		c.Skipped = append(c.Skipped, s.Header.Segment)
+		c.skip(s.Header.Segment)
+		c.outcomes.noteLoss(stable, s.End.NextOffset)
 	} else {
 		c.AppendLast[s.Header.Segment] = appended
 	}
+	c.outcomes.bySegment[s.Header.Segment] = found
 	return nil
+}
+
+func (c *Pass) skip(number core.SegmentNumber) {
+	c.skipped[number] = true
+	c.Skipped = append(c.Skipped, number)
 }
 
 // limitProducers bounds the number of producers that the pass tracks. When there are twice as many
@@ -355,6 +379,9 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 func (c *Pass) addKeys(payload []byte, grow bool) bool {
 	fits := true
 	_ = format.EachBatch(payload, func(_ int, b proto.Batch) error {
+		if c.isAborted(b) {
+			return nil
+		}
 		if c.records.Reset(b, format.RecordBytesMax) != nil {
 			return nil // unreadable: it stays as it is
 		}
@@ -372,7 +399,7 @@ func (c *Pass) addKeys(payload []byte, grow bool) bool {
 // merged into one output segment.
 func (c *Pass) groups() [][]Segment {
 	var groups [][]Segment
-	open, size := false, int64(0)
+	open, size, ranges := false, int64(0), 0
 	for i := range c.Segments {
 		s := &c.Segments[i]
 		// Segments that are not contiguous are not merged.
@@ -384,9 +411,11 @@ func (c *Pass) groups() [][]Segment {
 			open = false
 			continue
 		}
-		if size += s.End.Position; !open || size > c.SegmentBytes {
+		own := c.outcomes.bySegment[s.Header.Segment].ranges
+		ranges += own
+		if size += s.End.Position; !open || size > c.SegmentBytes || ranges > format.SegmentRangesMax {
 			groups = append(groups, nil)
-			open, size = true, s.End.Position
+			open, size, ranges = true, s.End.Position, own
 		}
 		last := len(groups) - 1
 		groups[last] = append(groups[last], *s)
@@ -412,15 +441,16 @@ func (c *Pass) shouldKeep(r *proto.Record) bool {
 
 // wouldChange reports whether compaction would remove anything from a segment.
 func (c *Pass) wouldChange(s *Segment) (bool, error) {
+	lastMarker := c.lastMarker(*s)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
-		if !c.KeepState && changesState(h) {
+		if !c.KeepState && obsolete(h, payload, lastMarker) {
 			return errStopWalk
 		}
 		if h.Kind != format.FrameData {
 			return nil
 		}
 		return format.EachBatch(payload, func(_ int, b proto.Batch) error {
-			if b.Count() == 0 && !c.lastOfProducer(b) {
+			if b.Count() == 0 && !c.lastOfProducer(b) || c.isAborted(b) {
 				return errStopWalk
 			}
 			if c.records.Reset(b, format.RecordBytesMax) != nil {
@@ -451,6 +481,10 @@ func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 	err := format.EachBatch(payload, func(_ int, b proto.Batch) error {
 		if c.TrimOnly && core.Offset(b.NextOffset()) > c.LogStart { // keep it unchanged
 			c.payload = append(c.payload, b...)
+			return nil
+		}
+		if c.isAborted(b) {
+			c.Stats.RecordsRead += int64(b.Count())
 			return nil
 		}
 		before := len(c.payload)

@@ -25,10 +25,20 @@
 // checksum over both. See index_file.go and state_file.go for the bodies.
 //
 //	segment.log   [header 4096][mark|frame|frame|...|zeros to 4 KiB][mark|frame|...]...[zeros: reserved]
-//	segment.index [header 4096][entries, end, next offset, last index, max timestamp][entry 36]...[crc]
+//	segment.index [header 4096][entries, end, next offset, last index, max timestamp][entry 36]...[markers][crc]
 //	segment.state [header 4096][index, term, generation, position, offsets][epoch table][owner's part][crc]
 //	journal.jnl   [header 4096][group header 64|frames|zeros to 4 KiB]...[stale groups or zeros]
 //	journal-id    [header 4096][token 8|stopped 1|path of the data directory][crc]
+//
+// A transaction marker is a frame without offsets. It lists the intents that it ends, and a range for
+// each run of batches that it aborts. A segment's index repeats its markers' ranges and their last
+// stable offset. If the segment has lost entries, the index also has the offsets whose outcome is
+// therefore unknown. An index with none of these omits the markers part.
+//
+//	marker  [version 1|commit 1|stable 8|gap start 8|intents 4|ranges 4][intent 26]...[range 24]...
+//	markers [stable 8|unknown first 8|unknown next 8][range 24]...
+//	intent  [producer ID 8|epoch 2|term 4|index 8|position 4]
+//	range   [producer ID 8|first offset 8|next offset 8]
 //
 // The header of a segment written by compaction records the range of indexes that it covers.
 // compact.Pass describes how it replaces the older segments.

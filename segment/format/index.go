@@ -51,6 +51,8 @@ type Index struct {
 	// each such frame is included, because every write is padded to the disk block size.
 	CursorBytes int64
 
+	Markers Markers
+
 	LastEntry int64 // position of the last entry
 	Framed    int64 // end of the last frame that has a log index; 0 if there is none
 }
@@ -122,6 +124,34 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 	}
 }
 
+// AddFrame is like Add, but takes the greatest timestamp and any marker from the frame's payload.
+func (x *Index) AddFrame(h *FrameHeader, position int64, payload []byte) {
+	maxTimestamp := TimestampNone
+	switch h.Kind {
+	case FrameData:
+		maxTimestamp = PayloadMaxTimestamp(payload)
+	case FrameMarker:
+		x.Markers.Add(h, payload)
+	}
+	x.Add(h, position, maxTimestamp)
+}
+
+// NoteGap records a loss if log entries are missing before the frame that is added next. It does not
+// apply to frames from a compacted segment, which has such gaps anyway.
+func (x *Index) NoteGap(h *FrameHeader) {
+	if h.Index > x.LastIndex+1 && FrameIndexed(h.Kind) {
+		x.Markers.NoteLoss(h.BaseOffset)
+	}
+}
+
+// AddScanned adds the frame that a scanner has just found.
+func (x *Index) AddScanned(s *Scanner) {
+	if n := len(s.Holes); s.Header.ReplacesNext == 0 || n > 0 && s.Holes[n-1].End >= x.Framed {
+		x.NoteGap(&s.Frame)
+	}
+	x.AddFrame(&s.Frame, s.Position, s.Payload)
+}
+
 // Find returns the entry from which to scan for the frame that contains offset: the last entry at
 // or below it. It returns false if offset precedes the segment.
 func (x *Index) Find(offset core.Offset) (IndexEntry, bool) {
@@ -189,11 +219,7 @@ var ErrIndexStale = errors.New("index: does not match its segment")
 func RebuildIndex(s *Scanner, x *Index) error {
 	x.Reset(s.Header.BaseOffset, s.Header.BaseIndex)
 	for s.Next() {
-		t := TimestampNone
-		if s.Frame.Kind == FrameData {
-			t = PayloadMaxTimestamp(s.Payload)
-		}
-		x.Add(&s.Frame, s.Position, t)
+		x.AddScanned(s)
 	}
 	return s.Err()
 }
@@ -208,6 +234,11 @@ func (x *Index) Prepend(before *Index) {
 	}
 	x.AppendTimeLast = max(x.AppendTimeLast, before.AppendTimeLast)
 	x.CursorBytes += before.CursorBytes
+	if len(x.Entries) > 0 && x.Entries[0].Index > before.LastIndex+1 {
+		before.Markers.NoteLoss(x.Entries[0].Offset)
+	}
+	before.Markers.extend(&x.Markers)
+	x.Markers = before.Markers
 	x.Entries = append(before.Entries, x.Entries...)
 	if len(x.Entries) > 0 && x.LastEntry == 0 {
 		x.LastEntry = before.LastEntry

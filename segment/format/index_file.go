@@ -16,7 +16,7 @@ import (
 //
 //	0 entries u32 | 4 cursor bytes u32 | 8 end i64 | 16 next offset i64 | 24 last index u64 |
 //	32 max timestamp i64 | 40 max timestamp offset i64 | 48 last append time i64 |
-//	56 entries... | crc u32 over the file header and all of this
+//	56 entries... | markers, if any (see the package comment) | crc u32 over the file header and all of this
 //
 // where each entry is
 //
@@ -61,6 +61,7 @@ func AppendIndexFile(b []byte, segment *FileHeader, x *Index) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(e.MaxTimestamp))
 		b = binary.BigEndian.AppendUint32(b, uint32(e.Term))
 	}
+	b = x.Markers.append(b)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], Castagnoli))
 }
 
@@ -80,7 +81,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 	p := b[FileHeaderBytes:]
 	n := binary.BigEndian.Uint32(p)
 	if want := FileHeaderBytes + indexHeadBytes + int64(n)*indexEntryBytes +
-		4; int64(len(b)) != want {
+		4; int64(len(b)) < want {
 		return h, nil, fmt.Errorf("%w: the file has %d bytes, but %d entries need %d", ErrIndexFile, len(b), n, want)
 	}
 	if binary.BigEndian.Uint32(b[len(b)-4:]) != crc32.Checksum(b[:len(b)-4], Castagnoli) {
@@ -117,6 +118,10 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		}
 		x.Entries[i], last = e, e
 		p = p[indexEntryBytes:]
+	}
+	if !x.Markers.parse(p[:len(p)-4]) {
+		return h, nil, fmt.Errorf("%w: the %d bytes after the entries are not a valid list of transaction markers",
+			ErrIndexFile, len(p)-4)
 	}
 	x.LastEntry = last.Position
 	if n == 0 {
@@ -159,9 +164,10 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 // OpenIndex loads the index of a sealed segment from its file. If that fails, it rebuilds the index
 // by scanning the segment, saves it, and returns rebuilt as true. After a scan, scanner.Holes lists
 // the segment's corrupt ranges. If saving fails, OpenIndex returns the error along with a valid
-// index, and the next call rebuilds it again.
+// index, and the next call rebuilds it again. The transactional argument says whether a corrupt range
+// may have held a transaction marker.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
-	scanner *Scanner) (x *Index, rebuilt bool, err error) {
+	transactional bool, scanner *Scanner) (x *Index, rebuilt bool, err error) {
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
 		return x, false, nil
 	}
@@ -186,6 +192,11 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	x = NewIndex(segment.BaseOffset, segment.BaseIndex)
 	if err := RebuildIndex(scanner, x); err != nil {
 		return nil, true, SegmentUnreadable(err)
+	}
+	if !transactional {
+		x.Markers.ForgetLoss()
+	} else if scanner.Window.Unreadable > 0 {
+		return x, true, nil // the next scan may find the markers that this one could not read
 	}
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)
 }

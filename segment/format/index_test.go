@@ -201,7 +201,7 @@ func indexedFolder(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWr
 func TestOpenIndexRebuildsAndReuses(t *testing.T) {
 	files, w, stem, sealed := indexedFolder(t)
 	s := &format.Scanner{}
-	built, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, s)
+	built, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 	if err != nil || !rebuilt {
 		t.Fatal(rebuilt, err)
 	}
@@ -210,7 +210,7 @@ func TestOpenIndexRebuildsAndReuses(t *testing.T) {
 		t.Fatalf("%+v", built)
 	}
 	reads := files.Reads
-	again, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, s)
+	again, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 	if err != nil || rebuilt || !reflect.DeepEqual(built, again) {
 		t.Fatalf("%v %v\n%+v\n%+v", rebuilt, err, built, again)
 	}
@@ -223,7 +223,7 @@ func TestOpenIndexRebuildsAndReuses(t *testing.T) {
 func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
 	files, w, stem, sealed := indexedFolder(t)
 	s := &format.Scanner{}
-	want, _, _ := format.OpenIndex(files, stem, &w.Header, sealed, s)
+	want, _, _ := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 	good := bytes.Clone(files.Get(t, stem+format.IndexExtension))
 	check := func(what string, at int, b []byte) {
 		files.Put(stem+format.IndexExtension, b)
@@ -232,7 +232,7 @@ func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
 			t.Fatalf("%s at %d was not seen", what, at)
 		}
 		if at%97 == 0 { // the rebuild itself is the same each time
-			got, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, s)
+			got, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 			if err != nil || !rebuilt || !reflect.DeepEqual(got, want) {
 				t.Fatal(what, at, err)
 			}
@@ -250,7 +250,7 @@ func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
 func TestOpenIndexStale(t *testing.T) {
 	files, w, stem, sealed := indexedFolder(t)
 	s := &format.Scanner{}
-	if _, _, err := format.OpenIndex(files, stem, &w.Header, sealed, s); err != nil {
+	if _, _, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s); err != nil {
 		t.Fatal(err)
 	}
 	short := sealed

@@ -74,19 +74,38 @@ func (m *Marker) Append(b []byte) []byte {
 	return b
 }
 
-// Parse decodes a frame's payload into m, and reuses m's slices.
-func (m *Marker) Parse(b []byte) error {
+// ParseMarkerOutcome returns the parts of a marker that storage needs: Stable, and a view of the
+// encoded ranges.
+func ParseMarkerOutcome(b []byte) (stable core.Offset, aborted []byte, err error) {
 	if len(b) < markerHeaderBytes || b[0] != markerVersion || b[1] > 1 {
-		return ErrMarker
+		return 0, nil, ErrMarker
 	}
 	intents, ranges := int64(binary.BigEndian.Uint32(b[18:])), int64(binary.BigEndian.Uint32(b[22:]))
 	if int64(len(b)) != markerHeaderBytes+intents*core.IntentIDBytes+ranges*AbortedRangeBytes {
-		return ErrMarker
+		return 0, nil, ErrMarker
 	}
-	*m = Marker{Commit: b[1] == 1, Stable: core.Offset(binary.BigEndian.Uint64(b[2:])),
+	return core.Offset(binary.BigEndian.Uint64(b[2:])), b[markerHeaderBytes+intents*core.IntentIDBytes:], nil
+}
+
+// CountAborted returns the number of ranges that a frame aborts.
+func CountAborted(kind FrameKind, payload []byte) int {
+	if kind != FrameMarker {
+		return 0
+	}
+	_, aborted, _ := ParseMarkerOutcome(payload)
+	return len(aborted) / AbortedRangeBytes
+}
+
+// Parse decodes a frame's payload into m, and reuses m's slices.
+func (m *Marker) Parse(b []byte) error {
+	stable, aborted, err := ParseMarkerOutcome(b)
+	if err != nil {
+		return err
+	}
+	*m = Marker{Commit: b[1] == 1, Stable: stable,
 		GapStart: core.Offset(binary.BigEndian.Uint64(b[10:])), Intents: m.Intents[:0],
 		Aborted: m.Aborted[:0]}
-	for b = b[markerHeaderBytes:]; intents > 0; intents, b = intents-1, b[core.IntentIDBytes:] {
+	for b = b[markerHeaderBytes:]; len(b) > len(aborted); b = b[core.IntentIDBytes:] {
 		m.Intents = append(m.Intents, core.ParseIntentID(b))
 	}
 	for ; len(b) > 0; b = b[AbortedRangeBytes:] {

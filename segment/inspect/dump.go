@@ -232,7 +232,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 		}
 		r.add(&IndexLine{"index", name, len(x.Entries), x.End, x.NextOffset, x.LastIndex,
 			timestampOrNull(x.MaxTimestamp),
-			x.MaxTimestampOffset, wallClock(x.AppendTimeLast), x.CursorBytes})
+			x.MaxTimestampOffset, wallClock(x.AppendTimeLast), x.CursorBytes, newMarkersLine(&x.Markers)})
 	case format.FileState:
 		_, s, err := format.ParseStateFile(b)
 		if err != nil {
@@ -281,6 +281,8 @@ func newFrameLine(name string, position int64, h *format.FrameHeader, payload []
 		} else {
 			l.Detail = err.Error()
 		}
+	case format.FrameMarker:
+		l.Detail = describeMarker(payload)
 	case format.FrameCheckpoint:
 		n := 0
 		if err := format.ParseCheckpoints(payload, func(*format.Checkpoint) { n++ }); err != nil {

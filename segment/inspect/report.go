@@ -146,7 +146,7 @@ type FrameLine struct {
 	NextOffset core.Offset      `json:"next_offset"` // [base, next)
 	Bytes      uint32           `json:"bytes"`       // of the payload
 	AppendTime string           `json:"append_time,omitempty"`
-	Detail     string           `json:"detail,omitempty"` // of a control, mark or checkpoint
+	Detail     string           `json:"detail,omitempty"` // of a control, mark, marker or checkpoint
 	Batches    []BatchLine      `json:"batches,omitempty"`
 }
 
@@ -255,16 +255,17 @@ func (l *EntryLine) text() string {
 
 // IndexLine is an index's summary.
 type IndexLine struct {
-	Line               string      `json:"line"` // "index"
-	File               string      `json:"file"`
-	Entries            int         `json:"entries"`
-	End                int64       `json:"end"`
-	NextOffset         core.Offset `json:"next_offset"`
-	LastIndex          core.Index  `json:"last_index"`
-	MaxTimestamp       *int64      `json:"max_timestamp"`
-	MaxTimestampOffset core.Offset `json:"max_timestamp_frame"`
-	AppendTimeLast     string      `json:"append_time_last,omitempty"`
-	CursorBytes        int64       `json:"cursor_bytes,omitempty"`
+	Line               string       `json:"line"` // "index"
+	File               string       `json:"file"`
+	Entries            int          `json:"entries"`
+	End                int64        `json:"end"`
+	NextOffset         core.Offset  `json:"next_offset"`
+	LastIndex          core.Index   `json:"last_index"`
+	MaxTimestamp       *int64       `json:"max_timestamp"`
+	MaxTimestampOffset core.Offset  `json:"max_timestamp_frame"`
+	AppendTimeLast     string       `json:"append_time_last,omitempty"`
+	CursorBytes        int64        `json:"cursor_bytes,omitempty"`
+	Markers            *MarkersLine `json:"markers,omitempty"`
 }
 
 func (l *IndexLine) text() string {
@@ -273,7 +274,7 @@ func (l *IndexLine) text() string {
 		most = fmt.Sprintf("%d in the log entry at offset %d", *l.MaxTimestamp, l.MaxTimestampOffset)
 	}
 	return fmt.Sprintf("            index      %d entries up to position %d, next offset %d, last index %d, max timestamp %s, last append %s, %d bytes of committed offsets",
-		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.CursorBytes)
+		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.CursorBytes) + l.Markers.text()
 }
 
 // StateLine describes the contents of a state file.

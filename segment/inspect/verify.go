@@ -545,6 +545,9 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 		if h.Kind == format.FrameData {
 			v.sum.JournalFrames++
 		}
+		if h.Kind == format.FrameMarker {
+			checkMarker(v.report, name, h, payload)
+		}
 		j.runs = addToRuns(j.runs, h, h.Index, name)
 		j.trackLogStart(h, payload)
 	}

@@ -224,12 +224,13 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 			p.checkState(v, state, index, next)
 			state = nil
 		}
-		t := format.TimestampNone
-		if s.Frame.Kind == format.FrameData {
-			t = format.PayloadMaxTimestamp(s.Payload)
+		switch s.Frame.Kind {
+		case format.FrameData:
 			p.checkBatches(v.name, s)
+		case format.FrameMarker:
+			checkMarker(p.report, v.name, &s.Frame, s.Payload)
 		}
-		p.index.Add(&s.Frame, s.Position, t)
+		p.index.AddScanned(s)
 		if s.Frame.Kind == format.FrameWriteMark {
 			p.durable = max(p.durable, p.journaled.validUpTo(s.Frame.Index, s.Frame.Generation))
 		}
@@ -350,6 +351,9 @@ func (p *partitionVerifier) checkIndex(v *verifiedSegment) {
 		x.LastIndex != p.index.LastIndex ||
 		x.MaxTimestamp != p.index.MaxTimestamp:
 		p.report.warn(name, "does not match its segment; the next startup rebuilds it")
+	case !sameMarkers(&x.Markers, &p.index.Markers):
+		// The broker would accept this file, and readers could see aborted records.
+		p.report.corruptf(name, "does not match its segment's transaction markers; delete this file, and the broker rebuilds it")
 	}
 }
 

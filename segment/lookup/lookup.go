@@ -3,6 +3,7 @@ package lookup
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -25,6 +26,8 @@ type Query struct {
 	// Only records in [First, Limit) are searched: from the log start to the end of the readable
 	// records.
 	First, Limit core.Offset
+	// Aborted hides batches from the search. Nothing may modify its sets while a job runs.
+	Aborted aborted.Filter
 }
 
 // Source is a part of a log to search in offset order: either a copy of complete record batches, or
@@ -143,7 +146,7 @@ func (f *timeFinder) batch(b proto.Batch) {
 		f.done = true
 		return
 	}
-	if b.Count() == 0 || core.Offset(b.NextOffset()) <= q.First {
+	if b.Count() == 0 || core.Offset(b.NextOffset()) <= q.First || q.Aborted.Hides(b) {
 		return
 	}
 	if q.Max && f.found && b.MaxTimestamp() <= f.hit.Timestamp ||

@@ -21,6 +21,10 @@ type Piece struct {
 	// Compacted is set if the entries come from a compacted segment. They may then lack records,
 	// and one entry may represent several indexes.
 	Compacted bool
+	// AfterLoss is set if the source has lost entries before Frames, which may have included a
+	// transaction marker. The indexes of a compacted piece do not show that. It needs
+	// core.LevelTransactions.
+	AfterLoss bool
 	// Frames are contiguous. Corruption at the source appears as a gap before the first frame.
 	Frames []byte
 	// State is the log's derived state after Frames. It is nil if the source has applied later
@@ -42,6 +46,7 @@ func (p Point) follows(h *format.FrameHeader, compacted bool) bool {
 const (
 	pieceCompacted = 1 << iota
 	pieceState
+	pieceAfterLoss
 
 	pieceHeadBytes = 1 + 8 + 8 + 4
 	stateHeadBytes = 3 * 8
@@ -55,6 +60,9 @@ func (p *Piece) Append(b []byte) []byte {
 	start, flags := len(b), byte(0)
 	if p.Compacted {
 		flags |= pieceCompacted
+	}
+	if p.AfterLoss {
+		flags |= pieceAfterLoss
 	}
 	if p.State != nil {
 		flags |= pieceState
@@ -78,14 +86,14 @@ func ParsePiece(b []byte) (*Piece, error) {
 		return nil, fmt.Errorf("%w: the checksum is missing or wrong (%d bytes received)", ErrPiece, len(b))
 	}
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
-	if flags&^(pieceCompacted|pieceState) != 0 || n > int64(len(rest)) ||
+	if flags&^(pieceCompacted|pieceState|pieceAfterLoss) != 0 || n > int64(len(rest)) ||
 		flags&pieceState == 0 && n != int64(len(rest)) {
 		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
 	}
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
 		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}
-	if flags&pieceState == 0 {
+	if p.AfterLoss = flags&pieceAfterLoss != 0; flags&pieceState == 0 {
 		return p, nil
 	}
 	var err error
@@ -116,7 +124,7 @@ func parseState(b []byte) (s *format.State, err error) {
 // Gap returns the number of indexes missing between a point and the piece's frames.
 func (p *Piece) Gap(at Point) core.Index {
 	h, err := format.ParseFrameHeader(p.Frames)
-	if err != nil || h.Index < at.Index || at.follows(&h, p.Compacted) {
+	if err != nil || h.Index < at.Index || at.follows(&h, p.Compacted && !p.AfterLoss) {
 		return 0
 	}
 	return h.Index - at.Index

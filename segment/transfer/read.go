@@ -21,6 +21,8 @@ type Read struct {
 	Frames []byte
 	Last   core.Index    // index of the last frame read
 	Holes  []format.Hole // holes found while reading
+	// AfterHole is set if a hole with entries at or after From comes before the frames.
+	AfterHole bool
 	// Err may be set along with frames. It then means that the gap before them may be temporary.
 	Err error
 }
@@ -50,10 +52,14 @@ func (r *Read) scan() error {
 		if h.Index < r.From {
 			continue
 		}
-		if at > 0 && (at+format.FrameHeaderBytes+len(sc.Payload) > r.BytesMax ||
+		n := len(sc.Holes)
+		afterHole := n > 0 && sc.Holes[n-1].IndexNext == h.Index &&
+			max(sc.Holes[n-1].IndexFirst, r.From) < h.Index
+		if at > 0 && (afterHole || at+format.FrameHeaderBytes+len(sc.Payload) > r.BytesMax ||
 			!next.follows(h, r.Header.ReplacesNext != 0)) {
 			break
 		}
+		r.AfterHole = r.AfterHole || afterHole
 		r.Frames = appendFrame(r.Frames, h, sc.Payload)
 		r.Last, next = h.Index, Point{h.Index + 1, h.Next()}
 	}

@@ -54,7 +54,7 @@ func (d *Writer) Write(p *Piece) error {
 	for b := p.Frames; len(b) > 0; {
 		h, payload, err := format.ParseFrame(b)
 		if err == nil {
-			err = d.add(&h, payload, p.Compacted)
+			err = d.add(&h, payload, p.Compacted, p.AfterLoss && len(b) == len(p.Frames))
 		}
 		if err != nil {
 			return err
@@ -70,7 +70,7 @@ func (d *Writer) stem(g *Segment) string {
 	return path.Join(d.Dir, format.SegmentName(g.Header.BaseOffset, g.Header.Segment))
 }
 
-func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted bool) error {
+func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss bool) error {
 	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
 		// Since the last piece, compaction at the source has merged this frame with frames that
 		// were already received. Keep only the offsets that are new.
@@ -81,13 +81,14 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 		return fmt.Errorf("%w: received a %s entry (partition %d, index %d, offset %d), but expected %+v", ErrPiece,
 			h.Kind, h.Partition, h.Index, h.BaseOffset, d.Next)
 	}
-	gap := !d.Next.follows(h, compacted)
+	gap := !d.Next.follows(h, compacted && !afterLoss)
 	if gap { // put it between segments, so the scrubber also finds it after a restart
 		d.Gaps = append(d.Gaps, Gap{d.Next, Point{h.Index, h.BaseOffset}})
 		d.Next = Point{h.Index, h.BaseOffset}
 	}
 	if gap || len(d.Segments) == 0 || compacted != (d.last().Header.ReplacesNext != 0) ||
-		d.last().End.Position+int64(len(d.pending)+len(payload)) > d.SegmentBytes {
+		d.last().End.Position+int64(len(d.pending)+len(payload)) > d.SegmentBytes ||
+		d.index.Markers.Aborted.Len()+format.CountAborted(h.Kind, payload) > format.SegmentRangesMax {
 		if err := d.roll(); err != nil {
 			return err
 		}
@@ -101,12 +102,8 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 			Position: g.End.Position + int64(d.marked)}
 		mark.Put(d.pending[d.marked:])
 	}
-	newest := format.TimestampNone
-	if h.Kind == format.FrameData {
-		newest = format.PayloadMaxTimestamp(payload)
-	}
 	h.Generation = generation
-	d.index.Add(h, g.End.Position+int64(len(d.pending)), newest)
+	d.index.AddFrame(h, g.End.Position+int64(len(d.pending)), payload)
 	d.pending = appendFrame(d.pending, h, payload)
 	d.Next = Point{h.Index + 1, h.Next()}
 	if g.End.Index, g.End.NextOffset = h.Index, h.Next(); compacted {

@@ -63,13 +63,6 @@ type RetentionHolder interface {
 	RetentionHold() core.Offset
 }
 
-// CorruptionWatcher is a part that must know when its state may be incomplete.
-type CorruptionWatcher interface {
-	// ReplaySkipped is called, in log order with Replay, where committed frames were lost to
-	// corruption. They may have been of any kind.
-	ReplaySkipped()
-}
-
 // EraCounter is a part with counters that other partitions remember, such as epochs and sequence
 // numbers. A partition's era is a number that rises when its log may have lost committed entries,
 // for example after a restore from an old copy.
