@@ -53,7 +53,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
 		return
-	case r.Next > p.HighWatermark():
+	case r.Next > p.StableOffset():
 		// The topic's durability setting was raised during the read. Records that are not that
 		// durable yet must wait.
 		g.drop()
