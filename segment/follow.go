@@ -68,6 +68,7 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 		}
 		level = core.DurabilitySync
 	case format.FrameMembership, format.FrameMarker:
+		c.ranges += format.CountAborted(h.Kind, payload)
 		level = core.DurabilitySync
 	}
 	if h.Kind != format.FrameData {
