@@ -183,3 +183,33 @@ func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
 	_, err := n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 14})
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
 }
+
+func TestReadersPassAFinalGapThatCompactionHasEmptied(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("c", 1, "cleanup.policy", "compact", "segment.ms", "1m").Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	tx := n.NewKafkaTransactionalProducer("k")
+	tx.Produce(id, 3)
+	tx.Abort()
+	uncommitted := n.FetchRequest(id, 0)
+	uncommitted.Uncommitted = true
+	for step := 0; len(shardtest.RecordsIn(t, n.One(uncommitted).Batches)) > 1; step++ {
+		if step == 100 {
+			t.Fatal("compaction has kept the aborted records")
+		}
+		n.Clock.Advance(10 * time.Minute)
+		n.RunUntilIdle()
+	}
+	wantEnd := func(reader string, a mail.Answer) {
+		t.Helper()
+		if a.Batches == nil || proto.Batch(a.Batches.Slices[0]).NextOffset() != 5 {
+			t.Errorf("%s: got %+v, want a batch that ends at offset 5", reader, a)
+		}
+	}
+	f := n.FetchRequest(id, 1)
+	wantEnd("native fetch", n.One(f))
+	f.Gaps = mail.GapsSkipped
+	wantEnd("Kafka fetch", n.One(f))
+	n.One(mail.Request{Kind: mail.RequestSubscribe, Partition: id, ID: 7, Offset: 1, LeaderEpoch: -1, LastEpoch: -1})
+	wantEnd("subscription", n.One(mail.Request{Kind: mail.RequestCredit, ID: 7, Bytes: 1 << 20}))
+}

@@ -43,6 +43,10 @@ func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, e
 // Backup adds missing records to the directory, up to the current end of each partition. On error,
 // it returns the topics that were completed.
 func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
+	if slices.Contains(j.Topics, core.TransactionsTopic) {
+		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
+			core.TransactionsTopic)
+	}
 	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
 		return nil, err
 	}

@@ -6,7 +6,15 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
+
+func TestBackupRejectsTheTransactionsTopic(t *testing.T) {
+	j := Job{Folder: t.TempDir(), Topics: []string{"orders", core.TransactionsTopic}}
+	if _, err := j.Backup(t.Context()); err == nil || !strings.Contains(err.Error(), "is internal") {
+		t.Errorf("got %v, want an error about the internal topic", err)
+	}
+}
 
 func TestBackupWaitsForOpenTransactions(t *testing.T) {
 	var stable []int64
