@@ -32,9 +32,12 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 		*waiting++
 		l := &lookup{partition: p, waiting: waiting}
 		m.StartTimeout(&l.RequestTimeout, r)
-		if r.Lookup == mail.LookupTime {
+		switch {
+		case r.Lookup == mail.LookupTime:
 			p.Replica.LookupTime(r.Timestamp, l)
-		} else {
+		case p.Transactions != nil && !r.Uncommitted:
+			p.Replica.LookupMaxCommitted(p.StableOffset(), p.Transactions.Aborted(), l)
+		default:
 			p.Replica.LookupMaxTimestamp(l)
 		}
 	default:

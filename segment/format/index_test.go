@@ -291,6 +291,9 @@ func FuzzIndexFile(f *testing.F) {
 	x.Add(&format.FrameHeader{Kind: format.FrameData, Index: 1, BaseOffset: 5, Span: 3, Bytes: 100},
 		format.FileHeaderBytes, 77)
 	f.Add(body(format.AppendIndexFile(nil, &h, x)))
+	x.Markers.Add(&format.FrameHeader{}, testMarkers[0].Append(nil))
+	x.Markers.NoteLoss(200)
+	f.Add(body(format.AppendIndexFile(nil, &h, x)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _, _ = format.ParseIndexFile(b)
 		b = whole(b)

@@ -73,7 +73,7 @@ func (s spans) overlaps(first, next core.Offset) bool {
 }
 
 func (s spans) insert(r AbortedRange) spans {
-	at, added := s.below(r.First), span{r.First, r.Next}
+	at, added := s.below(r.First+1), span{r.First, r.Next}
 	if at > 0 {
 		added.reach = max(added.reach, s[at-1].reach)
 	}

@@ -165,6 +165,7 @@ func TestVectors(t *testing.T) {
 	segment, compacted, journal := vectorSegment(t), vectorCompacted(t), vectorJournal()
 	stateHeader, state := vectorState()
 	indexHeader, index := vectorIndex(t)
+	marked, markedIndex := vectorMarkers(t)
 	read := map[string][]byte{}
 	for name, encoded := range map[string][]byte{
 		"segment":           segment.Bytes,
@@ -172,6 +173,8 @@ func TestVectors(t *testing.T) {
 		"index":             format.AppendIndexFile(nil, &indexHeader, index),
 		"state":             format.AppendStateFile(nil, &stateHeader, &state),
 		"journal":           journal.Bytes,
+		"segment-markers":   marked.Bytes,
+		"index-markers":     format.AppendIndexFile(nil, &marked.Header, markedIndex),
 	} {
 		file := filepath.Join("testdata", "vectors", name+".hex")
 		text, err := os.ReadFile(file)
@@ -207,6 +210,7 @@ func TestVectors(t *testing.T) {
 		h.Salt != indexHeader.Salt || !reflect.DeepEqual(x, index) {
 		t.Error("index:", err, x)
 	}
+	checkMarkerVectors(t, read["segment-markers"], read["index-markers"])
 	if _, s, err := format.ParseStateFile(read["state"]); err != nil ||
 		!reflect.DeepEqual(*s, state) {
 		t.Error("state:", err, s)
