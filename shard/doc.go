@@ -32,7 +32,8 @@
 //
 // A partition's produces are acknowledged in offset order, once the log has reached the topic's
 // durability level at their offsets. A duplicate takes its original's position in that queue, so it
-// is never acknowledged before the original.
+// is never acknowledged before the original. A transactional batch also waits for its coordinator,
+// so it is acknowledged outside that queue (transaction_produce.go).
 //
 // # A fetch
 //

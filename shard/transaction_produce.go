@@ -4,15 +4,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // This file appends and acknowledges transactional batches. Package intent describes the protocol.
 
-var errNoTransactionsTopic = &proto.Error{Code: proto.CodePartitionUnavailable,
-	Text: "this node does not know of any transaction coordinator yet: initialize the transactional ID first, or try again"}
+var (
+	errNoTransactionsTopic = &proto.Error{Code: proto.CodePartitionUnavailable,
+		Text: "this node does not know of any transaction coordinator yet: initialize the transactional ID first, or try again"}
+
+	// An open run in a schedule topic would hold back the other messages that are due.
+	errScheduledInTransaction = &proto.Error{Code: proto.CodeInvalidRequest,
+		Text: "a transaction cannot contain scheduled messages: send a plain job instead, and schedule the message in its handler"}
+)
 
 // inTransaction reports whether a batch must be handled as part of a transaction. Until transactions
 // are enabled, their producer IDs are ordinary ones, as they were in releases 0.1 and 0.2.
@@ -99,7 +104,7 @@ func (p *appender) validateTransactional(r *mail.Request, t *mail.Transaction,
 		return invalid.Errorf("the batch has producer ID %d and epoch %d, which are not those of a transaction or differ from the request's (%d and %d): use the ones that the coordinator returned",
 			b.id, b.epoch, t.Producer.ID, t.Producer.Epoch)
 	case p.kind == kindSchedule:
-		return invalid.Errorf("a transaction cannot contain scheduled messages: send a plain job instead, and schedule the message in its handler")
+		return errScheduledInTransaction
 	case p.kind != kindData || core.TopicReserved(p.Topic.Name):
 		return invalid.Errorf("topic %s is internal, so a transaction cannot write to it", p.TopicLabel())
 	case r.Acks == acksNone:
@@ -110,19 +115,26 @@ func (p *appender) validateTransactional(r *mail.Request, t *mail.Transaction,
 	case intent.TransactionsTopic(p.Shard) == nil:
 		return errNoTransactionsTopic // nobody might ever end the run
 	}
-	batch := requestBatch(r)
-	if !batch.HasAttributes() {
-		return nil
-	}
-	if err := p.checkAttributes(batch); err != nil {
-		return err
-	}
-	// An undecided ID would block other producers, and two transactions could wait for each other's.
-	if p.ids.window() > 0 && len(dedup.AppendExcerpt(nil, &p.Shard.Records, batch)) > 0 {
-		return invalid.Errorf("a transaction cannot contain messages with IDs, because topic %s deduplicates them: omit the IDs, or set dedup.window.ms=0",
-			p.TopicLabel())
+	if batch := requestBatch(r); batch.HasAttributes() {
+		return p.checkTransactionalAttributes(batch)
 	}
 	return nil
+}
+
+// checkTransactionalAttributes is like checkAttributes, but also rejects message IDs. An undecided
+// ID would block other producers, and two transactions could wait for each other's IDs.
+func (p *appender) checkTransactionalAttributes(batch proto.Batch) *proto.Error {
+	it := &p.Shard.Records
+	for it.Reset(batch, core.DecompressedBytesMax); it.Next(); {
+		switch a, _ := proto.AttributesOf(it.Record().Headers); { // checkAttributes reports errors
+		case a.Scheduled():
+			return errScheduledInTransaction
+		case len(a.ID) > 0 && p.ids.window() > 0:
+			return proto.CodeInvalidRequest.Errorf("a transaction cannot contain messages with IDs, because topic %s deduplicates them: omit the IDs, or set dedup.window.ms=0",
+				p.TopicLabel())
+		}
+	}
+	return p.checkAttributes(batch)
 }
 
 // checkTransactionalSequence is like producerTable.check, but never returns DUPLICATE_SEQUENCE,

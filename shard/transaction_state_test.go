@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -16,6 +17,7 @@ func TestFollowerReadsStopAtTheAppliedOffsetAndAtOpenRuns(t *testing.T) {
 	p := n.NewTransactionalProducer("billing")
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	follower := n.Owner(id).FollowerReads(id)
+	n.Answers()
 	expect := func(when string, stable, high core.Offset) {
 		t.Helper()
 		if follower.StableOffset() != stable || follower.HighWatermark() != high {
@@ -33,4 +35,23 @@ func TestFollowerReadsStopAtTheAppliedOffsetAndAtOpenRuns(t *testing.T) {
 	}
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	expect("while a batch is not applied", 3, 4)
+}
+
+func TestAReplicaCountsAMarkerOnlyOnceItIsFsynced(t *testing.T) {
+	n := shardtest.New(t, 1)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has a commit index")
+	}
+	id := n.Create("orders", 1, "durability", "batch").Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	parts := n.Owner(id).Parts(id)
+	index, err := parts.Replica.AppendControl(format.FrameMarker, new(format.Marker).Append(nil),
+		core.DurabilityBatch)
+	if n.RunUntilIdle(); err != nil || parts.Log.WrittenIndex() != index || parts.Log.DurableIndex() == index {
+		t.Fatalf("want a marker that is written but not fsynced: %v", err)
+	}
+	if parts.Log.CommitIndex() == index {
+		t.Fatal("the marker is committed before it is fsynced")
+	}
+	n.Until("the marker's commit", func() bool { return parts.Log.CommitIndex() == index })
 }

@@ -209,7 +209,9 @@ func TestJoinsWaitUntilTheNodeKnowsTheCoordinators(t *testing.T) {
 	view := f.View
 	f.View = withoutTransactions{view}
 	f.expect(f.send(f.request(f.producer(2), 0)), proto.CodePartitionUnavailable)
-	if f.pass(11 * time.Second); len(f.joins) != 1 {
+	f.Clock.Advance(11 * time.Second)
+	f.Owner(f.id).Tick() // only this shard runs, so that no new view is published
+	if f.Owner(f.id).Flush(); len(f.joins) != 1 {
 		t.Fatalf("%d joins were sent, want only the first", len(f.joins))
 	}
 	f.View = view

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -194,10 +195,30 @@ func (f *fixture) expectAborted(p core.Producer, offset core.Offset, want bool) 
 	}
 }
 
-// restart simulates a power loss. With clean set, the node stops first and saves its state files.
+// stopWithStateFile stops the node. It first pads the log with entries that take no offsets, until
+// the shutdown moves the log to a segment and writes a state file.
+func (f *fixture) stopWithStateFile() {
+	f.t.Helper()
+	m := f.Owner(f.id)
+	before := m.Snapshot().Store.StatesWritten
+	for range 12 {
+		_, err := f.partition().Replica.AppendControl(format.FrameNoop, make([]byte, 100<<10),
+			core.DurabilitySync)
+		if f.RunUntilIdle(); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	if f.Stop(); m.Snapshot().Store.StatesWritten == before {
+		f.t.Fatal("no state file was written")
+	}
+}
+
+// restart simulates a power loss, after which the log is replayed. With clean set, the partition
+// starts from a state file instead.
 func (f *fixture) restart(clean bool) {
+	f.t.Helper()
 	if clean {
-		f.Stop()
+		f.stopWithStateFile()
 	}
 	f.pending = nil
 	f.Clock.Advance(time.Millisecond) // the restarted shards derive their request IDs from the clock

@@ -2,8 +2,9 @@ package intent_test
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
-	"strings"
+	"path"
 	"testing"
 	"time"
 
@@ -105,33 +106,35 @@ func TestTheTableOfAbortedRangesHasTheConfiguredSize(t *testing.T) {
 	}
 }
 
-// corrupt changes the first stored copy of some bytes in a partition's segment.
-func (f *fixture) corrupt(fs *mem.FS, stored []byte) {
+// corrupt changes some bytes wherever they are stored below a directory, and returns how often. It
+// removes the state files, so that the logs are replayed.
+func (f *fixture) corrupt(fs *mem.FS, dir string, stored []byte) (count int) {
 	f.t.Helper()
-	dir := format.PartitionDir(f.topic.ID, 0)
 	entries, _ := fs.List(dir)
-	found := false
 	for _, e := range entries {
-		path := dir + "/" + e.Name
-		if strings.HasSuffix(path, format.StateExtension) {
-			_ = fs.Remove(path) // so that the log is replayed
+		name := path.Join(dir, e.Name)
+		if e.IsDir {
+			count += f.corrupt(fs, name, stored)
 			continue
 		}
-		file, err := fs.Open(path)
+		file, err := fs.Open(name)
 		if err != nil {
 			f.t.Fatal(err)
 		}
-		data := make([]byte, 1<<20)
-		n, _ := file.ReadAt(data, 0)
-		if at := bytes.Index(data[:n], stored); at >= 0 && !found {
+		data := make([]byte, min(e.Size, 1<<20))
+		_, _ = file.ReadAt(data, 0)
+		if at := bytes.Index(data, stored); at >= 0 {
 			_, err = file.WriteAt([]byte{^data[at]}, int64(at))
-			found = err == nil
+			count++
 		}
-		_ = file.Close()
+		if err := errors.Join(err, file.Close()); err != nil {
+			f.t.Fatal(err)
+		}
+		if path.Ext(name) == format.StateExtension {
+			_ = fs.Remove(name)
+		}
 	}
-	if !found {
-		f.t.Fatalf("no file in %s has the bytes to corrupt", dir)
-	}
+	return count
 }
 
 func TestARunWhoseMarkerIsLostIsNeverRegisteredAgain(t *testing.T) {
@@ -140,9 +143,11 @@ func TestARunWhoseMarkerIsLostIsNeverRegisteredAgain(t *testing.T) {
 	f.produce(p, 0)
 	f.end(p, false)
 	f.plain()
-	f.Stop()
+	f.stopWithStateFile()
 	fs := f.Disks[0].Dir.FS.Kill(1)
-	f.corrupt(fs, f.lastIntent(p).Append(nil))
+	if f.corrupt(fs, ".", f.lastIntent(p).Append(nil)) == 0 {
+		t.Fatal("the marker is in no file")
+	}
 	f.automatic = false
 	f.Clock.Advance(time.Millisecond)
 	f.Restart(fs)

@@ -225,7 +225,7 @@ func TestLimitsOfAPartition(t *testing.T) {
 }
 
 func TestCompressedBatchesStayInTheirTransaction(t *testing.T) {
-	f := setUp(t, "compression.validate", "true", "message.timestamp.type", "LogAppendTime")
+	f := setUp(t, "compression.validate", "true", "message.timestamp.type", "append")
 	p := f.producer(1)
 	compressed := f.requestFor(p, f.Batch(shardtest.BatchSpec{Records: 2, Value: 500,
 		Codec: proto.CodecGzip, Producer: int64(p.ID)}))
