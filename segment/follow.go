@@ -68,11 +68,11 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 		}
 		level = core.DurabilitySync
 	case format.FrameMembership, format.FrameMarker:
-		c.ranges += format.CountAborted(h.Kind, payload)
 		level = core.DurabilitySync
 	}
 	if h.Kind != format.FrameData {
 		l.reserveIndex = h.Index
+		c.ranges += format.CountAborted(h.Kind, payload)
 	}
 	l.term = h.Term
 	s.frameAdded(l, c, at, format.FrameHeaderBytes+len(payload), level, h.Next(), 0)

@@ -125,7 +125,7 @@ func TestLookupsStopAtTheStableOffset(t *testing.T) {
 	for _, c := range []struct {
 		lookup                 mail.Lookup
 		committed, uncommitted core.Offset
-	}{{mail.LookupLatest, 2, 6}, {mail.LookupTime, -1, 2}, {mail.LookupMaxTimestamp, -1, 2}} {
+	}{{mail.LookupLatest, 2, 6}, {mail.LookupTime, -1, 2}, {mail.LookupMaxTimestamp, 0, 2}} {
 		for uncommitted, want := range map[bool]core.Offset{false: c.committed, true: c.uncommitted} {
 			a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1, Lookup: c.lookup,
 				Timestamp: n.Clock.Wall/1e6 - 500, Uncommitted: uncommitted})

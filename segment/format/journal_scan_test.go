@@ -266,13 +266,13 @@ func TestEachFrame(t *testing.T) {
 		t.Fatal(err)
 	}
 	// An unknown frame kind stops only its own partition.
-	h := format.FrameHeader{Kind: 17, Partition: 99, Bytes: 3}
+	h := format.FrameHeader{Kind: 200, Partition: 99, Bytes: 3}
 	future := make([]byte, format.FrameHeaderBytes+3)
 	h.Put(future)
 	var kinds []format.FrameKind
 	err = format.EachFrame(append(future, body...),
 		func(_ int, h *format.FrameHeader, _ []byte, err error) error {
-			if (h.Kind == 17) != errors.Is(err, format.ErrFrameUnknown) {
+			if (h.Kind == 200) != errors.Is(err, format.ErrFrameUnknown) {
 				t.Fatal(h.Kind, err)
 			}
 			kinds = append(kinds, h.Kind)
