@@ -109,3 +109,13 @@ func TestARestoreIsRefusedIfTheClusterWouldDropVerifiers(t *testing.T) {
 		t.Errorf("with only SCRAM-SHA-256: %v", err)
 	}
 }
+
+func TestTransactionGrantsAreRestoredOnlyAtTheirFeatureLevel(t *testing.T) {
+	grant := proto.AccessGrant{Right: proto.RightProduce, Resource: proto.ResourceTransaction, Name: "billing"}
+	plan := planUsers([]pulsemq.Principal{{Name: "role:billing", Grants: []proto.AccessGrant{grant}}}, time.Unix(0, 0))
+	for level, allowed := range map[core.Level]bool{core.LevelSafeguards: false, core.LevelTransactions: true} {
+		if err := checkLevel(plan, func() (core.Level, error) { return level, nil }); (err == nil) != allowed {
+			t.Errorf("at level %d: got %v, want success to be %v", level, err, allowed)
+		}
+	}
+}

@@ -74,6 +74,10 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 const (
 	shareResetKey = "share.auto.offset.reset"
 	shareLeaseKey = "share.record.lock.duration.ms"
+
+	// Share groups are queue groups, which never get aborted records.
+	shareIsolationKey = "share.isolation.level"
+	shareIsolation    = "read_committed"
 )
 
 var shareUnchanged = mail.ShareSettings{Earliest: -1, LeaseMillis: -1}
@@ -110,9 +114,11 @@ func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 			settings.LeaseMillis = 0
 		case c.Name == shareLeaseKey && millis >= minimum && millis <= limit:
 			settings.LeaseMillis = int32(millis)
+		case c.Name == shareIsolationKey && (unset || value == shareIsolation):
 		default:
-			return settings, proto.CodeInvalidConfig.Errorf("invalid group setting %s=%s: the supported settings are %s (earliest or latest) and %s (%d to %d)",
-				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, minimum, limit)
+			return settings, proto.CodeInvalidConfig.Errorf("invalid group setting %s=%s: the supported settings are %s (earliest or latest), %s (%d to %d) and %s (only %s)",
+				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, minimum, limit,
+				shareIsolationKey, shareIsolation)
 		}
 	}
 	return settings, nil
@@ -143,5 +149,6 @@ func groupConfigs(settings mail.ShareSettings) []describedConfig {
 			Value:      new(strconv.Itoa(int(settings.LeaseMillis))),
 			Source:     kmsg.ConfigSourceGroupConfig})
 	}
-	return configs
+	return append(configs, describedConfig{Name: shareIsolationKey, Value: new(shareIsolation),
+		Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString})
 }

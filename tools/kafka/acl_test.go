@@ -4,6 +4,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"crypto/sha512"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -91,6 +92,18 @@ func (s *secured) testACLs(t *testing.T) {
 	expect(list("User:app", nil), "[WRITE:orders READ:ord READ:*]")
 	expect(list("User:app", new("ordinary")), "[READ:ord READ:*]")
 
+	transactional := func(id string) *kgo.Client { return newTransactional(t, app, id) }
+	if _, _, err := transactional("app-1").ProducerID(within(t)); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
+		t.Errorf("a transactional ID without an ACL: %v", err)
+	}
+	expect(create(admin, "User:app write transactional_id app-+"), "")
+	expect(list("User:app", new("app-1")), "[READ:* WRITE:app-]")
+	producer := transactional("app-1")
+	must(t, producer.BeginTransaction())
+	must(t, producer.ProduceSync(within(t), &kgo.Record{Topic: "orders"}).FirstErr())
+	must(t, producer.EndTransaction(within(t), kgo.TryCommit))
+	s.pulsectl("", "revoke", "produce", "app-*", "--on", "transaction", "--from", "app")
+
 	// Terraform creates a new user's ACLs in parallel.
 	var wait sync.WaitGroup
 	for _, topic := range []string{"a", "b", "c", "d"} {
@@ -116,7 +129,8 @@ func (s *secured) testACLs(t *testing.T) {
 		"DENY": deny, "10.0.0.1": host,
 		"CREATE on a topic":   parseACL(t, "User:app create topic t"),
 		"CREATE on a cluster": parseACL(t, "User:app create cluster kafka-cluster"),
-		"TRANSACTIONAL_ID":    parseACL(t, "User:app write transactional_id t"),
+		"DELEGATION_TOKEN":    parseACL(t, "User:app describe delegation_token t"),
+		"SDK clients":         parseACL(t, "User:app write transactional_id ~user:ops/+"),
 		"principal *":         parseACL(t, "User:* read topic t"),
 		"Cert:NAME":           parseACL(t, "User:CN=shop,O=x read topic t"),
 		"does not exist":      parseACL(t, "Role:none read topic t"),

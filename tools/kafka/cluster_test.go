@@ -67,7 +67,7 @@ func TestClusterFailover(t *testing.T) {
 	awaitCommitted(t, admin, "billing", "orders", 3)
 	before := awaitBrokers(t, b, 3).Topics[0].Partitions
 
-	coordinator.kill()
+	testTransactionFailover(t, b, coordinator.kill)
 	consume(t, member, spread(t, b, "orders", "d", "e", "f")...)
 	awaitBrokers(t, b, 2)
 	// The first client would go on asking the coordinator that it knows.

@@ -27,6 +27,7 @@ const answersOfKafka = "testdata/kafka-4.4.txt"
 func TestAnswersAreKafkas(t *testing.T) {
 	ours := dial(t, startBroker(t).kafka)
 	offered := ours.offered()
+	awaitTransactions(ours)
 	if *record {
 		// Kafka answers changes before they can be seen.
 		converse(startKafka(t), offered, 1500*time.Millisecond).write(t)
@@ -61,7 +62,8 @@ func TestAnswersAreKafkas(t *testing.T) {
 func startKafka(t *testing.T) conn {
 	port := freePort(t)
 	launch(t, "./run-kafka", installed(t), t.TempDir(), port, freePort(t),
-		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1")
+		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1",
+		"transaction.state.log.num.partitions=1")
 	eventually(t, "Kafka's port", func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && c.Close() == nil
@@ -73,7 +75,17 @@ func startKafka(t *testing.T) conn {
 			Group: "g"}).(*kmsg.OffsetFetchResponse).ErrorCode == 0 &&
 			c.ask(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse).ErrorCode == 0
 	})
+	awaitTransactions(c)
 	return c
+}
+
+// awaitTransactions waits until a single broker's transaction coordinators are ready.
+func awaitTransactions(c conn) {
+	eventually(c.t, "the transaction coordinators", func() bool {
+		return c.ask(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorType: 1,
+			CoordinatorKey: "t"}).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 &&
+			c.ask(&kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode == 0
+	})
 }
 
 // answers says for each "step field=value" in which versions it was answered.
@@ -105,7 +117,7 @@ func converse(c conn, offered []kmsg.ApiVersionsResponseApiKey, pause time.Durat
 				}
 			})
 		}
-		if regexp.MustCompile("Create|Alter|Delete").MatchString(words[1]) {
+		if regexp.MustCompile("Create|Alter|Delete|EndTxn").MatchString(words[1]) {
 			time.Sleep(pause)
 		}
 	}
@@ -130,7 +142,7 @@ func parseRequest(t *testing.T, offered []kmsg.ApiVersionsResponseApiKey, name, 
 // chosen are fields whose values each broker chooses. They are compared by being set, and later
 // requests can name them.
 var chosen = []string{"TopicID", "MemberID", "LeaderID", "MemberEpoch", "ProducerID", "ClusterID",
-	"Port", "Dir", "Size", "HeartbeatIntervalMillis", "Epoch", "AssignmentEpoch"}
+	"Port", "Dir", "Size", "HeartbeatIntervalMillis", "Epoch", "AssignmentEpoch", "StartTimestamp"}
 
 // flatten visits the fields of an answer that are not zero, without the texts of errors.
 func flatten(path string, v reflect.Value, known map[string]string, visit func(string)) {

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"encoding/binary"
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -40,12 +38,8 @@ func (c conn) try(m kmsg.Request) (kmsg.Response, error) {
 	if _, err := c.Write(request); err != nil {
 		return nil, err
 	}
-	var size uint32
-	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	b := make([]byte, size)
-	if _, err := io.ReadFull(c, b); err != nil {
+	b, err := readFrame(c)
+	if err != nil {
 		return nil, err
 	}
 	if b = b[4:]; m.IsFlexible() && m.Key() != int16(kmsg.ApiVersions) {

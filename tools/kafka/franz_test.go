@@ -190,18 +190,3 @@ func TestKilledBroker(t *testing.T) {
 		}
 	}
 }
-
-// What is not served is refused at once, with a reason.
-func TestWhatIsNotServed(t *testing.T) {
-	b := startBroker(t)
-	createTopic(t, newClient(t, b), "orders", 1)
-	c := newClient(t, b, kgo.TransactionalID("t"))
-	err := c.BeginTransaction()
-	if err == nil {
-		err = c.ProduceSync(within(t), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
-	}
-	if want := kerr.TransactionalIDAuthorizationFailed.Message; err == nil ||
-		!strings.Contains(err.Error(), want) {
-		t.Errorf("a transaction: %v, not %s", err, want)
-	}
-}

@@ -102,6 +102,8 @@ func TestRights(t *testing.T) {
 	admin := newClient(t, s.broker)
 	createTopic(t, admin, "orders", 1)
 	consume(t, newMember(t, s.broker, "ops"), spread(t, s.broker, "orders", "a")...)
+	_, _, err := newTransactional(t, s.broker, "payments").ProducerID(within(t))
+	must(t, err)
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t), admin)
 	must(t, err)
 	id, _ := json.Marshal(metadata.Topics[0].TopicID)

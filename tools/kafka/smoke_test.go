@@ -126,3 +126,37 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 	spread(t, b, "smoke", "rewind")
 	expect("after the seek", append(read(t, b, "smoke", atStart, len(want)/4+1), "rewind")...)
 }
+
+// Each program copies the topic "smoke" to "output", one record at a time. For each record it aborts
+// one transaction and commits another, both with the record's offset.
+func TestSmokeTransactions(t *testing.T) {
+	folder := installed(t)
+	python := func(client string) []string { return []string{"python3", "smoke/python/transact.py", client} }
+	python2023 := func(client string) []string {
+		return append([]string{"env", "PYTHONPATH=" + folder + "/python-2023"}, python(client)...)
+	}
+	for name, command := range map[string][]string{
+		"librdkafka": python("librdkafka"), "2023-librdkafka": python2023("librdkafka"),
+		"aiokafka": python("aiokafka"), "2023-aiokafka": python2023("aiokafka"),
+		"kafka-python": python("kafka-python"),
+		"kafkajs":      {"node", folder + "/node/kafkajs-transact.mjs"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := startBroker(t)
+			admin := newClient(t, b)
+			createTopic(t, admin, "smoke", 1)
+			createTopic(t, admin, "output", 1)
+			launch(t, append(command, b.kafka)...)
+			for i, value := range []string{"a", "b", "c", "d"} {
+				if i == 2 {
+					b.restart()
+				}
+				spread(t, b, "smoke", value)
+				awaitCommitted(t, admin, "smoke", "smoke", i+1)
+			}
+			expectValues(t, b, "output", "a b c d", readCommitted)
+			expectValues(t, b, "output", "a a b b c c d d")
+		})
+	}
+}

@@ -68,6 +68,9 @@ func startGuarded(t *testing.T) *broker {
 	return startBroker(t, "security.admin-file="+file)
 }
 
+// oldProtocol after a test's name runs it with the transaction protocol from before KIP-890.
+const oldProtocol = "/without_KIP_890"
+
 func TestSuiteOfFranzGo(t *testing.T) {
 	installed(t) // its timeouts are too short to run beside all other packages'
 	b := startBroker(t, append(asKafka, "producer.max-batch-bytes=16MiB")...)
@@ -78,10 +81,15 @@ func TestSuiteOfFranzGo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	runSuite(t, "suites/franz-go.md", func(name string) *regexp.Regexp {
-		return regexp.MustCompile("--- PASS: " + name + " ")
-	}, func(ctx context.Context, _ *testing.T, name string) *exec.Cmd {
+		return regexp.MustCompile("--- PASS: " + strings.TrimSuffix(name, oldProtocol) + " ")
+	}, func(ctx context.Context, t *testing.T, name string) *exec.Cmd {
+		address := b.kafka
+		name, old := strings.CutSuffix(name, oldProtocol)
+		if old {
+			address = startWithoutFeatures(t, asKafka...)
+		}
 		c := exec.CommandContext(ctx, program, "-test.v", "-test.run", "^"+name+"$")
-		c.Env = append(os.Environ(), "KGO_SEEDS="+b.kafka, "KGO_TEST_RF=1",
+		c.Env = append(os.Environ(), "KGO_SEEDS="+address, "KGO_TEST_RF=1",
 			"KGO_TEST_RECORDS=20000",
 			"KGO_LOG_LEVEL=none", "KGO_TEST_SCRAM=admin:"+adminSecret,
 			"KGO_TEST_SCRAM_SEEDS="+guarded.kafka)
@@ -119,7 +127,9 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 		c.Env = append(os.Environ(), "TESTS="+name[:4], "TEST_KAFKA_VERSION=4.2.0", "CI=true",
 			"RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+folder, "TEST_SCENARIO="+scenario,
 			"BROKERS="+address, "LD_LIBRARY_PATH="+source+"/src:"+source+"/src-cpp")
-		if _, subtest, ok := strings.Cut(name, "/"); ok {
+		if _, subtest, ok := strings.Cut(name, "/"); subtest == "read_committed" {
+			c.Env = append(c.Env, "SUBTESTS=isolation.level="+subtest)
+		} else if ok {
 			c.Env = append(c.Env, "SUBTESTS=do_test_"+subtest+":")
 		}
 		return c
