@@ -69,6 +69,9 @@ func (s *session) origin(b binding) mail.Origin {
 // keepToken stores the token of a challenge, or forgets the old one if token is zero.
 func (s *session) keepToken(b binding, token mail.ChallengeToken) {
 	c, now := &s.challenges, s.reactor.Uptime()
+	if c.tokens[b].ChallengeToken == token {
+		return // the earlier challenge counts, or overlapping retries could be challenged forever
+	}
 	if delete(c.tokens, b); token == (mail.ChallengeToken{}) {
 		return
 	}

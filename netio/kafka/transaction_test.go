@@ -266,6 +266,24 @@ func TestOnlyARetryOnTheSameConnectionCarriesTheToken(t *testing.T) {
 	}
 }
 
+// librdkafka sends AddOffsetsToTxn and AddPartitionsToTxn without waiting in between.
+func TestARetryThatOverlapsAnotherChallengeCarriesTheToken(t *testing.T) {
+	b := newTransactionBench(t)
+	challengeAll(b)
+	offsets := transactionalRequest(apiAddOffsetsToTxn, 0)
+	b.receive(slices.Concat(request(1, offsets), request(2, transactionalRequest(apiAddPartitionsToTxn, 0))))
+	first, _ := b.link.Requests.Pop()
+	b.serve(&first)
+	b.reactor.Turn()
+	next(b, 1, 0, &kmsg.AddOffsetsToTxnResponse{})
+	b.receive(request(3, offsets))
+	b.run()
+	next(b, 2, 0, &kmsg.AddPartitionsToTxnResponse{})
+	if got := next(b, 3, 0, &kmsg.AddOffsetsToTxnResponse{}); got.ErrorCode != 0 {
+		t.Errorf("the retry got error %d", got.ErrorCode)
+	}
+}
+
 func TestManyChallengedIDsAllMakeProgress(t *testing.T) {
 	b := newTransactionBench(t)
 	challengeAll(b)
