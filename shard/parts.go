@@ -18,16 +18,22 @@ import (
 type partitionKind uint8
 
 const (
-	kindData     partitionKind = 1 << iota // a partition of a user's topic
-	kindGroups                             // a partition of core.GroupsTopic
-	kindSchedule                           // the partition of a schedule topic
+	kindData         partitionKind = 1 << iota // a partition of a user's topic
+	kindGroups                                 // a partition of core.GroupsTopic
+	kindSchedule                               // the partition of a schedule topic
+	kindTransactions                           // a partition of core.TransactionsTopic
 )
+
+// kindsCoordinator are the partitions that store a coordinator's state instead of messages.
+const kindsCoordinator = kindGroups | kindTransactions
 
 func kindOf(topic *core.Topic) partitionKind {
 	if _, ok := proto.ScheduledFor(topic.Name); ok {
 		return kindSchedule
 	} else if topic.Name == core.GroupsTopic {
 		return kindGroups
+	} else if topic.Name == core.TransactionsTopic {
+		return kindTransactions
 	}
 	return kindData
 }
@@ -43,6 +49,9 @@ const (
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
 )
+
+// sectionTransactions is a transaction coordinator. It is the only part of its partition.
+const sectionTransactions section = 7
 
 // partType registers a port.Part.
 type partType struct {
@@ -68,6 +77,9 @@ func init() { // not an initializer, because newQueues refers back to the table
 	partTypes = []partType{
 		{section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
 			create: newCoordinator, eager: true},
+		{section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
+			create: newTransactionCoordinator, requests: []mail.RequestKind{mail.RequestTransaction},
+			eager: true},
 		{section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
 			create: producersOf, eager: true, storeEmpty: true},
 		{section: sectionCursors, kinds: kindData, frame: format.FrameState, create: newCursors,
