@@ -20,8 +20,17 @@ const (
 )
 
 // Read reads record batches. It calls r.Owner when it has finished, possibly before it returns.
+//
+// Unless r.Uncommitted is set, the batches of aborted transactions are replaced by empty batches,
+// and r.Limit must not exceed the stable offset.
 func (p *Partition) Read(r *segment.Read) {
+	if r.Aborted = nil; p.Transactions != nil && !r.Uncommitted {
+		r.Aborted = p.Transactions.Aborted()
+	}
 	if p.Replica.Read(r) {
+		if r.AbortedBytes > 0 {
+			p.ChargeRead(r.AbortedBytes)
+		}
 		r.Owner.ReadDone(r)
 	}
 }
@@ -48,7 +57,7 @@ func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpo
 }
 
 func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {
-	earliest, latest := p.Replica.LogStartOffset(), p.HighWatermark()
+	earliest, latest := p.Replica.LogStartOffset(), p.StableOffset()
 	err := proto.CodeOffsetOutOfRange.Errorf("offset %d is out of range: partition %d of topic %s starts at offset %d, and its next offset is %d",
 		offset, p.Number, p.TopicLabel(), earliest, latest)
 	err.Offsets = &proto.OffsetRange{Earliest: int64(earliest), Latest: int64(latest)}
