@@ -66,7 +66,6 @@ const (
 	codeUnacceptableCredential    code = 93
 	codeUnknownTopicID            code = 100
 	codeTransactionalIDNotFound   code = 105
-	codeStaleMemberEpoch          code = 113
 	codeMismatchedEndpointType    code = 114
 	codeTransactionAbortable      code = 120
 	codeInvalidRecordState        code = 121

@@ -66,9 +66,8 @@ func stagedCodeOf(o *mail.GroupOffset, e *proto.Error) code {
 	default:
 		c = code(offsetCodeOf(o))
 	}
-	if c == codeGroupIDNotFound || c == codeStaleMemberEpoch {
-		// A producer aborts after ILLEGAL_GENERATION. The two other codes would be fatal.
-		return codeIllegalGeneration
+	if c == codeGroupIDNotFound {
+		return codeIllegalGeneration // the producer aborts, whereas the other code would be fatal
 	}
 	return c
 }
