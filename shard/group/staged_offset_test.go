@@ -1,0 +1,195 @@
+package group_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group/cursor"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// start sends a request, and returns a function that returns its response, or nil while it is
+// pending.
+func (n *kafkaNode) start(r mail.Request) func() *mail.Answer {
+	n.Send(&r)
+	return func() *mail.Answer {
+		n.RunUntilIdle()
+		for _, a := range n.Answers() {
+			n.answers[a.ID] = a
+		}
+		if a, ok := n.answers[r.ID]; ok {
+			return &a
+		}
+		return nil
+	}
+}
+
+// intents returns the number of group g's intents in partition 0.
+func (n *kafkaNode) intents() int {
+	id := n.topic.Partitions[0].ID
+	return len(n.Owner(id).Parts(id).Cursors.Table.Intents("g"))
+}
+
+// nativeNode has a native member of group g, which owns partition 0 with its 20 records.
+type nativeNode struct {
+	*kafkaNode
+	id    core.PartitionID
+	owner int64
+	p     *shardtest.TransactionalProducer
+}
+
+func newNativeNode(t *testing.T) *nativeNode {
+	n := &nativeNode{kafkaNode: newKafkaNode(t, 2)}
+	n.id, n.p = n.topic.Partitions[0].ID, n.NewTransactionalProducer("p")
+	shardtest.ProduceN(n.Node, n.id, 2, 10, 1)
+	n.owner = n.Join("g", "a", "", "orders").Assignment.Topics[0].Partitions[0].OwnerEpoch
+	n.Own(n.id, "g", n.owner)
+	return n
+}
+
+func (n *nativeNode) cursor(c mail.Cursor) func() *mail.Answer {
+	c.Group = "g"
+	return n.start(mail.Request{Kind: mail.RequestCursor, Partition: n.id, LeaderEpoch: -1, Body: &c})
+}
+
+func (n *nativeNode) stage(offset int64, metadata string) func() *mail.Answer {
+	return n.cursor(mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: offset,
+		Metadata: metadata, Transaction: n.p.Current()})
+}
+
+func TestStagedOffsetTakesEffectOnlyIfTheTransactionCommits(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		n := newNativeNode(t)
+		step := func(what string, want int64) {
+			t.Helper()
+			if restart {
+				shardtest.PowerLoss(n.Node)
+			}
+			expect(t, what, n.committed(), want)
+		}
+		expect(t, "staging", n.stage(5, "")().Err, nil)
+		step("while staged", -1)
+		n.p.Commit()
+		step("after the commit", 5)
+		expect(t, "staging again", n.stage(9, "")().Err, nil)
+		step("while staged again", 5)
+		n.p.Abort()
+		step("after the abort", 5)
+		expect(t, "intents", n.intents(), 0)
+	}
+}
+
+func TestRetriedStagingAddsNoIntent(t *testing.T) {
+	n := newNativeNode(t)
+	first, duringWrite := n.stage(5, ""), n.stage(5, "")
+	expect(t, "the original", first().Err, nil)
+	expect(t, "a retry during the write", duringWrite().Err, nil)
+	expect(t, "a later retry", n.stage(5, "")().Err, nil)
+	shardtest.PowerLoss(n.Node)
+	expect(t, "a retry after a restart", n.stage(5, "")().Err, nil)
+	expect(t, "intents", n.intents(), 1)
+	expect(t, "another offset", n.stage(7, "earlier")().Err, nil)
+	expect(t, "other metadata", n.stage(7, "later")().Err, nil)
+	n.p.Commit()
+	state := n.MustCursor(n.id, mail.Cursor{Group: "g"})
+	expect(t, "offset", state.Offset, 7)
+	expect(t, "metadata", state.Metadata, "later")
+}
+
+func TestOffsetOfAnEndedTransactionIsRejected(t *testing.T) {
+	n := newNativeNode(t)
+	late := mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: 9, Transaction: n.p.Current()}
+	n.stage(5, "")()
+	n.p.Commit()
+	shardtest.WantCode(t, n.cursor(late)().Err, proto.CodeInvalidProducerEpoch)
+	expect(t, "intents", n.intents(), 0)
+	expect(t, "committed", n.committed(), 5)
+}
+
+func TestTakeoverWaitsForStagedOffsets(t *testing.T) {
+	n := newNativeNode(t)
+	n.stage(5, "")()
+	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	expect(t, "the takeover", takeover(), nil)
+	n.pass(2500 * time.Millisecond)
+	shardtest.WantCode(t, takeover().Err, proto.CodePartitionUnavailable)
+
+	takeover = n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	expect(t, "the second takeover", takeover(), nil)
+	expect(t, "a retry of the staged offset", n.stage(5, "")().Err, nil)
+	shardtest.WantCode(t, n.stage(8, "")().Err, proto.CodeStaleEpoch)
+	n.p.Commit()
+	expect(t, "where the new owner starts", takeover().Offset, 5)
+	shardtest.WantCode(t, n.stage(8, "")().Err, proto.CodeStaleEpoch)
+}
+
+// A takeover and an offset that arrive in the same turn take effect in that order.
+func TestOffsetStagedJustAfterATakeoverIsRejected(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, the takeover first waits for a quorum")
+	n := newNativeNode(t)
+	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	shardtest.WantCode(t, n.stage(5, "")().Err, proto.CodeStaleEpoch)
+	expect(t, "the takeover", takeover().Err, nil)
+	n.p.Commit()
+	expect(t, "committed", n.committed(), -1)
+}
+
+func TestOwnerLearnsWhereItsTransactionEnded(t *testing.T) {
+	n := newNativeNode(t)
+	n.stage(5, "")()
+	fetch := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner})
+	expect(t, "the fetch", fetch(), nil)
+	expect(t, "staging meanwhile", n.stage(6, "")().Err, nil)
+	n.p.Commit()
+	expect(t, "offset", fetch().Offset, 6)
+}
+
+func TestResetDiscardsStagedOffsets(t *testing.T) {
+	n := newNativeNode(t)
+	n.stage(15, "")()
+	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 2})
+	expect(t, "the reset", n.cursor(mail.Cursor{Op: mail.CursorSeek, Owner: n.owner + 1, Offset: 2})().Err, nil)
+	expect(t, "where the next owner starts", takeover().Offset, 2)
+	n.p.Commit()
+	expect(t, "after the commit", n.committed(), 2)
+	shardtest.PowerLoss(n.Node)
+	expect(t, "after a restart", n.committed(), 2)
+}
+
+func TestLostWriteFailsTheStagingAndItsWaiters(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a lost write ends the leadership in a cluster")
+	n := newNativeNode(t)
+	request := func(c mail.Cursor) mail.Request {
+		return mail.Request{Kind: mail.RequestCursor, Partition: n.id, LeaderEpoch: -1, Body: &c}
+	}
+	commit := mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: n.owner, Offset: 5,
+		Transaction: n.p.Current()}
+	answers := n.LoseWrite(n.id, request(commit), request(commit),
+		request(mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: n.owner + 1}))
+	expect(t, "responses", len(answers), 3)
+	for _, a := range answers {
+		shardtest.WantCode(t, a.Err, proto.CodeStorageError)
+	}
+	expect(t, "the retry", n.stage(5, "")().Err, nil)
+	n.p.Commit()
+	expect(t, "committed", n.committed(), 5)
+}
+
+func TestStagingReservesSpace(t *testing.T) {
+	n := newNativeNode(t)
+	metadata := strings.Repeat("m", 1000)
+	expect(t, "staging", n.stage(5, metadata)().Err, nil)
+	table := &n.Owner(n.id).Parts(n.id).Cursors.Table
+	for name := "x"; core.CursorBytesMax-table.Bytes() > 100; name += "x" {
+		table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: name,
+			Metadata: strings.Repeat("m", max(0, min(60_000, core.CursorBytesMax-table.Bytes()-len(name)-50)))})
+	}
+	shardtest.WantCode(t, n.stage(6, metadata)().Err, proto.CodeGroupFull)
+	n.p.Commit()
+	expect(t, "committed", n.committed(), 5)
+	expect(t, "within the limit", table.Bytes() <= core.CursorBytesMax, true)
+}

@@ -1,0 +1,294 @@
+package queue_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func acks(attempt uint32, base, next int64) proto.SettledRange {
+	return shardtest.Outcome(proto.SettlementAck, attempt, base, next)
+}
+
+func settleRequest(w *shardtest.Worker, t *mail.Transaction, ranges ...proto.SettledRange) mail.Request {
+	r := w.Request(mail.RequestSettle)
+	r.ID, r.Body = 5, &mail.Settle{Group: "g", Member: w.Name, Ranges: ranges, Transaction: t}
+	return r
+}
+
+// tryHold acks jobs in the producer's transaction.
+func tryHold(w *shardtest.Worker, p *shardtest.TransactionalProducer,
+	ranges ...proto.SettledRange) *proto.Error {
+	w.N.T.Helper()
+	w.N.Send(new(settleRequest(w, p.Current(), ranges...)))
+	answers := w.RunUntilIdle()
+	if len(answers) != 1 {
+		w.N.T.Fatalf("got %+v, want one response", answers)
+	}
+	return answers[0].Err
+}
+
+func mustHold(w *shardtest.Worker, p *shardtest.TransactionalProducer, ranges ...proto.SettledRange) {
+	w.N.T.Helper()
+	if err := tryHold(w, p, ranges...); err != nil {
+		w.N.T.Fatal(err)
+	}
+}
+
+// newHolder returns a producer, and a worker that has leased all five jobs of its queue.
+func newHolder(t *testing.T, settings ...string) (*shardtest.Worker, *shardtest.TransactionalProducer) {
+	n, id := shardtest.NewQueue(t, 5, settings...)
+	w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
+	w.Lease(0)
+	wantOffsets(t, "the first delivery", w.Credit(100), 0, 1, 2, 3, 4)
+	return w, p
+}
+
+func wantIntents(t *testing.T, w *shardtest.Worker, want int) {
+	t.Helper()
+	if got := len(w.N.Owner(w.ID).Parts(w.ID).Cursors.Table.Intents("g")); got != want {
+		t.Fatalf("the group has %d intents, want %d", got, want)
+	}
+}
+
+func TestCommitAcknowledgesHeldJobs(t *testing.T) {
+	for _, attempts := range []string{"durable", "relaxed"} {
+		w, p := newHolder(t, "queue.attempts", attempts)
+		mustHold(w, p, acks(1, 0, 2), acks(1, 3, 4))
+		w.WantState(0, 5, 0, 5, 0, 0)
+		shardtest.PowerLoss(w.N)
+		w.Lease(-1)
+		wantOffsets(t, "after a restart", w.Credit(100), 2, 4)
+		p.Commit()
+		w.WantState(2, 5, 0, 2, 0, 0)
+		if acked := w.N.Owner(w.ID).Parts(w.ID).Queues.Counts.Acked; acked != 3 {
+			t.Errorf("%d jobs are counted as acked, want 3", acked)
+		}
+		shardtest.PowerLoss(w.N)
+		w.Lease(-1)
+		wantOffsets(t, "after another restart", w.Credit(100), 2, 4)
+	}
+}
+
+func TestHeldJobIsOutOfReach(t *testing.T) {
+	w, p := newHolder(t, "queue.ack.timeout.ms", "1s")
+	w.Ack(1, 1, 5)
+	mustHold(w, p, acks(1, 0, 1))
+	for _, r := range []proto.SettledRange{acks(1, 0, 1),
+		shardtest.Outcome(proto.SettlementExtend, 1, 0, 1),
+		shardtest.Outcome(proto.SettlementRetry, 0, 0, 1),
+		shardtest.Outcome(proto.SettlementDiscard, 0, 0, 1)} {
+		if results, err := w.TrySettle(r); err != nil || results[0].Settled != 0 {
+			t.Errorf("%v: got %+v and %v, want no effect", r.Outcome, results, err)
+		}
+	}
+	shardtest.WantCode(t, tryHold(w, w.N.NewTransactionalProducer("other"), acks(1, 0, 1)),
+		proto.CodeLeaseLost)
+	other := w.N.Worker(w.ID, 2)
+	other.Lease(-1)
+	other.Credit(10)
+	w.Disconnect()
+	wantOffsets(t, "after a disconnect and the lease timeout", other.Wait(20*time.Second))
+	if b := other.Describe().Blockers; len(b) != 1 || b[0].State != proto.QueueRecordStateLeased ||
+		b[0].UntilMs != -1 || !strings.Contains(b[0].Reason, "transaction") {
+		t.Errorf("the job is described as %+v, want in flight in a transaction", b)
+	}
+	if hold := w.N.Owner(w.ID).Parts(w.ID).Queue.RetentionHold(); hold != 0 {
+		t.Errorf("retention may delete up to offset %d, want 0", hold)
+	}
+	shardtest.WantRecords(t, "after the transaction's timeout", other.Wait(41*time.Second),
+		shardtest.Records(2, 0, 1))
+}
+
+func TestLostLeaseHoldsNothing(t *testing.T) {
+	w, p := newHolder(t)
+	w.Ack(1, 3, 4)
+	shardtest.WantCode(t, tryHold(w, p, acks(1, 0, 2), acks(1, 2, 4)), proto.CodeLeaseLost)
+	shardtest.WantCode(t, tryHold(w, p, acks(2, 0, 2)), proto.CodeLeaseLost)
+	shardtest.WantCode(t, tryHold(w, p, shardtest.Outcome(proto.SettlementNack, 1, 0, 2)),
+		proto.CodeInvalidRequest)
+	wantIntents(t, w, 0)
+	w.Ack(1, 0, 3) // the leases are intact
+}
+
+func TestRetriedHoldSucceeds(t *testing.T) {
+	w, p := newHolder(t)
+	for range 2 {
+		w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 2))))
+	}
+	if answers := w.RunUntilIdle(); len(answers) != 2 || answers[0].Err != nil || answers[1].Err != nil {
+		t.Fatalf("got %+v, want two successes", answers)
+	}
+	shardtest.PowerLoss(w.N)
+	mustHold(w, p, acks(1, 0, 2))
+	wantIntents(t, w, 1)
+	mustHold(w, p, acks(1, 1, 5)) // the other leases were lost, but nobody else has the jobs
+	p.Commit()
+	w.WantState(5, 5, 0, 0, 0, 0)
+}
+
+func TestHoldInAnEndedTransactionReleasesTheJob(t *testing.T) {
+	w, p := newHolder(t)
+	ended := *p
+	p.Produce(w.N.Create("out", 1).Partitions[0].ID, 1)
+	p.Abort()
+	shardtest.WantCode(t, tryHold(w, &ended, acks(1, 0, 1)), proto.CodeInvalidProducerEpoch)
+	shardtest.WantRecords(t, "redelivered", w.NewDeliveries(), shardtest.Records(2, 0, 1))
+}
+
+func TestAbortsUseUpAttempts(t *testing.T) {
+	for _, attempts := range []string{"durable", "relaxed"} {
+		for _, restart := range []bool{false, true} {
+			w, p := newHolder(t, "queue.backoff.ms", "3s", "queue.attempts", attempts)
+			w.Ack(1, 1, 5)
+			for attempt := uint32(1); attempt <= 3; attempt++ {
+				mustHold(w, p, acks(attempt, 0, 1))
+				if p.Abort(); restart {
+					shardtest.PowerLoss(w.N)
+					w.Lease(-1)
+					w.Credit(10)
+				}
+				wantOffsets(t, "during the backoff", w.Wait(time.Second))
+				if got := w.Wait(20 * time.Second); attempt < 3 {
+					shardtest.WantRecords(t, "after the backoff", got, shardtest.Records(attempt+1, 0, 1))
+				}
+			}
+			if d := w.Describe(); d.Dead != 1 || d.Leased != 0 {
+				t.Fatalf("got %+v, want one dead job", d)
+			}
+		}
+	}
+}
+
+func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
+	w, p := newHolder(t, "queue.backoff.ms", "3s")
+	mustHold(w, p, acks(1, 0, 3))
+	reject := shardtest.Outcome(proto.SettlementReject, 1, 0, 1)
+	w.N.Send(new(settleRequest(w, nil, reject)))
+	if answers := w.RunUntilIdle(); len(answers) > 0 {
+		t.Fatalf("got %+v, want the request to wait for the marker", answers)
+	}
+	p.Abort()
+	if answers := w.RunUntilIdle(); len(answers) != 1 ||
+		answers[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
+		t.Fatalf("got %+v, want one dead job", answers)
+	}
+	w.Ack(1, 1, 2)
+	mustHold(w, p, acks(1, 2, 3))
+
+	w.N.Send(new(settleRequest(w, nil, shardtest.Outcome(proto.SettlementNack, 1, 2, 3))))
+	w.RunUntilIdle()
+	w.N.Clock.Advance(3 * time.Second)
+	answers := w.RunUntilIdle()
+	if len(answers) != 1 {
+		t.Fatalf("got %+v, want the nack's response after a short wait", answers)
+	}
+	shardtest.WantCode(t, &answers[0].Body.(*proto.SettleResponse).Ranges[0].Error, proto.CodeLeaseLost)
+}
+
+func TestHeldJobKeepsItsKeyLocked(t *testing.T) {
+	for _, priorities := range []string{"1", "2"} {
+		n, id := shardtest.NewQueue(t, 0, "queue.priorities", priorities, "queue.window.max", "100")
+		alter(n, "order=key")
+		produce(n, id, proto.CodecNone, "aa"+strings.Repeat(".", 500))
+		w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
+		w.Lease(0)
+		wantOffsets(t, "the first job", w.Credit(1), 0)
+		mustHold(w, p, acks(1, 0, 1))
+		finished := 0 // more than a window, so the window is compacted
+		for got := w.Credit(1000); len(got) > 0; got = w.NewDeliveries() {
+			w.Ack(1, got[0].Offset, got[len(got)-1].Offset+1)
+			finished += len(got)
+		}
+		if finished != 500 {
+			t.Fatalf("%d jobs were delivered, want the 500 without a key", finished)
+		}
+		shardtest.PowerLoss(n)
+		w.Lease(-1)
+		wantOffsets(t, "after a restart", w.Credit(10))
+		p.Commit()
+		wantOffsets(t, "after the commit", w.Wait(0), 1)
+	}
+}
+
+func TestHoldCoversSeveralPriorities(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
+	produce(n, id, proto.CodecNone, ".1.1")
+	w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
+	w.Lease(0)
+	wantOffsets(t, "the jobs", w.Credit(10), 1, 3, 0, 2)
+	mustHold(w, p, acks(1, 0, 4))
+	mustHold(w, p, acks(1, 0, 4))
+	p.Commit()
+	w.WantState(4, 4, 0, 0, 0, 0)
+}
+
+func TestHeldJobCountsTowardTheConcurrencyLimit(t *testing.T) {
+	m := newTeam(t, "max.in.flight=1")
+	p := m.NewTransactionalProducer("p")
+	deliveries := func() (jobs int, to *shardtest.Worker) {
+		m.pass(time.Second)
+		for _, w := range m.workers {
+			if got := w.NewDeliveries(); len(got) > 0 {
+				jobs, to = jobs+len(got), w
+			}
+		}
+		return jobs, to
+	}
+	jobs, w := deliveries()
+	if jobs != 1 {
+		t.Fatalf("%d jobs were delivered, want 1", jobs)
+	}
+	mustHold(w, p, acks(1, 0, 1))
+	if jobs, _ := deliveries(); jobs != 0 {
+		t.Fatalf("%d jobs were delivered while one is held, want none", jobs)
+	}
+	p.Commit()
+	if jobs, _ := deliveries(); jobs != 1 {
+		t.Fatalf("%d jobs were delivered after the commit, want 1", jobs)
+	}
+}
+
+func TestResetDiscardsHeldJobs(t *testing.T) {
+	w, p := newHolder(t)
+	other := w.N.NewTransactionalProducer("other")
+	mustHold(w, p, acks(1, 0, 5))
+	w.Take(w.N.Ask(mail.Request{Kind: mail.RequestCursor, Partition: w.ID, LeaderEpoch: -1,
+		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 1, Offset: 0}}))
+	wantIntents(t, w, 0)
+	wantOffsets(t, "after the reset", w.Wait(0), 0, 1, 2, 3, 4)
+	mustHold(w, other, acks(1, 0, 2))
+	p.Commit()
+	w.WantState(0, 5, 0, 5, 0, 0)
+	shardtest.PowerLoss(w.N)
+	other.Commit()
+	w.WantState(2, 5, 3, 0, 0, 0)
+}
+
+func TestTrimRemovesHeldJobs(t *testing.T) {
+	w, p := newHolder(t)
+	mustHold(w, p, acks(1, 0, 4))
+	if a := w.N.One(mail.Request{Kind: mail.RequestTrim, Partition: w.ID, LeaderEpoch: -1, Offset: 2}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	p.Abort()
+	shardtest.WantRecords(t, "after the abort", w.Wait(0), shardtest.Records(2, 2, 4))
+}
+
+func TestLostWriteOfAHoldKeepsTheLease(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a lost write ends the leadership in a cluster")
+	w, p := newHolder(t)
+	mustHold(w, p, acks(1, 0, 2))
+	for _, a := range w.Take(w.N.LoseWrite(w.ID, settleRequest(w, p.Current(), acks(1, 2, 5)))) {
+		shardtest.WantCode(t, a.Err, proto.CodeStorageError)
+	}
+	wantIntents(t, w, 1)
+	w.WantState(0, 5, 0, 5, 0, 0)
+	mustHold(w, p, acks(1, 0, 5))
+	p.Commit()
+	w.WantState(5, 5, 0, 0, 0, 0)
+}
