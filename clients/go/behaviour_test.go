@@ -301,7 +301,7 @@ func TestBehaviourDefaults(t *testing.T) {
 		"reset":           map[ConsumerResetPolicy]string{ConsumerResetError: "stop"}[k.reset],
 		"session timeout": g.session, "rebalance timeout": g.rebalance, "poll interval": g.maxPoll,
 		"commit interval": g.commit, "start": map[bool]string{true: "earliest"}[g.start == StartEarliest()],
-		"handle timeout": q.handleMax, "transaction timeout": txTimeoutDefault,
+		"handle timeout": q.handleMax,
 	}
 	rows := behaviourPage(t)["setting"][1]
 	for _, row := range rows {

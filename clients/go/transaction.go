@@ -11,9 +11,6 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// txTimeoutDefault is the default of [TxTimeout].
-const txTimeoutDefault = 10 * time.Second
-
 var (
 	// ErrOutcomeUnknown means that a transaction may or may not have committed. It is still atomic.
 	// The error also wraps the cause, which is usually a canceled context or [ErrClosed].
@@ -32,7 +29,14 @@ type TxOption func(*Tx)
 // TxTimeout sets how long a transaction may stay open after its first write reaches a broker. The
 // broker then aborts it. Writes are buffered, so the time usually starts when the function returns.
 // The default is 10 seconds, and the limit is the broker's transactions.timeout-max.
-func TxTimeout(d time.Duration) TxOption { return func(tx *Tx) { tx.timeout = d } }
+func TxTimeout(d time.Duration) TxOption {
+	return func(tx *Tx) {
+		if tx.timeout = d; d <= 0 || d > math.MaxUint32*time.Millisecond {
+			tx.err = ErrInvalidTimeout.Errorf("TxTimeout is %v; it must be positive and at most the broker's transactions.timeout-max",
+				d)
+		}
+	}
+}
 
 // Tx collects the messages and acknowledgments of one transaction. It is valid only until the
 // function passed to [Client.Transact] returns. Its methods are safe for concurrent use.
@@ -42,7 +46,7 @@ func TxTimeout(d time.Duration) TxOption { return func(tx *Tx) { tx.timeout = d 
 type Tx struct {
 	client  *Client
 	ctx     context.Context
-	timeout time.Duration
+	timeout time.Duration // 0 for the broker's default
 
 	mu   sync.Mutex
 	done bool
@@ -75,16 +79,12 @@ type Tx struct {
 // Any number of goroutines may call Transact. Up to 256 transactions write at a time, and the rest
 // wait.
 func (c *Client) Transact(ctx context.Context, f func(tx *Tx) error, options ...TxOption) error {
-	tx := &Tx{client: c, ctx: ctx, timeout: txTimeoutDefault}
+	tx := &Tx{client: c, ctx: ctx}
 	for _, option := range options {
 		option(tx)
 	}
 	// f runs even if the transaction is bound to fail. Its Ack calls tell the consumers which jobs
 	// and records must not count as processed.
-	if tx.timeout <= 0 || tx.timeout > math.MaxUint32*time.Millisecond {
-		tx.err = ErrInvalidTimeout.Errorf("TxTimeout is %v; it must be positive and at most the broker's transactions.timeout-max",
-			tx.timeout)
-	}
 	defer tx.finish(errFunctionExited) // does nothing if f has returned
 	return tx.finish(f(tx))
 }

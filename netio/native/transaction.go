@@ -18,6 +18,10 @@ import (
 // transactionsPageMax is the default and maximum number of IDs in a page of DESCRIBE_TRANSACTIONS.
 const transactionsPageMax = 1000
 
+// transactionalIDBytesMax is higher than a Kafka client's limit, because an SDK's ID includes the name
+// of its principal.
+const transactionalIDBytesMax = 1024
+
 // transactionCommand serves the commands that go to a transaction coordinator.
 func (s *session) transactionCommand(id uint64, command proto.Command, p []byte) {
 	m := proto.NewRequest(command)
@@ -114,7 +118,7 @@ func (s *session) parseDescribeTransactions(
 	case m.Partition >= core.TransactionsPartitions:
 		return nil, proto.CodeInvalidRequest.Errorf("invalid partition %d: must be 0 to %d", m.Partition,
 			core.TransactionsPartitions-1)
-	case len(m.After) > core.TransactionalIDBytesMax:
+	case len(m.After) > transactionalIDBytesMax:
 		return nil, proto.CodeInvalidRequest.Errorf("after is %d bytes: use the last ID of the previous page",
 			len(m.After))
 	}
@@ -124,7 +128,7 @@ func (s *session) parseDescribeTransactions(
 
 // allowTransaction validates and authorizes a transactional ID that an operator has given.
 func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
-	if problem := core.TransactionalIDProblem(id, core.TransactionalIDBytesMax); problem != "" {
+	if problem := core.TransactionalIDProblem(id, transactionalIDBytesMax); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	return s.conn.AllowTransaction(id, right)
@@ -143,7 +147,7 @@ func (s *session) transactionalID(name string) (string, *proto.Error) {
 			core.Quote(name))
 	}
 	id := proto.SDKTransactionalID(s.conn.Principal.Name, name)
-	if problem := core.TransactionalIDProblem(id, core.TransactionalIDBytesMax); problem != "" {
+	if problem := core.TransactionalIDProblem(id, transactionalIDBytesMax); problem != "" {
 		return "", proto.CodeInvalidName.Errorf("this principal's name cannot be part of a transactional ID: %s",
 			problem)
 	}

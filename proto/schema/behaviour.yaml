@@ -116,4 +116,3 @@ defaults:
   - {name: commit interval, value: 1s, doc: 'Between commits of processed offsets.'}
   - {name: start, value: earliest, doc: 'Where a group without committed offsets starts.'}
   - {name: handle timeout, value: 1h, doc: 'How long the client keeps extending a lease.'}
-  - {name: transaction timeout, value: 10s, doc: 'From a transaction''s first write until the broker aborts it.'}

@@ -2,7 +2,7 @@ command: SETTLE
 number: 32
 version: 1
 answered: true
-errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
+errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, LEASE_LOST, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Applies an outcome (ack, nack, reject, extend or release) to ranges of leased records. The broker responds after the
   outcome is fsynced, regardless of the topic's durability. If a record is no longer leased to the member under the
@@ -13,6 +13,10 @@ doc: |-
   the broker leases it again. Until then, `extend` also restores the lease, provided that the member has a LEASE
   subscription to the partition. To keep the records that it is processing after a reconnect, a member subscribes with a
   credit of 0, extends their leases, and only then grants credit.
+
+  In a transaction, the request holds all of its records or none. If any lease is lost, the whole request fails with
+  LEASE_LOST. An abort ends the leases as a timeout would, so the member can still settle the records until they are
+  leased again.
 
   An operator can also send `reject` with an empty member ID and attempt 0. This dead-letters the records in the range
   that are waiting for a snooze or retry delay to end. The broker silently skips the other records.
