@@ -48,6 +48,7 @@ const (
 	sectionQueues      section = 3
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
+	sectionIntents     section = 6
 )
 
 // sectionTransactions is a transaction coordinator. It is the only part of its partition.
@@ -89,6 +90,7 @@ func init() { // not an initializer, because newQueues refers back to the table
 		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
 			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
 			eager: true, storeEmpty: true},
+		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
 		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
 			eager: true},
 	}
