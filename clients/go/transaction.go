@@ -211,10 +211,11 @@ func (tx *Tx) writeAndCommit() (unknown bool, err error) {
 	return unknown, err
 }
 
-// nameRetired reports whether err says that the broker has ended the transaction on its own.
+// nameRetired reports whether err says that the broker has ended the transaction on its own. A resent
+// batch of such a transaction is out of sequence.
 func nameRetired(err error) bool {
 	return errors.Is(err, ErrInvalidProducerEpoch) || errors.Is(err, ErrUnknownTransaction) ||
-		errors.Is(err, ErrTransactionAborted)
+		errors.Is(err, ErrTransactionAborted) || errors.Is(err, ErrOutOfOrderSequence)
 }
 
 // abort asks the broker to discard what the transaction has written, if anything.
