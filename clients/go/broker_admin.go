@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 

@@ -21,11 +21,10 @@ type Client struct {
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
 
-	mu          sync.Mutex
-	closed      bool
-	ended       chan struct{} // closed when everything has ended
-	users       map[user]struct{}
-	topicGroups map[string][]string // by topic, up to two consumer groups that have read it
+	mu     sync.Mutex
+	closed bool
+	ended  chan struct{} // closed when everything has ended
+	users  map[user]struct{}
 }
 
 // user is a producer, consumer or group member that is closed together with its client. abandon
@@ -67,12 +66,11 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	c := &Client{
-		config:      config,
-		patience:    patience,
-		ended:       make(chan struct{}),
-		users:       map[user]struct{}{},
-		txNames:     txNames{taken: make(chan struct{}, txNamesMax)},
-		topicGroups: map[string][]string{},
+		config:   config,
+		patience: patience,
+		ended:    make(chan struct{}),
+		users:    map[user]struct{}{},
+		txNames:  txNames{taken: make(chan struct{}, txNamesMax)},
 		cluster: cluster.New(seeds, conn.Backoff{Min: config.reconnectMin,
 			Max: config.reconnectMax}, config.metadataAge, connOptions, config.hook()),
 	}

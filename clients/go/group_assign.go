@@ -306,9 +306,6 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 		return
 	}
 	begin, stopped := g.begins(ctx, got, found)
-	for _, t := range got {
-		g.client.noteGroup(t.key.topic, g.group)
-	}
 	var places []GroupPartition
 	g.mu.Lock()
 	for _, t := range got {

@@ -23,6 +23,7 @@ func TestRealBrokerTransactions(t *testing.T) {
 	b := realBroker(t)
 	for name, test := range map[string]func(*txTest){
 		"failures":  (*txTest).failuresCommitNothing,
+		"traced":    (*txTest).sendsAreTraced,
 		"split":     (*txTest).largeTransactionIsSplit,
 		"names":     (*txTest).namesAreReusedAndBounded,
 		"unknown":   (*txTest).interruptedCommitIsUnknown,
@@ -33,7 +34,8 @@ func TestRealBrokerTransactions(t *testing.T) {
 		"rebalance": (*txTest).rebalanceWaitsForTheTransaction,
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := &txTest{T: t, ctx: within(t), in: name + "-in", out: name + "-out", observer: connect(t, b)}
+			x := &txTest{T: t, ctx: within(t), in: name + "-in", out: name + "-out", address: b.address,
+				observer: connect(t, b)}
 			var err error
 			x.client, err = pulsemq.Connect(x.ctx, b.address, pulsemq.ClientDial(x.dial))
 			x.must(err)
@@ -49,6 +51,7 @@ type txTest struct {
 	*testing.T
 	ctx              context.Context
 	client, observer *pulsemq.Client
+	address          string
 	in, out          string
 	atEnd            atomic.Pointer[func()] // runs in place of writing END_TRANSACTION
 }
@@ -395,10 +398,49 @@ func (x *txTest) firstAbortRewindsToTheStart() {
 		x.Fatalf("after skipping a record, Poll returned %+v, %v", records, err)
 	}
 
-	_, err = x.group("other").Poll(x.ctx)
+	// Another consumer of the client delivers the same offset. Each ack reaches its own group.
+	for other := x.group("other"); ; {
+		theirs, err := other.Poll(x.ctx)
+		if x.must(err); theirs[len(theirs)-1].Offset == 2 {
+			x.must(x.transact(func(tx *pulsemq.Tx) error { return tx.Ack(new(theirs[len(theirs)-1].Clone())) }))
+			break
+		}
+	}
+	x.want(x.transact(func(tx *pulsemq.Tx) error { return tx.Ack(&pulsemq.Record{Topic: x.in, Offset: 2}) }),
+		pulsemq.ErrStaleEpoch)
+	x.must(ack(0))
+}
+
+// sendTracer counts the results of traced sends.
+type sendTracer struct {
+	pulsemq.Tracer
+	succeeded, failed int
+}
+
+func (t *sendTracer) Send(context.Context, *pulsemq.Message) ([]pulsemq.Header, func(pulsemq.Result, error)) {
+	return nil, func(_ pulsemq.Result, err error) {
+		if err == nil {
+			t.succeeded++
+		} else {
+			t.failed++
+		}
+	}
+}
+
+func (x *txTest) sendsAreTraced() {
+	tracer := new(sendTracer)
+	client, err := pulsemq.Connect(x.ctx, x.address, pulsemq.ClientTracer(tracer))
 	x.must(err)
-	x.want(ack(0), pulsemq.ErrInvalidRequest) // the record could belong to either group
-	x.must(x.transact(func(tx *pulsemq.Tx) error { return tx.AckFrom(g, &records[0]) }))
+	defer client.Close()
+	for _, outcome := range []error{nil, errRefused, errRefused} {
+		x.want(client.Transact(x.ctx, func(tx *pulsemq.Tx) error {
+			tx.Send(x.message(nil))
+			return outcome
+		}), outcome)
+	}
+	if tracer.succeeded != 1 || tracer.failed != 2 {
+		x.Errorf("the tracer saw %+v, want 1 success and 2 failures", *tracer)
+	}
 }
 
 // The function polls on after its acks, so only the open transaction holds up the rebalance.

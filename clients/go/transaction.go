@@ -102,25 +102,15 @@ type Ackable interface{ ackIn(tx *Tx) error }
 // of its partition. Process each partition in order, with one transaction at a time. After an
 // abort, the consumer returns to its committed offset at the next poll. Until then you may retry
 // the record, but Ack rejects later ones. The record must come from a [GroupConsumer] of this
-// client. If the client consumes the topic in several groups, use [Tx.AckFrom]. If you
-// poll again before you call Ack, turn off [GroupAutoCommit].
+// client, and may be a copy. If you poll again before you call Ack, turn off [GroupAutoCommit].
 func (tx *Tx) Ack(item Ackable) error {
-	return tx.acknowledge(func() error { return item.ackIn(tx) })
-}
-
-// AckFrom is like [Tx.Ack] for a record that the given consumer delivered.
-func (tx *Tx) AckFrom(consumer *GroupConsumer, record *Record) error {
-	return tx.acknowledge(func() error { return consumer.claim(tx, record) })
-}
-
-// acknowledge runs claim even if the transaction has failed, so that the abort redelivers the item.
-func (tx *Tx) acknowledge(claim func() error) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.done {
 		return ErrTxDone
 	}
-	return tx.fail(claim())
+	// Even a transaction that has failed takes the item, so that the abort redelivers it.
+	return tx.fail(item.ackIn(tx))
 }
 
 // fail records err if it is the first failure, and returns the first failure.

@@ -3,7 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"slices"
+	"unsafe"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -50,59 +50,43 @@ type txOffset struct {
 
 // ackIn finds the consumer that delivered the record, and acknowledges the record there.
 func (r *Record) ackIn(tx *Tx) error {
-	c, key := tx.client, partKey{r.Topic, r.Partition}
 	var consumers []*GroupConsumer
-	c.mu.Lock()
-	groups := slices.Clone(c.topicGroups[r.Topic])
-	for u := range c.users {
+	tx.client.mu.Lock()
+	for u := range tx.client.users {
 		if g, ok := u.(*GroupConsumer); ok {
 			consumers = append(consumers, g)
 		}
 	}
-	c.mu.Unlock()
-	switch len(groups) {
-	case 0:
-		return ErrInvalidRequest.Errorf("this client has no consumer group on topic %q; pass Ack a job, or a record from a GroupConsumer",
-			r.Topic)
-	case 1:
-		for _, g := range consumers {
-			if g.owns(key) {
-				return g.claim(tx, r)
-			}
+	tx.client.mu.Unlock()
+	for _, g := range consumers {
+		if found, err := g.ack(tx, r); found {
+			return err
 		}
-		return ErrStaleEpoch.Errorf("topic %q partition %d is no longer assigned to this consumer", key.topic,
-			key.number)
 	}
-	return ErrInvalidRequest.Errorf("this client has consumed topic %q in the groups %q and %q; use AckFrom to name the record's consumer",
-		r.Topic, groups[0], groups[1])
+	return ErrStaleEpoch.Errorf("cannot acknowledge offset %d of topic %q partition %d: its consumer no longer owns the partition, or is not a GroupConsumer of this client",
+		r.Offset, r.Topic, r.Partition)
 }
 
-// noteGroup records that a group consumes a topic. Two groups are enough to know that a record's
-// group is ambiguous. The note outlives the consumer, as its records may.
-func (c *Client) noteGroup(topic, group string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if groups := c.topicGroups[topic]; len(groups) < 2 && !slices.Contains(groups, group) {
-		c.topicGroups[topic] = append(groups, group)
-	}
-}
-
-func (g *GroupConsumer) owns(key partKey) bool {
+// ack acknowledges a record if this consumer delivered it and has owned its partition ever since.
+//
+// A client's other consumers may have delivered the same offset, and acknowledging it there could
+// skip records. The address of the topic's name tells them apart: every partition that is being read
+// has its own copy, which its records share. A private field in Record would break the programs that
+// compare records.
+func (g *GroupConsumer) ack(tx *Tx, r *Record) (found bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.owned[key] != nil
+	p := g.owned[partKey{r.Topic, r.Partition}]
+	if p == nil || unsafe.StringData(p.deliveredTopic) != unsafe.StringData(r.Topic) {
+		return false, nil
+	}
+	return true, g.claim(tx, p, r)
 }
 
-// claim makes a transaction commit the offset after a record.
-func (g *GroupConsumer) claim(tx *Tx, r *Record) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// claim makes a transaction commit the offset after a record. The caller must hold the lock.
+func (g *GroupConsumer) claim(tx *Tx, p *groupPart, r *Record) error {
 	g.atHand.alive()
 	key := partKey{r.Topic, r.Partition}
-	p := g.owned[key]
-	if p == nil {
-		return g.astray(key)
-	}
 	reject := func(why string) error {
 		return ErrInvalidTransactionState.Errorf("cannot acknowledge offset %d of topic %q partition %d: %s",
 			r.Offset, r.Topic, r.Partition, why)

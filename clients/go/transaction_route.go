@@ -40,9 +40,18 @@ func (c *Client) txTopic(ctx context.Context, name string) (*cluster.Topic, erro
 	if t := c.cluster.Cached(name); t != nil {
 		return t, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.config.requestTimeout)
+	return c.txRefresh(ctx, name)
+}
+
+// txRefresh is like txTopic, but bypasses the cache.
+func (c *Client) txRefresh(ctx context.Context, name string) (*cluster.Topic, error) {
+	bound, cancel := context.WithTimeout(ctx, c.config.requestTimeout)
 	defer cancel()
-	return c.cluster.Refresh(ctx, name)
+	t, err := c.cluster.Refresh(bound, name)
+	if err != nil && bound.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w: %w", ErrRequestTimeout, err) // worth retrying
+	}
+	return t, err
 }
 
 // txCoordinator connects to the coordinator of a name or transactional ID, or to any broker if no
@@ -92,7 +101,7 @@ func (c *Client) txWrite(ctx context.Context, key partKey,
 	}
 	err := write()
 	if errors.Is(err, ErrUnknownTopic) { // the topic may have been recreated with a new ID
-		if _, err = c.cluster.Refresh(ctx, key.topic); err == nil {
+		if _, err = c.txRefresh(ctx, key.topic); err == nil {
 			err = write()
 		}
 	}

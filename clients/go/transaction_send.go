@@ -117,7 +117,7 @@ func (tx *Tx) partition(m *Message) (*txPartition, error) {
 	t, err := tx.client.txTopic(tx.ctx, m.Topic)
 	number, set := m.Partition.Number()
 	if err == nil && int(number) >= len(t.Partitions) { // it may have been added since
-		t, err = tx.client.cluster.Refresh(tx.ctx, m.Topic)
+		t, err = tx.client.txRefresh(tx.ctx, m.Topic)
 	}
 	if err != nil {
 		return nil, wrapTopic(m.Topic, err)
