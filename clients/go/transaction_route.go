@@ -58,7 +58,8 @@ func (c *Client) txRefresh(ctx context.Context, name string) (*cluster.Topic, er
 // transaction has run yet.
 func (c *Client) txCoordinator(ctx context.Context, id string) (*conn.Conn, error) {
 	t, err := c.txTopic(ctx, proto.TransactionsTopic)
-	if errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrNotAllowed) { // older brokers hide it
+	// A broker without transactions may also reject the topic's name.
+	if errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrNotAllowed) || errors.Is(err, ErrInvalidName) {
 		ctx, cancel := context.WithTimeout(ctx, c.config.requestTimeout)
 		defer cancel()
 		return c.cluster.Any(ctx)
