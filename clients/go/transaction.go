@@ -11,9 +11,6 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// txTimeoutDefault is the default of [TxTimeout].
-const txTimeoutDefault = 10 * time.Second
-
 var (
 	// ErrOutcomeUnknown means that a transaction may or may not have committed. It is still atomic.
 	// The error also wraps the cause, which is usually a canceled context or [ErrClosed].
@@ -32,7 +29,14 @@ type TxOption func(*Tx)
 // TxTimeout sets how long a transaction may stay open after its first write reaches a broker. The
 // broker then aborts it. Writes are buffered, so the time usually starts when the function returns.
 // The default is 10 seconds, and the limit is the broker's transactions.timeout-max.
-func TxTimeout(d time.Duration) TxOption { return func(tx *Tx) { tx.timeout = d } }
+func TxTimeout(d time.Duration) TxOption {
+	return func(tx *Tx) {
+		if tx.timeout = d; d <= 0 || d > math.MaxUint32*time.Millisecond {
+			tx.err = ErrInvalidTimeout.Errorf("TxTimeout is %v; it must be positive and at most the broker's transactions.timeout-max",
+				d)
+		}
+	}
+}
 
 // Tx collects the messages and acknowledgments of one transaction. It is valid only until the
 // function passed to [Client.Transact] returns. Its methods are safe for concurrent use.
@@ -42,7 +46,7 @@ func TxTimeout(d time.Duration) TxOption { return func(tx *Tx) { tx.timeout = d 
 type Tx struct {
 	client  *Client
 	ctx     context.Context
-	timeout time.Duration
+	timeout time.Duration // 0 for the broker's default
 
 	mu   sync.Mutex
 	done bool
@@ -75,16 +79,12 @@ type Tx struct {
 // Any number of goroutines may call Transact. Up to 256 transactions write at a time, and the rest
 // wait.
 func (c *Client) Transact(ctx context.Context, f func(tx *Tx) error, options ...TxOption) error {
-	tx := &Tx{client: c, ctx: ctx, timeout: txTimeoutDefault}
+	tx := &Tx{client: c, ctx: ctx}
 	for _, option := range options {
 		option(tx)
 	}
 	// f runs even if the transaction is bound to fail. Its Ack calls tell the consumers which jobs
 	// and records must not count as processed.
-	if tx.timeout <= 0 || tx.timeout > math.MaxUint32*time.Millisecond {
-		tx.err = ErrInvalidTimeout.Errorf("TxTimeout is %v; it must be positive and at most the broker's transactions.timeout-max",
-			tx.timeout)
-	}
 	defer tx.finish(errFunctionExited) // does nothing if f has returned
 	return tx.finish(f(tx))
 }
@@ -102,25 +102,15 @@ type Ackable interface{ ackIn(tx *Tx) error }
 // of its partition. Process each partition in order, with one transaction at a time. After an
 // abort, the consumer returns to its committed offset at the next poll. Until then you may retry
 // the record, but Ack rejects later ones. The record must come from a [GroupConsumer] of this
-// client. If the client consumes the topic in several groups, use [Tx.AckFrom]. If you
-// poll again before you call Ack, turn off [GroupAutoCommit].
+// client, and may be a copy. If you poll again before you call Ack, turn off [GroupAutoCommit].
 func (tx *Tx) Ack(item Ackable) error {
-	return tx.acknowledge(func() error { return item.ackIn(tx) })
-}
-
-// AckFrom is like [Tx.Ack] for a record that the given consumer delivered.
-func (tx *Tx) AckFrom(consumer *GroupConsumer, record *Record) error {
-	return tx.acknowledge(func() error { return consumer.claim(tx, record) })
-}
-
-// acknowledge runs claim even if the transaction has failed, so that the abort redelivers the item.
-func (tx *Tx) acknowledge(claim func() error) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.done {
 		return ErrTxDone
 	}
-	return tx.fail(claim())
+	// Even a transaction that has failed takes the item, so that the abort redelivers it.
+	return tx.fail(item.ackIn(tx))
 }
 
 // fail records err if it is the first failure, and returns the first failure.
@@ -211,10 +201,11 @@ func (tx *Tx) writeAndCommit() (unknown bool, err error) {
 	return unknown, err
 }
 
-// nameRetired reports whether err says that the broker has ended the transaction on its own.
+// nameRetired reports whether err says that the broker has ended the transaction on its own. A resent
+// batch of such a transaction is out of sequence.
 func nameRetired(err error) bool {
 	return errors.Is(err, ErrInvalidProducerEpoch) || errors.Is(err, ErrUnknownTransaction) ||
-		errors.Is(err, ErrTransactionAborted)
+		errors.Is(err, ErrTransactionAborted) || errors.Is(err, ErrOutOfOrderSequence)
 }
 
 // abort asks the broker to discard what the transaction has written, if anything.
