@@ -12,8 +12,8 @@ type DeleteRecordsRequest struct {
 	Partition uint32
 	// The leader epoch that the client knows, or -1 if unknown.
 	LeaderEpoch int32
-	// First offset to keep, or -1 for the high watermark. An offset above the high watermark returns
-	// OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.
+	// First offset to keep, or -1 for the high watermark. An offset above the actual high watermark, which includes
+	// open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.
 	BeforeOffset int64
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32

@@ -14,7 +14,8 @@ type DeliverPush struct {
 	Cookie uint32
 	// The sender's leader epoch.
 	LeaderEpoch int32
-	// The offset after the last record that consumers can read.
+	// The offset after the last record that consumers can read. It stays at the first record of the oldest open
+	// transaction.
 	HighWatermark int64
 	// Offset of the oldest retained record.
 	LogStartOffset int64

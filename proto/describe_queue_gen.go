@@ -271,7 +271,8 @@ type QueuePartition struct {
 	LowOffset int64
 	// No record at or above this offset has been leased yet.
 	HighOffset int64
-	// The offset after the last record that consumers can read.
+	// The offset after the last record that consumers can read. It excludes a final gap that transactions have left,
+	// unless the group has passed it.
 	HighWatermark int64
 	// Records that can be leased now.
 	Available uint64

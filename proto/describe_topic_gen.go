@@ -183,7 +183,8 @@ type PartitionDescription struct {
 	Replicas []uint32
 	// Offset of the oldest retained record.
 	LogStartOffset int64
-	// The offset after the last record that consumers can read.
+	// The offset after the last record that consumers can read. It stays at the first record of the oldest open
+	// transaction.
 	HighWatermark int64
 	// The offset that the next appended record will get.
 	LogEndOffset int64

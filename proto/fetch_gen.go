@@ -86,7 +86,8 @@ func (m *FetchRequest) Decode(b []byte) error {
 type FetchResponse struct {
 	// The leader epoch.
 	LeaderEpoch int32
-	// The offset after the last record that consumers can read.
+	// The offset after the last record that consumers can read. It stays at the first record of the oldest open
+	// transaction.
 	HighWatermark int64
 	// Offset of the oldest retained record.
 	LogStartOffset int64

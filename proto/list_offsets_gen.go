@@ -13,7 +13,8 @@ type OffsetKind uint8
 const (
 	// The oldest retained record.
 	OffsetKindEarliest OffsetKind = 0
-	// The high watermark, which is the offset of the next visible record.
+	// The high watermark, which is the offset of the next visible record. It stays at the first record of the oldest
+	// open transaction.
 	OffsetKindLatest OffsetKind = 1
 	// The first record at or after the given timestamp, even in the middle of a batch.
 	OffsetKindTimestamp OffsetKind = 2

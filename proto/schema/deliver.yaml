@@ -16,7 +16,7 @@ push:
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: cookie, type: u32, doc: 'The cookie from the SUBSCRIBE that added the partition.'}
     - {name: leader_epoch, type: i32, doc: 'The sender''s leader epoch.'}
-    - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
+    - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read. It stays at the first record of the oldest open transaction.'}
     - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
   tagged:
     - {tag: 0, name: error, type: error, doc: 'The error that ended delivery from this partition. Absent while delivery continues.'}

@@ -35,7 +35,7 @@ structs:
       - {name: leader_epoch, type: i32, doc: 'The leader epoch, or -1 if unknown.'}
       - {name: replicas, type: '[]u32', doc: 'Node IDs of the replicas, in ascending order.'}
       - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
-      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read. It stays at the first record of the oldest open transaction.'}
       - {name: log_end_offset, type: i64, doc: 'The offset that the next appended record will get.'}
       - {name: size_bytes, type: u64, doc: 'The partition''s size on the leader''s disk.'}
     tagged:

@@ -24,7 +24,7 @@ response:
   doc: One chunk of the response.
   fields:
     - {name: leader_epoch, type: i32, doc: 'The leader epoch.'}
-    - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
+    - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read. It stays at the first record of the oldest open transaction.'}
     - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
     - {name: log_end_offset, type: i64, doc: 'The offset that the next appended record will get.'}
     - {name: more, type: bool, doc: 'True if another frame of this response follows.'}

@@ -12,7 +12,7 @@ enums:
     doc: The kind of offset to look up.
     values:
       - {name: earliest, value: 0, doc: 'The oldest retained record.'}
-      - {name: latest, value: 1, doc: 'The high watermark, which is the offset of the next visible record.'}
+      - {name: latest, value: 1, doc: 'The high watermark, which is the offset of the next visible record. It stays at the first record of the oldest open transaction.'}
       - {name: timestamp, value: 2, doc: 'The first record at or after the given timestamp, even in the middle of a batch.'}
       - {name: max_timestamp, value: 3, doc: 'The first record with the highest timestamp.'}
 request:

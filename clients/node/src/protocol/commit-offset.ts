@@ -85,8 +85,8 @@ export interface CommitOffsetItem {
    */
   ownerEpoch: bigint;
   /**
-   * Offset of the next record to read. An offset below the log start offset or above the high
-   * watermark returns OFFSET_OUT_OF_RANGE.
+   * Offset of the next record to read. An offset below the log start offset or above the actual
+   * high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is valid.
    */
   offset: bigint;
   /**

@@ -10,8 +10,9 @@ export interface DeleteRecordsRequest {
   /** The leader epoch that the client knows, or -1 if unknown. */
   leaderEpoch: number;
   /**
-   * First offset to keep, or -1 for the high watermark. An offset above the high watermark
-   * returns OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.
+   * First offset to keep, or -1 for the high watermark. An offset above the actual high
+   * watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or
+   * below the log start offset has no effect.
    */
   beforeOffset: bigint;
   /** Timeout in milliseconds. 0 uses the broker's default. */

@@ -12,7 +12,10 @@ export interface DeliverPush {
   cookie: number;
   /** The sender's leader epoch. */
   leaderEpoch: number;
-  /** The offset after the last record that consumers can read. */
+  /**
+   * The offset after the last record that consumers can read. It stays at the first record of
+   * the oldest open transaction.
+   */
   highWatermark: bigint;
   /** Offset of the oldest retained record. */
   logStartOffset: bigint;

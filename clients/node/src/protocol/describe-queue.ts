@@ -134,7 +134,10 @@ export interface QueuePartition {
   lowOffset: bigint;
   /** No record at or above this offset has been leased yet. */
   highOffset: bigint;
-  /** The offset after the last record that consumers can read. */
+  /**
+   * The offset after the last record that consumers can read. It excludes a final gap that
+   * transactions have left, unless the group has passed it.
+   */
   highWatermark: bigint;
   /** Records that can be leased now. */
   available: bigint;

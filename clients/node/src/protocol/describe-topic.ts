@@ -84,7 +84,10 @@ export interface PartitionDescription {
   replicas: number[];
   /** Offset of the oldest retained record. */
   logStartOffset: bigint;
-  /** The offset after the last record that consumers can read. */
+  /**
+   * The offset after the last record that consumers can read. It stays at the first record of
+   * the oldest open transaction.
+   */
   highWatermark: bigint;
   /** The offset that the next appended record will get. */
   logEndOffset: bigint;

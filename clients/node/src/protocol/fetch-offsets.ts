@@ -111,7 +111,11 @@ export interface FetchOffsetsResult {
   ownerEpoch: bigint;
   /** Offset of the oldest retained record, or -1 on error. */
   logStartOffset: bigint;
-  /** The offset after the last record that consumers can read, or -1 on error. */
+  /**
+   * The offset after the last record that consumers can read, or -1 on error. It excludes a
+   * final gap that transactions have left, so a group that has read everything has no lag. A
+   * committed offset inside that gap or an open transaction is returned here too.
+   */
   highWatermark: bigint;
 }
 

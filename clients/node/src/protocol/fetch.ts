@@ -67,7 +67,10 @@ export function writeFetchRequest(w: Writer, m: FetchRequest): void {
 export interface FetchResponse {
   /** The leader epoch. */
   leaderEpoch: number;
-  /** The offset after the last record that consumers can read. */
+  /**
+   * The offset after the last record that consumers can read. It stays at the first record of
+   * the oldest open transaction.
+   */
   highWatermark: bigint;
   /** Offset of the oldest retained record. */
   logStartOffset: bigint;

@@ -6,7 +6,10 @@ import { readFailure, type Failure, writeFailure } from './shared.js';
 export const OffsetKind = {
   /** The oldest retained record. */
   earliest: 0,
-  /** The high watermark, which is the offset of the next visible record. */
+  /**
+   * The high watermark, which is the offset of the next visible record. It stays at the first
+   * record of the oldest open transaction.
+   */
   latest: 1,
   /** The first record at or after the given timestamp, even in the middle of a batch. */
   timestamp: 2,

@@ -21,8 +21,9 @@ public sealed record CommitOffsetItem : IStructure<CommitOffsetItem>
     public required long OwnerEpoch { get; init; }
 
     /// <summary>
-    /// Offset of the next record to read. An offset below the log start offset or above the high
-    /// watermark returns OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. An offset below the log start offset or above the
+    /// actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is
+    /// valid.
     /// </summary>
     public required long Offset { get; init; }
 

@@ -17,8 +17,9 @@ public sealed record DeleteRecordsRequest : IMessage<DeleteRecordsRequest>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// First offset to keep, or -1 for the high watermark. An offset above the high watermark
-    /// returns OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.
+    /// First offset to keep, or -1 for the high watermark. An offset above the actual high
+    /// watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or
+    /// below the log start offset has no effect.
     /// </summary>
     public required long BeforeOffset { get; init; }
 

@@ -19,7 +19,10 @@ public sealed record DeliverPush : IMessage<DeliverPush>
     /// <summary>The sender's leader epoch.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>The offset after the last record that consumers can read.</summary>
+    /// <summary>
+    /// The offset after the last record that consumers can read. It stays at the first record of
+    /// the oldest open transaction.
+    /// </summary>
     public required long HighWatermark { get; init; }
 
     /// <summary>Offset of the oldest retained record.</summary>

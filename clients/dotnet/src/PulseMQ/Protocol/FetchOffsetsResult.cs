@@ -38,7 +38,9 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
     public required long LogStartOffset { get; init; }
 
     /// <summary>
-    /// The offset after the last record that consumers can read, or -1 on error.
+    /// The offset after the last record that consumers can read, or -1 on error. It excludes a
+    /// final gap that transactions have left, so a group that has read everything has no lag. A
+    /// committed offset inside that gap or an open transaction is returned here too.
     /// </summary>
     public required long HighWatermark { get; init; }
 

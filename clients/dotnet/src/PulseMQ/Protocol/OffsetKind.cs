@@ -8,7 +8,10 @@ public enum OffsetKind : byte
     /// <summary>The oldest retained record.</summary>
     Earliest = 0,
 
-    /// <summary>The high watermark, which is the offset of the next visible record.</summary>
+    /// <summary>
+    /// The high watermark, which is the offset of the next visible record. It stays at the first
+    /// record of the oldest open transaction.
+    /// </summary>
     Latest = 1,
 
     /// <summary>

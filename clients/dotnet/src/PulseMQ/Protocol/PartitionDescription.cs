@@ -24,7 +24,10 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
     /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
-    /// <summary>The offset after the last record that consumers can read.</summary>
+    /// <summary>
+    /// The offset after the last record that consumers can read. It stays at the first record of
+    /// the oldest open transaction.
+    /// </summary>
     public required long HighWatermark { get; init; }
 
     /// <summary>The offset that the next appended record will get.</summary>

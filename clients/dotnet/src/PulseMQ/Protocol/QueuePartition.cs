@@ -25,7 +25,10 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// <summary>No record at or above this offset has been leased yet.</summary>
     public required long HighOffset { get; init; }
 
-    /// <summary>The offset after the last record that consumers can read.</summary>
+    /// <summary>
+    /// The offset after the last record that consumers can read. It excludes a final gap that
+    /// transactions have left, unless the group has passed it.
+    /// </summary>
     public required long HighWatermark { get; init; }
 
     /// <summary>Records that can be leased now.</summary>

@@ -16,7 +16,8 @@ class DeliverPush(Message):
     partition: The partition number.
     cookie: The cookie from the SUBSCRIBE that added the partition.
     leader_epoch: The sender's leader epoch.
-    high_watermark: The offset after the last record that consumers can read.
+    high_watermark: The offset after the last record that consumers can read. It stays
+        at the first record of the oldest open transaction.
     log_start_offset: Offset of the oldest retained record.
     error: The error that ended delivery from this partition. Absent while delivery
         continues.

@@ -136,7 +136,8 @@ class PartitionDescription(Structure):
     leader_epoch: The leader epoch, or -1 if unknown.
     replicas: Node IDs of the replicas, in ascending order.
     log_start_offset: Offset of the oldest retained record.
-    high_watermark: The offset after the last record that consumers can read.
+    high_watermark: The offset after the last record that consumers can read. It stays
+        at the first record of the oldest open transaction.
     log_end_offset: The offset that the next appended record will get.
     size_bytes: The partition's size on the leader's disk.
     storage: The integrity of the stored records.

@@ -114,7 +114,8 @@ class FetchResponse(Message):
     """One chunk of the response.
 
     leader_epoch: The leader epoch.
-    high_watermark: The offset after the last record that consumers can read.
+    high_watermark: The offset after the last record that consumers can read. It stays
+        at the first record of the oldest open transaction.
     log_start_offset: Offset of the oldest retained record.
     log_end_offset: The offset that the next appended record will get.
     more: True if another frame of this response follows.

@@ -15,7 +15,8 @@ class OffsetKind:
     """The kind of offset to look up. Unknown values are preserved as numbers.
 
     EARLIEST: The oldest retained record.
-    LATEST: The high watermark, which is the offset of the next visible record.
+    LATEST: The high watermark, which is the offset of the next visible record. It stays
+        at the first record of the oldest open transaction.
     TIMESTAMP: The first record at or after the given timestamp, even in the middle of a
         batch.
     MAX_TIMESTAMP: The first record with the highest timestamp.

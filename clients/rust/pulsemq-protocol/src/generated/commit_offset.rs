@@ -100,8 +100,9 @@ pub struct CommitOffsetItem {
     /// needs the current owner's epoch, and a seek needs a higher one. Any other epoch returns
     /// STALE_EPOCH.
     pub owner_epoch: i64,
-    /// Offset of the next record to read. An offset below the log start offset or above the high
-    /// watermark returns OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. An offset below the log start offset or above the
+    /// actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is
+    /// valid.
     pub offset: i64,
     /// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here
     /// passes it to FETCH or SUBSCRIBE.

@@ -110,7 +110,8 @@ pub struct PartitionDescription {
     pub replicas: Vec<u32>,
     /// Offset of the oldest retained record.
     pub log_start_offset: i64,
-    /// The offset after the last record that consumers can read.
+    /// The offset after the last record that consumers can read. It stays at the first record of
+    /// the oldest open transaction.
     pub high_watermark: i64,
     /// The offset that the next appended record will get.
     pub log_end_offset: i64,

@@ -80,7 +80,8 @@ impl crate::Request for FetchRequest {
 pub struct FetchResponse {
     /// The leader epoch.
     pub leader_epoch: i32,
-    /// The offset after the last record that consumers can read.
+    /// The offset after the last record that consumers can read. It stays at the first record of
+    /// the oldest open transaction.
     pub high_watermark: i64,
     /// Offset of the oldest retained record.
     pub log_start_offset: i64,

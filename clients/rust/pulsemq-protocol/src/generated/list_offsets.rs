@@ -13,7 +13,8 @@ pub struct OffsetKind(pub u8);
 impl OffsetKind {
     /// The oldest retained record.
     pub const EARLIEST: Self = Self(0);
-    /// The high watermark, which is the offset of the next visible record.
+    /// The high watermark, which is the offset of the next visible record. It stays at the first
+    /// record of the oldest open transaction.
     pub const LATEST: Self = Self(1);
     /// The first record at or after the given timestamp, even in the middle of a batch.
     pub const TIMESTAMP: Self = Self(2);

@@ -14,7 +14,8 @@ import java.util.UUID;
  *     A normal commit needs the current owner's epoch, and a seek needs a higher one. Any other
  *     epoch returns STALE_EPOCH.
  * @param offset Offset of the next record to read. An offset below the log start offset or
- *     above the high watermark returns OFFSET_OUT_OF_RANGE.
+ *     above the actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open
+ *     transaction is valid.
  * @param lastEpoch Leader epoch of the last record read, or -1 if unknown. A consumer that
  *     resumes here passes it to FETCH or SUBSCRIBE.
  * @param metadata Any text of up to 1024 bytes. FETCH_OFFSETS returns it.

@@ -12,8 +12,8 @@ import java.util.UUID;
  * @param partition The partition number.
  * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
  * @param beforeOffset First offset to keep, or -1 for the high watermark. An offset above
- *     the high watermark returns OFFSET_OUT_OF_RANGE. An offset at or below the log start offset
- *     has no effect.
+ *     the actual high watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE.
+ *     An offset at or below the log start offset has no effect.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record DeleteRecordsRequest(

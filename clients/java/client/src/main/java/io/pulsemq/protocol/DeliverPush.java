@@ -14,7 +14,8 @@ import java.util.UUID;
  * @param partition The partition number.
  * @param cookie The cookie from the SUBSCRIBE that added the partition.
  * @param leaderEpoch The sender's leader epoch.
- * @param highWatermark The offset after the last record that consumers can read.
+ * @param highWatermark The offset after the last record that consumers can read. It stays at
+ *     the first record of the oldest open transaction.
  * @param logStartOffset Offset of the oldest retained record.
  * @param error The error that ended delivery from this partition. Absent while delivery
  *     continues.

@@ -9,7 +9,8 @@ import java.nio.ByteBuffer;
  * One chunk of the response.
  *
  * @param leaderEpoch The leader epoch.
- * @param highWatermark The offset after the last record that consumers can read.
+ * @param highWatermark The offset after the last record that consumers can read. It stays at
+ *     the first record of the oldest open transaction.
  * @param logStartOffset Offset of the oldest retained record.
  * @param logEndOffset The offset that the next appended record will get.
  * @param more True if another frame of this response follows.

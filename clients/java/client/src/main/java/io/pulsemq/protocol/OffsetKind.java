@@ -8,7 +8,10 @@ public final class OffsetKind {
   /** The oldest retained record. */
   public static final int EARLIEST = 0;
 
-  /** The high watermark, which is the offset of the next visible record. */
+  /**
+   * The high watermark, which is the offset of the next visible record. It stays at the first
+   * record of the oldest open transaction.
+   */
   public static final int LATEST = 1;
 
   /** The first record at or after the given timestamp, even in the middle of a batch. */

@@ -15,7 +15,8 @@ import java.util.List;
  * @param leaderEpoch The leader epoch, or -1 if unknown.
  * @param replicas Node IDs of the replicas, in ascending order.
  * @param logStartOffset Offset of the oldest retained record.
- * @param highWatermark The offset after the last record that consumers can read.
+ * @param highWatermark The offset after the last record that consumers can read. It stays at
+ *     the first record of the oldest open transaction.
  * @param logEndOffset The offset that the next appended record will get.
  * @param sizeBytes The partition's size on the leader's disk.
  * @param storage The integrity of the stored records.
