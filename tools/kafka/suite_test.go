@@ -109,6 +109,10 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 			fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n",
 				strings.Join(java(t, "kafka", "org.apache.kafka.tools."+class), "' '")), 0o700))
 	}
+	// 0098 compiles and runs a Java producer of its own.
+	must(t, os.Symlink(installed(t)+"/kafka", folder+"/libs"))
+	must(t, os.WriteFile(folder+"/bin/kafka-run-class.sh", []byte(
+		"#!/bin/sh\nexec java -XX:TieredStopAtLevel=1 -cp \"$CLASSPATH:$KAFKA_PATH/libs/*\" \"$@\"\n"), 0o700))
 	runSuite(t, "suites/librdkafka.md", func(name string) *regexp.Regexp {
 		if _, subtest, ok := strings.Cut(name, "/"); ok {
 			return regexp.MustCompile(subtest + `.*: PASS`)
