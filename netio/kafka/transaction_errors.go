@@ -18,6 +18,10 @@ func codeForVersion(c code, h header) code {
 		if since, ok := fencedSince[h.api]; ok && h.version >= since {
 			return codeProducerFenced
 		}
+	case codeCoordinatorLoading:
+		if h.api == apiTxnOffsetCommit && h.version <= 1 {
+			return codeUnknownTopicOrPartition // all clients retry this, and kafkajs retries nothing else
+		}
 	case codeTransactionAbortable:
 		if h.api == apiAddPartitionsToTxn {
 			// The transaction is too large. Clients abort after this code, whereas

@@ -160,6 +160,7 @@ func TestTransactionErrorsDependOnTheVersion(t *testing.T) {
 		{apiTxnOffsetCommit, 5, proto.CodeInvalidProducerEpoch, codeInvalidProducerEpoch},
 		{apiTxnOffsetCommit, 3, proto.CodeTransactionAborted, codeInvalidTxnState},
 		{apiTxnOffsetCommit, 4, proto.CodeTransactionAborted, codeTransactionAbortable},
+		{apiTxnOffsetCommit, 1, proto.CodeTransactionBusy, codeUnknownTopicOrPartition},
 		{apiTxnOffsetCommit, 5, proto.CodeTransactionBusy, codeCoordinatorLoading},
 		{apiTxnOffsetCommit, 5, proto.CodeUnknownTransaction, codeInvalidProducerIDMapping},
 	} {

@@ -11,13 +11,17 @@ import (
 )
 
 // startCluster starts nodes 1 to 3, whose topics have three replicas, the last with more settings.
-func startCluster(t *testing.T, last ...string) []*broker {
+func startCluster(t *testing.T, last ...string) []*broker { return startClusterWith(t, nil, last) }
+
+// startClusterWith is like startCluster, and also takes settings for all nodes.
+func startClusterWith(t *testing.T, all, last []string) []*broker {
 	var nodes []*broker
 	var seeds []string
 	for id := 1; id <= 3; id++ {
 		listen := "127.0.0.1:" + freePort(t)
 		settings := []string{fmt.Sprint("broker.node-id=", id), "cluster.listen=" + listen,
 			"network.port=" + freePort(t), "replication.factor=3"}
+		settings = append(settings, all...)
 		if id > 1 {
 			settings = append(settings, "cluster.seeds="+strings.Join(seeds, ","))
 		}

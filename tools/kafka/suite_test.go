@@ -146,6 +146,8 @@ func brokerForLibrdkafka(t *testing.T, name string) (address, scenario string) {
 	switch name {
 	case "0107_topic_recreate", "0111_delay_create_topics":
 		return startCluster(t)[0].kafka, "noautocreate"
+	case "0098_consumer_txn", "0103_transactions":
+		return startClusterWith(t, append(asKafka, "topics.auto-create=true"), nil)[0].kafka, "default"
 	case "0045_subscribe_update_topic_remove", "0045_subscribe_update_non_exist_and_partchange":
 		return startBroker(t, asKafka...).kafka, "noautocreate"
 	}

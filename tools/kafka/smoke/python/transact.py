@@ -18,6 +18,9 @@ GROUP = {
 
 def librdkafka() -> None:
     common = {"bootstrap.servers": address}
+    if confluent_kafka.libversion()[1] >= 0x020A0000:
+        # After it has bootstrapped again, the producer no longer sends its offsets.
+        common["metadata.recovery.strategy"] = "none"
     producer = confluent_kafka.Producer(common | {"transactional.id": "smoke"})
     producer.init_transactions()
     consumer = confluent_kafka.Consumer(common | {k.replace("_", "."): v for k, v in GROUP.items()})
