@@ -47,6 +47,8 @@ func (l localLog) committed(c *change) bool {
 func (l localLog) apply(c *change) bool {
 	var err *proto.Error
 	if c.outcome, err = l.service.state.Apply(c.command); err != nil {
+		// The epoch has advanced anyway. Without a new view, the reactors would seem out of date.
+		l.service.publish(l.service.state)
 		c.fail(err)
 		return false
 	}
