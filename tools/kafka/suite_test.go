@@ -109,6 +109,10 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 			fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n",
 				strings.Join(java(t, "kafka", "org.apache.kafka.tools."+class), "' '")), 0o700))
 	}
+	// 0098 compiles and runs a Java producer of its own.
+	must(t, os.Symlink(installed(t)+"/kafka", folder+"/libs"))
+	must(t, os.WriteFile(folder+"/bin/kafka-run-class.sh", []byte(
+		"#!/bin/sh\nexec java -XX:TieredStopAtLevel=1 -cp \"$CLASSPATH:$KAFKA_PATH/libs/*\" \"$@\"\n"), 0o700))
 	runSuite(t, "suites/librdkafka.md", func(name string) *regexp.Regexp {
 		if _, subtest, ok := strings.Cut(name, "/"); ok {
 			return regexp.MustCompile(subtest + `.*: PASS`)
@@ -142,6 +146,8 @@ func brokerForLibrdkafka(t *testing.T, name string) (address, scenario string) {
 	switch name {
 	case "0107_topic_recreate", "0111_delay_create_topics":
 		return startCluster(t)[0].kafka, "noautocreate"
+	case "0098_consumer_txn", "0103_transactions":
+		return startClusterWith(t, append(asKafka, "topics.auto-create=true"), nil)[0].kafka, "default"
 	case "0045_subscribe_update_topic_remove", "0045_subscribe_update_non_exist_and_partchange":
 		return startBroker(t, asKafka...).kafka, "noautocreate"
 	}
