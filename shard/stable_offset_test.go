@@ -186,7 +186,7 @@ func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
 
 func TestReadersPassAFinalGapThatCompactionHasEmptied(t *testing.T) {
 	n := shardtest.New(t, 1)
-	id := n.Create("c", 1, "cleanup.policy", "compact", "segment.ms", "1m").Partitions[0].ID
+	id := n.Create("c", 1, "cleanup.policy", "compact", "max.compaction.lag.ms", "10m").Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	tx := n.NewKafkaTransactionalProducer("k")
 	tx.Produce(id, 3)
