@@ -21,7 +21,7 @@ func sendTo(t *testing.T, c *kgo.Client, partition int32, values ...string) {
 	}
 }
 
-func expectValues(t *testing.T, c *kgo.Client, want ...string) {
+func expectPolled(t *testing.T, c *kgo.Client, want ...string) {
 	t.Helper()
 	var got []string
 	for ctx := within(t); len(got) < len(want); {
@@ -95,15 +95,15 @@ func TestFollowerServesBothIsolationLevels(t *testing.T) {
 		source := new(batchSource)
 		c := newClient(t, nodes[0], kgo.ConsumeTopics("orders"), kgo.Rack("near"), kgo.WithHooks(source),
 			kgo.FetchMaxWait(100*time.Millisecond), kgo.FetchIsolationLevel(level))
-		expectValues(t, c, "plain")
+		expectPolled(t, c, "plain")
 		return c, source
 	}
 	committed, committedFrom := nearby(kgo.ReadCommitted())
 	uncommitted, uncommittedFrom := nearby(kgo.ReadUncommitted())
 	eventually(t, "records from the follower", func() bool {
 		sendTo(t, plain, 0, "plain")
-		expectValues(t, committed, "plain")
-		expectValues(t, uncommitted, "plain")
+		expectPolled(t, committed, "plain")
+		expectPolled(t, uncommitted, "plain")
 		return committedFrom.node.Load() == 3 && uncommittedFrom.node.Load() == 3
 	})
 
@@ -112,12 +112,12 @@ func TestFollowerServesBothIsolationLevels(t *testing.T) {
 		must(t, producer.BeginTransaction())
 		sendTo(t, producer, 0, "inside")
 		sendTo(t, plain, 0, "after")
-		expectValues(t, uncommitted, "inside", "after")
+		expectPolled(t, uncommitted, "inside", "after")
 		must(t, producer.EndTransaction(within(t), end))
 		if end == kgo.TryCommit {
-			expectValues(t, committed, "inside", "after")
+			expectPolled(t, committed, "inside", "after")
 		} else {
-			expectValues(t, committed, "after")
+			expectPolled(t, committed, "after")
 		}
 	}
 }
