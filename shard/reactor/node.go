@@ -46,6 +46,8 @@ type Node struct {
 	intercept func(mail.Message)
 	// linkThreads replaces core.LinkThreads in a simulation, unless it is 0.
 	linkThreads int
+	// abortedRangesMax replaces the default in a simulation, unless it is 0.
+	abortedRangesMax int
 	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards
 	// them.
 	loops  []*Loop

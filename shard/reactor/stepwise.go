@@ -42,6 +42,8 @@ type StepOptions struct {
 	BurstBytes int64
 	// HistoryBytes is the memory for older frames, in addition to CacheBytes.
 	HistoryBytes int64
+	// AbortedRangesMax is how many aborted ranges a partition keeps in memory.
+	AbortedRangesMax int
 }
 
 // Stepwise is a node without threads: the caller runs each shard's turns and the workers' jobs on
@@ -87,6 +89,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{n, o.NoPoison, o.Inline}
 	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
+	n.abortedRangesMax = o.AbortedRangesMax
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}

@@ -177,6 +177,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
+		AbortedRangesMax:      n.abortedRangesMax,
 		DirectoryID:           n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),

@@ -123,6 +123,10 @@ func (c *cluster) runClients() {
 		c.runJobs()
 		return
 	}
+	if c.transactions != nil {
+		c.runTransactions()
+		return
+	}
 	if c.orderRun {
 		c.runOrder()
 		return

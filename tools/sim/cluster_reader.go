@@ -10,7 +10,8 @@ type reader struct {
 	next       int64
 	epoch      int32 // of the last batch
 	busy       bool
-	anyReplica bool // it reads from followers too
+	anyReplica bool  // it reads from followers too
+	replica    *node // if set, it reads only from this node
 	atEnd      bool
 	take       func(proto.Batch)
 }
@@ -34,6 +35,9 @@ func (r *reader) follow() {
 
 // source returns the connection to read from and the leader epoch to send.
 func (r *reader) source() (*peer, int32) {
+	if r.replica != nil {
+		return r.to(r.replica), proto.LeaderEpochAnyReplica
+	}
 	if r.anyReplica {
 		return r.anyNode(), proto.LeaderEpochAnyReplica
 	}

@@ -20,6 +20,8 @@ type kafkaConn struct {
 	in      []byte
 	pending []kafkaCall
 	sent    int32
+
+	ready, gone func() // if set, called when it has opened and when it is lost
 }
 
 // kafkaCall is a request in flight. done gets nil if the connection is lost.
@@ -49,14 +51,19 @@ func (conns kafkaConns) to(p *peer) *kafkaConn {
 	return k
 }
 
-// ask sends a request, and gives up the connection if there is no response within the timeout.
-func (k *kafkaConn) ask(m kmsg.Request, timeout int64, done func(kmsg.Response)) {
+// send sends a request, and waits for its response as long as the connection lasts.
+func (k *kafkaConn) send(m kmsg.Request, done func(kmsg.Response)) {
 	k.sent++
-	correlation := k.sent
-	k.pending = append(k.pending, kafkaCall{m, correlation, done})
+	k.pending = append(k.pending, kafkaCall{m, k.sent, done})
 	k.world.counts.requests++
 	k.wire.send(kmsg.NewRequestFormatter(kmsg.FormatterClientID("sim")).
-		AppendRequest(nil, m, correlation))
+		AppendRequest(nil, m, k.sent))
+}
+
+// ask sends a request, and gives up the connection if there is no response within the timeout.
+func (k *kafkaConn) ask(m kmsg.Request, timeout int64, done func(kmsg.Response)) {
+	k.send(m, done)
+	correlation := k.sent
 	k.world.after(timeout, func() {
 		if len(k.pending) > 0 && k.pending[0].correlation <= correlation {
 			k.wire.hangUp(false)
@@ -65,7 +72,11 @@ func (k *kafkaConn) ask(m kmsg.Request, timeout int64, done func(kmsg.Response))
 	})
 }
 
-func (k *kafkaConn) connected() { k.open = true }
+func (k *kafkaConn) connected() {
+	if k.open = true; k.ready != nil {
+		k.ready()
+	}
+}
 
 func (k *kafkaConn) received(b []byte) {
 	for k.in = append(k.in, b...); len(k.in) >= 8 && k.world.failed == nil; {
@@ -98,24 +109,35 @@ func (k *kafkaConn) lost() {
 	for _, call := range pending {
 		call.done(nil)
 	}
+	if k.gone != nil {
+		k.gone()
+	}
 }
 
 // Kafka's error codes.
 const (
-	kafkaCorrupt            = 2
-	kafkaUnknownTopic       = 3
-	kafkaNotLeader          = 6
-	kafkaTimedOut           = 7
-	kafkaCoordinatorLoading = 14
-	kafkaNoCoordinator      = 15
-	kafkaNotCoordinator     = 16
-	kafkaNotEnoughReplicas  = 19
-	kafkaIllegalGeneration  = 22
-	kafkaUnknownMember      = 25
-	kafkaRebalancing        = 27
-	kafkaOutOfOrder         = 45
-	kafkaStorageError       = 56
-	kafkaMemberIDRequired   = 79
+	kafkaOffsetOutOfRange        = 1
+	kafkaCorrupt                 = 2
+	kafkaUnknownTopic            = 3
+	kafkaNotLeader               = 6
+	kafkaTimedOut                = 7
+	kafkaCoordinatorLoading      = 14
+	kafkaNoCoordinator           = 15
+	kafkaNotCoordinator          = 16
+	kafkaNotEnoughReplicas       = 19
+	kafkaIllegalGeneration       = 22
+	kafkaUnknownMember           = 25
+	kafkaRebalancing             = 27
+	kafkaOutOfOrder              = 45
+	kafkaInvalidProducerEpoch    = 47
+	kafkaInvalidTransactionState = 48
+	kafkaConcurrentTransactions  = 51
+	kafkaStorageError            = 56
+	kafkaMemberIDRequired        = 79
+	kafkaFencedInstance          = 82
+	kafkaUnstableOffset          = 88
+	kafkaProducerFenced          = 90
+	kafkaTransactionAbortable    = 120
 )
 
 // nativeError translates a Kafka error code for the checkers. They fail on any code that is not

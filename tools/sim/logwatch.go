@@ -12,6 +12,8 @@ import (
 // its other partitions, and only a restart recovers this one.
 const refusedPartition = "a partition cannot serve"
 
+const copiedReplica = "a replica is too far behind to catch up, so it will be replaced by a copy from the leader"
+
 // Only the first of these explains the others.
 const (
 	uncleanElection = "a partition is continuing without some of its replicas; messages may be lost"
@@ -45,6 +47,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.faults.injected.quarantined++
 	case r.Message == deletedReplica:
 		l.world.faults.injected.deletedReplicas++
+	case r.Message == copiedReplica && l.world.transactions != nil:
+		l.world.counts.transactions[eventReplicaCopy]++
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
 	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).mayDiverge():

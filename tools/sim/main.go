@@ -30,6 +30,7 @@ func main() {
 	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
 	requests := flag.Bool("requests", false, "runs are about requests and their replies")
 	jobs := flag.Bool("jobs", false, "runs are about idle queue groups, retention, replays and snoozes")
+	transactions := flag.Bool("transactions", false, "runs test transactions")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
 	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
 	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
@@ -55,6 +56,13 @@ func main() {
 	if *withKafka && *nodes == 1 {
 		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
 		os.Exit(2)
+	}
+	for _, name := range only {
+		if *transactions && !slices.Contains(transactionFaults, name) {
+			fmt.Fprintf(os.Stderr, "-transactions does not support the fault %q: use some of %s\n", name,
+				strings.Join(slices.Compact(slices.Clone(transactionFaults)), ","))
+			os.Exit(2)
+		}
 	}
 	if *loaded {
 		load.nodes = *nodes
@@ -99,6 +107,9 @@ func main() {
 	if *jobs {
 		report.how += " -jobs"
 	}
+	if *transactions {
+		report.how += " -transactions"
+	}
 	if *nodes > 1 {
 		*workers = 1
 		report.how += fmt.Sprint(" -nodes ", *nodes)
@@ -107,7 +118,7 @@ func main() {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
 	r := runner{options: options{*loud, *grouped, *queued, *order, *withKafka, *cut, *nodes, only, *scheduled,
-		*attributes, *requests, *jobs}, first: first,
+		*attributes, *requests, *jobs, *transactions}, first: first,
 		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()

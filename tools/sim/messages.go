@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"math/rand/v2"
 
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -22,6 +23,16 @@ func newMessages(w *world, seed uint64) *messages {
 	m.delayMax = []int64{100e3, 10e6, 500e6}[m.random.IntN(3)]
 	w.plan.shards = max(w.plan.shards, 2+m.random.IntN(2))
 	return m
+}
+
+// suspend makes messages reliable and fast until resume is called. m may be nil.
+func (m *messages) suspend() (resume func()) {
+	if m == nil {
+		return func() {}
+	}
+	faulty := *m
+	m.lose, m.double, m.delayMax = math.MaxInt, math.MaxInt, 100e3
+	return func() { *m = faulty }
 }
 
 // interceptor returns the hook for a process's messages, or nil to deliver them normally.

@@ -33,6 +33,7 @@ type wire struct {
 	upMoving     bool
 	downMoving   bool
 	stalled      bool // the client does not read
+	held         bool // the network holds back what the client sends
 	incident     int  // the ledger's incident when the node closed it
 	upEnded      bool // the client sends no more
 	downEnded    bool // the node sends no more
@@ -102,7 +103,7 @@ func (c *wire) send(b []byte) {
 }
 
 func (c *wire) moveUp() {
-	if c.upMoving || c.closed || c.conn == nil || len(c.up) == 0 && !c.upEnded {
+	if c.upMoving || c.held || c.closed || c.conn == nil || len(c.up) == 0 && !c.upEnded {
 		return
 	}
 	c.upMoving = true

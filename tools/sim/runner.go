@@ -24,6 +24,8 @@ type options struct {
 	attributes bool // runs test deduplication and expiry
 	requests   bool // runs test request/reply
 	jobs       bool // runs test idle queue groups, retention, replays and snoozes
+
+	transactions bool // runs test transactions
 }
 
 // runner runs several worlds in parallel, each on one goroutine.
@@ -148,6 +150,9 @@ func (r *report) end() {
 			"queue groups: %d records leased, %d outcomes took effect, %d dead letters\n", t.leased,
 			t.settled, t.letters)
 	}
+	if t.transactions != (transactionCounts{}) {
+		fmt.Fprintf(r.out, "transactions: %s\n", &t.transactions)
+	}
 	fmt.Fprintf(r.out, "injected: %s\n", r.faults.String())
 	if r.last {
 		fmt.Fprintf(r.out, "trace %016x\n", r.digest)
@@ -175,4 +180,5 @@ func (c *counts) add(o *counts) {
 	c.leased += o.leased
 	c.settled += o.settled
 	c.letters += o.letters
+	c.transactions.add(&o.transactions)
 }

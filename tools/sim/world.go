@@ -24,19 +24,20 @@ type world struct {
 	attributes bool // the run tests deduplication and expiry
 	requestRun bool // the run tests request/reply
 
-	nodes     []*node
-	peers     []*peer
-	topics    []*topic
-	producers []*producer
-	consumers []*consumer
-	admin     *admin
-	ledger    *ledger
-	faults    *faults
-	groups    *groups   // nil: the seed has none
-	queues    *queues   // nil if the seed has none
-	messages  *messages // nil if messages between shards are reliable
-	cluster   *cluster  // nil: there is one node
-	load      *loadRun  // nil in a run with faults
+	nodes        []*node
+	peers        []*peer
+	topics       []*topic
+	producers    []*producer
+	consumers    []*consumer
+	admin        *admin
+	ledger       *ledger
+	faults       *faults
+	groups       *groups          // nil: the seed has none
+	queues       *queues          // nil if the seed has none
+	messages     *messages        // nil if messages between shards are reliable
+	cluster      *cluster         // nil: there is one node
+	transactions *transactionPlan // nil unless the run tests transactions
+	load         *loadRun         // nil in a run with faults
 
 	builder  proto.BatchBuilder
 	attempts int64
@@ -56,6 +57,7 @@ type counts struct {
 	joins, beats, takes, commits, fenced, seeks                     int // of groups
 	kafkaAcks, kafkaCommits, kafkaSetReads                          int
 	leased, settled, letters                                        int // records, of queue groups
+	transactions                                                    transactionCounts
 }
 
 func newWorld(seed uint64, o options) *world {
@@ -80,6 +82,9 @@ func newWorld(seed uint64, o options) *world {
 	w.nodes = []*node{{world: w, id: core.NodeID(1), files: mem.New()}}
 	if o.nodes > 1 {
 		w.only, w.cluster = o.only, w.newCluster(o.nodes)
+	}
+	if o.transactions {
+		w.transactions = w.planTransactions()
 	}
 	return w
 }
@@ -175,6 +180,10 @@ func (w *world) run() (failed error) {
 		w.runJobs()
 		return w.failed
 	}
+	if w.transactions != nil {
+		w.runTransactions()
+		return w.failed
+	}
 	if w.orderRun {
 		w.runOrder()
 		return w.failed
@@ -245,7 +254,7 @@ func (w *world) stoppedClean(n *node) {
 	mayHoldBatches := w.cluster != nil && !w.cluster.calm
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
-		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun ||
+		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun || w.transactions != nil ||
 			w.cluster != nil) &&
 			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsInFlight(i) > 0)
 		if s.MemoryPending != 0 && !mayHoldBatches ||

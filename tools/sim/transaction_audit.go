@@ -1,0 +1,306 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// auditTransactions runs after healing. After a failure, the remaining steps do nothing.
+func (r *transactionRun) auditTransactions() {
+	if r.lostMarker {
+		r.readWhatIsLeft()
+		return
+	}
+	r.await(clusterHealTime, func() string {
+		for _, a := range r.applications {
+			if !a.finished {
+				return fmt.Sprintf("%s commits nothing; last error: %s", a.group, r.lastError)
+			}
+		}
+		if r.running > 0 {
+			return "a client still waits for a response; last error: " + r.lastError
+		}
+		return ""
+	})
+	r.calm = true
+	r.await(clusterHealTime, func() string { return cmp.Or(r.allServe(), r.changed(), r.written()) })
+	r.awaitNothingOpen()
+	var logs [2]*finalLog
+	for i, o := range r.outputs {
+		logs[i] = o.readFinalLog()
+	}
+	for _, result := range r.results {
+		if r.failed == nil && result.committed() {
+			result.auditBatches(logs)
+		}
+	}
+	for _, a := range r.applications {
+		a.auditInputs(logs)
+	}
+	for i, o := range r.outputs {
+		o.auditOtherReaders(logs[i])
+	}
+	if r.chance(8) {
+		r.shutDown()
+		r.verifyFolders()
+	}
+}
+
+// awaitResponse repeats a request until its response is accepted.
+func (r *transactionRun) awaitResponse(problem string, to destination, request proto.Message,
+	accept func(proto.Message) bool) {
+	k, accepted := r.newCaller(), false
+	var last proto.Message
+	var ask func()
+	ask = func() {
+		k.callNative(to, request, func(m proto.Message, e *proto.Error) {
+			if last, accepted = m, e == nil && accept(m); !accepted {
+				r.after(100e6, ask)
+			}
+		})
+	}
+	ask()
+	if !r.until(r.clock.monotonic+clusterHealTime, func() bool { return accepted }) {
+		r.fail("%s; last response: %+v; last error: %s\n%s", problem, last, r.lastError, r.describe())
+	}
+	k.disconnect()
+}
+
+// awaitNothingOpen waits until the coordinators and the partitions have finished every transaction.
+func (r *transactionRun) awaitNothingOpen() {
+	coordinators := map[uint32]bool{}
+	for producer := range r.producers {
+		coordinators[uint32(producer.ID.Coordinator())] = true
+	}
+	for _, number := range slices.Sorted(maps.Keys(coordinators)) {
+		r.awaitResponse("hanging: a coordinator has an unfinished transaction",
+			destination{topic: core.TransactionsTopic, partition: number},
+			&proto.DescribeTransactionsRequest{Partition: number, OpenOnly: true},
+			func(m proto.Message) bool { return len(m.(*proto.DescribeTransactionsResponse).Transactions) == 0 })
+	}
+	for _, o := range r.outputs {
+		r.awaitResponse(fmt.Sprintf("hanging: the stable offset of %v stays below its end", o.history),
+			nativePartition(o.history), &proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{
+				TopicID: o.topic.id, Partition: o.number, LeaderEpoch: -1, Kind: proto.OffsetKindLatest}}},
+			func(m proto.Message) bool {
+				latest := &m.(*proto.ListOffsetsResponse).Items[0]
+				return latest.ActualHighWatermark == 0 && latest.Offset >= o.storedEnd
+			})
+	}
+}
+
+// finalLog is a full read of an output partition after all transactions have ended.
+type finalLog struct {
+	start, end int64
+	recordsEnd int64 // the offset after the last record
+	batches    map[*resultBatch]bool
+	newest     map[string]int64 // by shared key: the offset of the last batch that has it
+}
+
+func (o *output) readFinalLog() *finalLog {
+	log := &finalLog{batches: map[*resultBatch]bool{}, newest: map[string]int64{}}
+	var plain []record
+	r := o.run.newReader(o.history)
+	r.take = func(b proto.Batch) {
+		plain = append(plain, o.sawCommitted(r.next, b)...)
+		if b.Count() > 0 {
+			log.recordsEnd = b.NextOffset()
+		}
+		if own, _ := o.identify(b); own != nil {
+			if log.batches[own] = true; b.Count() == 2 {
+				log.newest[own.sharedKey] = b.BaseOffset()
+			} else {
+				o.run.count(eventCompacted)
+			}
+		}
+	}
+	if o.run.readAll([]*reader{r}); o.run.failed == nil {
+		o.audit(r.start, plain)
+	}
+	log.start, log.end = r.start, r.next
+	if o.run.abortedRangesMax > 0 && o.abortedFrom(log.start) > o.run.abortedRangesMax {
+		o.run.count(eventOldRangeRead)
+	}
+	return log
+}
+
+// abortedFrom counts the aborted transactions that have a batch at or after an offset.
+func (o *output) abortedFrom(start int64) int {
+	aborted := map[*result]bool{}
+	for offset, b := range o.stored {
+		if offset >= start && o.hidden[offset] {
+			aborted[b.result] = true
+		}
+	}
+	return len(aborted)
+}
+
+// expired reports whether retention may have removed a batch of a committed attempt.
+func (r *result) expired(index int, logs [2]*finalLog) bool {
+	return slices.ContainsFunc(r.attempts, func(t *transaction) bool {
+		return t.mayCommit() && t.offsets[index] < logs[r.batches[index].output.number].start
+	})
+}
+
+// auditBatches checks that all batches of a committed result are in the logs, and that compaction has
+// removed a shared key only for a later committed record.
+func (r *result) auditBatches(logs [2]*finalLog) {
+	for i, b := range r.batches {
+		switch log := logs[b.output.number]; {
+		case log.batches[b]:
+			if newest, ok := log.newest[b.sharedKey]; !ok || newest < b.offset {
+				b.output.fail("lost: key %s of %v at %d, and no later record has it", b.sharedKey, r, b.offset)
+			}
+		case r.expired(i, logs):
+			r.app.count(eventExpired)
+		case r.seen:
+			b.output.fail("torn: batch %d of %v is missing", i, r)
+		default:
+			b.output.fail("lost: batch %d of %v is missing, although its commit succeeded", i, r)
+		}
+	}
+}
+
+// undetermined reports whether retention has removed all evidence of a result's outcome.
+func (r *result) undetermined(logs [2]*finalLog) bool {
+	for i := range r.batches {
+		if !r.expired(i, logs) {
+			return false
+		}
+	}
+	return !r.committed()
+}
+
+// auditInputs checks that each input has one committed result if the group has committed or
+// acknowledged it, and none otherwise.
+func (a *application) auditInputs(logs [2]*finalLog) {
+	if a.kind.resumes() { // it keeps its position in its own checkpoints
+		return
+	}
+	for _, h := range a.inputs.partitions {
+		consumed := a.consumedInputs(h)
+		var certain, possible [inputsPerPartition][]int
+		for _, r := range a.results {
+			for _, offset := range r.inputs {
+				if r.partition == h.number && r.committed() {
+					certain[offset] = append(certain[offset], r.number)
+				} else if r.partition == h.number && r.undetermined(logs) {
+					possible[offset] = append(possible[offset], r.number)
+				}
+			}
+		}
+		for offset, results := range certain {
+			if consumed(int64(offset)) && (len(results) > 1 || len(results)+len(possible[offset]) == 0) ||
+				!consumed(int64(offset)) && len(results) > 0 {
+				a.fail("not exactly once: input %d/%d of %s has the results %v, and is consumed: %v",
+					h.number, offset, a.group, results, consumed(int64(offset)))
+			}
+		}
+	}
+}
+
+// consumedInputs asks the broker which inputs of a partition the application has consumed. It fails
+// if an offset stays staged or a job stays held.
+func (a *application) consumedInputs(h *history) func(offset int64) bool {
+	if a.kind == nativeQueue {
+		if h.number != 0 {
+			return func(int64) bool { return false }
+		}
+		q := a.newQueueReader(a.group, h)
+		q.finish(inputsPerPartition)
+		return func(offset int64) bool { return !q.got[offset] }
+	}
+	// A takeover waits for staged offsets. The epoch is above any that a run reaches.
+	request, committed := a.offsetRequest(h.number), int64(0)
+	request.Items[0].OwnerEpoch = 1 << 60
+	a.awaitResponse("hanging: group "+a.group+" has a staged offset", nativePartition(h), request,
+		func(m proto.Message) bool {
+			r := &m.(*proto.FetchOffsetsResponse).Items[0]
+			committed = a.sawOffset(h.number, r.Committed, r.Metadata)
+			return true
+		})
+	return func(offset int64) bool { return offset < committed }
+}
+
+// auditOtherReaders has every other kind of consumer read the whole partition. Their own checks show
+// whether they agree with the leader.
+func (o *output) auditOtherReaders(log *finalLog) {
+	r := o.run
+	if r.failed != nil {
+		return
+	}
+	if q := r.queueReader; q != nil && q.log == o.history {
+		q.finish(log.recordsEnd)
+		for _, offset := range slices.Sorted(maps.Keys(o.stored)) {
+			if visible := o.visible[offset] != nil; offset >= log.start && q.got[offset] != visible &&
+				(visible || !o.topic.compacted) && o.topic.level == proto.DurabilitySync {
+				o.fail("the batch of %v at %d is committed: %v, but is leased as a job: %v",
+					o.stored[offset].result, offset, visible, q.got[offset])
+			}
+		}
+	}
+	kafka := o.newKafkaReader(r.chance(2))
+	kafka.next = log.start
+	kafka.follow()
+	followers := o.followerReaders(log.start)
+	r.await(clusterHealTime, func() (missing string) {
+		for _, f := range followers {
+			if f.next < log.end {
+				f.fetch()
+				missing = fmt.Sprintf("%v serves %v up to %d of %d; last error: %v", f.replica, o.history,
+					f.next, log.end, o.lastError)
+			}
+		}
+		if kafka.next < log.recordsEnd {
+			missing = fmt.Sprintf("a Kafka consumer of %v is at %d of %d; last error: %s", o.history,
+				kafka.next, log.recordsEnd, r.lastError)
+		}
+		return missing
+	})
+	kafka.disconnect()
+}
+
+// followerReaders returns a consumer for each follower. Followers apply retention on their own, so
+// the start of their logs is known only if the topic keeps its records.
+func (o *output) followerReaders(start int64) (readers []*reader) {
+	r := o.run
+	if r.world.cluster == nil || o.topic.forgets {
+		return nil
+	}
+	r.once(atRest, func() {})
+	if r.await(clusterHealTime, r.changed); r.failed != nil {
+		return nil
+	}
+	p := r.newestView().TopicByName(o.topic.name).Partitions[o.number]
+	for _, id := range p.Voters {
+		if id != p.Leader {
+			f := o.newReader()
+			f.replica, f.next = r.nodes[id-1], start
+			readers = append(readers, f)
+			r.count(eventFollowerRead)
+		}
+	}
+	return readers
+}
+
+// readWhatIsLeft reads the output partitions from several offsets, because a corrupt marker may stop
+// the consumers that start before it.
+func (r *transactionRun) readWhatIsLeft() {
+	for _, a := range r.applications {
+		a.finished = true
+	}
+	r.calm = true
+	for _, o := range r.outputs {
+		for range 6 {
+			k := o.newKafkaReader(true)
+			k.next = r.between(0, o.storedEnd)
+			k.follow()
+		}
+	}
+	r.until(r.clock.monotonic+1e9, nil)
+}

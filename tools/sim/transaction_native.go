@@ -1,0 +1,171 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// nativeInstance is an instance that speaks the native protocol, as a stream consumer or a queue
+// worker.
+type nativeInstance struct {
+	*instance
+	ownerEpoch int64                // of a stream consumer
+	worker     *jobSubscription     // of a queue worker
+	leases     []proto.SettledRange // jobs that were leased and are not yet in a transaction
+	taken      []proto.SettledRange // the jobs of the current transaction
+}
+
+func (n *nativeInstance) coordinator() destination { return transactionCoordinator(n.id, false) }
+
+// require sends a request. It continues after a success and otherwise stops the instance.
+func (n *nativeInstance) require(to destination, request proto.Message, then func(proto.Message)) {
+	n.callNative(to, request, func(m proto.Message, e *proto.Error) {
+		if e == nil {
+			then(m)
+		} else {
+			n.stop()
+		}
+	})
+}
+
+func (n *nativeInstance) start() {
+	n.require(n.coordinator(), &proto.InitTransactionRequest{Name: n.id,
+		TimeoutMs: uint32(n.app.timeoutMillis)}, func(m proto.Message) {
+		r := m.(*proto.InitTransactionResponse)
+		n.adopt(r.ProducerID, r.ProducerEpoch)
+		if n.app.kind == nativeQueue {
+			n.worker = &jobSubscription{caller: n.caller, group: n.app.group, member: n.name,
+				log: n.inputs.partitions[0], leased: n.leased}
+			n.worker.join(n.begin)
+			return
+		}
+		// A fence gives an epoch above those of all earlier instances, without waiting for them.
+		n.require(groupCoordinator(n.app.group, false), &proto.FenceGroupRequest{Group: n.app.group},
+			func(m proto.Message) {
+				n.ownerEpoch = m.(*proto.FenceGroupResponse).Epoch
+				n.takeOver(0)
+			})
+	})
+}
+
+// takeOver becomes the owner of each input partition from the given one on.
+func (n *nativeInstance) takeOver(partition uint32) {
+	if int(partition) == len(n.positions) {
+		n.begin()
+		return
+	}
+	n.require(nativePartition(n.inputs.partitions[partition]), &proto.FetchOffsetsRequest{
+		Group: n.app.group, Items: []proto.FetchOffsetsItem{{TopicID: n.inputs.id,
+			Partition: partition, OwnerEpoch: n.ownerEpoch}}}, func(m proto.Message) {
+		r := &m.(*proto.FetchOffsetsResponse).Items[0]
+		n.positions[partition] = n.app.sawOffset(partition, r.Committed, r.Metadata)
+		n.takeOver(partition + 1)
+	})
+}
+
+// leased keeps each job's latest delivery.
+func (n *nativeInstance) leased(offset int64, attempt uint32) {
+	n.leases = append(slices.DeleteFunc(n.leases, func(r proto.SettledRange) bool {
+		return r.BaseOffset == offset
+	}), proto.SettledRange{BaseOffset: offset, NextOffset: offset + 1, Attempt: attempt})
+}
+
+func (n *nativeInstance) takeInputs(then func(uint32, []int64)) {
+	if n.worker == nil {
+		then(n.nextOffsets())
+		return
+	}
+	if len(n.leases) == 0 {
+		n.worker.request(uint32(1+n.random.IntN(2)), func() { n.after(n.stepTime(), n.begin) })
+		return
+	}
+	count := min(len(n.leases), 2)
+	n.taken, n.leases = slices.Clone(n.leases[:count]), n.leases[count:]
+	slices.SortFunc(n.taken, func(a, b proto.SettledRange) int { return cmp.Compare(a.BaseOffset, b.BaseOffset) })
+	var offsets []int64
+	for _, r := range n.taken {
+		offsets = append(offsets, r.BaseOffset)
+	}
+	then(0, offsets)
+}
+
+func (n *nativeInstance) reference() *proto.TransactionRef {
+	return &proto.TransactionRef{Name: n.id, ProducerID: int64(n.producer.ID),
+		ProducerEpoch: n.producer.Epoch}
+}
+
+// run sends the offset or the acks in parallel with the batches.
+func (n *nativeInstance) run(t *transaction) {
+	var request proto.Message = &proto.CommitOffsetRequest{Group: n.app.group,
+		Transaction: n.reference(), Items: []proto.CommitOffsetItem{{TopicID: n.inputs.id,
+			Partition: t.partition, OwnerEpoch: n.ownerEpoch, Offset: slices.Max(t.inputs) + 1,
+			LastEpoch: -1, Metadata: strconv.Itoa(t.number)}}}
+	if n.worker != nil {
+		request = &proto.SettleRequest{Group: n.app.group, MemberID: n.name, TopicID: n.inputs.id,
+			Ranges: n.taken, Transaction: n.reference()}
+	}
+	inputs := n.nativeExchange(nativePartition(n.inputs.partitions[t.partition]), request,
+		func(_ proto.Message, e *proto.Error, v verdict) verdict {
+			if v == refused && e.Code == proto.CodeLeaseLost {
+				n.count(eventLeaseLost)
+			} else if v == refused {
+				n.count(eventOffsetRefused)
+			}
+			return v
+		})
+	n.produce(t, n.prepareBatch, []*exchange{inputs}, func(ok bool) { n.end(t, ok && !n.happens(n.abort)) })
+}
+
+func (n *nativeInstance) prepareBatch(b *resultBatch, sent proto.Batch, acked func(int64),
+	outOfOrder func() verdict) *exchange {
+	h := b.output.history
+	return n.nativeExchange(nativePartition(h), &proto.ProduceRequest{TopicID: h.topic.id,
+		Partition: h.number, LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: sent,
+		Transaction: n.reference()}, func(m proto.Message, e *proto.Error, v verdict) verdict {
+		if e == nil {
+			acked(m.(*proto.ProduceResponse).BaseOffset)
+		} else if e.Code == proto.CodeOutOfOrderSequence || e.Code == proto.CodeUnknownProducer {
+			return outOfOrder()
+		}
+		return v
+	})
+}
+
+// end commits or aborts. An application that gives up on a commit tries to abort instead.
+func (n *nativeInstance) end(t *transaction, commit bool) {
+	if commit {
+		n.requestCommit(t)
+	}
+	var response *proto.EndTransactionResponse
+	var failure *proto.Error
+	x := n.nativeExchange(n.coordinator(), &proto.EndTransactionRequest{Transaction: *n.reference(),
+		Commit: commit}, func(m proto.Message, e *proto.Error, v verdict) verdict {
+		response, _ = m.(*proto.EndTransactionResponse)
+		failure = e
+		return v
+	})
+	x.mayGiveUp, x.done = commit, func(v verdict) {
+		switch v {
+		case gaveUp:
+			n.count(eventCommitGivenUp)
+			n.end(t, false)
+		case refused:
+			n.count(eventFenced)
+			if failure.Code == proto.CodeTransactionAborted ||
+				failure.Code == proto.CodeUnknownTransaction && commit && x.attempts == 1 {
+				n.ended(t, false)
+			}
+			n.stop()
+		default:
+			n.ended(t, commit)
+			if n.adopt(response.ProducerID, response.ProducerEpoch); !commit && n.mustRejoin() {
+				n.stop()
+			}
+			n.begin()
+		}
+	}
+	n.call(x)
+}
