@@ -95,6 +95,8 @@ func (m *Machine) Message(r *mail.Message) {
 		if !m.clustered() || m.replicas.servesAll(r) {
 			m.groups.ListOffsets(r)
 		}
+	case mail.MessageJoinTransaction, mail.MessageTransactionNumber:
+		m.handleCoordinatorMessage(r)
 	case mail.MessageScrubReplica:
 		m.replicas.scrub(r)
 	case mail.MessageListLagging:
@@ -110,6 +112,8 @@ func (m *Machine) Message(r *mail.Message) {
 				queues.PermitsReserved(r.Group)
 			}
 		}
+	case mail.MessageEndIntents:
+		m.endIntents(r)
 	case mail.MessageAppendInternal:
 		m.appendInternal(r)
 	case mail.MessageReplicaOrder:
