@@ -237,7 +237,7 @@ func (c *clonedFS) recount() {
 	c.used = 0
 	c.eachNode(func(n *node) {
 		if n.file != nil && n.linked {
-			c.used += int64(len(n.file.pages)) * pageBytes
+			c.used += int64(n.file.pages.count) * pageBytes
 		}
 	})
 }
@@ -251,15 +251,15 @@ func (f *fileData) lose(chooser *chooser, options CrashOptions) {
 			size = f.sizeUnsynced[chooser.random.IntN(len(f.sizeUnsynced))]
 		}
 	}
-	for _, number := range slices.Sorted(maps.Keys(f.unsynced)) {
+	for _, number := range f.unsynced.sortedNumbers() {
 		content, taken := f.survivor(number, chooser, options)
 		if taken {
-			f.durable[number] = content
+			f.durable.set(number, content)
 		}
 	}
-	clear(f.unsynced)
+	f.unsynced = pageMap[page]{}
 	clear(f.dropped)
-	f.pages = maps.Clone(f.durable)
+	f.pages = f.durable.clone()
 	f.size = math.MaxInt64 // so that truncate cuts whatever lies beyond
 	f.truncate(size)
 	f.sync()
@@ -267,8 +267,8 @@ func (f *fileData) lose(chooser *chooser, options CrashOptions) {
 
 // survivor puts a page together from its durable and its unsynced versions.
 func (f *fileData) survivor(number int64, chooser *chooser, options CrashOptions) (page, bool) {
-	versions := f.unsynced[number]
-	durable, taken := f.durable[number]
+	versions := f.versions(number)
+	durable, taken := f.durable.get(number), f.durable.has(number)
 	switch options.Data {
 	case FateDrop:
 		return durable, taken

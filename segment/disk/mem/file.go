@@ -23,12 +23,12 @@ type page []byte
 // uses disk space, even if its page is nil.
 type fileData struct {
 	size  int64
-	pages map[int64]page
+	pages pageMap[byte]
 
 	sizeDurable  int64
-	durable      map[int64]page
-	unsynced     map[int64][]page
-	sizeUnsynced []int64 // sizes since the last sync, oldest first
+	durable      pageMap[byte]
+	unsynced     pageMap[page] // nil stands for onlyZeros
+	sizeUnsynced []int64       // sizes since the last sync, oldest first
 
 	// The dropped set holds the unsynced pages that a failed sync gave up on, so that the next sync
 	// skips them. This mimics the kernel, which marks such pages clean and still serves them to
@@ -37,15 +37,12 @@ type fileData struct {
 }
 
 func newFileData() *fileData {
-	return &fileData{
-		pages: map[int64]page{}, durable: map[int64]page{}, unsynced: map[int64][]page{},
-		dropped: map[int64]bool{},
-	}
+	return &fileData{dropped: map[int64]bool{}}
 }
 
 // setPage gives a page a new unsynced version.
 func (f *fileData) setPage(number int64, content page) {
-	f.pages[number] = content
+	f.pages.set(number, content)
 	f.addVersion(number, content)
 }
 
@@ -53,17 +50,26 @@ func (f *fileData) setPage(number int64, content page) {
 // has no spare capacity, so appending to it makes a copy.
 var onlyZeros = []page{nil}
 
+// versions returns a page's unsynced versions, oldest first.
+func (f *fileData) versions(number int64) []page {
+	if !f.unsynced.has(number) {
+		return nil
+	}
+	if versions := f.unsynced.get(number); versions != nil {
+		return versions
+	}
+	return onlyZeros
+}
+
 func (f *fileData) addVersion(number int64, content page) {
-	versions := f.unsynced[number]
-	if versions == nil && content == nil {
-		versions = onlyZeros
-	} else {
+	versions := f.versions(number)
+	if versions != nil || content != nil {
 		versions = append(versions, content)
 	}
 	if len(versions) > versionsMax {
 		versions = slices.Delete(versions, 0, 1)
 	}
-	f.unsynced[number] = versions
+	f.unsynced.set(number, versions)
 	if len(f.dropped) > 0 {
 		delete(f.dropped, number) // dirty again
 	}
@@ -90,7 +96,7 @@ func (f *fileData) readAt(p []byte, offset int64) int {
 		at := offset + int64(done)
 		inPage := int(at % pageBytes)
 		part := p[done:min(len(p), done+pageBytes-inPage)]
-		if content := f.pages[at/pageBytes]; content == nil {
+		if content := f.pages.get(at / pageBytes); content == nil {
 			clear(part)
 		} else {
 			copy(part, content[inPage:])
@@ -104,7 +110,7 @@ func (f *fileData) readAt(p []byte, offset int64) int {
 func (f *fileData) pagesNew(offset, length int64) int64 {
 	var count int64
 	for number := offset / pageBytes; number*pageBytes < offset+length; number++ {
-		if _, taken := f.pages[number]; !taken {
+		if !f.pages.has(number) {
 			count++
 		}
 	}
@@ -120,7 +126,7 @@ func (f *fileData) writeAt(p []byte, offset int64) {
 		switch {
 		case len(part) < pageBytes:
 			content = make(page, pageBytes)
-			copy(content, f.pages[at/pageBytes])
+			copy(content, f.pages.get(at/pageBytes))
 			copy(content[inPage:], part)
 		case [pageBytes]byte(part) != [pageBytes]byte{}: // journals are written with zeros first
 			content = slices.Clone(part)
@@ -136,9 +142,9 @@ func (f *fileData) allocate(offset, length int64) {
 	end := offset + length
 	for number := offset / pageBytes; number*pageBytes < end; number++ {
 		from, to := max(offset-number*pageBytes, 0), min(end-number*pageBytes, pageBytes)
-		old := f.pages[number]
+		old := f.pages.get(number)
 		if old == nil || (from == 0 && to == pageBytes) {
-			if _, taken := f.pages[number]; !taken || old != nil {
+			if !f.pages.has(number) || old != nil {
 				f.setPage(number, nil)
 			}
 			continue
@@ -154,15 +160,15 @@ func (f *fileData) allocate(offset, length int64) {
 func (f *fileData) truncate(size int64) int64 {
 	var freed int64
 	if size < f.size {
-		for number := range f.pages {
+		for number := range f.pages.numbers() {
 			if number*pageBytes >= size {
-				delete(f.pages, number)
+				f.pages.remove(number)
 				f.addVersion(number, nil)
 				freed++
 			}
 		}
 		if rest := size % pageBytes; rest != 0 {
-			if old := f.pages[size/pageBytes]; old != nil {
+			if old := f.pages.get(size / pageBytes); old != nil {
 				content := slices.Clone(old)
 				clear(content[rest:])
 				f.setPage(size/pageBytes, content)
@@ -175,21 +181,21 @@ func (f *fileData) truncate(size int64) int64 {
 
 // sync makes the file's content durable, except for the pages that a failed sync dropped.
 func (f *fileData) sync() {
-	for number := range f.unsynced {
+	for number := range f.unsynced.numbers() {
 		if f.dropped[number] {
 			continue
 		}
 		if len(f.dropped) > 0 { // otherwise the whole map is replaced below
-			delete(f.unsynced, number)
+			f.unsynced.remove(number)
 		}
-		if content, there := f.pages[number]; there {
-			f.durable[number] = content
+		if f.pages.has(number) {
+			f.durable.set(number, f.pages.get(number))
 		} else {
-			delete(f.durable, number)
+			f.durable.remove(number)
 		}
 	}
 	if len(f.dropped) == 0 { // a map that once was large is slow to walk
-		f.unsynced = map[int64][]page{}
+		f.unsynced = pageMap[page]{}
 	}
 	f.sizeDurable = f.size
 	f.sizeUnsynced = nil
@@ -197,18 +203,16 @@ func (f *fileData) sync() {
 
 // failSync simulates a sync that fails at the device.
 func (f *fileData) failSync() {
-	for number := range f.unsynced {
+	for number := range f.unsynced.numbers() {
 		f.dropped[number] = true
 	}
 }
 
 func (f *fileData) clone() *fileData {
 	c := *f
-	c.pages = maps.Clone(f.pages)
-	c.durable = maps.Clone(f.durable)
-	c.unsynced = make(map[int64][]page, len(f.unsynced))
-	for number, versions := range f.unsynced {
-		c.unsynced[number] = slices.Clone(versions)
+	c.pages, c.durable, c.unsynced = f.pages.clone(), f.durable.clone(), f.unsynced.clone()
+	for number, versions := range f.unsynced.values {
+		c.unsynced.set(number, slices.Clone(versions))
 	}
 	c.sizeUnsynced = slices.Clone(f.sizeUnsynced)
 	c.dropped = maps.Clone(f.dropped)

@@ -249,7 +249,7 @@ func (s *FS) unlink(n *node) {
 
 func (s *FS) reclaim(n *node) {
 	if n.file != nil && !n.linked && n.opens == 0 {
-		s.used -= int64(len(n.file.pages)) * pageBytes
+		s.used -= int64(n.file.pages.count) * pageBytes
 	}
 }
 
