@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -37,7 +39,8 @@ func (m *Metadata) adjustCoordinatorTopics() {
 
 // PlanGroups is like PlanCreate, for the topic that stores groups.
 func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *proto.Error) {
-	return m.planCoordinatorTopic(core.GroupsTopic, core.GroupsPartitions, id, rules)
+	return m.planCoordinatorTopic(core.GroupsTopic,
+		cmp.Or(rules.GroupsPartitions, core.GroupsPartitions), id, rules)
 }
 
 // PlanTransactions is like PlanCreate, for the topic that stores transactional IDs.

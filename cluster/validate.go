@@ -16,6 +16,8 @@ type Rules struct {
 	// PartitionsDefault and ReplicasDefault are used when a request gives 0.
 	PartitionsDefault uint32
 	ReplicasDefault   uint16 // 0 is auto
+	// GroupsPartitions replaces core.GroupsPartitions in a simulation, unless it is 0.
+	GroupsPartitions uint32
 	// Down reports whether another node is unreachable. If it is nil, all nodes are up.
 	Down func(core.NodeID) bool
 }

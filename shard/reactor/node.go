@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Node is the shards of this process.
@@ -46,8 +47,8 @@ type Node struct {
 	intercept func(mail.Message)
 	// linkThreads replaces core.LinkThreads in a simulation, unless it is 0.
 	linkThreads int
-	// abortedRangesMax replaces the default in a simulation, unless it is 0.
-	abortedRangesMax int
+	// adjust changes the options of each shard. It is nil outside simulations.
+	adjust func(*port.Options)
 	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards
 	// them.
 	loops  []*Loop

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // StepOptions configures a node that is driven step by step. A limit of 0 selects the broker's
@@ -42,8 +43,8 @@ type StepOptions struct {
 	BurstBytes int64
 	// HistoryBytes is the memory for older frames, in addition to CacheBytes.
 	HistoryBytes int64
-	// AbortedRangesMax is how many aborted ranges a partition keeps in memory.
-	AbortedRangesMax int
+	// Adjust, if not nil, changes each shard's options before the shard starts.
+	Adjust func(*port.Options)
 }
 
 // Stepwise is a node without threads: the caller runs each shard's turns and the workers' jobs on
@@ -89,7 +90,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{n, o.NoPoison, o.Inline}
 	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
-	n.abortedRangesMax = o.AbortedRangesMax
+	n.adjust = o.Adjust
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}

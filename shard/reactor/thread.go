@@ -177,7 +177,6 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
-		AbortedRangesMax:      n.abortedRangesMax,
 		DirectoryID:           n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
@@ -186,6 +185,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		Metadata: cluster.Options{ClusterID: n.dataDir.ClusterID, Defaults: c.TopicDefaults()},
 	}
 	n.limitHeap(&o)
+	if n.adjust != nil {
+		n.adjust(&o)
+	}
 	if joined := n.options.Cluster; joined != nil {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewInterval: joined.RenewInterval,

@@ -48,7 +48,7 @@ func (w *world) forge(l *plog, client int64) *attempt {
 	case 3:
 		records, size = 1, 66<<10+w.random.IntN(100<<10) // goes straight to its segment
 	}
-	if w.plan.light && records*size > 2<<10 && !w.chance(10) {
+	if w.transactions != nil || w.plan.light && records*size > 2<<10 && !w.chance(10) {
 		records, size = 1, 200
 	}
 	codec := proto.CodecNone

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
@@ -59,7 +60,10 @@ func (p *transactionPlan) configure(c *core.Config, o *reactor.StepOptions) {
 	if p != nil {
 		c.Storage.SegmentTime, c.Storage.CompactionInterval = p.segmentTime, 4*retentionInterval
 		c.Kafka.InitialRebalanceDelay = 0
-		o.AbortedRangesMax = p.abortedRangesMax
+		o.Adjust = func(o *port.Options) {
+			o.AbortedRangesMax = p.abortedRangesMax
+			o.Rules.GroupsPartitions = 2 // idle partitions would only make a run slower
+		}
 	}
 }
 
