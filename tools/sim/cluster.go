@@ -50,9 +50,20 @@ type cluster struct {
 	iterator proto.RecordIterator // reused
 }
 
-// entropy is locked during a cluster run: Raft draws its timeouts from crypto/rand, which is global
-// to the process.
+// entropy is locked while a run has replaced crypto/rand, which is global to the process. Raft draws
+// its timeouts from it, and the Kafka listener its IDs.
 var entropy sync.Mutex
+
+// replaceEntropy makes crypto/rand depend on the seed until restore is called.
+func (w *world) replaceEntropy() (restore func()) {
+	entropy.Lock()
+	system := crand.Reader
+	crand.Reader = w.source()
+	return func() {
+		crand.Reader = system
+		entropy.Unlock()
+	}
+}
 
 func (w *world) newCluster(size int) *cluster {
 	c := &cluster{world: w, size: size, batches: map[int64]*sentBatch{}, views: map[uint64]string{}}
@@ -89,14 +100,7 @@ func (c *cluster) run() { c.withNodes(c.runClients) }
 
 // withNodes starts the nodes, and calls do once they all serve.
 func (c *cluster) withNodes(do func()) {
-	entropy.Lock()
-	system := crand.Reader
-	defer func() {
-		crand.Reader = system
-		entropy.Unlock()
-	}()
-	crand.Reader = c.source()
-
+	defer c.replaceEntropy()()
 	for _, n := range c.nodes {
 		c.after(c.between(0, 200e6), n.start)
 	}

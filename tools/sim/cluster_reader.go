@@ -124,8 +124,9 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 func (r *reader) refused(p *peer, e *proto.Error) {
 	h := r.history
 	switch {
-	case e != nil && e.Code == proto.CodeCorruptRecord && r.plan.diskFaults && h.topic.factor == 1:
-		// a failed read
+	case e != nil && e.Code == proto.CodeCorruptRecord && (r.plan.diskFaults || r.plan.flips) &&
+		h.topic.factor == 1:
+		// a failed read of the only replica, or a corrupted marker in it
 		h.lastError = e
 	case e == nil || e.Offsets == nil && e.Truncation == nil:
 		r.missed(h, "a consumer", e)

@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func checkTransactions(t *testing.T, nodes int, seed uint64) outcome {
 	t.Helper()
@@ -12,12 +15,16 @@ func checkTransactions(t *testing.T, nodes int, seed uint64) outcome {
 	return o
 }
 
-// The runs must pass, and must reach the situations that they are meant to test.
+// The runs must pass, and must reach the situations that they are meant to test. Any change to
+// the broker changes what a seed does, so the test continues until every event has occurred.
 func TestTransactions(t *testing.T) {
 	var total transactionCounts
-	for seed := *firstSeed; seed < *firstSeed+uint64(runs(7, 42)); seed++ {
+	for i := range runs(int(clientKinds), 300) {
+		if i >= 2*int(clientKinds) && !slices.Contains(total[:], 0) {
+			break
+		}
 		for _, nodes := range []int{1, 3} {
-			o := checkTransactions(t, nodes, seed)
+			o := checkTransactions(t, nodes, *firstSeed+uint64(i))
 			total.add(&o.counts.transactions)
 		}
 	}

@@ -181,6 +181,7 @@ func (w *world) run() (failed error) {
 		return w.failed
 	}
 	if w.transactions != nil {
+		defer w.replaceEntropy()()
 		w.runTransactions()
 		return w.failed
 	}
