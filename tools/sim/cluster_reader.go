@@ -10,7 +10,8 @@ type reader struct {
 	next       int64
 	epoch      int32 // of the last batch
 	busy       bool
-	anyReplica bool // it reads from followers too
+	anyReplica bool  // it reads from followers too
+	replica    *node // if set, it reads only from this node
 	atEnd      bool
 	take       func(proto.Batch)
 }
@@ -34,6 +35,9 @@ func (r *reader) follow() {
 
 // source returns the connection to read from and the leader epoch to send.
 func (r *reader) source() (*peer, int32) {
+	if r.replica != nil {
+		return r.to(r.replica), proto.LeaderEpochAnyReplica
+	}
 	if r.anyReplica {
 		return r.anyNode(), proto.LeaderEpochAnyReplica
 	}
@@ -120,8 +124,9 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 func (r *reader) refused(p *peer, e *proto.Error) {
 	h := r.history
 	switch {
-	case e != nil && e.Code == proto.CodeCorruptRecord && r.plan.diskFaults && h.topic.factor == 1:
-		// a failed read
+	case e != nil && e.Code == proto.CodeCorruptRecord && (r.plan.diskFaults || r.plan.flips) &&
+		h.topic.factor == 1:
+		// a failed read of the only replica, or a corrupted marker in it
 		h.lastError = e
 	case e == nil || e.Offsets == nil && e.Truncation == nil:
 		r.missed(h, "a consumer", e)
