@@ -104,6 +104,7 @@ func abortedLongAgo(t *testing.T, change func(*rigOptions)) (x *transactionLog, 
 	x.send(producerID(1), 1, 10, "aborted")
 	x.roll(2)
 	marker = x.end(producerID(1), false)
+	x.end(0, true) // compaction would keep a segment's last marker anyway
 	x.roll(1)
 	x.transact(1, "committed", true)
 	x.evict()
