@@ -184,6 +184,7 @@ func TestOldBatchesWithTransactionalProducerIDsStayPlain(t *testing.T) {
 	if got := len(f.ReadAll(f.id)); got != 3 || f.partition().Transactions != nil || len(f.joins) > 0 {
 		t.Fatalf("%d of 3 old records are readable, and %d joins were sent", got, len(f.joins))
 	}
+	f.decide(mail.Decision{})
 	f.produce(p, 0) // the old batch's epoch does not fence it
 	f.restart(false)
 	f.expectStable(3)
