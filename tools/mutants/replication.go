@@ -12,8 +12,8 @@ var replication = []mutant{
 	{
 		Name:  "follower-fsyncs-markers",
 		Rule:  "A follower fsyncs a transaction marker at once, whatever the topic's durability.",
-		Find:  "	case format.FrameMembership, format.FrameMarker:\n		level",
-		Put:   "	case format.FrameMembership:\n		level",
+		Find:  "	case format.FrameMembership, format.FrameMarker:\n",
+		Put:   "	case format.FrameMembership:\n",
 		Tests: []string{"TestFollowerFsyncsAMarkerAtEveryDurability"},
 	},
 	{
