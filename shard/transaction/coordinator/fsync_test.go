@@ -30,6 +30,21 @@ func diskRounds(n *shardtest.Node, r mail.Request) (a mail.Answer, rounds int) {
 	return a, rounds
 }
 
+// On one shard, a write and its join must reach the journal in the same turn, and share an fsync.
+func TestAJoinOnTheSameShardIsLoggedWithItsWrite(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	p := n.NewTransactionalProducer("a")
+	p.Produce(id, 1) // the first write to a log costs more
+	p.Commit()
+	log := &n.Machines[0].Parts(p.Coordinator()).Replica
+	before := log.LastIndex()
+	n.Send(new(p.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 10})))
+	if n.Turn(); log.LastIndex() != before+1 {
+		t.Errorf("the coordinator appended %d frames in the turn of the write, want 1", log.LastIndex()-before)
+	}
+}
+
 func TestSequentialFsyncsOfATransaction(t *testing.T) {
 	for shards := 1; shards <= 2; shards++ {
 		for client, want := range map[string]int{"SDK": 2, "KIP-890": 2, "older Kafka": 3} {
