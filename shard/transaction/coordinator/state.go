@@ -14,7 +14,7 @@ import (
 //
 // Invariants: byKey, byName and sorted hold the same IDs; byProducer holds those that have a
 // producer ID; byIntent holds the intents of all open and unfinished transactions; bytes is the
-// size of all IDs in a snapshot.
+// size of all IDs in a snapshot, plus room for the decision of each open transaction.
 type state struct {
 	counter    int64 // of the next producer ID
 	byKey      map[int64]*identity

@@ -1,0 +1,99 @@
+package coordinator_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestIdleIDsExpire(t *testing.T) {
+	for id, expiry := range map[string]time.Duration{"app": 7 * 24 * time.Hour, sdkID: time.Hour} {
+		w := newWorld(t, id)
+		w.down[w.a] = true
+		w.join(mail.JoinGranted, w.run(w.a, 1))
+		w.ok(w.end(true))
+		w.wait(2 * expiry)
+		w.expectState(proto.TransactionStateCommitting)
+		w.producer = w.ok(initialize(1)).Producer
+		w.recover()
+		w.wait(expiry - time.Minute)
+		w.Clock.Wall += int64(expiry)
+		w.wait(20 * time.Second)
+		w.expectState(proto.TransactionStateCommitted)
+		w.wait(time.Minute)
+		w.expect(w.end(true), proto.CodeUnknownTransaction)
+		w.join(mail.JoinFenced, w.run(w.a, 2))
+		if s := w.stats(); s.StateBytes != 0 || w.machine().ConnectionCount() != 0 {
+			t.Errorf("%s: %d bytes and %d connections are left", id, s.StateBytes, w.machine().ConnectionCount())
+		}
+	}
+}
+
+func TestAFullCoordinatorFirstEvictsIDsThatWereUsedOnce(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "it stores 12 MiB, and a cluster makes no difference")
+	w := newWorld(t, "app")
+	for range 2 {
+		w.producer = w.ok(w.end(true)).Producer
+	}
+	ids := w.neighbors(strings.Repeat("x", 240), 21_500)
+	large := initialize(1)
+	large.Client = strings.Repeat("é", 200)
+	overloaded := 0
+	for i, id := range ids {
+		if w.Send(w.request(on(id, large))); i%1000 == 0 || i == len(ids)-1 {
+			w.RunUntilIdle()
+			for _, a := range w.Answers() {
+				if a.Err != nil {
+					w.check(a, proto.CodeOverloaded)
+					overloaded++
+				}
+			}
+		}
+	}
+	if bytes := w.stats().StateBytes; overloaded == 0 || bytes > core.TransactionsBytesMax {
+		t.Fatalf("%d new IDs were rejected, and the state has %d bytes", overloaded, bytes)
+	}
+	var joins []byte
+	for i := range core.Index(20) {
+		j := w.run(w.a, i)
+		joins = j.Append(joins)
+	}
+	if results := w.rpc(mail.MessageJoinTransaction, joins).Body; mail.JoinResult(results[19]) != mail.JoinLater {
+		t.Errorf("a full coordinator responded to joins with %v", results)
+	}
+	w.ok(w.end(false))
+
+	w.Stop()
+	w.crash()
+	w.wait(2 * time.Minute)
+	w.ok(on(ids[len(ids)-1], large))
+	w.ok(on(ids[len(ids)-2], large))
+	w.expect(on(ids[0], command{Op: mail.TransactionDescribe}), proto.CodeUnknownTransaction)
+	w.ok(on(ids[5], command{Op: mail.TransactionDescribe}))
+	w.describe()
+}
+
+func TestTheLogDoesNotGrowWithoutBound(t *testing.T) {
+	w := newWorld(t, "app")
+	large := initialize(1)
+	large.Client = strings.Repeat("x", 255)
+	for range 40 { // about 28 MB
+		for range 2000 {
+			w.Send(w.request(large))
+		}
+		w.RunUntilIdle()
+		w.wait(time.Second)
+		w.Answers()
+	}
+	for range 10 {
+		w.wait(time.Minute)
+	}
+	if size := w.machine().Parts(w.home).Log.SizeBytes(); size > 10<<20 {
+		t.Errorf("the log has %d bytes for one ID", size)
+	}
+}
