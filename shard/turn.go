@@ -2,7 +2,6 @@ package shard
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // This file holds the methods that the loop calls in each turn.
@@ -58,13 +57,11 @@ func (m *Machine) Flush() {
 		m.metadata.Run()
 	}
 	m.intents.Flush()
-	// A join for a coordinator on this shard shares the fsync of its write.
-	m.ReceiveLoopbackOf(mail.MessageJoinTransaction, m.Message)
-	m.coordinators.Flush()
 	m.groups.CheckClaims()
 	m.ReceiveLoopback(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
+	m.coordinators.Flush()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
 	m.intents.Flush()
 	m.Store.Flush(m.Now)

@@ -205,14 +205,3 @@ func (s *Shard) ReceiveLoopback(receive func(*mail.Message)) {
 		receive(&m)
 	}
 }
-
-// ReceiveLoopbackOf is like ReceiveLoopback for one kind of message. The others stay queued.
-func (s *Shard) ReceiveLoopbackOf(kind mail.MessageKind, receive func(*mail.Message)) {
-	for n := s.messages.loopback.Len(); n > 0; n-- {
-		if m := s.messages.loopback.Pop(); m.Kind == kind {
-			receive(new(m))
-		} else {
-			s.messages.loopback.Push(m)
-		}
-	}
-}
