@@ -166,7 +166,11 @@ func TestTransactionsFinishDespiteLostMessagesAndCrashes(t *testing.T) {
 		n.Faults = shardtest.NewFaults(seed)
 		for i := range 6 {
 			for _, partition := range partitions {
-				p.Produce(partition.ID, 1)
+				r := p.ProduceRequest(partition.ID, shardtest.BatchSpec{Records: 1, Value: 10})
+				r.Wait = int64(3 * time.Minute) // the join may be lost many times in a row
+				if a := n.AskLossy(r); a.Err != nil {
+					t.Fatalf("seed %d: %v", seed, a.Err)
+				}
 			}
 			crash := func(when int) {
 				if i%3 == when {
