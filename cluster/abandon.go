@@ -16,10 +16,10 @@ const (
 	producerIDGap  = 1 << 32
 
 	// Producer IDs also move ahead with the clock, by producerIDsPerSecond since producerIDsSince
-	// (2026-01-01). The clock moves them no further than producerIDsByClockMax, which takes 68
+	// (2026-01-01). The clock moves them no further than producerIDsByClockMax, which takes 31
 	// years, so they never reach the IDs of transactional producers.
-	producerIDsPerSecond  = 1 << 20
-	producerIDsByClockMax = core.TransactionalProducerMin / 2
+	producerIDsPerSecond  = 1 << 22
+	producerIDsByClockMax = core.TransactionalProducerMin - 1<<48
 	producerIDsSince      = 1_767_225_600
 )
 

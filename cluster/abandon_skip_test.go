@@ -14,3 +14,11 @@ func TestTwoForcedControllersUseDifferentProducerIDs(t *testing.T) {
 		t.Errorf("a minute later, producer IDs begin only %d higher", gap)
 	}
 }
+
+func TestAWrongClockDoesNotReachTransactionalProducerIDs(t *testing.T) {
+	m := NewMetadata(Options{})
+	m.SkipAhead(time.Date(2070, 1, 1, 0, 0, 0, 0, time.UTC))
+	if m.producerNext.Transactional() {
+		t.Errorf("the next producer ID, %d, is transactional", m.producerNext)
+	}
+}
