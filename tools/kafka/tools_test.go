@@ -114,9 +114,10 @@ func TestWhatConsolesAsk(t *testing.T) {
 	createTopic(t, admin, "orders", 1)
 	consume(t, newMember(t, b, "first"), spread(t, b, "orders", "a")...)
 	awaitCommitted(t, admin, "billing", "orders", 1)
-	const want = "controller=1 operations=7 features={} quorum=UnsupportedVersionException " +
-		"acls=SecurityDisabledException topics=[orders] in-sync=1 sizes=[orders-0] end=1 " +
-		"groups=1 members=1 committed=1 deletion=true clone=1 from-kafka=1"
+	const want = "controller=1 operations=7 features=[transaction.version:2] " +
+		"quorum=UnsupportedVersionException acls=SecurityDisabledException topics=[orders] " +
+		"in-sync=1 sizes=[orders-0] end=1 groups=1 members=1 committed=1 " +
+		"deletion=true clone=1 from-kafka=1"
 	if got := run(t, java(t, "kafka", "Console", b.kafka)...); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -24,7 +24,9 @@ public final class Console {
             show("controller", cluster.controller().thenApply(node -> node.id()));
             show("operations", cluster.authorizedOperations().thenApply(all -> all.size()));
             show("features", admin.describeFeatures().featureMetadata()
-                    .thenApply(all -> all.finalizedFeatures()));
+                    .thenApply(all -> all.finalizedFeatures().entrySet().stream()
+                            .map(each -> each.getKey() + ":" + each.getValue().maxVersionLevel())
+                            .toList()));
             show("quorum", admin.describeMetadataQuorum().quorumInfo());
             show("acls", admin.describeAcls(AclBindingFilter.ANY).values());
             show("topics", admin.listTopics(new ListTopicsOptions().listInternal(true)).names());
