@@ -67,13 +67,18 @@ def join(items: Iterable[object]) -> str:
     return ",".join(map(str, items))
 
 
-def error_name(e: Exception) -> str:
+def error_name(e: Any) -> str:
     return ERRORS.get(type(e)) or CODES.get(getattr(e, "code", None), "OTHER")
 
 
 def record(r: pulsemq.Record) -> Fields:
     headers = join(f"{encode(name.encode())}:{encode(value)}" for name, value in r.headers)
     return r._asdict() | {"key": encode(r.key), "value": encode(r.value), "headers": headers}
+
+
+def decode_message(f: Fields) -> None:
+    f["key"] = decode(f.get("key", "null"))
+    f["headers"] = [((decode(k) or b"").decode(), decode(v)) for k, v in f.get("headers", ())]
 
 
 class Producer:
@@ -85,8 +90,7 @@ class Producer:
         if verb == "results":
             results, self.results = await asyncio.gather(*self.results), []
             return {"results": join(map(self.show, results))}
-        f["key"] = decode(f.get("key", "null"))
-        f["headers"] = [((decode(k) or b"").decode(), decode(v)) for k, v in f.get("headers", ())]
+        decode_message(f)
         reuse = f.pop("reuse", False)
         for text in f.pop("values").split(","):
             value: Any = bytearray(decode(text) or b"") if reuse else decode(text)
@@ -114,7 +118,7 @@ class Consumer:
 
     async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
         if verb == "next":
-            found = await anext(self.sdk)
+            found = self.last = await anext(self.sdk)
             try:
                 if self.decodes:
                     found.decode(int)
@@ -156,6 +160,36 @@ class Queue:
         how = f.pop("as")
         await (self.last.extend(f["delay"]) if how == "extend" else getattr(self.last, how)(**f))
         return None
+
+
+class Transaction:
+    def __init__(self, sdk: pulsemq.Transaction) -> None:
+        self.sdk = sdk
+
+    async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
+        if verb in ("commit", "abort"):
+            return await self.end(RuntimeError("refused") if verb == "abort" else None)
+        try:
+            if verb == "submit":
+                decode_message(f)
+                for text in f.pop("values").split(","):
+                    await self.sdk.send(topic, decode(text), **f)
+            elif isinstance(source := objects[f["from"]], Queue):
+                self.sdk.ack(source.last)
+            else:
+                self.sdk.ack(source.last, source.sdk)
+        except (pulsemq.Error, ValueError):
+            return {"accepted": "false"}
+        return {"accepted": "true"}
+
+    async def end(self, raised: Exception | None) -> Fields:
+        try:
+            await self.sdk.__aexit__(raised and type(raised), raised, None)
+        except pulsemq.OutcomeUnknown as e:
+            return {"outcome": "unknown", "text": repr(e)}
+        except pulsemq.TransactionAborted as e:
+            return {"outcome": "aborted", "cause": error_name(e.__cause__), "text": repr(e)}
+        return {"outcome": "aborted", "cause": "OTHER"} if raised else {"outcome": "committed"}
 
 
 class Client:
@@ -276,6 +310,9 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
             objects[name].decodes = decodes
         case "queue":
             objects[name] = Queue(client, client.queue_consumer(group, topic, **f))
+        case "transaction":
+            transaction = client.transaction(timeout=f.get("transaction_timeout"))
+            objects[name] = Transaction(await transaction.__aenter__())
         case "close":
             await objects[name].sdk.close(**f)
         case _:

@@ -19,9 +19,11 @@ from pulsemq.errors import (
     DeliveryTimeout,
     Disconnected,
     Error,
+    OutcomeUnknown,
     PartitionError,
     Refused,
     ReplyError,
+    TransactionAborted,
     Undecodable,
     Unreachable,
 )
@@ -34,6 +36,7 @@ from pulsemq.record import Header, Record, Result
 from pulsemq.requester import Requester
 from pulsemq.scheduler import Scheduler
 from pulsemq.serializer import Json, Serializer
+from pulsemq.transaction import Transaction
 from pulsemq.typed_producer import TypedProducer
 
 __all__ = [
@@ -53,6 +56,7 @@ __all__ = [
     "Header",
     "Interceptor",
     "Json",
+    "OutcomeUnknown",
     "PartitionError",
     "Producer",
     "QueueConsumer",
@@ -64,6 +68,8 @@ __all__ = [
     "Result",
     "Scheduler",
     "Serializer",
+    "Transaction",
+    "TransactionAborted",
     "TypedProducer",
     "Undecodable",
     "Unreachable",

@@ -74,6 +74,7 @@ class Cluster:
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
+        self.warned_of_header = False  # a transaction has logged a dropped reserved header
 
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one from another process or event loop."""

@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
+from typing import TYPE_CHECKING
 
 from pulsemq import _batch
 from pulsemq._backoff import Backoff, retry
@@ -25,10 +26,30 @@ from pulsemq.errors import Error, PartitionError, Refused
 from pulsemq.options import Mode, Reset, Start, require_one_of, require_start
 from pulsemq.record import Record
 
+if TYPE_CHECKING:
+    from pulsemq._transaction_offsets import StagedOffset
+
 _FETCHES_MAX = 64
 _FETCH_WAIT_MS = 500
 _FETCH_WAIT_SHARED_MS = 25  # where partitions wait for their turn
 _REFETCHES_MAX = 3
+
+
+@dataclass(slots=True, eq=False)
+class Acks:
+    """The state of the transactions that ack a partition's records in a consumer group."""
+
+    began: int = -1  # where the member started reading, or sought to
+    acked: int = -1  # the offset that the last committed transaction stored
+    open: StagedOffset | None = None  # of the open transaction
+    rewind: bool = False  # a transaction did not commit, so the next poll moves back
+    failed: int = -1  # its last record, which must be acked before any later one
+    unknown: int | None = None  # its offset, if it may have committed
+
+    @property
+    def blocked(self) -> bool:
+        """Whether committing the processed offset could skip a transaction's record."""
+        return self.rewind or self.open is not None
 
 
 @dataclass(slots=True, eq=False)
@@ -52,6 +73,11 @@ class Partition:
     backoff: Backoff = field(default_factory=Backoff)
     task: asyncio.Task[None] | None = None
     subscription: _Delivering | None = None
+    acks: Acks = field(default_factory=Acks)
+
+    def resume_offset(self) -> int:
+        """Return where reading continues after a transaction aborts."""
+        return max(self.acks.began, self.acks.acked, min(self.committed, self.processed))
 
     def move(self, offset: int, epoch: int = -1) -> None:
         self.next = self.position = self.processed = offset

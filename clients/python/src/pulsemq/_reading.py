@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
-from pulsemq._fetcher import Chunk, Fetcher, Partition
+from pulsemq._fetcher import Acks, Chunk, Fetcher, Partition
 from pulsemq._tasks import Closing, Signal
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
@@ -37,6 +37,7 @@ class Reading(Closing):
         self._asked = Signal()
         self._turn_ends = 0.0
         self._begun = self._closed = False
+        self._rewinding = False  # a transaction did not commit
         cluster.users.add(self)
 
     async def begin(self) -> None:
@@ -113,6 +114,8 @@ class Reading(Closing):
                     raise self._errors.popleft()
                 if self._failure:
                     raise self._failure
+                if self._rewinding:
+                    self._rewind()
                 if not self._fetcher.ready:
                     await self._fetcher.arrived.wait()
                 elif self._unpack(chunk := self._fetcher.ready[0]):
@@ -122,6 +125,28 @@ class Reading(Closing):
         finally:
             if monotonic() >= self._turn_ends:
                 self._turn_ends = monotonic() + _TURN_MAX
+
+    def _rewind_soon(self) -> None:
+        self._rewinding, self._turn_ends = True, 0.0  # which makes __anext__ call _next
+        self._fetcher.arrived.notify()
+
+    def _rewind(self) -> None:
+        """Move back the partitions whose transactions did not commit."""
+        self._rewinding = False
+        for p in self._partitions.values():
+            if not p.acks.rewind or p.acks.open:
+                continue
+            if p.acks.unknown is None:
+                p.acks.rewind = False
+                self._restart(p, p.resume_offset())
+            elif p.located:  # _locate asks the broker for the outcome
+                p.located = False
+                self._restart(p, p.position)
+
+    def _restart(self, p: Partition, offset: int, epoch: int = -1) -> None:
+        self._fetcher.stop(p)
+        p.move(offset, epoch)
+        self._fetcher.start(p)
 
     def _unpack(self, chunk: Chunk) -> bool:
         """Open batches until the chunk has records; one that has none left is finished."""
@@ -145,6 +170,8 @@ class Reading(Closing):
             p.position = p.processed = chunk.error.offset
             p.position_epoch = p.processed_epoch = -1
             p.committed = min(p.committed, p.position)
+            p.acks.began = min(p.acks.began, p.position)
+            p.acks.acked = min(p.acks.acked, p.position)
         raise chunk.error
 
     def _raise_later(self, error: Exception) -> None:
@@ -171,6 +198,7 @@ class Reading(Closing):
         if self._group is None and (known := self._cluster.topics.get(topic)):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake
         p.move(offset)
+        p.acks = Acks(began=offset)
         self._fetcher.start(p)
 
     async def pause(self, topic: str, partition: int) -> None:

@@ -21,7 +21,7 @@ from pulsemq.record import Result
 if TYPE_CHECKING:
     from pulsemq.producer import Producer
 
-_DURABILITY = {0: "none", 1: "batch", 2: "sync"}
+DURABILITY = {0: "none", 1: "batch", 2: "sync"}
 _IN_FLIGHT_MAX = 5
 _DAMAGED_RETRIES = 3
 
@@ -179,7 +179,7 @@ class Sender:
         offset, durability, duplicate = None, "none", True
         try:
             stored = await answer
-            offset, durability = stored.base_offset, _DURABILITY.get(stored.durability, "none")
+            offset, durability = stored.base_offset, DURABILITY.get(stored.durability, "none")
             duplicate = stored.duplicate
             for known in stored.dropped.duplicates if stored.dropped else ():
                 batch.outcome.duplicates[batch.first + known.position] = known.offset

@@ -13,7 +13,7 @@ from pulsemq._protocol.settle import SettledRange, SettleRequest, SettleResponse
 from pulsemq._tasks import Signal, spawn
 from pulsemq.errors import Code, Error, Refused
 
-_RANGES_MAX = 1024
+RANGES_MAX = 1024
 
 # After these the outcomes go again, to whoever leads then, as after a connection that has ended.
 _AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE)
@@ -65,7 +65,7 @@ class Settler:
         runs = [[waiting[0]]]
         for outcome in waiting[1:]:
             last = runs[-1][-1]
-            if outcome.offset == last.offset or len(runs) == _RANGES_MAX:
+            if outcome.offset == last.offset or len(runs) == RANGES_MAX:
                 self._waiting.append(outcome)
             elif outcome.offset == last.offset + 1 and outcome.what == last.what:
                 runs[-1].append(outcome)

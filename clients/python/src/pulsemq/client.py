@@ -12,6 +12,7 @@ from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._tasks import Closing, log, spawn
+from pulsemq._transaction_names import Names
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
 from pulsemq.group import GroupConsumer
@@ -27,6 +28,7 @@ from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
 from pulsemq.requester import Requester
 from pulsemq.serializer import Serializer, serializer_for
+from pulsemq.transaction import Transaction
 from pulsemq.typed_producer import TypedProducer
 
 T = TypeVar("T")
@@ -41,6 +43,7 @@ class Client(Closing):
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.admin = Admin(cluster)
+        self._names = Names(cluster)
         self._failover = spawn(_failover.watch(cluster))
         self._failover.add_done_callback(self._report_unacknowledged)
 
@@ -83,6 +86,14 @@ class Client(Closing):
         producer = Producer(self._cluster, **options)
         return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
 
+    def transaction(self, *, timeout: float | None = None) -> Transaction:
+        """Create a transaction for an async with block. It needs broker release 0.3.
+
+        The broker aborts the transaction timeout seconds after its first write. The default is 10.
+        Writes are buffered, so the time usually starts when the block ends.
+        """
+        return Transaction(self._cluster, self._names, timeout)
+
     def requester(self, reply_topic: str) -> Requester:
         """Create a requester. Any number of requesters can share a reply topic."""
         return Requester(self._cluster, reply_topic)
@@ -106,7 +117,8 @@ class Client(Closing):
     async def close(self, timeout: float = 30.0) -> None:
         """Close all producers, consumers and connections.
 
-        Producers get timeout seconds to flush. Consumers are closed immediately.
+        Producers get timeout seconds to flush. Consumers are closed immediately. Open transactions
+        abort, and those that are committing raise OutcomeUnknown.
         """
         users = self._cluster.users
         try:

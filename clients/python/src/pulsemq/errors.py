@@ -12,9 +12,11 @@ __all__ = [
     "DeliveryTimeout",
     "Disconnected",
     "Error",
+    "OutcomeUnknown",
     "PartitionError",
     "Refused",
     "ReplyError",
+    "TransactionAborted",
     "Undecodable",
     "Unreachable",
 ]
@@ -96,6 +98,20 @@ class ReplyError(Error):
 
 class Undecodable(Error):
     """A message could not be deserialized. The exception's cause is the serializer's error."""
+
+
+class TransactionAborted(Error):
+    """Nothing in the transaction took effect. The exception's cause says why, and sets code."""
+
+    def __init__(self, cause: BaseException) -> None:
+        super().__init__(f"the transaction was aborted: {str(cause) or type(cause).__name__}")
+        if isinstance(cause, Error):
+            self.code, self.retriable = cause.code, cause.retriable
+        self.__cause__ = cause
+
+
+class OutcomeUnknown(Error):
+    """The transaction may or may not have committed. It is still atomic."""
 
 
 class PartitionError(Error):

@@ -83,9 +83,7 @@ class GroupConsumer(Reading):
     def __aiter__(self) -> Self:
         """Start a loop. If the previous loop exited early, its current message is redelivered."""
         if (p := self._at_hand) and p.position != p.processed:
-            self._fetcher.stop(p)
-            p.move(p.processed, p.processed_epoch)
-            self._fetcher.start(p)
+            self._restart(p, p.processed, p.processed_epoch)
         return self
 
     def _stuck(self) -> bool:
@@ -96,7 +94,9 @@ class GroupConsumer(Reading):
         async with self._moving:
             gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
             self._hold(gone)
-            finished = self._asked.until(lambda: self._at_hand not in gone)
+            finished = self._asked.until(
+                lambda: self._at_hand not in gone and not any(p.acks.open for p in gone)
+            )
             await within(self._rebalance_timeout * 3 / 4, finished)
             await self._give_up(gone, self._rebalance_timeout / 5)
             new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
@@ -154,17 +154,32 @@ class GroupConsumer(Reading):
         p.committed = found.committed
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
+        if p.acks.unknown is not None:  # the broker has waited for that transaction to end
+            p.acks.acked = max(p.acks.acked, min(found.committed, p.acks.unknown))
+            p.acks.unknown, p.acks.rewind = None, False
+            p.move(p.resume_offset())
         await super()._locate(p)
+        if p.acks.began < 0:
+            p.acks.began = p.position
 
     async def commit(self) -> None:
         """Commit every message returned so far, including the current one, and wait until the
         commit is durable.
+
+        This fails for a partition whose transaction is open, or has aborted since the last poll.
         """
         self._heard, p = monotonic(), self._at_hand
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
+        blocked = [_key(q) for q in self._partitions.values() if q.acks.blocked]
         for error in await self._commit_all():
             raise error
+        for topic, number in blocked:
+            raise Refused.of(
+                Code.INVALID_TRANSACTION_STATE,
+                f"the offset of topic {topic!r} partition {number} was not committed, because "
+                "a transaction on its records is open or did not commit",
+            )
         if p and p.committed < p.processed and not self._owned([p]):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
@@ -174,7 +189,7 @@ class GroupConsumer(Reading):
 
     async def _commit(self, p: Partition) -> None:
         offset = p.processed
-        if not p.located or offset <= p.committed:
+        if not p.located or offset <= p.committed or p.acks.blocked:
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, p.processed_epoch, "")
         async with self._cluster.leader("consume", p.place) as live:

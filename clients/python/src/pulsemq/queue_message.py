@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from datetime import timedelta
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
@@ -19,6 +20,7 @@ from pulsemq.serializer import Serializer
 
 if TYPE_CHECKING:
     from pulsemq._leasing import LeasedPartition
+    from pulsemq.transaction import Transaction
 
 T = TypeVar("T")
 
@@ -48,6 +50,10 @@ class QueueMessage:
         self._extend_at = monotonic() + seconds / 2
         self._extending = False
         self._begun: float | None = None
+        self._transaction: Transaction | None = None  # the open one that acks it
+        self._holding = False  # the broker may hold it for that transaction, so renewals can fail
+        self._deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
+        self._uncommitted = ""  # why its transaction failed; turns the automatic ack into a nack
 
     def decode(self, kind: type[T] | Serializer[T]) -> T:
         """Deserialize the value with a serializer, or as JSON if kind is a type.
@@ -85,9 +91,27 @@ class QueueMessage:
         self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
 
-    def _awaited(self, how: int, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
+    def _require_unsettled(self) -> None:
         if self.settled:
             raise Error("the message was already settled")
+        if self._transaction:
+            raise Error("the message was already acked in a transaction that is still open")
+
+    def _end_transaction(self, failure: Error | None) -> None:
+        deferred = self._deferred
+        self._transaction, self._deferred, self._holding = None, None, False
+        if failure is None:
+            self.settled = True
+            self._source.forget(self)
+            return
+        self._uncommitted = str(failure)
+        if deferred:
+            deferred()
+
+    def _awaited(self, how: int, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
+        if how != Settlement.EXTEND or self.settled:
+            self._require_unsettled()
+            self._uncommitted = ""
         answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
         def done(error: Error | None) -> None:
@@ -106,7 +130,12 @@ class QueueMessage:
             return
         if how == Settlement.EXTEND:
             self._extend_at = monotonic() + self._lease_seconds / 2
+        elif self._transaction:
+            self._deferred = self._deferred or partial(self._settle, how, done, delay, reason)
+            return
         else:
+            if how == Settlement.ACK and self._uncommitted:
+                how, reason = Settlement.NACK, self._uncommitted
             self.settled = True
             self._source.forget(self)
         if reason:
@@ -126,6 +155,6 @@ class QueueMessage:
         self._settle(Settlement.EXTEND, done, self._lease_seconds)
 
     def _lose(self) -> None:
-        if not self.settled and not self.lost:
+        if not self.settled and not self.lost and not self._holding:
             self.lost = True
             self._source.forget(self)

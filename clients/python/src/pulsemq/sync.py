@@ -23,6 +23,7 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._threads import relay
+from pulsemq.errors import Closed
 from pulsemq.options import (
     Callback,
     ConnectOptions,
@@ -326,6 +327,36 @@ class QueueConsumer(_Closing):
             super().close(timeout)
 
 
+class Transaction(_Blocking):
+    """The blocking version of pulsemq.Transaction. Use it as `with client.transaction() as tx`."""
+
+    _inner: pulsemq.Transaction
+
+    send = _blocking(pulsemq.Transaction.send)
+
+    @overload
+    def ack(self, item: QueueMessage, /) -> None: ...
+
+    @overload
+    def ack(self, item: Record, consumer: GroupConsumer, /) -> None: ...
+
+    def ack(self, item: QueueMessage | Record, consumer: GroupConsumer | None = None, /) -> None:
+        """Ack a job, or a record and the consumer that delivered it, if the transaction commits."""
+        inner = [a._inner if isinstance(a, _Blocking) else a for a in (item, consumer)]
+        self._loop.call(lambda: self._inner._ack(*inner))
+
+    def __enter__(self) -> Self:
+        self._loop.wait(self._inner.__aenter__)
+        return self
+
+    def __exit__(self, kind: object, raised: BaseException | None, trace: object) -> None:
+        try:
+            self._loop.wait(lambda: self._inner.__aexit__(kind, raised, trace))
+        except Closed as e:  # the client's thread has ended
+            if raised is None:
+                raise self._inner._failure(e) from e
+
+
 class Scheduler(_Blocking):
     """The blocking version of pulsemq.Scheduler."""
 
@@ -407,6 +438,10 @@ class Client(_Closing):
             raise TypeError("a producer with a type or serializer needs a topic")
         producer = Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
         return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
+
+    def transaction(self, *, timeout: float | None = None) -> Transaction:
+        """Create a transaction for a with block. It commits when the block ends."""
+        return Transaction(self._loop, self._client.transaction(timeout=timeout))
 
     def requester(self, reply_topic: str) -> Requester:
         """Create a requester. Any number of requesters can share a reply topic."""

@@ -1,0 +1,111 @@
+"""A consumer group's offsets in a transaction.
+
+From a transaction's ack until its commit, or else until the rewind that follows, the consumer
+commits nothing for the partition on its own. See docs/protocol/behaviour.md.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from pulsemq._backoff import retry
+from pulsemq._fetcher import Partition
+from pulsemq._protocol.commit_offset import (
+    CommitOffsetItem,
+    CommitOffsetRequest,
+    CommitOffsetResponse,
+)
+from pulsemq._protocol.shared import TransactionRef
+from pulsemq._tasks import spawn
+from pulsemq.errors import Code, Refused
+from pulsemq.record import Record
+
+if TYPE_CHECKING:
+    from pulsemq.group import GroupConsumer
+
+
+class StagedOffset:
+    """The offset that a transaction commits for one partition."""
+
+    def __init__(self, consumer: GroupConsumer, p: Partition) -> None:
+        self._consumer, self._partition = consumer, p
+        self.offset = self.epoch = -1
+
+    async def write(self, ref: TransactionRef) -> None:
+        consumer, p = self._consumer, self._partition
+        item = CommitOffsetItem(*p.place[1:], p.owner_epoch, self.offset, self.epoch, "")
+        request = CommitOffsetRequest(consumer._member.group, False, [item], transaction=ref)
+
+        async def attempt() -> None:
+            async with consumer._cluster.leader("produce", p.place) as live:
+                Refused.check((await live.ask(request, CommitOffsetResponse)).items[0].error)
+
+        try:
+            await retry(attempt, consumer._cluster.settings.request_timeout)
+        except Refused as e:
+            if e.code == Code.STALE_EPOCH:
+                spawn(consumer._call(consumer._on_lost, consumer._forget([p])))
+            raise
+
+    def end(self, committed: bool, unknown: bool) -> None:
+        """Record the transaction's outcome in the consumer."""
+        consumer, p = self._consumer, self._partition
+        consumer._heard = monotonic()
+        consumer._asked.notify()  # a rebalance may be waiting
+        if p.acks.open is not self:
+            return  # the application has called seek
+        p.acks.open = None
+        if committed:
+            p.acks.acked, p.committed = self.offset, max(p.committed, self.offset)
+            if p.position < self.offset:  # a new loop has moved back meanwhile
+                consumer._restart(p, self.offset, self.epoch)
+            elif p.processed < self.offset:
+                p.processed, p.processed_epoch = self.offset, self.epoch
+        else:
+            p.acks.unknown = self.offset if unknown else None
+            _fail(p, self.offset - 1)
+        if p.acks.rewind:
+            consumer._rewind_soon()
+
+
+def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) -> None:
+    """Add the offset after a record to a transaction's offsets."""
+
+    def rejection(why: str, code: int = Code.INVALID_TRANSACTION_STATE) -> Refused:
+        where = f"offset {record.offset} of topic {record.topic!r} partition {record.partition}"
+        return Refused.of(code, f"cannot ack {where}: {why}")
+
+    p = consumer._partitions.get((record.topic, record.partition))
+    if p is None:
+        raise rejection("the consumer does not own the partition", Code.STALE_EPOCH)
+    consumer._heard, acks = monotonic(), p.acks
+    if record.offset < max(acks.began, acks.acked):
+        raise rejection("the consumer has already committed or skipped it")
+    if record.offset >= p.position:
+        raise rejection("the consumer has moved back, and will deliver the record again")
+    if acks.open and acks.open not in staged:
+        _fail(p, record.offset)
+        raise rejection("another transaction is open on the partition; process it in order")
+    if acks.unknown is not None:
+        raise rejection("the outcome of an earlier transaction is unknown; poll again")
+    retried = acks.open and acks.open.offset > acks.failed
+    if _awaits_retry(p) and record.offset > acks.failed and not retried:
+        raise rejection("the transaction for an earlier record was aborted; poll again")
+    if not acks.open:
+        acks.open = StagedOffset(consumer, p)
+        staged.add(acks.open)
+    if record.offset >= acks.open.offset:
+        acks.open.offset = record.offset + 1
+        acks.open.epoch = p.position_epoch if p.position == record.offset + 1 else -1
+
+
+def _awaits_retry(p: Partition) -> bool:
+    return p.acks.rewind and p.acks.failed >= p.resume_offset()
+
+
+def _fail(p: Partition, offset: int) -> None:
+    """Note that the transaction for a record did not commit."""
+    if not _awaits_retry(p) or offset < p.acks.failed:
+        p.acks.failed = offset
+    p.acks.rewind = True

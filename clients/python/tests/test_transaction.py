@@ -1,0 +1,101 @@
+"""Transactions, beyond what the conformance scenarios cover."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+
+import pulsemq
+import pulsemq.sync
+from pulsemq._connection import Connection
+from pulsemq._protocol.tables import Command
+from pulsemq._wire import Message
+from pulsemq.testing import Broker
+
+
+def test_blocking_client(shared_broker: Broker, topic: str) -> None:
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        client.producer().send(topic, "first")
+        group, queue = (
+            client.group_consumer(topic, topic),
+            client.queue_consumer(topic + "q", topic),
+        )
+        job = queue.poll(60)
+        assert job
+
+        def process(value: str, target: str) -> None:
+            record = next(group)
+            assert record.value == b"first"
+            with client.transaction() as tx:
+                tx.ack(record, group)
+                tx.ack(job)
+                with pytest.raises(pulsemq.Error, match="transaction"):
+                    job.nack()
+                tx.send(topic, value)
+                tx.send(target, value)
+
+        with pytest.raises(pulsemq.TransactionAborted) as aborted:
+            process("never", "nowhere")
+        assert aborted.value.code == pulsemq.Code.UNKNOWN_TOPIC
+        with pytest.raises(pulsemq.Refused, match="did not commit"):
+            group.commit()
+        process("second", topic)
+        assert next(group).value == b"second"
+        with pytest.raises(pulsemq.Error, match="already settled"):
+            job.ack()
+
+
+async def test_large_batch_is_split(client: pulsemq.Client, topic: str) -> None:
+    await client.admin.alter_topic(topic, config={"max.message.bytes": "2000"})
+    values = [bytes([n]) * 900 for n in range(7)]
+    async with client.transaction() as tx:
+        for value in values:
+            await tx.send(topic, value)
+    consumer = client.consumer(topic)
+    assert [(await anext(consumer)).value for _ in values] == values
+
+
+async def test_job_is_nacked_after_its_loop_moved_on(client: pulsemq.Client, topic: str) -> None:
+    for value in "ab":
+        await client.producer().send(topic, value)
+    jobs = aiter(client.queue_consumer(topic, topic, concurrency=2))
+
+    async def process() -> None:
+        async with client.transaction() as tx:
+            tx.ack(await anext(jobs))
+            await anext(jobs)
+            raise KeyError
+
+    with pytest.raises(KeyError):
+        await process()
+    again = await anext(jobs)
+    assert (again.value, again.attempt) == (b"a", 2)
+
+
+async def test_canceled_commit_is_not_taken_for_an_abort(
+    client: pulsemq.Client, topic: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await client.producer().send(topic, "first")
+    group = client.group_consumer(topic, topic)
+    real = Connection.ask
+
+    def ask(live: Connection, request: Message, *more: Any) -> asyncio.Future[Any]:
+        answer = real(live, request, *more)
+        if request.COMMAND != Command.END_TRANSACTION:
+            return answer
+        answer.add_done_callback(lambda _: task.cancel())
+        return asyncio.Future()
+
+    async def process() -> None:
+        record = await anext(group)
+        async with client.transaction() as tx:
+            tx.ack(record, group)
+            await tx.send(topic, "second")
+
+    monkeypatch.setattr(Connection, "ask", ask)
+    task = asyncio.create_task(process())
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert (await anext(group)).value == b"second"
