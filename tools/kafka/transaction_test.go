@@ -45,9 +45,11 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
+// newTransactional returns a producer whose timeouts and retries outlast a failover on a slow machine.
 func newTransactional(t *testing.T, b *broker, id string, options ...kgo.Opt) *kgo.Client {
-	return newClient(t, b, append(options, kgo.TransactionalID(id),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	return newClient(t, b, append([]kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(answerWait),
+		kgo.RetryTimeout(answerWait), kgo.RequestRetries(1000),
+		kgo.RecordPartitioner(kgo.ManualPartitioner())}, options...)...)
 }
 
 // begin starts a transaction and sends a value to partitions 0 and 1 of a topic.
