@@ -123,9 +123,11 @@ public sealed class GroupConsumer : IGroupConsumer
     public async Task CommitAsync(CancellationToken cancel = default)
     {
         bool owned;
+        List<Partition> blocked;
         lock (cluster.Loop.Gate)
         {
             owned = handout.MarkAll();
+            blocked = offsets.Where(each => each.Committable.Offset < each.Processed.Offset);
         }
 
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
@@ -137,6 +139,13 @@ public sealed class GroupConsumer : IGroupConsumer
         if (!owned)
         {
             throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
+        }
+
+        if (blocked is [var first, ..])
+        {
+            throw new MqException(
+                Code.InvalidTransactionState,
+                $"cannot commit {first}: a transaction on its messages is open or did not commit");
         }
     }
 

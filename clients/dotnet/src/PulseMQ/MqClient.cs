@@ -6,6 +6,7 @@ namespace PulseMQ;
 public sealed class MqClient : IMqClient
 {
     private readonly Cluster cluster;
+    private readonly TransactionNames transactionNames;
 
     /// <summary>
     /// Creates a client that connects on first use. The address is <c>mq://host:port,host:port</c>,
@@ -18,6 +19,7 @@ public sealed class MqClient : IMqClient
         var (seeds, tls) = Address.ParseSeeds(brokers);
         cluster = new Cluster(seeds, tls ? options with { Tls = options.Tls ?? new() } : options);
         Admin = new Admin(cluster);
+        transactionNames = new(cluster);
     }
 
     /// <inheritdoc cref="IMqClient.Admin"/>
@@ -77,6 +79,15 @@ public sealed class MqClient : IMqClient
         await consumer.AssignAsync(replies, Position.At(end), CancellationToken.None)
             .ConfigureAwait(false);
         return new(CreateProducer(), consumer, cluster.Options.Serializer, replies);
+    }
+
+    /// <inheritdoc/>
+    public Task TransactAsync(
+        Func<IMqTransaction, Task> work, TimeSpan? timeout = null, CancellationToken cancel = default)
+    {
+        var timeoutMs =
+            timeout is { } given ? Require.Positive(given, nameof(timeout)).TotalMilliseconds : 0;
+        return new Transaction(cluster, transactionNames, (uint)timeoutMs, cancel).Run(work);
     }
 
     /// <inheritdoc/>

@@ -30,6 +30,9 @@ public enum ErrorKind
 
     /// <summary>An application callback threw the inner exception.</summary>
     Callback,
+
+    /// <summary>A transaction may or may not have committed.</summary>
+    OutcomeUnknown,
 }
 
 /// <summary>
@@ -55,6 +58,10 @@ public class MqException : Exception
         : this(new Failure { Code = code, Text = text })
         {
     }
+
+    internal MqException(Code code, string text, Exception cause)
+        : base($"{text}: {cause.Message}", cause) =>
+        Details = new Failure { Code = code, Text = text };
 
     internal MqException(string context, MqException failure)
         : base(Describe(context, failure), failure.InnerException)
@@ -123,6 +130,30 @@ public sealed class SendException : MqException
     public bool MaybeStored { get; }
 
     private static string State(bool unsure) => unsure ? "may have been stored" : "was not stored";
+}
+
+/// <summary>
+/// An exception that reports that a transaction was aborted, so none of it took effect. The inner
+/// exception is the cause.
+/// </summary>
+public sealed class MqTransactionAbortedException : MqException
+{
+    internal MqTransactionAbortedException(Exception cause)
+        : base(Code.TransactionAborted, "the transaction was aborted", cause)
+    {
+    }
+}
+
+/// <summary>
+/// An exception that reports that a transaction may or may not have committed. It is still atomic.
+/// The inner exception is the cause, which is usually a cancellation or a closed client.
+/// </summary>
+public sealed class MqOutcomeUnknownException : MqException
+{
+    internal MqOutcomeUnknownException(Exception cause)
+        : base(ErrorKind.OutcomeUnknown, "the transaction may or may not have committed", cause)
+    {
+    }
 }
 
 /// <summary>An error in one partition. The consumer is still usable, so keep polling.</summary>

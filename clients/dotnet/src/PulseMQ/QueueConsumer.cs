@@ -49,13 +49,14 @@ public sealed class QueueConsumer : IQueueConsumer
             try
             {
                 yield return message;
-                _ = message.AckAsync();
+                member.Inbox.Pass(message, Settlement.Ack);
             }
             finally
             {
-                _ = cancellationToken.IsCancellationRequested
-                    ? message.ReleaseAsync()
-                    : message.NackAsync(reason: "the worker's loop exited before the job finished");
+                var (outcome, reason) = cancellationToken.IsCancellationRequested
+                    ? (Settlement.Release, "")
+                    : (Settlement.Nack, "the worker's loop exited before the job finished");
+                member.Inbox.Pass(message, outcome, reason);
             }
         }
     }

@@ -55,6 +55,17 @@ public sealed class QueueMessage
     internal Deadline RenewAt { get; set; }
     internal Deadline HandleBy { get; set; }
     internal Task? Settled { get; set; }
+    internal Task? Renewal { get; set; }
+    internal Inbox? Inbox => inbox;
+
+    /// <summary>The open transaction that has acknowledged the job.</summary>
+    internal Transaction? Transaction { get; set; }
+
+    /// <summary>Why the job's last transaction did not commit.</summary>
+    internal string? AbortReason { get; set; }
+
+    /// <summary>Whether the worker's loop moved on while the transaction was open.</summary>
+    internal bool Passed { get; set; }
 
     /// <summary>
     /// Reads the value, using the client's serializer. It throws a

@@ -72,6 +72,7 @@ internal static class Adapter
         "consumer" => await ConsumerVerbs.Consumer(Clients[request["client"]!], request),
         "group" => ConsumerVerbs.Group(Clients[request["client"]!], request),
         "queue" => ConsumerVerbs.Queue(Clients[request["client"]!], request),
+        "transaction" => new TransactionVerbs(Clients[request["client"]!], request).Perform,
         _ => null,
     };
 }

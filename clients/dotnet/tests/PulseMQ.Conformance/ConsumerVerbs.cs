@@ -48,6 +48,7 @@ internal static class ConsumerVerbs
         var next = Steps(consumer, record =>
         {
             _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
+            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(record);
             return Describe(record);
         });
         return r => r.Verb switch
@@ -82,6 +83,7 @@ internal static class ConsumerVerbs
         var next = Steps(consumer, message =>
         {
             last = message;
+            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(message);
             return $"{Describe(message.Record)} attempt={message.Attempt}";
         });
         return r => (r["as"] ?? r.Verb) switch

@@ -16,6 +16,21 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
         DeliveryTimeout = made.Time("delivery_timeout") ?? Defaults.DeliveryTimeout,
     });
 
+    public static ProducerRecord Record(Request r, string value) =>
+        new(r.Topic, Request.Bytes(value))
+        {
+            Key = Request.Bytes(r["key"]),
+            Partition = r.Count("partition"),
+            Timestamp = r.Number("timestamp"),
+            Headers = [.. r.Pairs("headers").Select(ToHeader)],
+            Id = r["id"],
+            DeliverAt = DateTimeOffset.UnixEpoch + r.Time("deliver_at"),
+            Delay = r.Time("delay") ?? default,
+            ExpiresAt = DateTimeOffset.UnixEpoch + r.Time("expires_at"),
+            Ttl = r.Time("ttl") ?? default,
+            Priority = r.Count("priority") ?? 0,
+        };
+
     public Task Perform(Request r) => r.Verb switch
     {
         "close" => producer.CloseAsync(r.Timeout),
@@ -44,19 +59,7 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
     {
         foreach (var value in r.List("values"))
         {
-            var record = new ProducerRecord(r.Topic, Request.Bytes(value))
-            {
-                Key = Request.Bytes(r["key"]),
-                Partition = r.Count("partition"),
-                Timestamp = r.Number("timestamp"),
-                Headers = [.. r.Pairs("headers").Select(ToHeader)],
-                Id = r["id"],
-                DeliverAt = DateTimeOffset.UnixEpoch + r.Time("deliver_at"),
-                Delay = r.Time("delay") ?? default,
-                ExpiresAt = DateTimeOffset.UnixEpoch + r.Time("expires_at"),
-                Ttl = r.Time("ttl") ?? default,
-                Priority = r.Count("priority") ?? 0,
-            };
+            var record = Record(r, value);
             results.Add(await Take(record));
             if (r["reuse"] == "true")
             {

@@ -62,11 +62,38 @@ internal static class ShopTests
                 : throw new IOException("the mail server is down");
     }
 
+    public static async Task EachJobGetsOneInvoice()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateQueueAsync(new("orders", 1));
+        await client.Admin.CreateTopicAsync(new("invoices", 1));
+        await client.CreateProducer().SendAsync("orders", "2 books");
+        var worker = client.CreateQueueConsumer("orders", ["orders"]);
+        var working = Work();
+
+        var invoices =
+            await client.CreateGroupConsumer("mail", ["invoices"]).PollAsync(9, Assert.Patience);
+        Assert.Equal(["invoice for 2 books"], invoices.Select(invoice => invoice.Text));
+        await worker.DisposeAsync();
+        await working;
+
+        async Task Work()
+        {
+            await worker.HandleAsync((job, cancel) => client.TransactAsync(async tx =>
+            {
+                tx.Ack(job);
+                await tx.SendAsync("invoices", $"invoice for {job.Record.Text}");
+            }, cancel: cancel));
+        }
+    }
+
     public static void TheReadmeShowsThisCode()
     {
         var source = Squeeze(File.ReadAllText("tests/PulseMQ.Tests/ShopTests.cs"));
         var blocks = File.ReadAllText("README.md").Split("```csharp")[1..];
-        Assert.Equal([true, true], blocks.Select(b => source.Contains(Squeeze(b.Split("```")[0]))));
+        Assert.Equal(
+            [true, true, true], blocks.Select(b => source.Contains(Squeeze(b.Split("```")[0]))));
 
         static string Squeeze(string text) => string.Concat(text.Split());
     }

@@ -12,12 +12,42 @@ internal sealed class OwnedPartition(Ownership ownership)
     /// <summary>Somebody else has it.</summary>
     public bool Lost { get; set; }
 
+    /// <summary>Where reading continues after an abort: the committed or start position.</summary>
+    public Place Resume { get; set; } = Place.Unknown;
+
+    /// <summary>The first offset that a transaction may acknowledge.</summary>
+    public long AckFrom { get; set; } = -1;
+
+    /// <summary>The offset of the open transaction, if there is one.</summary>
+    public StagedOffset? Staged { get; set; }
+
+    /// <summary>The last record of a transaction that did not commit, until the rewind.</summary>
+    public long? Aborted { get; set; }
+
+    /// <summary>Whether that transaction may have committed after all.</summary>
+    public bool OutcomeUnknown { get; set; }
+
+    public bool AwaitsRetry => Aborted >= Resume.Offset;
+
+    /// <summary>What can be committed without skipping a transaction's record.</summary>
+    public Place Committable =>
+        Staged is not null || OutcomeUnknown ? Place.Unknown : Aborted is null ? Processed : Resume;
+
     public void MarkGiven() => Processed = Given.Offset >= 0 ? Given : Processed;
+
+    /// <summary>Records a successful commit, which a seek may have overtaken.</summary>
+    public void Confirm(Place place)
+    {
+        Committed = Math.Max(Committed, place.Offset);
+        Resume = place.Offset > Resume.Offset && place.Offset <= Processed.Offset ? place : Resume;
+    }
 }
 
 /// <summary>Takes partitions over, and commits them.</summary>
 internal sealed class GroupOffsets(Cluster cluster, string group)
 {
+    public string Group => group;
+
     public Dictionary<Partition, OwnedPartition> Owned { get; } = [];
 
     public List<Partition> Where(Func<OwnedPartition, bool> condition) =>
@@ -25,6 +55,30 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
 
     /// <summary>Fences former owners, and finds where to read from.</summary>
     public async Task<OwnedPartition> TakeOver(Ownership ownership, Position start)
+    {
+        var found = await FetchOnce(ownership);
+
+        // The start is committed: else the next owner would begin at a later "latest".
+        var place = found.Offset >= 0 || start == Position.Earliest
+            ? found
+            : new Place(await cluster.Offset(ownership.Partition, start));
+        return new(ownership)
+        {
+            Processed = place,
+            Committed = found.Offset,
+            Resume = place,
+            AckFrom = place.Offset,
+        };
+    }
+
+    public Task<Place> FetchCommitted(Ownership ownership) =>
+        cluster.Retry(ownership.Partition, () => FetchOnce(ownership));
+
+    /// <summary>Commits what is processed, with one request for each leader.</summary>
+    public Task Commit(Deadline? until = null) =>
+        cluster.Retry(cluster.Coordinator(group), CommitOnce, until);
+
+    private async Task<Place> FetchOnce(Ownership ownership)
     {
         var (partition, topicId, epoch) = ownership;
         var request = new FetchOffsetsRequest
@@ -37,21 +91,12 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
             await cluster.CallLeader<FetchOffsetsResponse>(partition, Lane.Group, request.Write);
         var found = answer.Items[0];
         MqException.ThrowIfSet(found.Error.Code == Code.OffsetOutOfRange ? null : found.Error);
-
-        // The start is committed: else the next owner would begin at a later "latest".
-        var place = found.Committed >= 0 || start == Position.Earliest
-            ? new Place(found.Committed, found.LastEpoch)
-            : new Place(await cluster.Offset(partition, start));
-        return new(ownership) { Processed = place, Committed = found.Committed };
+        return new(found.Committed, found.LastEpoch);
     }
-
-    /// <summary>Commits what is processed, with one request for each leader.</summary>
-    public Task Commit(Deadline? until = null) =>
-        cluster.Retry(cluster.Coordinator(group), CommitOnce, until);
 
     private async Task<bool> CommitOnce()
     {
-        var due = Owned.Values.Where(each => !each.Lost && each.Processed.Offset > each.Committed);
+        var due = Owned.Values.Where(each => !each.Lost && each.Committable.Offset > each.Committed);
         await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same])));
         return true;
     }
@@ -69,7 +114,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         {
             Group = group,
             Seek = false,
-            Items = due.ConvertAll(each => Item(each.Ownership, each.Processed)),
+            Items = due.ConvertAll(each => Item(each.Ownership, each.Committable)),
         };
         List<(OwnedPartition Owned, MqException Failure)> failed = [];
         try
@@ -80,7 +125,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
             {
                 if (result.Error.Code == Code.None || item.Offset < result.Error.Offsets?.Earliest)
                 {
-                    owned.Committed = Math.Max(owned.Committed, item.Offset);
+                    owned.Confirm(new(item.Offset, item.LastEpoch));
                 }
                 else
                 {

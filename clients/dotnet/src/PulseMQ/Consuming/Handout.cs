@@ -7,6 +7,10 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     private MqException? end;
     private bool polling;
 
+    public Loop Loop => loop;
+
+    public GroupAcks Acks { get; } = new(loop, fetcher, offsets);
+
     /// <summary>The partitions of the last poll's records, until the next poll.</summary>
     public HashSet<OwnedPartition> AtHand { get; } = [];
 
@@ -64,6 +68,15 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         {
             owned.Processed = Place.After(record);
         }
+
+        // Marking a record after its transaction has aborted skips it.
+        if (offsets.Owned.GetValueOrDefault(record.Partition)
+                is { Aborted: not null, Staged: null, OutcomeUnknown: false } aborted
+            && record.Offset >= aborted.Resume.Offset
+            && record.Offset < aborted.Given.Offset)
+        {
+            aborted.Resume = Place.After(record);
+        }
     }
 
     /// <summary>Marks all that was handed out; false if some that is at hand has moved.</summary>
@@ -81,30 +94,29 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
     public void Leave(ConsumerRecord? record)
     {
-        if (record is not null && Unprocessed(record) is not null)
+        // An open transaction decides whether its record comes again.
+        if (record is not null
+            && Unprocessed(record) is { } owned
+            && record.Offset >= (owned.Staged?.Next.Offset ?? 0))
         {
-            Seek(record.Partition, new(record.Offset));
+            MoveTo(record.Partition, new(record.Offset));
         }
 
         Enumerating = false;
         Abandon();
     }
 
-    /// <summary>
-    /// Records from the place on come again, so they must not count as processed.
-    /// </summary>
+    /// <summary>The application's seek overrides any rewind after a transaction.</summary>
     public void Seek(Partition partition, Place to)
     {
         if (offsets.Owned.TryGetValue(partition, out var owned))
         {
-            owned.Given = to.Offset < owned.Given.Offset ? to : owned.Given;
-            owned.Processed = to.Offset < owned.Processed.Offset ? to : owned.Processed;
+            (owned.Resume, owned.AckFrom) = (to, to.Offset);
+            (owned.Staged, owned.Aborted, owned.OutcomeUnknown) = (null, null, false);
+            fetcher.Changed.Pulse();
         }
 
-        if (fetcher.Has(partition))
-        {
-            fetcher.Seek(partition, to);
-        }
+        MoveTo(partition, to);
     }
 
     /// <summary>Nobody waits for the records at hand any more, and no poll marks them.</summary>
@@ -121,6 +133,23 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         fetcher.Changed.Pulse();
     }
 
+    /// <summary>
+    /// Records from the place on come again, so they must not count as processed.
+    /// </summary>
+    private void MoveTo(Partition partition, Place to)
+    {
+        if (offsets.Owned.TryGetValue(partition, out var owned))
+        {
+            owned.Given = to.Offset < owned.Given.Offset ? to : owned.Given;
+            owned.Processed = to.Offset < owned.Processed.Offset ? to : owned.Processed;
+        }
+
+        if (fetcher.Has(partition))
+        {
+            fetcher.Seek(partition, to);
+        }
+    }
+
     private OwnedPartition? Unprocessed(ConsumerRecord record) =>
         offsets.Owned.TryGetValue(record.Partition, out var owned)
             && record.Offset < owned.Given.Offset
@@ -135,7 +164,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             throw new MqException("cannot poll", end);
         }
 
-        if (Withheld || !fetcher.Take(records, max))
+        if (Withheld || !Acks.Rewind() || !fetcher.Take(records, max))
         {
             return false;
         }
@@ -143,6 +172,13 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         foreach (var record in records)
         {
             var owned = offsets.Owned[record.Partition];
+            if (record.Offset < owned.Resume.Offset)
+            {
+                // The log was truncated, or the reader was reset to an earlier offset.
+                (owned.Resume, owned.AckFrom) = (new(record.Offset), record.Offset);
+            }
+
+            record.Origin = new(this, owned);
             owned.Given = Place.After(record);
             AtHand.Add(owned);
         }

@@ -167,13 +167,17 @@ internal sealed class StreamMember(
         }
 
         partitions.ForEach(fetcher.Remove);
-        await fetcher.Changed.Until(
-            () => !handout.AtHand.Any(owned => partitions.Contains(owned.Partition)), deadline);
+        await fetcher.Changed.Until(() => !partitions.Any(IsInProgress), deadline);
         await Tell(options.OnRevoked, partitions);
         var failure = await Commit(deadline);
         partitions.ForEach(Forget);
         return failure;
     }
+
+    /// <summary>A rebalance waits for an open transaction, but closing does not.</summary>
+    private bool IsInProgress(Partition partition) =>
+        handout.AtHand.Any(owned => owned.Partition == partition)
+            || (closeBy is null && offsets.Owned[partition].Staged is not null);
 
     private bool IsAssigned(Ownership ownership) =>
         assignment?.Partitions.Contains(ownership) ?? false;

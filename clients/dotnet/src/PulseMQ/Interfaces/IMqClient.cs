@@ -31,6 +31,23 @@ public interface IMqClient : IAsyncDisposable, IDisposable
         string replyTopic, CancellationToken cancel = default);
 
     /// <summary>
+    /// Runs a function once, and atomically commits the messages that it sends and the jobs and
+    /// messages that it acknowledges. It needs a broker of release 0.3 or later.
+    /// </summary>
+    /// <remarks>
+    /// If the function throws, the transaction aborts and the exception is rethrown. Cancellation
+    /// before the commit also aborts it. Any other abort throws
+    /// <see cref="MqTransactionAbortedException"/>, and an interrupted commit throws
+    /// <see cref="MqOutcomeUnknownException"/>. The timeout starts when the first write reaches a
+    /// broker, and defaults to 10 seconds.
+    /// </remarks>
+    Task TransactAsync(
+        Func<IMqTransaction, Task> work,
+        TimeSpan? timeout = null,
+        CancellationToken cancel = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement TransactAsync.");
+
+    /// <summary>
     /// Reads a message's value, using the client's serializer. It throws a
     /// <see cref="DeserializationException"/> if the value is null or does not match the type.
     /// </summary>

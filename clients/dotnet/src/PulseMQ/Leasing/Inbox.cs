@@ -20,12 +20,27 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
     public Signal Changed { get; } = new(loop);
 
+    public Loop Loop => loop;
+
     public bool IsWorking => working.Count > 0;
 
     public long Demand =>
         options.Prefetch is { } fixedCount
             ? fixedCount - working.Count - waiting.Count
             : Math.Max(options.Concurrency + ahead - working.Count, polled) - waiting.Count;
+
+    /// <summary>Reserves a job for a transaction. Its lease is still renewed.</summary>
+    public static void Reserve(QueueMessage message, Transaction transaction)
+    {
+        if (message.Transaction is not null || message.Outcome is not null)
+        {
+            throw new MqException(
+                Code.InvalidTransactionState,
+                $"cannot acknowledge {message.Record}: it is settled or in another transaction");
+        }
+
+        message.Transaction = transaction;
+    }
 
     public List<QueueMessage> HeldOf(Settler settler) =>
         [.. working.Concat(waiting).Where(message => message.Settler == settler)];
@@ -92,11 +107,56 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         lock (loop.Gate)
         {
-            handled += working.Remove(message) ? 1 : 0;
-            Changed.Pulse();
-            message.Outcome ??= outcome;
+            if (message.Transaction is not null)
+            {
+                var rejected = Task.FromException(new MqException(
+                    Code.InvalidTransactionState,
+                    $"cannot settle {message.Record}: an open transaction has acknowledged it"));
+                Loop.Forget(rejected);
+                return rejected;
+            }
+
+            Finish(message, outcome);
             return message.Settled ??= message.Settler.Add(
                 message.Record.Offset, message.Attempt, outcome, delay, reason);
+        }
+    }
+
+    /// <summary>Settles a job as the worker's loop moves on, unless a transaction has it.</summary>
+    public void Pass(QueueMessage message, Settlement outcome, string reason = "")
+    {
+        lock (loop.Gate)
+        {
+            if (message.Transaction is not null)
+            {
+                message.Passed = true;
+            }
+            else if (outcome == Settlement.Ack && message.AbortReason is { } aborted)
+            {
+                Settle(message, Settlement.Nack, reason: aborted);
+            }
+            else
+            {
+                Settle(message, outcome, reason: reason);
+            }
+        }
+    }
+
+    /// <summary>The failure is null if the transaction has committed.</summary>
+    public void TransactionEnded(QueueMessage message, Exception? failure)
+    {
+        message.Transaction = null;
+        if (failure is null)
+        {
+            Finish(message, Settlement.Ack);
+            message.Settled = Task.CompletedTask;
+            return;
+        }
+
+        message.AbortReason = $"{failure.GetType().Name}: {failure.Message}";
+        if (message.Passed)
+        {
+            Settle(message, Settlement.Nack, reason: message.AbortReason);
         }
     }
 
@@ -105,7 +165,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         lock (loop.Gate)
         {
             (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
-            return message.Settler.Add(
+            return message.Renewal = message.Settler.Add(
                 message.Record.Offset, message.Attempt, Settlement.Extend, lease);
         }
     }
@@ -168,6 +228,13 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             throw notice;
         }
+    }
+
+    private void Finish(QueueMessage message, Settlement outcome)
+    {
+        handled += working.Remove(message) ? 1 : 0;
+        Changed.Pulse();
+        message.Outcome ??= outcome;
     }
 
     private bool Take(List<QueueMessage> messages, int max)

@@ -18,15 +18,7 @@ internal sealed class Settler(
     public Task Add(
         long offset, int attempt, Settlement outcome, TimeSpan delay = default, string reason = "")
     {
-        var range = new SettledRange
-        {
-            BaseOffset = offset,
-            NextOffset = offset + 1,
-            Attempt = (uint)attempt,
-            Outcome = outcome,
-            DelayMs = (uint)delay.TotalMilliseconds,
-            Reason = reason == "" ? reason : Shorten(reason),
-        };
+        var range = RangeOf(offset, attempt, outcome, delay, reason);
         var result = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         gathered.Enqueue((range, result));
         if (!IsBusy)
@@ -41,6 +33,26 @@ internal sealed class Settler(
 
     /// <summary>Completes when the outcomes added so far have succeeded or failed.</summary>
     public Task Flushed() => Task.WhenAny(newest);
+
+    /// <summary>Returns the requests that ask the broker to hold jobs for a transaction.</summary>
+    public IEnumerable<SettleRequest> HoldRequests(
+        IEnumerable<QueueMessage> jobs, TransactionRef transaction) =>
+        jobs.OrderBy(job => job.Record.Offset)
+            .Select(job => RangeOf(job.Record.Offset, job.Attempt, Settlement.Ack, default, ""))
+            .Chunk(RangesMax)
+            .Select(ranges => Request(ranges) with { Transaction = transaction });
+
+    private static SettledRange RangeOf(
+        long offset, int attempt, Settlement outcome, TimeSpan delay, string reason) =>
+        new()
+        {
+            BaseOffset = offset,
+            NextOffset = offset + 1,
+            Attempt = (uint)attempt,
+            Outcome = outcome,
+            DelayMs = (uint)delay.TotalMilliseconds,
+            Reason = reason == "" ? reason : Shorten(reason),
+        };
 
     private static bool IsSnooze(SettledRange range) =>
         range is { Outcome: Settlement.Release, DelayMs: > 0 };
@@ -114,9 +126,8 @@ internal sealed class Settler(
         }
     }
 
-    private async Task<SettleResponse> Send(SettledRange[] ranges)
-    {
-        var request = new SettleRequest
+    private SettleRequest Request(SettledRange[] ranges) =>
+        new()
         {
             Group = group,
             MemberId = memberId,
@@ -124,6 +135,10 @@ internal sealed class Settler(
             Partition = ownership.Partition.Index,
             Ranges = ranges,
         };
+
+    private async Task<SettleResponse> Send(SettledRange[] ranges)
+    {
+        var request = Request(ranges);
         var (deadline, backoff) = (Deadline.After(cluster.Options.RequestTimeout), Backoff.Retry());
         while (true)
         {

@@ -51,11 +51,11 @@ internal sealed class Cluster
     public async Task<T> CallAny<T>(Action<Writer> request)
         where T : IMessage<T> => await (await Pool.Any()).Call<T>(request);
 
-    /// <summary>The partition whose leader coordinates the group, as far as is known.</summary>
-    public Partition Coordinator(string group)
+    /// <summary>The partition whose leader coordinates a group or a transaction.</summary>
+    public Partition Coordinator(string name, string topic = GroupsTopic)
     {
-        var count = Metadata.Known(GroupsTopic)?.Leaders.Length ?? 1;
-        return new(GroupsTopic, Murmur2.Partition(Encoding.UTF8.GetBytes(group), count));
+        var count = Metadata.Known(topic)?.Leaders.Length ?? 1;
+        return new(topic, Murmur2.Partition(Encoding.UTF8.GetBytes(name), count));
     }
 
     public async Task<T> CallCoordinator<T>(string group, Action<Writer> request, uint waitMs = 0)
@@ -120,6 +120,35 @@ internal sealed class Cluster
     public Task<T> Retry<T>(Partition partition, Func<Task<T>> attempt, Deadline? until = null) =>
         Retry(() => partition, attempt, until);
 
+    public async Task<T> Retry<T>(
+        Func<Partition> place,
+        Func<Task<T>> attempt,
+        Deadline? until,
+        CancellationToken cancel = default)
+    {
+        var deadline = until ?? Deadline.After(Options.RequestTimeout);
+        var backoff = Backoff.Retry();
+        MqException? last = null;
+        do
+        {
+            try
+            {
+                cancel.ThrowIfCancellationRequested();
+                var attempted = deadline.Wait(attempt());
+                Loop.Forget(attempted);
+                return await attempted.WaitAsync(cancel);
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                last = e.Kind == ErrorKind.Timeout ? last : e;
+                var pause = Metadata.Recover(place(), e, backoff);
+                await Task.Delay(deadline.AtMost(pause).Timeout, cancel);
+            }
+        }
+        while (!deadline.Passed);
+        throw new MqException(ErrorKind.Timeout, "the request timed out", last);
+    }
+
     public void Register(object child, Func<Deadline, Task> close, TimeSpan? mustSucceedIn = null)
     {
         lock (Loop.Gate)
@@ -142,26 +171,5 @@ internal sealed class Cluster
         {
             Pool.Close();
         }
-    }
-
-    private async Task<T> Retry<T>(Func<Partition> place, Func<Task<T>> attempt, Deadline? until)
-    {
-        var deadline = until ?? Deadline.After(Options.RequestTimeout);
-        var backoff = Backoff.Retry();
-        MqException? last = null;
-        do
-        {
-            try
-            {
-                return await deadline.Wait(attempt());
-            }
-            catch (MqException e) when (e.Retriable)
-            {
-                last = e.Kind == ErrorKind.Timeout ? last : e;
-                await Task.Delay(deadline.AtMost(Metadata.Recover(place(), e, backoff)).Timeout);
-            }
-        }
-        while (!deadline.Passed);
-        throw new MqException(ErrorKind.Timeout, "the request timed out", last);
     }
 }

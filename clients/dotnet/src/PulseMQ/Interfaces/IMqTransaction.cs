@@ -1,0 +1,34 @@
+namespace PulseMQ;
+
+/// <summary>
+/// The messages and acknowledgments of one transaction. It is thread-safe, and valid only until the
+/// function passed to <see cref="IMqClient.TransactAsync"/> completes. If a call fails, the
+/// transaction aborts even if the function catches the exception.
+/// </summary>
+public interface IMqTransaction
+{
+    /// <summary>
+    /// Adds a message, which cannot have a delay or a delivery time. Messages are buffered until
+    /// the function completes. If a batch fills up (256 KiB), the buffered messages are written
+    /// first, and consumers of their partitions then wait for the transaction to end.
+    /// </summary>
+    Task SendAsync(ProducerRecord record);
+
+    /// <summary>
+    /// Adds a message with a string, bytes, or an object that the client's serializer encodes.
+    /// </summary>
+    Task SendAsync<T>(string topic, T value, string? key = null);
+
+    /// <summary>
+    /// Acknowledges a job if the transaction commits. After an abort, the job is unsettled, and the
+    /// worker's loop nacks it unless you choose another outcome.
+    /// </summary>
+    void Ack(QueueMessage job);
+
+    /// <summary>
+    /// Commits the offset after a consumer group's message if the transaction commits. After an
+    /// abort, the consumer returns to its committed offset at the next poll. Process each partition
+    /// in order, with one transaction at a time.
+    /// </summary>
+    void Ack(ConsumerRecord record);
+}
