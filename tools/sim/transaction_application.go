@@ -32,8 +32,9 @@ const (
 )
 
 func (k clientKind) String() string {
-	return [...]string{"kafka-new", "kafka-old", "kafka-reusing", "resuming-new", "resuming-old",
-		"native-stream", "native-queue"}[k]
+	return [...]string{kafkaNew: "kafka-new", kafkaOld: "kafka-old", kafkaReusing: "kafka-reusing",
+		resumingNew: "resuming-new", resumingOld: "resuming-old", nativeStream: "native-stream",
+		nativeQueue: "native-queue"}[k]
 }
 
 func (k clientKind) oldProtocol() bool { return k == kafkaOld || k == kafkaReusing || k == resumingOld }
