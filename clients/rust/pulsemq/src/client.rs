@@ -10,6 +10,7 @@ use crate::options::*;
 use crate::protocol::{MetadataRequest, TopicSelection};
 use crate::waiting::retry;
 use crate::{Admin, Consumer, GroupConsumer, Producer, QueueConsumer, Requester, Result};
+use crate::{Error, Transaction, TransactionOptions};
 
 /// A client for one PulseMQ cluster, used to create producers and consumers. Clones share the same
 /// connections.
@@ -82,6 +83,55 @@ impl Client {
     ) -> Result<QueueConsumer> {
         require(options.prefetch != Some(0), "prefetch must be greater than 0")?;
         QueueConsumer::new(&self.0, group, topics, options)
+    }
+
+    /// Runs a closure once, and commits the messages that it sends and the jobs and records that it
+    /// acknowledges. Either all of them take effect or none does. The broker must be at feature
+    /// level 6 (release 0.3). Up to 256 transactions write at a time, and the rest wait.
+    ///
+    /// ```no_run
+    /// # use pulsemq::{Client, Message, QueueMessage};
+    /// # async fn bill(client: &Client, job: QueueMessage) -> pulsemq::Result<()> {
+    /// client
+    ///     .transact(async |tx| {
+    ///         tx.ack(&job)?;
+    ///         tx.send(Message::new("invoices", "two chairs")).await
+    ///     })
+    ///     .await
+    /// # }
+    /// ```
+    ///
+    /// A panic or dropping the future aborts the transaction, unless its commit was already sent.
+    /// A transaction covers nothing outside PulseMQ, so an abort does not undo a database write.
+    ///
+    /// # Errors
+    ///
+    /// - If the closure fails, the transaction aborts and its error is returned.
+    /// - If the transaction aborts for another reason, the error has the code
+    ///   [`TRANSACTION_ABORTED`](crate::Code::TRANSACTION_ABORTED), and [`Error::reason`] says why.
+    /// - If the client is closed during the commit, or the broker no longer knows the outcome, the
+    ///   error's kind is [`OutcomeUnknown`](crate::ErrorKind::OutcomeUnknown).
+    pub async fn transact<T, E: From<Error>>(
+        &self,
+        work: impl AsyncFnOnce(&mut Transaction) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.transact_with(TransactionOptions::default(), work).await
+    }
+
+    /// Runs a transaction like [`transact`](Self::transact), with custom options.
+    pub async fn transact_with<T, E: From<Error>>(
+        &self,
+        options: TransactionOptions,
+        work: impl AsyncFnOnce(&mut Transaction) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let mut transaction = Transaction::new(&self.0, options);
+        let result = work(&mut transaction).await;
+        if result.is_ok() {
+            transaction.commit().await?;
+        } else {
+            transaction.abort().await;
+        }
+        result
     }
 
     /// Closes the client's producers and consumers within 30 seconds, and then its connections. It

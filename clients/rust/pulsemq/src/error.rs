@@ -36,6 +36,8 @@ pub enum ErrorKind {
     Reply,
     /// No reply arrived before the request's timeout.
     NoReply,
+    /// A transaction may or may not have committed. It is still atomic.
+    OutcomeUnknown,
 }
 
 /// The effect of an error on one partition. The other partitions are still being read.
@@ -55,6 +57,7 @@ pub struct Error {
     text: Arc<str>,
     details: Option<Arc<Failure>>,
     notice: Option<Arc<PartitionNotice>>,
+    reason: Option<Arc<Error>>,
     /// The refusal has named a new leader, which the next call goes to.
     pub(crate) redirected: bool,
     // Why no socket could be opened, if that is the error.
@@ -65,7 +68,15 @@ impl ErrorKind {
     /// Creates an error of this kind, for example to return it from a mock.
     pub fn because(self, text: impl fmt::Display) -> Error {
         let text = text.to_string().into();
-        Error { kind: self, text, details: None, notice: None, redirected: false, socket: None }
+        Error {
+            kind: self,
+            text,
+            details: None,
+            notice: None,
+            reason: None,
+            redirected: false,
+            socket: None,
+        }
     }
 }
 
@@ -85,7 +96,7 @@ impl Error {
         match self.kind {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
             ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid => false,
-            ErrorKind::Undecodable | ErrorKind::Reply => false,
+            ErrorKind::Undecodable | ErrorKind::Reply | ErrorKind::OutcomeUnknown => false,
             _ => true,
         }
     }
@@ -98,6 +109,15 @@ impl Error {
     /// Returns the affected partition if a consumer's error concerns only one.
     pub fn notice(&self) -> Option<&PartitionNotice> {
         self.notice.as_deref()
+    }
+
+    /// Returns why a transaction was aborted, or why its outcome is unknown.
+    pub fn reason(&self) -> Option<&Error> {
+        self.reason.as_deref()
+    }
+
+    pub(crate) fn caused_by(self, reason: Error) -> Self {
+        Self { reason: Some(Arc::new(reason)), ..self }
     }
 
     pub(crate) fn about(self, partition: TopicPartition, goes_on_at: Option<i64>) -> Self {

@@ -23,6 +23,7 @@ mod responder;
 mod scheduler;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod transaction;
 mod waiting;
 
 pub use admin::{Admin, TopicOptions};
@@ -43,3 +44,4 @@ pub use requester::Requester;
 pub use scheduler::Schedule;
 #[cfg(feature = "security")]
 pub use tokio_rustls::rustls;
+pub use transaction::{Transaction, TransactionOptions};

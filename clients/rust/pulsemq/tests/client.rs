@@ -272,3 +272,50 @@ async fn blocked_rebalance_callback_stops_nothing_else() {
     tokio::time::timeout(std::time::Duration::from_secs(10), left).await.unwrap();
     drop(release);
 }
+
+async fn bill(client: &Client, job: QueueMessage) -> pulsemq::Result<()> {
+    client
+        .transact(async |tx| {
+            tx.ack(&job)?;
+            tx.send(Message::new("invoices", "two chairs")).await
+        })
+        .await
+}
+
+#[tokio::test]
+async fn dropping_a_transaction_aborts_it_and_retries_its_job() -> Result<()> {
+    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
+    assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("orders", TOPIC).await?;
+    client.admin().create_topic("invoices", TOPIC).await?;
+    client.producer(Default::default())?.send(Message::new("orders", "one")).await?;
+    let mut worker = client.queue_consumer("billing", &["orders"], Default::default())?;
+    let job = next(&mut worker).await?;
+
+    // The timeout is longer than `next` waits, so only the drop can unblock the consumer.
+    let options = TransactionOptions { timeout: Some(std::time::Duration::from_secs(120)) };
+    let (written, when_written) = tokio::sync::oneshot::channel();
+    let transaction = client.transact_with(options, async move |tx| {
+        tx.ack(&job)?;
+        drop(job);
+        for _ in 0..2 {
+            tx.send(Message::new("invoices", &vec![0; 200_000])).await?;
+        }
+        written.send(()).unwrap();
+        std::future::pending::<Result<()>>().await
+    });
+    tokio::select! {
+        result = transaction => panic!("the transaction ended: {result:?}"),
+        _ = when_written => {}
+    }
+
+    let job = next(&mut worker).await?;
+    assert_eq!(job.attempt(), 2);
+    let billing = client.clone();
+    tokio::spawn(async move { bill(&billing, job).await }).await.unwrap()?;
+    let mut invoices = client.consumer(&["invoices"], Default::default()).await?;
+    assert_eq!(next(&mut invoices).await?.value.unwrap(), "two chairs");
+    Ok(())
+}

@@ -46,6 +46,23 @@ impl Fields {
         }
     }
 
+    pub fn message<'a>(&'a self, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> Message<'a> {
+        let name = |hex| String::from_utf8_lossy(&decode(hex).unwrap_or_default()).into_owned();
+        let headers = self.pairs("headers").into_iter();
+        Message {
+            topic: self.text("topic"),
+            partition: self.get("partition"),
+            timestamp: self.get("timestamp"),
+            key,
+            value,
+            headers: headers.map(|(k, v)| (name(k), decode(v).map(Into::into))).collect(),
+            id: Some(self.text("id")),
+            deliver: self.when("deliver_at", "delay"),
+            expire: self.when("expires_at", "ttl"),
+            priority: self.number("priority"),
+        }
+    }
+
     pub fn connect(&self) -> Result<ConnectOptions> {
         let usual = ConnectOptions::default();
         let [ca, cert, key] = ["ca", "cert", "cert_key"].map(|f| std::fs::read(self.text(f)).ok());

@@ -3,8 +3,10 @@
 mod fields;
 mod handlers;
 mod schedules;
+mod transactions;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use fields::{Fields, decode};
@@ -14,9 +16,11 @@ enum Object {
     Client(Client),
     Producer(Producer, tokio::sync::Mutex<Vec<Result<Delivery>>>),
     Consumer(Consumer),
-    Group(GroupConsumer, Arc<Mutex<[usize; 3]>>), // partitions by Rebalance
+    Group(GroupConsumer, Arc<Mutex<[usize; 3]>>, Mutex<Option<Record>>), // partitions by Rebalance
     Decoding(GroupConsumer, tokio::sync::Mutex<Option<Records>>),
-    Queue(Client, Arc<QueueConsumer>, tokio::sync::Mutex<Option<QueueMessage>>),
+    /// The flag is set if the last job was passed to a transaction.
+    Queue(Client, Arc<QueueConsumer>, tokio::sync::Mutex<Option<QueueMessage>>, AtomicBool),
+    Transaction(transactions::Remote),
 }
 
 static OBJECTS: Mutex<BTreeMap<String, Arc<Object>>> = Mutex::new(BTreeMap::new());
@@ -111,28 +115,14 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
 }
 
 async fn submit(producer: &Producer, taken: &mut Vec<Result<Delivery>>, f: &Fields) {
-    let name = |hex| String::from_utf8_lossy(&decode(hex).unwrap_or_default()).into_owned();
     for value in f.text("values").split(',') {
         let (key, value) = (decode(f.text("key")), decode(value));
-        let headers = f
-            .pairs("headers")
-            .into_iter()
-            .map(|(k, v)| (name(k), decode(v).map(Into::into)))
-            .collect();
-        let message = Message {
-            topic: f.text("topic"),
-            partition: f.get("partition"),
-            timestamp: f.get("timestamp"),
-            key: key.as_deref(),
-            value: value.as_deref(),
-            headers,
-            id: Some(f.text("id")),
-            deliver: f.when("deliver_at", "delay"),
-            expire: f.when("expires_at", "ttl"),
-            priority: f.number("priority"),
-        };
-        taken.push(producer.submit(message).await);
+        taken.push(producer.submit(f.message(key.as_deref(), value.as_deref())).await);
     }
+}
+
+fn find(name: &str) -> Arc<Object> {
+    OBJECTS.lock().unwrap()[name].clone()
 }
 
 async fn results(taken: Vec<Result<Delivery>>) -> String {
@@ -186,16 +176,22 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
         }
         (Object::Consumer(consumer), "close") => consumer.close().await,
         (Object::Consumer(consumer), _) => return read(consumer, verb, f).await,
-        (Object::Group(group, _), "close") => group.close_within(timeout).await,
-        (Object::Group(group, _), "commit") => group.commit().await?,
-        (Object::Group(_, told), "assignment") => {
+        (Object::Group(group, ..), "close") => group.close_within(timeout).await,
+        (Object::Group(group, ..), "commit") => group.commit().await?,
+        (Object::Group(_, told, _), "assignment") => {
             let [assigned, revoked, lost] = *told.lock().unwrap();
             return Ok(format!(
                 "owned={} revoked={revoked} lost={lost}",
                 assigned - revoked - lost
             ));
         }
-        (Object::Group(group, _), _) => return read(group, verb, f).await,
+        (Object::Group(group, _, last), "next") => {
+            let record = group.recv().await.transpose()?;
+            last.lock().unwrap().clone_from(&record);
+            return Ok(record.as_ref().map_or(CLOSED.into(), show));
+        }
+        (Object::Transaction(remote), _) => return Ok(remote.call(verb, f).await),
+        (Object::Group(group, ..), _) => return read(group, verb, f).await,
         (Object::Decoding(group, _), "close") => group.close_within(timeout).await,
         (Object::Decoding(group, current), _) => {
             let mut current = current.lock().await;
@@ -205,12 +201,14 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
             *current = Some(records);
             return Ok(show(&record));
         }
-        (Object::Queue(client, queue, _), "handle") => handlers::start(client, queue.clone(), f)?,
-        (Object::Queue(_, queue, _), "close") => queue.close_within(timeout).await,
-        (Object::Queue(_, _, last), "settle") => settle(&mut *last.lock().await, f).await?,
-        (Object::Queue(_, queue, last), _) => {
+        (Object::Queue(client, queue, ..), "handle") => handlers::start(client, queue.clone(), f)?,
+        (Object::Queue(_, queue, ..), "close") => queue.close_within(timeout).await,
+        (Object::Queue(_, _, last, _), "settle") => settle(&mut *last.lock().await, f).await?,
+        (Object::Queue(_, queue, last, transacted), _) => {
             let mut last = last.lock().await;
-            last.take().map(QueueMessage::ack); // a loop in Rust says that itself
+            // A loop in Rust acks explicitly, and drops a job that it passed to a transaction.
+            let transacted = transacted.swap(false, Ordering::Relaxed);
+            last.take().filter(|_| !transacted).map(QueueMessage::ack);
             *last = queue.recv().await.transpose()?;
             return Ok(last
                 .as_ref()
@@ -221,7 +219,6 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
 }
 
 async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
-    let find = |name: &str| OBJECTS.lock().unwrap()[name].clone();
     let client = || match &*find(f.text("client")) {
         Object::Client(client) => client.clone(),
         _ => panic!("the object is not a client"),
@@ -235,7 +232,9 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
             client(),
             client().queue_consumer(group, topics, f.queue())?.into(),
             None.into(),
+            false.into(),
         ),
+        "transaction" => Object::Transaction(transactions::Remote::start(client(), f)),
         "group" if f.text("decode") == "json" => Object::Decoding(
             client().group_consumer(group, topics, Default::default())?,
             None.into(),
@@ -247,7 +246,7 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
                 counts.lock().unwrap()[what as usize] += all.len();
                 assert!(!throws, "refused");
             }));
-            Object::Group(client().group_consumer(group, topics, options)?, told)
+            Object::Group(client().group_consumer(group, topics, options)?, told, None.into())
         }
         _ => return call(&find(name), verb, f).await,
     };

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::delivering::Delivering;
 use super::reader::Shared;
 use super::state::{Chunk, Partition, PartitionId, Position, State, at};
+use super::transaction::Acks;
 use crate::error::{check, exactly};
 use crate::net::{Connection, Place, Role};
 use crate::protocol::{Failure, FetchOffsetsItem, FetchOffsetsRequest, FetchRequest};
@@ -71,7 +72,10 @@ impl Fetcher<'_> {
         }
         if self.next.offset < 0 {
             self.next = at(cluster.offset(place, options.start).await?);
-            self.partition(|p| p.move_to(self.next, options.start == Start::Earliest))?;
+            self.partition(|p| {
+                p.move_to(self.next, options.start == Start::Earliest);
+                p.acks = Acks::starting_at(self.next.offset);
+            })?;
         }
         let read = move |live| async move {
             if options.push { self.subscribe(live).await } else { self.fetch(live).await }
@@ -95,8 +99,13 @@ impl Fetcher<'_> {
         if self.next.offset < 0 {
             self.next = Position { offset: found.committed, epoch: found.last_epoch };
         }
+        // The broker responds once a transaction with an unknown outcome has ended.
+        if let Some(staged) = self.partition(|p| p.acks.in_doubt)? {
+            self.next = at(self.next.offset.max(staged.min(found.committed)));
+        }
         self.partition(|p| {
             p.committed = Some(found.committed);
+            p.acks = Acks::starting_at(self.next.offset);
             p.move_to(self.next, false);
         })
     }

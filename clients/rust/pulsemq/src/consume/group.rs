@@ -30,7 +30,7 @@ use crate::{
 /// closes it in the background.
 pub struct GroupConsumer {
     reader: Reader,
-    group: Arc<Group>,
+    pub(super) group: Arc<Group>,
     lifetime: Lifetime,
 }
 
@@ -63,8 +63,8 @@ impl Drop for Records {
     }
 }
 
-struct Group {
-    name: String,
+pub(super) struct Group {
+    pub name: String,
     reader: Reader,
     options: GroupOptions,
     rebalances: Rebalances,
@@ -120,14 +120,19 @@ impl GroupConsumer {
     }
 
     /// Commits every message returned so far, including the current one, and waits until the commit
-    /// is durable.
+    /// is durable. It fails if a transaction on those messages is open or has just been aborted.
     pub async fn commit(&self) -> Result<()> {
         // One lock covers both steps, so a partition that is lost is either committed or reported.
-        let (owned, commits) = self.group.state().update(|state| {
+        let (owned, blocked, commits) = self.group.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
-            (state.process_at_hand(), uncommitted(state, &state.select(|_| true)))
+            let blocked = state.partitions.values().any(|p| p.acks.block_commits());
+            (state.process_at_hand(), blocked, uncommitted(state, &state.select(|_| true)))
         });
         self.group.send_commits(commits).await?;
+        if blocked {
+            let text = "an offset was not committed, because its transaction is open or failed";
+            return Err(ErrorKind::Refused(Code::INVALID_TRANSACTION_STATE).because(text));
+        }
         let lost = || ErrorKind::Refused(Code::STALE_EPOCH).because("the partition was reassigned");
         owned.then_some(()).ok_or_else(lost)
     }
@@ -153,6 +158,7 @@ fn uncommitted(state: &State, ids: &[PartitionId]) -> Vec<Commit> {
     for id in ids {
         if let Some(p) = state.partitions.get(id)
             && p.committed.is_some_and(|done| done < p.processed.offset)
+            && !p.acks.block_commits()
         {
             let (topic_id, partition) = p.place.key();
             let item = CommitOffsetItem {
@@ -174,7 +180,10 @@ impl Owner for Arc<Group> {
         let (_turn, limit) = (self.moving.lock().await, self.options.member.rebalance_timeout);
         let gone = self.state().lock().select(|p| given.get(&p.place) != Some(&p.owner_epoch));
         self.state().lock().hold(&gone);
-        let finished = |s: &State| s.closed || s.at_hand.is_none_or(|id| !gone.contains(&id));
+        let finished = |s: &State| {
+            let open = |id| s.partitions.get(id).is_some_and(|p| p.acks.open.is_some());
+            s.closed || !gone.iter().any(|id| s.at_hand == Some(*id) || open(id))
+        };
         _ = timeout(limit / 4 * 3, self.state().until(finished)).await;
         self.announce(Rebalance::Revoked, &gone).await;
         self.give_up(&gone, limit / 5).await;
@@ -212,7 +221,7 @@ impl Owner for Arc<Group> {
 }
 
 impl Group {
-    fn state(&self) -> &Watched<State> {
+    pub fn state(&self) -> &Watched<State> {
         &self.reader.0.state
     }
 
@@ -229,6 +238,13 @@ impl Group {
         let mut state = self.state().lock();
         state.hold(ids);
         ids.iter().filter_map(|id| Some(state.partitions.remove(id)?.place.name)).collect()
+    }
+
+    /// Gives up a partition if a commit failed because it has another owner.
+    pub fn lose_if_stale(&self, id: PartitionId, e: &Error) {
+        if e.code() == Code::STALE_EPOCH {
+            self.tell(Rebalance::Lost, self.forget(&[id]));
+        }
     }
 
     fn tell(&self, what: Rebalance, mut partitions: Vec<TopicPartition>) {
@@ -292,11 +308,7 @@ impl Group {
             let below = result.error.offsets.as_ref().is_some_and(|kept| offset < kept.earliest);
             if below { Ok(()) } else { check(&result.error) }
         });
-        sent.await.inspect_err(|e| {
-            if e.code() == Code::STALE_EPOCH {
-                self.tell(Rebalance::Lost, self.forget(&[id]));
-            }
-        })?;
+        sent.await.inspect_err(|e| self.lose_if_stale(id, e))?;
         self.state()
             .lock()
             .partitions

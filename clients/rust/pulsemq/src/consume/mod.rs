@@ -7,7 +7,9 @@ mod group;
 mod reader;
 mod rebalances;
 mod state;
+mod transaction;
 
 pub use consumer::Consumer;
 pub use group::{GroupConsumer, Records};
 pub use reader::Reader;
+pub use transaction::StagedOffset;

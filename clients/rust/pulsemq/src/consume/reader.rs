@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::delivering::Delivering;
 use super::fetcher;
 use super::state::{Partition, PartitionId, State, at};
+use super::transaction::Acks;
 use crate::error::require;
 use crate::net::Cluster;
 use crate::waiting::Watched;
@@ -67,6 +68,9 @@ impl Reader {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
         state.process_at_hand();
+        if state.rewinding {
+            self.rewind(&mut state);
+        }
         let before = (state.at_hand.take(), state.ready.len());
         let item = state.errors.pop_front().map(Err).or_else(|| state.take());
         if before != (state.at_hand, state.ready.len()) {
@@ -93,6 +97,7 @@ impl Reader {
         self.restart(topic, partition, |p| {
             p.place.topic_id = known.map_or(p.place.topic_id, |topic| topic.id);
             p.move_to(at(offset), false);
+            p.acks = Acks::starting_at(offset);
             true
         })
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use tokio::time::Instant;
 
+use super::transaction::Acks;
 use crate::net::Place;
 use crate::records::Batch;
 use crate::waiting::Task;
@@ -33,6 +34,7 @@ pub struct Partition {
     pub paused: bool,
     pub held: bool, // by the group, which is about to read it or to give it up
     pub fetcher: Option<Task>,
+    pub acks: Acks,
 }
 
 impl Partition {
@@ -62,6 +64,8 @@ pub struct State {
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
     pub closed: bool,
+    /// A transaction did not commit, so the next poll must rewind its partitions.
+    pub rewinding: bool,
     last_id: PartitionId,
 }
 
@@ -78,6 +82,7 @@ impl State {
             paused: false,
             held: false,
             fetcher: None,
+            acks: Acks::default(),
         };
         (self.last_id, self.partitions.entry(self.last_id).or_insert(p))
     }
@@ -135,6 +140,7 @@ impl State {
                 if let Some(offset) = e.notice().and_then(|notice| notice.goes_on_at) {
                     p.move_to(at(offset), false);
                     p.committed = p.committed.min(Some(offset));
+                    p.acks.floor = p.acks.floor.min(offset);
                 }
                 return Some(Err(e));
             }

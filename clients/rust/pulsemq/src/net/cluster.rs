@@ -15,6 +15,7 @@ use crate::error::{check, exactly};
 use crate::lifetime::Lifetime;
 use crate::protocol::{self, *};
 use crate::records::partition_for;
+use crate::transaction::Names;
 use crate::waiting::{Task, Watched, random, unix_millis};
 use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
@@ -77,6 +78,7 @@ struct State {
 pub struct Cluster {
     pub runtime: Handle,
     pub lifetime: Lifetime,
+    pub names: Names,
     pub(super) dialer: Arc<Dialer>,
     seeds: Vec<Address>,
     state: Watched<State>,
@@ -92,13 +94,14 @@ impl Drop for Cluster {
 impl Cluster {
     pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
         let (runtime, dialer) = (Handle::current(), Dialer::new(options));
-        let (lifetime, state, looking_up) = Default::default();
-        let made = Arc::new(Self { runtime, lifetime, dialer, seeds, state, looking_up });
+        let (lifetime, names, state, looking_up) = Default::default();
+        let made = Arc::new(Self { runtime, lifetime, names, dialer, seeds, state, looking_up });
         made.runtime.spawn(super::failover::watch(Arc::downgrade(&made)));
         made
     }
 
     pub fn close(&self) {
+        self.names.close();
         self.dialer.close();
     }
 

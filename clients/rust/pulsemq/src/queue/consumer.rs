@@ -99,7 +99,16 @@ impl QueueConsumer {
         let (attempt, last) = (lease.attempt, lease.last);
         drop(leases);
         budget.made_progress();
-        let message = QueueMessage { record, attempt, last, id, queue, settler, settled: false };
+        let message = QueueMessage {
+            record,
+            attempt,
+            last,
+            id,
+            queue,
+            settler,
+            settled: false,
+            reservation: Default::default(),
+        };
         self.shared.cluster.received(&message, Some(&self.shared.group));
         Poll::Ready(Some(Ok(message)))
     }

@@ -1,7 +1,7 @@
 //! A record that is leased to the member of a queue group.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -10,12 +10,13 @@ use tokio::sync::oneshot;
 use super::consumer::Shared;
 use super::leases::{LeaseId, range};
 use super::settler::Settler;
+use super::transaction::Reservation;
 use crate::protocol::{SettledRange, Settlement};
-use crate::waiting::millis;
+use crate::waiting::{Watched, millis};
 use crate::{ErrorKind, Record, Result};
 
 const DAY: Duration = Duration::from_secs(86_400);
-const REASON_CHARS_MAX: usize = 256; // of four bytes at most: the broker takes 1024 bytes
+pub const REASON_CHARS_MAX: usize = 256; // of four bytes at most: the broker takes 1024 bytes
 
 /// A job leased to this worker. It dereferences to a [`Record`].
 ///
@@ -29,6 +30,7 @@ pub struct QueueMessage {
     pub(super) queue: Arc<Shared>,
     pub(super) settler: Arc<Settler>,
     pub(super) settled: bool,
+    pub(super) reservation: OnceLock<Arc<Watched<Reservation>>>,
 }
 
 /// A future for the broker's confirmation of an outcome. The outcome is sent whether or not you
@@ -57,7 +59,7 @@ impl QueueMessage {
 
     /// Returns whether the lease was lost, in which case another worker may have the job.
     pub fn is_lost(&self) -> bool {
-        self.queue.leases.lock().lease(self.id).is_none()
+        !self.held_by_transaction() && self.queue.leases.lock().lease(self.id).is_none()
     }
 
     /// Acknowledges the job as done.
@@ -105,6 +107,11 @@ impl QueueMessage {
 
     fn settle(&mut self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
         self.settled = true;
+        if let Some(result) = self.leave_to_transaction(outcome) {
+            let (done, answer) = oneshot::channel();
+            _ = done.send(result);
+            return Settling(answer);
+        }
         let mut leases = self.queue.leases.lock();
         leases.handled(self.id, self.value.as_ref().map_or(0, |value| value.len()));
         if leases.ready.len() <= leases.wanted(&self.queue.options) / 2 {

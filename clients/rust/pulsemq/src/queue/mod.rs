@@ -7,6 +7,8 @@ mod leases;
 mod leasing;
 mod message;
 mod settler;
+mod transaction;
 
 pub use consumer::QueueConsumer;
 pub use message::{QueueMessage, Settling};
+pub use transaction::{ReservedJob, hold_jobs};

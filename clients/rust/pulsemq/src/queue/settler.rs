@@ -10,7 +10,7 @@ use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
 use crate::waiting::{Watched, retry};
 use crate::{Code, Result};
 
-const RANGES_MAX: usize = 1024;
+pub const RANGES_MAX: usize = 1024;
 
 /// After these the outcomes go again, to whoever leads then. NONE is a connection that has ended.
 const AGAIN: [Code; 4] =

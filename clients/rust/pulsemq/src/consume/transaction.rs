@@ -1,0 +1,193 @@
+//! Committing a group's offsets in a transaction.
+//!
+//! From a transaction's ack until its commit, or else until the rewind that follows, the consumer
+//! commits nothing else for the partition.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::group::Group;
+use super::state::{Partition, PartitionId, Position, State, at};
+use super::{GroupConsumer, Reader};
+use crate::error::{check, exactly};
+use crate::net::{Cluster, Place, Role};
+use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, TransactionRef};
+use crate::waiting::retry;
+use crate::{Code, ErrorKind, Record, Result};
+
+/// The state of the transactions that acknowledge one partition's records.
+#[derive(Default)]
+pub struct Acks {
+    /// The start position, or the offset that the last transaction committed.
+    pub floor: i64,
+    /// The ID of the open transaction.
+    pub open: Option<u64>,
+    /// The last record of a transaction that did not commit. The next poll rewinds.
+    failed: Option<i64>,
+    /// The offset of a transaction that may have committed, which only the broker knows.
+    pub in_doubt: Option<i64>,
+}
+
+impl Acks {
+    pub fn starting_at(floor: i64) -> Self {
+        Self { floor, ..Self::default() }
+    }
+
+    /// Returns whether committing the processed offset could skip a transaction's record.
+    pub fn block_commits(&self) -> bool {
+        self.open.is_some() || self.failed.is_some()
+    }
+}
+
+impl Partition {
+    /// Returns the offset at which reading continues after an abort.
+    fn resume_offset(&self) -> i64 {
+        self.acks.floor.max(self.committed.unwrap_or(-1).min(self.processed.offset))
+    }
+
+    /// Returns the last record of an aborted transaction, unless it has since been committed.
+    fn awaited_retry(&self) -> Option<i64> {
+        self.acks.failed.filter(|failed| *failed >= self.resume_offset())
+    }
+
+    fn fail_at(&mut self, offset: i64) {
+        self.acks.failed = Some(self.awaited_retry().map_or(offset, |first| first.min(offset)));
+    }
+}
+
+/// An offset that an open transaction commits.
+#[derive(Clone)]
+pub struct StagedOffset {
+    group: Arc<Group>,
+    id: PartitionId,
+    place: Place,
+    owner_epoch: i64,
+    transaction: u64,
+    next: Position,
+}
+
+impl GroupConsumer {
+    /// Adds the offset after a record to a transaction's offsets.
+    pub(crate) fn stage(
+        &self,
+        transaction: u64,
+        record: &Record,
+        offsets: &mut Vec<StagedOffset>,
+    ) -> Result<()> {
+        let Record { topic, partition, offset, .. } = record;
+        let fail = |code, why: &str| {
+            let what = format!("offset {offset} of topic {topic:?} partition {partition}");
+            Err(ErrorKind::Refused(code).because(format!("cannot acknowledge {what}: {why}")))
+        };
+        let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
+        let state = &mut *self.group.state().lock();
+        state.away_since = state.away_since.and(Some(Instant::now()));
+        let found = state
+            .partitions
+            .iter_mut()
+            .find(|(_, p)| p.place.name.partition == *partition && p.place.name.topic == *topic);
+        let Some((&id, p)) = found else {
+            return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
+        };
+        let own = offsets.iter().position(|o| o.id == id && Arc::ptr_eq(&o.group, &self.group));
+        let staged = own.filter(|_| p.acks.open.is_some()).map_or(-1, |i| offsets[i].next.offset);
+        if *offset < p.acks.floor {
+            return reject("the consumer has already committed or skipped it");
+        } else if *offset >= p.position.offset {
+            return reject("the consumer has moved back, and will deliver the record again");
+        } else if p.acks.open.is_some_and(|open| open != transaction) {
+            p.fail_at(*offset);
+            state.rewinding = true;
+            return reject(
+                "another transaction is open on the partition; keep its records in order",
+            );
+        } else if p.acks.in_doubt.is_some() {
+            return reject("the outcome of an earlier transaction is unknown; call recv again");
+        } else if p.awaited_retry().is_some_and(|failed| *offset > failed && staged <= failed) {
+            return reject("the transaction for an earlier record was aborted; call recv again");
+        }
+        p.acks.open = Some(transaction);
+        if *offset >= staged {
+            let next = if offset + 1 == p.position.offset { p.position } else { at(offset + 1) };
+            let (group, place, owner_epoch) = (self.group.clone(), p.place.clone(), p.owner_epoch);
+            match own {
+                Some(i) => offsets[i].next = next,
+                None => {
+                    offsets.push(StagedOffset { group, id, place, owner_epoch, transaction, next })
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl StagedOffset {
+    /// Writes the offset. It takes effect when the transaction commits.
+    pub async fn write(self, cluster: Arc<Cluster>, reference: TransactionRef) -> Result<()> {
+        let (topic_id, partition) = self.place.key();
+        let request = &CommitOffsetRequest {
+            group: self.group.name.clone(),
+            items: vec![CommitOffsetItem {
+                topic_id,
+                partition,
+                owner_epoch: self.owner_epoch,
+                offset: self.next.offset,
+                last_epoch: self.next.epoch,
+                ..Default::default()
+            }],
+            transaction: Some(reference),
+            ..Default::default()
+        };
+        let attempt = || {
+            cluster.with_leader(Role::Produce, &self.place, move |live| async move {
+                let [result] = exactly(live.ask(request).await?.items)?;
+                check(&result.error)
+            })
+        };
+        let written = retry(cluster.options().request_timeout, attempt).await;
+        written.inspect_err(|e| self.group.lose_if_stale(self.id, e))
+    }
+
+    /// Records the transaction's outcome in the consumer.
+    pub fn end(self, committed: bool, in_doubt: bool) {
+        self.group.state().update(|state| {
+            state.away_since = state.away_since.and(Some(Instant::now()));
+            // The partition may have been lost, or moved by a seek.
+            let p = state.partitions.get_mut(&self.id);
+            let Some(p) = p.filter(|p| p.acks.open == Some(self.transaction)) else { return };
+            let offset = self.next.offset;
+            p.acks.open = None;
+            if committed {
+                (p.acks.floor, p.committed) = (offset, p.committed.max(Some(offset)));
+                for position in [&mut p.processed, &mut p.position] {
+                    if position.offset < offset {
+                        *position = self.next;
+                    }
+                }
+            } else {
+                p.acks.in_doubt = in_doubt.then_some(offset);
+                p.fail_at(offset - 1);
+            }
+            state.rewinding |= p.acks.failed.is_some();
+        });
+    }
+}
+
+impl Reader {
+    /// Moves back the partitions whose transactions did not commit.
+    pub(super) fn rewind(&self, state: &mut State) {
+        state.rewinding = false;
+        for id in state.select(|p| p.acks.failed.is_some() && p.acks.open.is_none()) {
+            state.partitions.entry(id).and_modify(|p| {
+                p.move_to(at(p.resume_offset()), false);
+                p.acks.failed = None;
+                if p.acks.in_doubt.is_some() {
+                    p.committed = None; // the fetcher asks the broker
+                }
+            });
+            state.stop(id);
+            self.start(state, id);
+        }
+    }
+}
