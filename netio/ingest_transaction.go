@@ -28,11 +28,14 @@ var ErrTransactionsNotFinalized = proto.CodeUnsupportedVersion.Errorf(
 func (in *Ingest) checkTransaction(b proto.Batch) *proto.Error {
 	named := in.named
 	producer := core.Producer{ID: core.ProducerID(b.ProducerID()), Epoch: b.ProducerEpoch()}
+	enabled := in.conn.reactor.View().Level() >= core.LevelTransactions
 	switch {
+	case named == nil && !enabled:
+		return nil // the ID is still an ordinary one, as it was in releases 0.1 and 0.2
 	case named == nil:
 		return proto.CodeInvalidRequest.Errorf(
 			"producer ID %d belongs to a transactional producer, but the request names no transaction", producer.ID)
-	case in.conn.reactor.View().Level() < core.LevelTransactions:
+	case !enabled:
 		return ErrTransactionsNotFinalized
 	case !producer.ID.Transactional():
 		return proto.CodeUnknownTransaction.Errorf(

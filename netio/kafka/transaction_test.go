@@ -98,6 +98,22 @@ func TestInvalidTransactionalBatchesAreRejected(t *testing.T) {
 	}
 }
 
+// Releases 0.1 and 0.2 stored any producer ID that a client made up.
+func TestMadeUpProducerIDsWorkUntilTransactionsAreEnabled(t *testing.T) {
+	for _, size := range []int{1, 100_000} {
+		b, value := newTransactionBench(t), strings.Repeat("v", size)
+		b.view.level = core.LevelTransactions - 1
+		marked := produce(9, acksAll, transactionalBatch(t, value, testProducer, true), 0)
+		if got := codeOfRequest(b, marked); got != codeInvalidRecord || len(b.seen) > 0 {
+			t.Errorf("%d bytes with the transactional bit: got error %d, want INVALID_RECORD", size, got)
+		}
+		plain := produce(9, acksAll, transactionalBatch(t, value, testProducer, false), 0)
+		if got := codeOfRequest(b, plain); got != 0 || len(b.seen) != 1 || b.seen[0].Body != nil {
+			t.Errorf("%d bytes: got error %d and %d shard requests, want one plain batch", size, got, len(b.seen))
+		}
+	}
+}
+
 // transactionalRequest returns a producer's request for the ID "a".
 func transactionalRequest(a api, version int16) kmsg.Request {
 	m := map[api]kmsg.Request{
