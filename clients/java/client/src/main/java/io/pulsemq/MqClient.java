@@ -13,6 +13,7 @@ import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
+import io.pulsemq.internal.TransactionNames;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.reply.Requester;
@@ -28,9 +29,11 @@ import org.jspecify.annotations.Nullable;
 /** A client for one PulseMQ cluster. It is thread-safe, so an application needs only one. */
 public class MqClient implements AutoCloseable {
   private final Cluster cluster;
+  private final TransactionNames transactionNames;
 
   private MqClient(Cluster cluster) {
     this.cluster = cluster;
+    transactionNames = new TransactionNames(cluster);
   }
 
   /**
@@ -108,6 +111,31 @@ public class MqClient implements AutoCloseable {
    */
   public Requester requester(String replyTopic) {
     return new Requester(this, replyTopic);
+  }
+
+  /**
+   * Runs a function once, and atomically commits the messages that it sends and acknowledges. This
+   * method returns when the commit is durable. If the function throws, the transaction aborts and
+   * the exception propagates. A transaction covers nothing outside PulseMQ.
+   *
+   * <p>Any number of threads can call this. Up to 256 transactions write at a time, and the rest
+   * wait. The broker must be at feature level 6 (release 0.3).
+   *
+   * @throws TransactionAbortedException if a send or ack failed, or the broker rejected the commit
+   * @throws OutcomeUnknownException if the transaction may have committed, for example because the
+   *     thread was interrupted or the client was closed during the commit
+   */
+  public <E extends Exception> void transact(Transaction.Body<E> body) throws E {
+    new Transaction(cluster, transactionNames, Duration.ZERO).run(body);
+  }
+
+  /**
+   * Works like {@link #transact(Transaction.Body)}, and sets how long the transaction can stay open
+   * after its first write reaches a broker. The default is 10 seconds, and the limit is the
+   * broker's {@code transactions.timeout-max}.
+   */
+  public <E extends Exception> void transact(Duration timeout, Transaction.Body<E> body) throws E {
+    new Transaction(cluster, transactionNames, Require.positive("timeout", timeout)).run(body);
   }
 
   /** Returns the admin API. Its calls use the client's request timeout. */

@@ -30,9 +30,9 @@ import java.util.Set;
 public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
   private final Settings settings;
-  private final Fetcher fetcher;
-  private final GroupOffsets offsets;
-  private final Handout handout;
+  final Fetcher fetcher;
+  final GroupOffsets offsets;
+  final Handout handout;
   private final StreamMember member;
 
   record Settings(
@@ -101,7 +101,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       try {
         cluster.settings().interceptor().onProcess(record, group(), () -> handler.handle(record));
       } catch (Exception | Error e) {
-        seek(record.partition(), Position.offset(record.offset()));
+        handout.redeliver(record);
         handout.abandon();
         throw e;
       }
@@ -120,19 +120,28 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Marks this message and all earlier ones in its partition as processed, so the next commit
-   * includes them.
+   * includes them. After an aborted transaction, this skips them.
    */
   public void markProcessed(ConsumerRecord record) {
     handout.mark(record);
   }
 
-  /** Commits every message returned so far, and waits for the commit to finish. */
+  /**
+   * Commits every message returned so far, and waits for the commit to finish. It fails for a
+   * partition whose transaction is open, or did not commit since the last poll.
+   */
   public void commit() {
     boolean owned = handout.markAll();
     commitMarked();
     if (!owned || handout.lostUncommitted()) {
       throw new MqException(
           Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
+    }
+    Set<Partition> blocked = offsets.where(progress -> progress.acks.blocked());
+    if (!blocked.isEmpty()) {
+      throw new MqException(
+          Code.INVALID_TRANSACTION_STATE,
+          "cannot commit " + blocked + ": a transaction is open or did not commit");
     }
   }
 

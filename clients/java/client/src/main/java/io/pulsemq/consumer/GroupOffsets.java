@@ -23,6 +23,7 @@ import io.pulsemq.protocol.FetchOffsetsItem;
 import io.pulsemq.protocol.FetchOffsetsRequest;
 import io.pulsemq.protocol.FetchOffsetsResponse;
 import io.pulsemq.protocol.FetchOffsetsResult;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -57,8 +58,42 @@ final class GroupOffsets {
     /** Somebody else has the partition. */
     boolean lost;
 
+    PartitionAcks acks = new PartitionAcks();
+
     Progress(Ownership ownership) {
       this.ownership = ownership;
+    }
+
+    /**
+     * Returns where reading continues after an abort. That is the committed offset, unless the
+     * group has none or the application has moved to another position.
+     */
+    long resume() {
+      long safe = Math.min(acks.first, Math.min(committed, processed.offset()));
+      return Math.max(safe, Math.max(acks.began, acks.acked));
+    }
+
+    /** Returns whether the last record of an aborted transaction is still unacknowledged. */
+    boolean awaitsRetry() {
+      return acks.rewind && acks.failed >= resume();
+    }
+
+    /** Notes that the transaction for the record at this offset did not commit. */
+    void needRewind(long offset) {
+      if (!awaitsRetry() || offset < acks.failed) {
+        acks.failed = offset;
+      }
+      acks.rewind = true;
+    }
+
+    void transactionCommitted() {
+      acks.acked = acks.staged.offset();
+      // A pending rewind must not pass the records of the transaction that caused it.
+      acks.first = acks.rewind ? acks.acked : Long.MAX_VALUE;
+      committed = Math.max(committed, acks.acked);
+      if (acks.acked > processed.offset()) {
+        processed = acks.staged;
+      }
     }
   }
 
@@ -81,8 +116,8 @@ final class GroupOffsets {
     }
   }
 
-  /** Fences former owners, and finds where to read from. */
-  CompletableFuture<Cursor> takeOver(Ownership ownership, Position start) {
+  /** Fences former owners. The broker responds once no transaction has staged an offset. */
+  CompletableFuture<FetchOffsetsResult> fetch(Ownership ownership) {
     Partition partition = ownership.partition();
     var item = new FetchOffsetsItem(ownership.topicId(), partition.number(), ownership.epoch());
     var request = new FetchOffsetsRequest(group, false, List.of(item));
@@ -91,12 +126,27 @@ final class GroupOffsets {
             partition,
             Lane.GROUP,
             new Call<>(Command.FETCH_OFFSETS, request::write, FetchOffsetsResponse::read))
-        .thenCompose(
+        .thenApply(
             answer -> {
               FetchOffsetsResult found = answer.items().get(0);
               if (found.error().code() != Code.OFFSET_OUT_OF_RANGE.number) {
                 Require.success(found.error());
               }
+              return found;
+            });
+  }
+
+  /** Returns the pause before the next request for a partition. */
+  Duration recover(Progress progress, MqException failure) {
+    return cluster.metadata().recover(progress.ownership.partition(), failure, progress.backoff);
+  }
+
+  /** Fences former owners, and finds where to read from. */
+  CompletableFuture<Cursor> takeOver(Ownership ownership, Position start) {
+    Partition partition = ownership.partition();
+    return fetch(ownership)
+        .thenCompose(
+            found -> {
               if (found.committed() >= 0) {
                 return completedFuture(
                     new Cursor(
@@ -120,7 +170,9 @@ final class GroupOffsets {
     synchronized (monitor) {
       owned.forEach(
           (partition, progress) -> {
-            if (!progress.lost && progress.processed.offset() > progress.committed) {
+            if (!progress.lost
+                && !progress.acks.blocked()
+                && progress.processed.offset() > progress.committed) {
               byLeader.computeIfAbsent(leader(partition), key -> new ArrayList<>()).add(progress);
             }
           });
@@ -172,9 +224,7 @@ final class GroupOffsets {
                     continue;
                   }
                   progress.lost |= failure.code() == Code.STALE_EPOCH;
-                  cluster
-                      .metadata()
-                      .recover(progress.ownership.partition(), failure, progress.backoff);
+                  recover(progress, failure);
                   if (first == null) {
                     first =
                         new MqException("cannot commit " + progress.ownership.partition(), failure);

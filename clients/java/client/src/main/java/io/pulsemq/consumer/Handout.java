@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -26,6 +27,9 @@ final class Handout {
   private long activeNanos = System.nanoTime();
   private boolean polling;
   private int withheld;
+
+  /** Whether a partition may have to go back because its transaction did not commit. */
+  private boolean rewinding;
 
   Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark) {
     this.fetcher = fetcher;
@@ -52,7 +56,7 @@ final class Handout {
               if (end != null) {
                 throw end;
               }
-              return withheld == 0 && fetcher.take(records, max);
+              return rewindAll() && withheld == 0 && fetcher.take(records, max);
             });
       } finally {
         polling = false;
@@ -62,11 +66,86 @@ final class Handout {
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());
         progress.given = Place.after(record);
+        progress.acks.delivered(record.offset());
         last = record;
         atHand.add(progress);
       }
     }
     return records;
+  }
+
+  /** Makes the next poll look for partitions to rewind. The caller holds the monitor. */
+  void checkRewinds() {
+    rewinding = true;
+  }
+
+  /** Returns false while the poll has to wait for the outcome of a transaction. */
+  private boolean rewindAll() {
+    if (!rewinding) {
+      return true;
+    }
+    boolean known = true;
+    for (GroupOffsets.Progress progress : offsets.owned().values()) {
+      if (progress.lost || !progress.acks.rewind || progress.acks.open != null) {
+        continue;
+      }
+      if (progress.acks.unknown) {
+        known = false;
+        learnOutcome(progress);
+      } else {
+        rewind(progress);
+      }
+    }
+    rewinding = !known;
+    return known;
+  }
+
+  private void rewind(GroupOffsets.Progress progress) {
+    long offset = progress.resume();
+    progress.acks.rewind = false;
+    progress.acks.first = Long.MAX_VALUE;
+    progress.processed = Place.at(offset);
+    move(progress, Position.offset(offset));
+  }
+
+  private void learnOutcome(GroupOffsets.Progress progress) {
+    PartitionAcks acks = progress.acks;
+    MqException failed = acks.askFailure;
+    if (failed != null) {
+      acks.askFailure = null;
+      throw new PartitionException(progress.ownership.partition(), failed, false);
+    }
+    if (acks.askingBroker) {
+      return;
+    }
+    acks.askingBroker = true;
+    fetcher.loop.when(
+        offsets.fetch(progress.ownership),
+        found -> {
+          acks.askingBroker = false;
+          acks.unknown = false;
+          if (progress.acks == acks && found.committed() >= acks.staged.offset()) {
+            progress.transactionCommitted();
+          }
+        },
+        failure -> {
+          if (failure.code() == Code.STALE_EPOCH) {
+            lose(progress);
+          } else if (!failure.retriable()) {
+            acks.askFailure = failure;
+          }
+          fetcher.loop.after(offsets.recover(progress, failure), () -> acks.askingBroker = false);
+        });
+  }
+
+  /** Stops reading a partition that the broker has given to another member. */
+  void lose(GroupOffsets.Progress progress) {
+    synchronized (fetcher) {
+      if (isOwned(progress)) {
+        progress.lost = true;
+        fetcher.remove(progress.ownership.partition());
+      }
+    }
   }
 
   private static void markGiven(GroupOffsets.Progress progress) {
@@ -101,34 +180,56 @@ final class Handout {
     synchronized (fetcher) {
       touch();
       GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-      if (progress != null
-          && record.offset() < progress.given.offset()
-          && record.offset() >= progress.processed.offset()) {
+      if (progress == null || record.offset() >= progress.given.offset()) {
+        return;
+      }
+      if (record.offset() >= progress.processed.offset()) {
         progress.processed = Place.after(record);
+      }
+      PartitionAcks acks = progress.acks;
+      if (acks.rewind && acks.open == null && !acks.unknown && record.offset() >= acks.first) {
+        // The application skips a record whose transaction was aborted.
+        acks.acked = record.offset() + 1;
+        rewind(progress);
       }
     }
   }
 
-  /** Records at or behind the place of a seek come again, so they must not count as processed. */
   void seek(Partition partition, Position position) {
     synchronized (fetcher) {
       GroupOffsets.Progress progress = offsets.owned().get(partition);
-      if (progress == null) {
-        return;
+      if (progress != null) {
+        progress.acks = new PartitionAcks();
+        move(progress, position);
       }
-      if (last != null && last.partition().equals(partition)) {
-        last = null;
+    }
+  }
+
+  /** Delivers a record again, unless a transaction has acknowledged it. */
+  void redeliver(ConsumerRecord record) {
+    synchronized (fetcher) {
+      GroupOffsets.Progress progress = offsets.owned().get(record.partition());
+      if (progress != null && !progress.acks.covers(record.offset())) {
+        move(progress, Position.offset(record.offset()));
       }
-      Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
-      if (to.offset() < progress.given.offset()) {
-        progress.given = to;
-      }
-      if (to.offset() < progress.processed.offset()) {
-        progress.processed = to;
-      }
-      if (fetcher.partitions().contains(partition)) {
-        fetcher.seek(partition, position);
-      }
+    }
+  }
+
+  /** Records from the new position on come again, so they must not count as processed. */
+  private void move(GroupOffsets.Progress progress, Position position) {
+    Partition partition = progress.ownership.partition();
+    if (last != null && last.partition().equals(partition)) {
+      last = null;
+    }
+    Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
+    if (to.offset() < progress.given.offset()) {
+      progress.given = to;
+    }
+    if (to.offset() < progress.processed.offset()) {
+      progress.processed = to;
+    }
+    if (fetcher.partitions().contains(partition)) {
+      fetcher.seek(partition, position);
     }
   }
 
@@ -137,7 +238,7 @@ final class Handout {
     synchronized (fetcher) {
       GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
       if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
-        seek(last.partition(), Position.offset(last.offset()));
+        redeliver(last);
       }
     }
   }
@@ -162,8 +263,12 @@ final class Handout {
     }
   }
 
+  /** An open transaction counts as work, except when the consumer is closing. */
   boolean isWorkingOn(Set<Partition> partitions) {
-    return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()));
+    return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()))
+        || end == null
+            && offsets.where(each -> each.acks.open != null).stream()
+                .anyMatch(partitions::contains);
   }
 
   /** Returns whether a partition of the last poll's records is no longer being read. */

@@ -173,7 +173,8 @@ public final class Cluster {
     return retry(() -> coordinator(group), deadline, () -> callCoordinator(group, call));
   }
 
-  private <T> T retry(
+  /** The same for a partition that can change between attempts. */
+  public <T> T retry(
       Supplier<Partition> partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
     Backoff backoff = Backoff.retry();
     MqException last = null;

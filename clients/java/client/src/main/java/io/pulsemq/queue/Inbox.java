@@ -1,5 +1,6 @@
 package io.pulsemq.queue;
 
+import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
@@ -102,22 +103,85 @@ final class Inbox {
 
   synchronized CompletableFuture<Void> settle(
       QueueMessage message, int outcome, Duration delay, String reason) {
+    if (message.transaction != null) {
+      return failedFuture(inTransaction(message));
+    }
     if (message.outcome == null) {
-      message.outcome =
-          message.settler.add(message.record().offset(), message.attempt(), outcome, delay, reason);
-      if (working.remove(message)) {
-        handled++;
-      }
-      demandChanged.run();
+      long offset = message.record().offset();
+      settled(message, message.settler.add(offset, message.attempt(), outcome, delay, reason));
     }
     return message.outcome;
   }
 
+  private void settled(QueueMessage message, CompletableFuture<Void> outcome) {
+    message.outcome = outcome;
+    if (working.remove(message)) {
+      handled++;
+    }
+    demandChanged.run();
+  }
+
+  /**
+   * Settles a job that the worker's loop is done with. It is nacked if there is a failure or its
+   * transaction did not commit. If its transaction is still open, the outcome decides.
+   */
+  synchronized void finish(QueueMessage message, @Nullable String failure) {
+    String reason = failure != null ? failure : message.abortReason;
+    if (message.transaction != null) {
+      message.passed = true;
+    } else if (reason == null) {
+      settle(message, Settlement.ACK, Duration.ZERO, "");
+    } else {
+      settle(message, Settlement.NACK, Duration.ZERO, reason);
+    }
+  }
+
+  /** Reserves a job for a transaction. Returns false if that transaction already has it. */
+  synchronized boolean reserve(QueueMessage message, TransactionJobs transaction) {
+    if (message.transaction == transaction) {
+      return false;
+    }
+    if (message.transaction != null) {
+      throw inTransaction(message);
+    }
+    if (message.outcome != null) {
+      throw alreadySettled(message);
+    }
+    message.transaction = transaction;
+    return true;
+  }
+
+  synchronized void stopRenewing(QueueMessage message) {
+    message.held = true;
+  }
+
+  /** The failure is null if the transaction committed. */
+  synchronized void transactionEnded(QueueMessage message, @Nullable Throwable failure) {
+    message.transaction = null;
+    message.held = false;
+    if (failure == null) {
+      settled(message, completedFuture(null));
+      return;
+    }
+    message.abortReason = failure.toString();
+    if (message.passed) {
+      finish(message, null);
+    }
+  }
+
+  private static MqException inTransaction(QueueMessage message) {
+    return new MqException(
+        Code.INVALID_TRANSACTION_STATE, message + " was acknowledged in an open transaction");
+  }
+
+  private static MqException alreadySettled(QueueMessage message) {
+    return new MqException(
+        Code.LEASE_LOST, message + " was already acked, nacked, rejected or released");
+  }
+
   synchronized CompletableFuture<Void> extend(QueueMessage message, Duration length) {
     if (message.outcome != null) {
-      return failedFuture(
-          new MqException(
-              Code.LEASE_LOST, message + " was already acked, nacked, rejected or released"));
+      return failedFuture(alreadySettled(message));
     }
     message.lease = length;
     message.renewAt = Deadline.after(length.dividedBy(2));
@@ -152,7 +216,7 @@ final class Inbox {
     release(message -> message.renewAt.passed());
     working.removeIf(message -> message.handleBy.passed());
     for (QueueMessage message : working) {
-      if (message.renewAt.passed() && !message.settler.disconnected) {
+      if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
         extend(message, message.lease);
       }
     }

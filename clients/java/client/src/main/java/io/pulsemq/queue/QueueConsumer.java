@@ -85,12 +85,12 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
         .get()
         .forEach(
             message ->
-                message.nack(Duration.ZERO, "the worker's loop exited before the job finished"));
+                member.inbox.finish(message, "the worker's loop exited before the job finished"));
     List<QueueMessage> atHand = new ArrayList<>();
     loopAtHand.set(atHand);
     return new PollingIterator<>(
         (max, timeout) -> {
-          atHand.forEach(QueueMessage::ack);
+          atHand.forEach(message -> member.inbox.finish(message, null));
           atHand.clear();
           atHand.addAll(poll(max, timeout));
           return atHand;
@@ -150,9 +150,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       if (e instanceof DeserializationException && message.isLastAttempt()) {
         message.snoozeUnlessDeadLettered();
       }
-      message.nack(Duration.ZERO, e.toString());
+      member.inbox.finish(message, e.toString());
     } catch (Error e) {
-      message.nack(Duration.ZERO, e.toString());
+      member.inbox.finish(message, e.toString());
       throw e;
     } finally {
       // Handlers restore the flag after catching InterruptedException. It would stop the worker.

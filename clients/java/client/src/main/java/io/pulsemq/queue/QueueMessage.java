@@ -28,7 +28,7 @@ public class QueueMessage {
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   final Settler settler;
-  private final Inbox inbox;
+  final Inbox inbox;
   private final ConsumerRecord record;
   private final LeasedRange range;
 
@@ -38,6 +38,18 @@ public class QueueMessage {
   Deadline handleBy = Deadline.never();
   @Nullable Thread holder;
   @Nullable CompletableFuture<Void> outcome;
+
+  /** The open transaction that acknowledges the job. */
+  @Nullable TransactionJobs transaction;
+
+  /** Whether the broker holds the job for that transaction, so the lease needs no renewal. */
+  boolean held;
+
+  /** Whether the worker's loop moved on while the transaction was open. */
+  boolean passed;
+
+  /** Why the job's last transaction did not commit. This turns the automatic ack into a nack. */
+  @Nullable String abortReason;
 
   QueueMessage(
       Inbox inbox, Settler settler, ConsumerRecord record, LeasedRange range, Duration lease) {

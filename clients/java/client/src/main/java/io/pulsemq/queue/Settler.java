@@ -37,7 +37,7 @@ import java.util.stream.Stream;
  */
 final class Settler {
   private static final Logger LOG = System.getLogger(Settler.class.getName());
-  private static final int RANGES_MAX = 1024;
+  static final int RANGES_MAX = 1024;
   private static final int REASON_BYTES_MAX = 1024;
 
   final String memberId;

@@ -121,6 +121,29 @@ class ShopTest {
   }
 
   @Test
+  void ordersAreInvoicedInATransaction() {
+    try (MqClient client = MqClient.connect(address)) {
+      client.admin().createQueue("paid");
+      client.admin().createTopic("invoices", 1);
+      client.producer("paid").send("2 books").join();
+      var worker = client.queueConsumer("paid", "paid");
+      new Thread(() -> invoice(client, worker)).start();
+      assertThat(client.groupConsumer("accounts", "invoices").iterator().next().text())
+          .isEqualTo("invoice for 2 books");
+    }
+  }
+
+  private static void invoice(MqClient client, QueueConsumer worker) {
+    worker.handle(
+        job ->
+            client.transact(
+                tx -> {
+                  tx.ack(job);
+                  tx.send("invoices", "invoice for " + job.text());
+                }));
+  }
+
+  @Test
   void theReadmeShowsThisCode() throws IOException {
     String source =
         Files.readString(Path.of("src/test/java/io/pulsemq/examples/ShopTest.java"))

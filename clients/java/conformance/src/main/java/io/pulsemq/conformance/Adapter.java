@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
+import io.pulsemq.Transaction;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.producer.SendException;
 import io.pulsemq.protocol.Code;
@@ -24,6 +25,11 @@ public final class Adapter {
   /** What can be done with one object. */
   interface Verbs {
     String perform(Request request);
+
+    /** Acknowledges the job or record from the last {@code next}. */
+    default void ackIn(Transaction tx) {
+      throw new UnsupportedOperationException("ack");
+    }
   }
 
   private Adapter() {}
@@ -72,6 +78,7 @@ public final class Adapter {
       case "consumer" -> made = ConsumerVerbs.consumer(client, request);
       case "group" -> made = ConsumerVerbs.group(client, request);
       case "queue" -> made = ConsumerVerbs.queue(client, request);
+      case "transaction" -> made = new TransactionVerbs(client, request, objects);
       default -> {
         return objects.get(request.object()).perform(request);
       }

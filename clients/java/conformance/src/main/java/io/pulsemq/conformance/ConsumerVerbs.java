@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.pulsemq.MqClient;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
@@ -18,10 +19,23 @@ import java.util.Iterator;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 
 /** The three ways of reading. */
 final class ConsumerVerbs {
   private ConsumerVerbs() {}
+
+  private record Ackable(Adapter.Verbs verbs, Consumer<Transaction> ack) implements Adapter.Verbs {
+    @Override
+    public String perform(Request request) {
+      return verbs.perform(request);
+    }
+
+    @Override
+    public void ackIn(Transaction tx) {
+      ack.accept(tx);
+    }
+  }
 
   static Adapter.Verbs consumer(MqClient client, Request options) {
     var builder = client.newConsumer().push(options.text("mode").equals("push"));
@@ -60,11 +74,23 @@ final class ConsumerVerbs {
     options.duration("poll_interval").ifPresent(builder::pollInterval);
     options.duration("commit_interval").ifPresent(builder::commitInterval);
     GroupConsumer consumer = builder.build();
+    var last = new AtomicReference<ConsumerRecord>();
+    return new Ackable(
+        groupVerbs(client, options, consumer, counts, last), tx -> tx.ack(consumer, last.get()));
+  }
+
+  private static Adapter.Verbs groupVerbs(
+      MqClient client,
+      Request options,
+      GroupConsumer consumer,
+      Counts counts,
+      AtomicReference<ConsumerRecord> last) {
     var records = new AtomicReference<>(consumer.iterator());
     return request -> {
       switch (request.verb()) {
         case "next" -> {
           ConsumerRecord record = records.get().next();
+          last.set(record);
           try {
             options.option("decode").ifPresent(json -> client.decode(record, long.class));
           } catch (DeserializationException e) {
@@ -95,8 +121,13 @@ final class ConsumerVerbs {
     options.duration("ack_timeout").ifPresent(builder::ackTimeout);
     options.number("prefetch").ifPresent(builder::prefetch);
     QueueConsumer consumer = builder.build();
-    Iterator<QueueMessage> messages = consumer.iterator();
     var last = new AtomicReference<QueueMessage>();
+    return new Ackable(queueVerbs(client, consumer, last), tx -> tx.ack(last.get()));
+  }
+
+  private static Adapter.Verbs queueVerbs(
+      MqClient client, QueueConsumer consumer, AtomicReference<QueueMessage> last) {
+    Iterator<QueueMessage> messages = consumer.iterator();
     return request -> {
       switch (request.verb()) {
         case "next" -> {

@@ -61,7 +61,7 @@ final class ProducerVerbs implements Adapter.Verbs {
     }
   }
 
-  private static ProducerRecord record(Request request, String value) {
+  static ProducerRecord record(Request request, String value) {
     var record =
         ProducerRecord.of(request.text("topic"), Request.bytes(value))
             .withKey(Request.bytes(request.option("key").orElse("null")));

@@ -1,0 +1,227 @@
+package io.pulsemq;
+
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.TransactionOffsets;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.TransactionNames;
+import io.pulsemq.internal.TransactionWrite;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.producer.TransactionBatches;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.TransactionRef;
+import io.pulsemq.queue.QueueMessage;
+import io.pulsemq.queue.TransactionJobs;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Collects the messages and acknowledgments of one transaction. It is thread-safe, and valid only
+ * until the function passed to {@link MqClient#transact(Body)} returns.
+ *
+ * <p>If a method throws, the transaction aborts even if the function catches the exception.
+ */
+public class Transaction {
+  /** These codes mean that the broker has ended the transaction on its own. */
+  private static final Set<Code> RETIRED =
+      EnumSet.of(
+          Code.INVALID_PRODUCER_EPOCH,
+          Code.OUT_OF_ORDER_SEQUENCE,
+          Code.UNKNOWN_TRANSACTION,
+          Code.TRANSACTION_ABORTED);
+
+  private final Cluster cluster;
+  private final TransactionNames names;
+  private final Duration timeout;
+  private final TransactionBatches batches;
+  private final TransactionJobs jobs = new TransactionJobs();
+  private final TransactionOffsets offsets = new TransactionOffsets();
+
+  /** Null until the first write. */
+  private TransactionNames.@Nullable Name name;
+
+  private @Nullable RuntimeException firstFailure;
+  private boolean flushed;
+  private boolean done;
+
+  /**
+   * The function that a transaction runs.
+   *
+   * @param <E> the checked exception that it throws, if any
+   */
+  @FunctionalInterface
+  public interface Body<E extends Exception> {
+    /** Sends and acknowledges messages. Returning commits the transaction; throwing aborts it. */
+    void run(Transaction tx) throws E;
+  }
+
+  /** A zero timeout selects the broker's default. */
+  Transaction(Cluster cluster, TransactionNames names, Duration timeout) {
+    this.cluster = cluster;
+    this.names = names;
+    this.timeout = timeout;
+    batches = new TransactionBatches(cluster);
+  }
+
+  /**
+   * Adds a message to the transaction. It is partitioned as by the default producer. It cannot have
+   * a delay, and it can have an ID only if the topic's {@code dedup.window.ms} is 0.
+   *
+   * <p>Messages are buffered until the function returns. If a batch fills up (256 KiB), this method
+   * writes the buffered messages and waits for the broker. From then on, consumers of those
+   * partitions wait for the transaction to end.
+   */
+  public void send(ProducerRecord record) {
+    perform(() -> add(record));
+  }
+
+  /**
+   * Adds an object to the transaction, using the client's serializer. Strings, byte arrays and byte
+   * buffers are not serialized.
+   */
+  public void send(String topic, @Nullable Object payload) {
+    perform(() -> add(ProducerRecord.of(topic, cluster.settings().payloads().encode(payload))));
+  }
+
+  /**
+   * Acknowledges a job if the transaction commits. Call this before anything that can fail.
+   *
+   * <p>After an abort the job is unsettled. The worker's {@code handle} and iterator then nack it,
+   * unless you settle it yourself or pass it to another transaction.
+   */
+  public void ack(QueueMessage job) {
+    perform(() -> jobs.add(job));
+  }
+
+  /**
+   * Commits the offset after a message if the transaction commits, which also covers the earlier
+   * messages of its partition. Call this before anything that can fail.
+   *
+   * <p>Process each partition in order, with one transaction at a time. After an abort, the next
+   * poll returns to the committed offset. Until then you can retry the message, or skip it with
+   * {@link GroupConsumer#markProcessed}. If you poll again before you call this method, turn off
+   * {@link GroupConsumer.Builder#autoMark}.
+   *
+   * @param consumer the consumer that returned the message
+   */
+  public void ack(GroupConsumer consumer, ConsumerRecord record) {
+    perform(() -> offsets.add(consumer, record));
+  }
+
+  /** Runs the step even after a failure, because an abort redelivers only what was acknowledged. */
+  private synchronized void perform(Runnable step) {
+    if (done) {
+      throw new IllegalStateException("the transaction has ended: use it only inside its function");
+    }
+    try {
+      step.run();
+    } catch (RuntimeException e) {
+      if (firstFailure == null) {
+        firstFailure = e;
+      }
+    }
+    if (firstFailure != null) {
+      throw firstFailure;
+    }
+  }
+
+  private void add(ProducerRecord record) {
+    if (firstFailure == null) {
+      batches.add(record, this::flush);
+    }
+  }
+
+  private void flush() {
+    flushed = true;
+    TransactionWrite.sendAll(cluster, batches.writes(ref()));
+  }
+
+  private TransactionRef ref() {
+    if (name == null) {
+      name = names.take(timeout);
+    }
+    return name.ref();
+  }
+
+  <E extends Exception> void run(Body<E> body) throws E {
+    try {
+      body.run(this);
+    } catch (Throwable thrown) {
+      synchronized (this) {
+        end(thrown, false);
+        if (thrown == firstFailure) {
+          throw new TransactionAbortedException(thrown);
+        }
+      }
+      throw thrown;
+    }
+    finish();
+  }
+
+  private synchronized void finish() {
+    try {
+      if (firstFailure != null) {
+        throw firstFailure;
+      }
+      commit();
+    } catch (OutcomeUnknownException e) {
+      end(e, true);
+      throw e;
+    } catch (RuntimeException e) {
+      var aborted = new TransactionAbortedException(e);
+      end(aborted, false);
+      throw aborted;
+    } catch (Error e) {
+      end(e, true);
+      throw e;
+    }
+    end(null, false);
+  }
+
+  private void commit() {
+    if (name == null && batches.isEmpty() && jobs.isEmpty() && offsets.isEmpty()) {
+      return;
+    }
+    try {
+      writeAndCommit();
+    } catch (MqException e) {
+      // If everything is still in memory, a new name can repeat the writes. Jobs rule that out,
+      // because the abort has ended their leases.
+      if (!RETIRED.contains(e.code()) || flushed || !jobs.isEmpty()) {
+        throw e;
+      }
+      dropName(true);
+      writeAndCommit();
+    }
+  }
+
+  private void writeAndCommit() {
+    TransactionRef ref = ref();
+    List<TransactionWrite> writes = new ArrayList<>(jobs.writes(ref));
+    writes.addAll(offsets.writes(ref));
+    writes.addAll(batches.writes(ref));
+    TransactionWrite.sendAll(cluster, writes);
+    name.commit();
+    name = null;
+  }
+
+  private void dropName(boolean abort) {
+    if (name != null) {
+      name.drop(abort);
+      name = null;
+    }
+  }
+
+  /** Reports the outcome to the consumers and interceptors. The failure is null after a commit. */
+  private void end(@Nullable Throwable failure, boolean unknown) {
+    done = true;
+    dropName(!unknown);
+    jobs.ended(failure);
+    offsets.ended(failure == null, unknown);
+    batches.report(failure);
+  }
+}

@@ -1,0 +1,135 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.MqException;
+import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.Require;
+import io.pulsemq.internal.TransactionWrite;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.CommitOffsetItem;
+import io.pulsemq.protocol.CommitOffsetRequest;
+import io.pulsemq.protocol.CommitOffsetResponse;
+import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.TransactionRef;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The offsets that a transaction commits, for internal use. Applications call {@link
+ * io.pulsemq.Transaction#ack(GroupConsumer, ConsumerRecord)}.
+ */
+public final class TransactionOffsets {
+  private final List<Claim> claims = new ArrayList<>();
+
+  private record Claim(
+      GroupConsumer consumer, GroupOffsets.Progress progress, PartitionAcks acks) {}
+
+  /** Creates an empty set of offsets. */
+  public TransactionOffsets() {}
+
+  /** Returns whether there are no offsets. */
+  public boolean isEmpty() {
+    return claims.isEmpty();
+  }
+
+  /** Makes the transaction commit the offset after a record, and blocks the consumer's commits. */
+  public void add(GroupConsumer consumer, ConsumerRecord record) {
+    synchronized (consumer.fetcher) {
+      consumer.handout.touch();
+      GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
+      if (progress == null || progress.lost) {
+        throw new MqException(
+            Code.STALE_EPOCH,
+            "cannot acknowledge " + record + ": the consumer does not own the partition");
+      }
+      check(progress, record);
+      PartitionAcks acks = progress.acks;
+      if (acks.open == null) {
+        acks.open = this;
+        acks.staged = Place.UNKNOWN;
+        claims.add(new Claim(consumer, progress, acks));
+      }
+      acks.first = Math.min(acks.first, record.offset());
+      if (record.offset() >= acks.staged.offset()) {
+        acks.staged = Place.after(record);
+      }
+    }
+  }
+
+  private void check(GroupOffsets.Progress progress, ConsumerRecord record) {
+    PartitionAcks acks = progress.acks;
+    long offset = record.offset();
+    String problem;
+    if (offset < Math.max(acks.began, acks.acked)) {
+      problem = "the consumer has already committed or skipped it";
+    } else if (acks.began < 0 || offset >= progress.given.offset()) {
+      problem = "the consumer has moved since it returned the message; poll again";
+    } else if (acks.open != null && acks.open != this) {
+      acks.first = Math.min(acks.first, offset);
+      progress.needRewind(offset); // It takes effect when the other transaction ends.
+      problem = "another transaction is open on this partition; process its messages in order";
+    } else if (acks.unknown) {
+      problem = "the outcome of an earlier transaction is unknown; poll again";
+    } else if (progress.awaitsRetry() && offset > acks.failed && !acks.covers(acks.failed)) {
+      problem = "the transaction for an earlier message was aborted; poll again";
+    } else {
+      return;
+    }
+    throw new MqException(
+        Code.INVALID_TRANSACTION_STATE, "cannot acknowledge " + record + ": " + problem);
+  }
+
+  /** Returns the requests that stage the offsets. */
+  public List<TransactionWrite> writes(TransactionRef ref) {
+    return claims.stream().map(claim -> stage(claim, ref)).toList();
+  }
+
+  private static TransactionWrite stage(Claim claim, TransactionRef ref) {
+    Ownership owner = claim.progress.ownership;
+    Place at = claim.acks.staged;
+    int number = owner.partition().number();
+    var item =
+        new CommitOffsetItem(owner.topicId(), number, owner.epoch(), at.offset(), at.epoch(), "");
+    var request = new CommitOffsetRequest(claim.consumer.group(), false, List.of(item), ref);
+    var call = new Call<>(Command.COMMIT_OFFSET, request::write, CommitOffsetResponse::read);
+    return new TransactionWrite(
+        owner.partition(),
+        route ->
+            route
+                .connection()
+                .call(call)
+                .thenAccept(answer -> staged(claim, answer.items().get(0).error())));
+  }
+
+  private static void staged(Claim claim, Failure error) {
+    if (error.code() == Code.STALE_EPOCH.number) {
+      claim.consumer.handout.lose(claim.progress);
+    }
+    Require.success(error);
+  }
+
+  /** Records the transaction's outcome in the consumers. */
+  public void ended(boolean committed, boolean unknown) {
+    for (Claim claim : claims) {
+      Fetcher fetcher = claim.consumer.fetcher;
+      synchronized (fetcher) {
+        claim.consumer.handout.touch();
+        fetcher.notifyAll();
+        GroupOffsets.Progress progress = claim.progress;
+        PartitionAcks acks = claim.acks;
+        acks.open = null;
+        if (progress.acks != acks) {
+          continue; // The application has called seek.
+        }
+        if (committed) {
+          progress.transactionCommitted();
+        } else {
+          acks.unknown = unknown;
+          progress.needRewind(acks.staged.offset() - 1);
+        }
+        claim.consumer.handout.checkRewinds();
+      }
+    }
+  }
+}

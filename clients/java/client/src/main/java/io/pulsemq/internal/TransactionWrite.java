@@ -1,0 +1,59 @@
+package io.pulsemq.internal;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.protocol.Code;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * One of a transaction's requests to a partition's leader.
+ *
+ * @param attempt sends the request, and is called again only after its last result has failed
+ */
+public record TransactionWrite(
+    Partition partition, Function<Cluster.Route, CompletableFuture<Void>> attempt) {
+  /** Sends the writes in parallel, and retries them for up to the request timeout. */
+  public static void sendAll(Cluster cluster, List<TransactionWrite> writes) {
+    Deadline deadline = Deadline.after(cluster.settings().requestTimeout());
+    Backoff backoff = Backoff.retry();
+    Set<TransactionWrite> lookedUp = new HashSet<>();
+    List<TransactionWrite> pending = writes;
+    while (!pending.isEmpty()) {
+      List<CompletableFuture<Void>> results =
+          pending.stream()
+              .map(each -> cluster.leader(each.partition, Lane.PRODUCE).thenCompose(each.attempt))
+              .toList();
+      List<TransactionWrite> failed = new ArrayList<>();
+      Duration pause = Duration.ZERO;
+      for (int i = 0; i < pending.size(); i++) {
+        TransactionWrite write = pending.get(i);
+        try {
+          deadline.await(results.get(i));
+        } catch (MqException e) {
+          if (e.code() == Code.UNKNOWN_TOPIC && lookedUp.add(write)) {
+            // The topic may have been recreated with a new ID.
+            cluster.metadata().forget(write.partition.topic());
+          } else if (e.retriable() && e.kind() != Kind.TIMEOUT && !deadline.passed()) {
+            // The backoff grows once per round, however many writes have failed.
+            Backoff step = failed.isEmpty() ? backoff : Backoff.retry();
+            Duration wait = cluster.metadata().recover(write.partition, e, step);
+            pause = Collections.max(List.of(pause, wait));
+          } else {
+            throw new MqException("cannot write to " + write.partition, e);
+          }
+          failed.add(write);
+        }
+      }
+      deadline.atMost(pause).sleep();
+      pending = failed;
+    }
+  }
+}

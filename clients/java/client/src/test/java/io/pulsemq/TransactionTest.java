@@ -1,0 +1,97 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.pulsemq.admin.NewTopic;
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.test.TestBroker;
+import io.pulsemq.test.TestBrokerExtension;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.UUID;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+@ExtendWith(TestBrokerExtension.class)
+class TransactionTest {
+  private final String topic = UUID.randomUUID().toString();
+  private MqClient client;
+
+  @BeforeEach
+  void connect(TestBroker broker) {
+    client = MqClient.connect(broker.address());
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+  }
+
+  private static ConsumerRecord next(GroupConsumer consumer) {
+    return consumer.poll(1, Duration.ofMinutes(2)).get(0);
+  }
+
+  private GroupConsumer consumerOfNumbers(int count) {
+    client.transact(
+        tx -> {
+          for (int i = 0; i < count; i++) {
+            tx.send(topic, i + " ".repeat(1000));
+          }
+        });
+    return client.groupConsumer(topic, topic);
+  }
+
+  private void abort(GroupConsumer consumer, ConsumerRecord record) {
+    var failure = new IOException("the disk is full");
+    Transaction.Body<IOException> body =
+        tx -> {
+          tx.ack(consumer, record);
+          throw failure;
+        };
+    assertThatThrownBy(() -> client.transact(body)).isSameAs(failure);
+  }
+
+  @Test
+  void batchThatIsTooLargeForTheTopicIsSplitInOrder() {
+    client.admin().createTopic(new NewTopic(topic, 1, 0, Map.of("max.message.bytes", "4096")));
+    GroupConsumer consumer = consumerOfNumbers(11);
+    for (int i = 0; i < 11; i++) {
+      assertThat(next(consumer).text()).startsWith(i + " ");
+    }
+  }
+
+  @Test
+  void abortedMessageIsRedeliveredUntilItIsMarkedAsProcessed() {
+    client.admin().createTopic(topic, 1);
+    GroupConsumer consumer = consumerOfNumbers(2);
+    abort(consumer, next(consumer));
+    assertThatThrownBy(consumer::commit)
+        .isInstanceOfSatisfying(
+            MqException.class, e -> assertThat(e.code()).isEqualTo(Code.INVALID_TRANSACTION_STATE));
+    ConsumerRecord again = next(consumer);
+    assertThat(again.offset()).isZero();
+    abort(consumer, again);
+    consumer.markProcessed(again);
+    assertThat(next(consumer).offset()).isOne();
+  }
+
+  @Test
+  void newLoopDoesNotRepeatACommittedMessage() {
+    client.admin().createTopic(topic, 1);
+    GroupConsumer consumer = consumerOfNumbers(2);
+    var failure = new IOException("after the commit");
+    Handler<ConsumerRecord> handler =
+        record -> {
+          client.transact(tx -> tx.ack(consumer, record));
+          throw failure;
+        };
+    assertThatThrownBy(() -> consumer.handle(handler)).isSameAs(failure);
+    assertThat(consumer.iterator().next().offset()).isOne();
+  }
+}
