@@ -14,6 +14,7 @@ import type {
   GroupOptions,
   ProducerOptions,
   QueueOptions,
+  TransactionOptions,
   TypedProducerOptions,
 } from './options.js';
 import { Producer } from './produce/producer.js';
@@ -21,6 +22,8 @@ import { TypedProducer } from './produce/typed.js';
 import { QueueConsumer } from './queue/consumer.js';
 import { Requester } from './reply/requester.js';
 import { json } from './serializer.js';
+import { Names } from './transaction/names.js';
+import { Transaction } from './transaction/transaction.js';
 import { retry } from './waiting.js';
 
 type Topics = string | string[];
@@ -28,10 +31,12 @@ type Topics = string | string[];
 /** Creates producers and consumers that share its connections. One per process is enough. */
 export class Client {
   readonly admin: Admin;
+  private readonly names: Names;
 
   /** @internal */
   constructor(private readonly cluster: Cluster) {
     this.admin = new Admin(cluster);
+    this.names = new Names(cluster);
   }
 
   /** Creates a producer that sends objects to one topic, as JSON by default. */
@@ -72,13 +77,30 @@ export class Client {
   }
 
   /**
+   * Runs a function once, and atomically commits the messages that it sends and the jobs and
+   * records that it acknowledges. Resolves to the function's result once the commit is durable.
+   *
+   * If the function throws, the transaction aborts and the exception is rethrown. Any other abort
+   * throws TRANSACTION_ABORTED with the reason as its `cause`. OUTCOME_UNKNOWN means that the
+   * transaction may have committed, for example because the signal aborted during the commit.
+   */
+  transact<T>(
+    work: (tx: Transaction) => T | Promise<T>,
+    options: TransactionOptions = {},
+  ): Promise<T> {
+    checkOptions.transact(options);
+    return new Transaction(this.cluster, this.names).run(work, options);
+  }
+
+  /**
    * Closes all producers, consumers and connections. Producers get `timeout` milliseconds to flush.
-   * Consumers are closed immediately.
+   * Consumers are closed immediately, and open transactions abort.
    */
   async close(timeout = 30_000): Promise<void> {
     const users = [...this.cluster.users];
     await Promise.all(users.map((user) => user.close(user instanceof Producer ? timeout : 0)));
     this.cluster.dialer.close();
+    this.names.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -12,6 +12,7 @@ export type Code =
   | 'DELIVERY_TIMEOUT'
   | 'BUFFER_FULL'
   | 'CLOSED'
+  | 'OUTCOME_UNKNOWN' // a transaction may or may not have committed
   | 'NO_REPLY' // a request timed out
   | 'REPLY_ERROR' // the responder failed
   | 'UNDECODABLE' // a serializer rejected a message

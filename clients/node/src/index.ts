@@ -15,3 +15,4 @@ export { Requester } from './reply/requester.js';
 export type { Respond } from './reply/responder.js';
 export type * from './scheduler.js';
 export { decode, json, type Serializer } from './serializer.js';
+export { Transaction } from './transaction/transaction.js';

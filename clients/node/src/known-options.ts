@@ -8,6 +8,7 @@ import type {
   ProducerOptions,
   QueueOptions,
   RequestOptions,
+  TransactionOptions,
 } from './options.js';
 import type { SendOptions } from './records/record.js';
 
@@ -88,6 +89,7 @@ export const checkOptions = {
     signal: 1,
     timeout: 1,
   }),
+  transact: checker<TransactionOptions>('transact', { timeout: 1, signal: 1 }),
   createTopic: checker<Omit<CreateQueueOptions, 'group'>>('createTopic', { ...topic, replicas: 1 }),
   alterTopic: checker<TopicOptions>('alterTopic', topic),
   createQueue: checker<CreateQueueOptions>('createQueue', { ...topic, replicas: 1, group: 1 }),

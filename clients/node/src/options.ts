@@ -138,3 +138,11 @@ export interface QueueOptions extends Omit<MemberOptions, 'rebalanceTimeout'> {
   /** How long the worker keeps renewing the lease of a running job. Default: 1 h. */
   handleTimeout?: number;
 }
+
+export interface TransactionOptions extends Abortable {
+  /**
+   * How long the transaction may stay open after its first write, up to the broker's
+   * transactions.timeout-max. Default: 10 s.
+   */
+  timeout?: number;
+}

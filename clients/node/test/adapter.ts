@@ -23,6 +23,8 @@ type Fields = pulsemq.ConnectOptions &
     at: pulsemq.Start;
     as: 'ack' | 'nack' | 'reject' | 'release' | 'extend' | 'snooze';
     reason?: string;
+    from: string;
+    transactionTimeout?: number;
   };
 
 type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
@@ -60,6 +62,54 @@ function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
   };
 }
 
+function sendOptions(f: Fields): pulsemq.SendOptions {
+  const headers = pairs(f.headers).map(([k, v]): pulsemq.Header => [String(decode(k)), decode(v)]);
+  return { ...f, key: decode(f.key), headers };
+}
+
+function transaction(client: pulsemq.Client, { transactionTimeout: timeout }: Fields): Verbs {
+  const refused = new Error('refused');
+  let tx: pulsemq.Transaction;
+  let end: (commit: boolean) => void;
+  const body = async (given: pulsemq.Transaction): Promise<void> => {
+    tx = given;
+    if (!(await new Promise<boolean>((resolve) => (end = resolve)))) throw refused;
+  };
+  const outcome = client.transact(body, timeout ? { timeout } : {}).then(
+    () => ({ outcome: 'committed' }),
+    (e: unknown) => {
+      const text = JSON.stringify(String(e));
+      if (errorName(e) === 'OUTCOME_UNKNOWN') return { outcome: 'unknown', text };
+      if (e !== refused && errorName(e) !== 'TRANSACTION_ABORTED') throw e;
+      return { outcome: 'aborted', cause: errorName((e as Error).cause), text };
+    },
+  );
+  const accepted = async (calls: () => Promise<unknown>): Promise<object> => {
+    try {
+      await calls();
+      return { accepted: true };
+    } catch {
+      return { accepted: false };
+    }
+  };
+  const finish = (commit: boolean): Promise<object> => {
+    end(commit);
+    return outcome;
+  };
+  return {
+    submit: (f) =>
+      accepted(() =>
+        Promise.all(f.values.split(',').map((v) => tx.send(f.topic, decode(v), sendOptions(f)))),
+      ),
+    ack: (f) =>
+      accepted(() =>
+        tx.ack(objects.get(f.from)?.last?.(f) as pulsemq.ConsumerRecord | pulsemq.QueueMessage),
+      ),
+    commit: () => finish(true),
+    abort: () => finish(false),
+  };
+}
+
 function producer(sdk: pulsemq.Producer): Verbs {
   const results: Promise<string>[] = [];
   const stored = (r: pulsemq.Result): string =>
@@ -67,12 +117,9 @@ function producer(sdk: pulsemq.Producer): Verbs {
   return {
     close: (f) => sdk.close(f.timeout),
     results: async () => ({ results: await Promise.all(results.splice(0)) }),
-    submit: async ({ topic, values, partition, timestamp, ...f }) => {
-      const headers = pairs(f.headers).map(([k, v]): pulsemq.Header => [
-        String(decode(k)),
-        decode(v),
-      ]);
-      const options = { ...f, key: decode(f.key), headers, partition, timestamp };
+    submit: async (f) => {
+      const { topic, values } = f;
+      const options = sendOptions(f);
       for (const value of values.split(',')) {
         const buffer = decode(value);
         const taken = sdk.submit(topic, buffer, options);
@@ -92,9 +139,11 @@ function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer, decodes = false
     }
   }
   const next = steps(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
+  let last: pulsemq.ConsumerRecord;
   return {
     close: (f) => sdk.close(f.timeout),
-    next: async () => show(await next()),
+    next: async () => show((last = await next())),
+    last: () => last,
     seek: (f) => {
       sdk.seek(f.topic, f.partition, f.offset);
     },
@@ -158,6 +207,7 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
+    last: () => last,
     handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
     settle: (f) =>
       f.as === 'reject'
@@ -253,6 +303,7 @@ async function connect(given: Fields): Promise<Verbs> {
     group: (f) => group(sdk, f),
     queue: (f) => queue(sdk, sdk.queueConsumer(f.group, f.topic, f)),
     request: (f) => request(sdk, f),
+    transaction: (f) => transaction(sdk, f),
   };
 }
 
@@ -265,7 +316,7 @@ function parse(pair: string): [string, unknown] {
 }
 
 async function call(name: string, verb: string, f: Fields): Promise<unknown> {
-  const makes = ['connect', 'producer', 'consumer', 'group', 'queue'].includes(verb);
+  const makes = ['connect', 'producer', 'consumer', 'group', 'queue', 'transaction'].includes(verb);
   const work = verb === 'connect' ? connect : objects.get(makes ? f.client : name)?.[verb];
   if (!work) return { error: 'UNSUPPORTED' };
   try {

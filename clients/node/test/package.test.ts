@@ -41,7 +41,7 @@ void test('the package is installed and used', async (t) => {
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
   assert.deepEqual(
     blocks.flatMap((block) => program(block)),
-    ['0n two chairs', 'sent to anna in attempt 2', 'sent to anna'],
+    ['0n two chairs', 'sent to anna in attempt 2', 'sent to anna', 'billed two chairs'],
   );
   const empty = await startBroker(); // the shop creates some of the same topics
   t.after(empty.stop);

@@ -10,7 +10,8 @@ import type { GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
 import { Condition, ignore, limited, race, retry } from '../waiting.js';
-import { at, Partition } from './partition.js';
+import { awaitedRetry, type RecordOwner, type StagedOffset } from './acks.js';
+import { at, Partition, type Position } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
 /**
@@ -29,6 +30,13 @@ export class GroupConsumer extends Reading {
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
+    const owner: RecordOwner = {
+      group,
+      claim: (p, record, tx) => this.claim(owner, p, record, tx),
+      ended: this.transactionEnded.bind(this),
+      lose: (p) => void this.call(this.options.onLost, this.forget([p])),
+    };
+    this.owner = owner;
     this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
       loseAll: async (failure) => {
@@ -68,7 +76,7 @@ export class GroupConsumer extends Reading {
     const gone = this.all().filter((p) => given.get(idOf(p.place))?.ownerEpoch !== p.ownerEpoch);
     if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
     this.hold(gone);
-    const finished = (): boolean => !gone.some((p) => p === this.atHand);
+    const finished = (): boolean => !gone.some((p) => p === this.atHand || p.acks.open);
     await this.asked.within(rebalanceTimeoutMs * 0.75, finished, signal);
     await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
     signal.throwIfAborted();
@@ -127,18 +135,88 @@ export class GroupConsumer extends Reading {
     signal.throwIfAborted();
     p.committed = found.committed;
     if (p.position.offset < 0) p.move(at(found.committed, found.lastEpoch)); // else it was sought
+    const { acks } = p;
+    if (acks.unknown !== undefined) {
+      if (found.committed >= acks.unknown) acks.floor = acks.unknown;
+      p.rewind();
+    }
     await super.locate(p, signal);
+    if (p.acks.floor < 0) p.acks.floor = p.position.offset;
+  }
+
+  private claim(owner: RecordOwner, p: Partition, record: Position, tx: object): StagedOffset {
+    const { acks, place } = p;
+    const { offset, epoch } = record;
+    const refusal = (why: string, code: Code = 'INVALID_TRANSACTION_STATE'): PulseError => {
+      const where = `offset ${String(offset)} of topic "${place.topic}" partition ${place.partition}`;
+      return new PulseError(code, `cannot acknowledge ${where}: ${why}`);
+    };
+    if (!this.owns(p)) throw refusal('the consumer no longer owns the partition', 'STALE_EPOCH');
+    if (offset < acks.floor) throw refusal('the consumer has already committed or skipped it');
+    if (offset >= p.position.offset)
+      throw refusal('the consumer has moved back, and will deliver the record again');
+    if (acks.open && acks.open.tx !== tx) {
+      this.needRewind(p, offset);
+      throw refusal('another transaction is open on this partition; process its records in order');
+    }
+    if (acks.unknown !== undefined)
+      throw refusal('the outcome of an earlier transaction is unknown; poll again');
+    const failed = awaitedRetry(p);
+    if (failed !== undefined && offset > failed && (acks.open?.position.offset ?? 0n) <= failed)
+      throw refusal('the transaction for an earlier record was aborted; poll again');
+    const position = at(offset + 1n, epoch);
+    acks.open ??= { owner, partition: p, position, tx };
+    if (position.offset > acks.open.position.offset) acks.open.position = position;
+    return acks.open;
+  }
+
+  private needRewind(p: Partition, offset: bigint): void {
+    const failed = awaitedRetry(p);
+    if (failed === undefined || offset < failed) p.acks.failed = offset;
+    this.rewinding.add(p);
+  }
+
+  private transactionEnded(staged: StagedOffset, error: PulseError | undefined): void {
+    const { partition: p, position } = staged;
+    const { offset } = position;
+    this.committedAt = performance.now();
+    this.asked.notify();
+    if (p.acks.open !== staged) return; // the application has called seek
+    p.acks.open = undefined;
+    if (error) {
+      if (error.code === 'OUTCOME_UNKNOWN') p.acks.unknown = offset;
+      this.needRewind(p, offset - 1n);
+    } else {
+      p.acks.floor = offset;
+      if (offset > p.committed) p.committed = offset;
+      if (offset > p.position.offset) {
+        // A loop has exited at the record, which must not be delivered again.
+        this.fetcher.stop(p);
+        p.move(position);
+        this.fetcher.start(p);
+      } else if (offset > p.processed.offset) {
+        p.processed = offset === p.position.offset ? p.position : position;
+      }
+    }
+    if (this.rewinding.size) this.fetcher.arrived.notify();
   }
 
   /**
    * Commits every message returned so far, including the current one, and waits until the commit is
-   * durable.
+   * durable. It throws INVALID_TRANSACTION_STATE if a transaction on a partition's records is open
+   * or has just failed.
    */
   async commit(): Promise<void> {
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
+    const blocked = this.all().find((p) => p.acks.blocked)?.place;
     await Promise.all(this.all().map((p) => this.commitOne(p)));
+    if (blocked)
+      throw new PulseError(
+        'INVALID_TRANSACTION_STATE',
+        `the offset of topic "${blocked.topic}" partition ${blocked.partition} was not committed, because a transaction on its records is open or did not commit`,
+      );
     if (last && last.committed < last.processed.offset && !this.owns(last)) {
       throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
     }
@@ -146,7 +224,7 @@ export class GroupConsumer extends Reading {
 
   private async commitOne(p: Partition): Promise<void> {
     const { offset, epoch: lastEpoch } = p.processed;
-    if (!p.located || offset <= p.committed) return;
+    if (!p.located || offset <= p.committed || p.acks.blocked) return;
     const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];
     const request = { group: this.member.join.group, seek: false, items };
     await this.cluster.withLeader('consume', p.place, async (live) => {

@@ -5,6 +5,7 @@ import type { Place } from '../net/cluster.js';
 import type { Batch } from '../records/batch.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { Backoff } from '../waiting.js';
+import { Acks, resumeOffset } from './acks.js';
 
 /** An offset with the leader epoch of the record before it; -1 is unknown. */
 export interface Position {
@@ -19,6 +20,7 @@ export class Partition {
   position = this.next; // to be returned
   processed = this.next;
   committed = -1n;
+  acks = new Acks();
   located = false; // its start is known, and in a group it is taken over
   fromEarliest = false; // it wants the earliest record, and has read none yet
   paused = false;
@@ -37,6 +39,12 @@ export class Partition {
   move(to: Position, fromEarliest = false): void {
     this.next = this.position = this.processed = to;
     this.fromEarliest = fromEarliest;
+  }
+
+  /** Returns to the committed offset after a transaction that did not commit. */
+  rewind(): void {
+    this.move(at(resumeOffset(this)));
+    this.acks.failed = this.acks.unknown = undefined;
   }
 }
 

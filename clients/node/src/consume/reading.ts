@@ -8,6 +8,7 @@ import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, ignore, turnMax } from '../waiting.js';
+import { Acks, Origin, type RecordOwner } from './acks.js';
 import { Fetcher } from './fetcher.js';
 import { at, type Chunk, type Partition } from './partition.js';
 
@@ -24,6 +25,8 @@ export abstract class Reading {
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
   protected closed = false;
+  protected owner: RecordOwner | undefined; // in a group
+  protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
   protected constructor(
     protected readonly cluster: Cluster,
@@ -57,6 +60,7 @@ export abstract class Reading {
       for (;;) {
         this.finishAtHand();
         if (signal?.aborted) return;
+        if (this.rewinding.size) this.rewind();
         const record = this.take();
         if (record) yield record;
         else if (!(await this.wait(signal))) return;
@@ -81,6 +85,19 @@ export abstract class Reading {
       return records;
     }
     return [];
+  }
+
+  /** Moves partitions back after their transactions. One that is being retried has to wait. */
+  private rewind(): void {
+    for (const p of this.rewinding) {
+      if (p.acks.open) continue;
+      this.rewinding.delete(p);
+      if (p.acks.failed === undefined) continue; // the application has called seek
+      this.fetcher.stop(p);
+      if (p.acks.unknown === undefined) p.rewind();
+      else p.located = false; // locate asks the broker for the outcome
+      this.fetcher.start(p);
+    }
   }
 
   protected loopLeft(): void {
@@ -116,6 +133,7 @@ export abstract class Reading {
       while (!this.closed && !signal?.aborted) {
         if (this.errors.length) throw this.errors.shift();
         if (this.failure) throw this.failure;
+        if (this.rewinding.size) this.rewind();
         const chunk = this.fetcher.ready[0];
         yielded ||= !chunk;
         if (!chunk) await this.fetcher.arrived.wait(signal).catch(ignore);
@@ -134,6 +152,8 @@ export abstract class Reading {
       try {
         chunk.records = batch.records(p.place, p.position.offset).reverse();
         chunk.epoch = batch.epoch;
+        const { owner } = this;
+        if (owner) Origin.mark(chunk.records, { owner, partition: p, epoch: batch.epoch });
       } catch (e) {
         this.fetcher.stop(p);
         throw new PartitionError(
@@ -150,6 +170,7 @@ export abstract class Reading {
     if (!chunk.error.stopped) {
       p.position = p.processed = at(chunk.error.offset);
       if (p.committed > chunk.error.offset) p.committed = chunk.error.offset;
+      if (p.acks.floor > chunk.error.offset) p.acks.floor = chunk.error.offset;
     }
     throw chunk.error;
   }
@@ -169,6 +190,7 @@ export abstract class Reading {
   seek(topic: string, partition: number, offset: bigint | number): void {
     const p = this.find(topic, partition);
     p.move(at(toOffset(offset)));
+    p.acks = new Acks(p.position.offset);
     this.fetcher.stop(p);
     // It may have stopped at a namesake.
     if (!this.group) p.place.topicId = this.cluster.topics.get(topic)?.topicId ?? p.place.topicId;

@@ -10,13 +10,19 @@ import type { Abortable, ProducerOptions } from '../options.js';
 import type { QueueMessage } from '../queue/message.js';
 import type { Unsent } from '../records/builder.js';
 import { codecFor } from '../records/codec.js';
-import { addAttributes, isScheduled, schedulePrefix } from '../records/attributes.js';
-import { ownHeaders } from '../records/headers.js';
-import { partitionFor } from '../records/partitioner.js';
-import type { Data, Header, Result, SendOptions } from '../records/record.js';
+import { isScheduled, schedulePrefix } from '../records/attributes.js';
+import type { Data, Result, SendOptions } from '../records/record.js';
 import { reply, type Respond } from '../reply/responder.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
 import { Delivery, Outcome } from './delivery.js';
+import {
+  checkPartition,
+  copy,
+  keyedPartition,
+  prepare,
+  randomPartition,
+  snapshot,
+} from './message.js';
 import { PendingBatch, Sender, type Shared } from './sender.js';
 import { countUnsent } from './unsent.js';
 
@@ -25,15 +31,6 @@ const openMax = 100;
 
 /** Scheduled records wait in the one partition of their schedule topic. */
 const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
-
-const copy = (data: Data): Data => (data instanceof Uint8Array ? Buffer.from(data) : data);
-
-/** Copies the options of a message that has to wait, so that the caller can reuse its buffers. */
-const snapshot = (o: SendOptions): SendOptions => ({
-  ...o,
-  key: copy(o.key ?? null),
-  headers: ownHeaders(o).map(([name, value]): Header => [name, copy(value)]),
-});
 
 /** The senders of a topic by partition, and the one that takes records without a key. */
 interface Senders {
@@ -158,24 +155,18 @@ export class Producer {
   }
 
   private take(topic: Topic, value: Data, options: SendOptions, now: number): Delivery {
-    const { key: given = null, partition, timestamp = Date.now() } = options;
-    if (!Number.isInteger(timestamp) || timestamp < 0 || timestamp > 2 ** 52) {
-      throw new RangeError(`timestamp is ${timestamp}; it must be in Unix milliseconds`);
-    }
-    const key = typeof given === 'string' ? Buffer.from(given) : given;
-    const headers = addAttributes(ownHeaders(options), options);
+    const record = prepare(value, options);
+    const { key, headers } = record;
+    const { partition } = options;
     if (partition !== undefined && isScheduled(options))
       headers.push(['mq-deliver-partition', String(partition)]);
     let senders = this.topics.get(topic.name);
     if (!senders) this.topics.set(topic.name, (senders = { all: new Map() }));
-    const placedBy = key ?? (options.id ? Buffer.from(options.id) : null);
-    const number =
-      partitionOf(options) ??
-      (placedBy ? partitionFor(placedBy, topic.partitions.length) : undefined);
+    const number = partitionOf(options) ?? keyedPartition(topic, key, options.id);
     const sender = this.choose(senders, topic, number);
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
-    const delivery = this.append(senders, sender, { timestamp, key, value, headers }, now);
+    const delivery = this.append(senders, sender, record, now);
     countUnsent(1);
     for (const callback of callbacks)
       if (callback) delivery.observe().then(callback, callback).catch(onError);
@@ -185,14 +176,9 @@ export class Producer {
   private choose(senders: Senders, topic: Topic, partition: number | undefined): Sender {
     if (partition === undefined) {
       if (senders.sticky?.open) return senders.sticky;
-      const led = topic.partitions.flatMap((p, number) => (p.leader ? number : []));
-      const chosen = led[Math.floor(Math.random() * led.length)] ?? 0;
-      return (senders.sticky = this.choose(senders, topic, chosen));
+      return (senders.sticky = this.choose(senders, topic, randomPartition(topic)));
     }
-    if (!topic.partitions[partition]) {
-      const has = `topic "${topic.name}" has ${topic.partitions.length} partitions`;
-      throw new PulseError('INVALID_PARTITION', `${has}, so partition ${partition} does not exist`);
-    }
+    checkPartition(topic, partition);
     let sender = senders.all.get(partition);
     if (!sender)
       senders.all.set(partition, (sender = new Sender(this.shared, placeIn(topic, partition))));

@@ -20,7 +20,7 @@ import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
 const damagedRetries = 3;
-const durabilities = ['none', 'batch', 'sync'] as const;
+export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
 
 /** Failures that leave open whether the batch is stored. */

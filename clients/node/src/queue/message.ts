@@ -1,14 +1,16 @@
 /** A job that is leased to a worker. */
 
+import type { PulseError } from '../errors.js';
 import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { decode, type Serializer } from '../serializer.js';
-import { optional } from '../waiting.js';
+import { ignore, optional } from '../waiting.js';
 import type { Done, Settler } from './settler.js';
 
 const day = 86_400_000;
 const reasonMax = 341; // characters, of three bytes at most: the broker takes 1024 bytes
+const reserved = 'an open transaction has acknowledged the job';
 
 interface Source {
   settler: Settler;
@@ -36,6 +38,10 @@ export class QueueMessage {
   /** @internal */
   extendAt: number;
   readonly #source: Source; // hidden from loggers, which would print the whole client
+  #tx: object | undefined; // the open transaction that acknowledges it
+  #holding = false; // the broker holds it for a transaction, so renewals are expected to fail
+  #passed = false; // its loop or handler moved on while the transaction was open
+  #failure: string | undefined; // why its transaction failed; turns an automatic ack into a nack
 
   constructor(
     readonly record: ConsumerRecord,
@@ -99,6 +105,10 @@ export class QueueMessage {
 
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
     if (this.settled) throw new TypeError('the message was already settled');
+    if (outcome !== Settlement.extend) {
+      if (this.#tx) throw new TypeError(reserved);
+      this.#failure = undefined;
+    }
     const answer = new Promise<void>((resolve, reject) => {
       const done: Done = (error) => {
         if (error) reject(error);
@@ -112,6 +122,14 @@ export class QueueMessage {
   /** @internal Does nothing to a message that has an outcome. */
   settle(outcome: number, done: Done, delayMs = 0, reason = ''): void {
     if (this.settled) return;
+    if (this.#tx && outcome !== Settlement.extend) {
+      this.#passed = true;
+      return;
+    }
+    if (this.#failure !== undefined && outcome === Settlement.ack) {
+      outcome = Settlement.nack;
+      reason = this.#failure;
+    }
     const what = { attempt: this.attempt, outcome, delayMs, reason: reason.slice(0, reasonMax) };
     this.#source.settler.add(this.record.offset, what, done);
     this.settled = outcome !== Settlement.extend;
@@ -124,9 +142,37 @@ export class QueueMessage {
     this.extendAt = Infinity;
     const done: Done = (error) => {
       this.extendAt = again;
-      if (error?.code === 'LEASE_LOST') this.lose();
+      if (error?.code === 'LEASE_LOST' && !this.#holding) this.lose();
     };
     this.settle(Settlement.extend, done, this.leaseMs);
+  }
+
+  /** @internal Reserves the job for a transaction. Returns false if it already has the job. */
+  reserve(tx: object): boolean {
+    if (this.#tx === tx) return false;
+    if (this.#tx) throw new TypeError(reserved);
+    if (this.settled) throw new TypeError('the message was already settled');
+    this.#tx = tx;
+    return true;
+  }
+
+  /** @internal Notes that its transaction is sending the ack, and returns where to send it. */
+  hold(): Settler {
+    this.#holding = true;
+    return this.#source.settler;
+  }
+
+  /** @internal Settles the job after a commit. After any other outcome it is unsettled again. */
+  transactionEnded(error: PulseError | undefined): void {
+    this.#tx = undefined;
+    if (error) {
+      this.#holding = false;
+      this.#failure = error.message;
+      if (this.#passed) this.settle(Settlement.nack, ignore, 0, error.message);
+    } else {
+      this.settled = true;
+      this.#source.forget(this);
+    }
   }
 
   /** @internal */

@@ -8,7 +8,7 @@ import type { SettledRange } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
 import { type Condition, retry } from '../waiting.js';
 
-const rangesMax = 1024;
+export const rangesMax = 1024;
 const alike = ['attempt', 'outcome', 'delayMs', 'reason'] as const;
 
 /** After these the outcomes go again, to whoever leads then, as after an ended connection. */
@@ -29,7 +29,7 @@ export class Settler {
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly who: Place & { group: string; memberId: string },
+    readonly who: Place & { group: string; memberId: string },
     private readonly idle: Condition,
   ) {}
 
