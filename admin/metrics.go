@@ -150,6 +150,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		p.declared(s, ofProcess, at)
 		p.declared(&s.Store, ofProcess, at)
 		p.declared(&s.Queue, ofProcess, at)
+		p.declared(&s.Transactions, ofProcess, at)
 		ring, write, sync, total = append(ring, s.Ring.Histogram), append(write, s.Write.Histogram),
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
 		partitions = append(partitions, s.Partitions...)

@@ -30,6 +30,9 @@ func (s *replicas) snapshot(to *Snapshot) {
 			state = &r.serving.partitionState
 		}
 		to.Partitions[i] = state.stats(s.machine.Now)
+		if r.serving != nil && state.Log != nil {
+			_, to.Partitions[i].Blocked = state.Watermarks()
+		}
 	}
 	if s.machine.clustered() {
 		s.addReplication(to)

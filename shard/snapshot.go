@@ -17,7 +17,8 @@ type PartitionSnapshot struct {
 	Topic          string
 	Number         core.PartitionNumber
 	LogStartOffset core.Offset `partition:"pulsemq_partition_log_start_offset Oldest offset that the partition still retains."`
-	HighWatermark  core.Offset `partition:"pulsemq_partition_high_watermark Offset after the last message that consumers can read."`
+	HighWatermark  core.Offset `partition:"pulsemq_partition_high_watermark Offset after the last stored and replicated message, including those that open transactions block."`
+	Blocked        core.Offset `partition:"pulsemq_partition_blocked_records Records from the stable offset to the high watermark, which consumers cannot read until a transaction ends. 0 on followers." topic:"pulsemq_topic_blocked_records Records that consumers cannot read until a transaction ends, in the partitions that this node leads."`
 	LogEndOffset   core.Offset
 	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Size on disk, by partition." topic:"pulsemq_topic_size_bytes Size on disk, by topic."`
 	UnsyncedBytes  int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
@@ -56,10 +57,11 @@ type Snapshot struct {
 	Queues      []group.QueueStats // the queue groups among those in Lags
 	QueueOthers group.QueueStats   // the sum of the remaining queue groups
 
-	Transactions      coordinator.Stats
-	Intents           intent.Counts
-	OpenIntents       int   // in the partitions that the shard leads
-	OldestIntentNanos int64 // for how long the shard has had the oldest of them
+	Transactions            coordinator.Stats
+	Intents                 intent.Counts
+	OpenIntents             int   `metric:"pulsemq_transaction_intents Unfinished transactional writes in the partitions that the shard leads: one for each transaction's messages, staged offset or held jobs in a partition."`
+	OldestIntentNanos       int64 `metric:"pulsemq_transaction_intent_oldest_seconds Age of the oldest unfinished transactional write. It starts over when the partition's leader changes."`
+	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout. If its coordinator is down, this counts from transactions.timeout-max."`
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -117,6 +119,9 @@ func (m *Machine) Snapshot() *Snapshot {
 		}
 	}
 	s.Transactions = m.coordinators.Stats()
+	// Only its coordinator knows a transaction's timeout. A partition knows the upper limit.
+	s.TransactionOverdueNanos = max(s.Transactions.OverdueNanos,
+		s.OldestIntentNanos-int64(m.Options.TransactionTimeoutMax))
 	s.Intents = m.intents.Counts
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()

@@ -143,6 +143,14 @@ var Table = []*Alarm{down, {
 	Next:    "Fix the cause of the failures. Deliveries resume automatically when a trial delivery succeeds.",
 	when:    positive("pulsemq_group_queue_breaker_open_partitions"),
 }, {
+	Name: "TransactionStuck", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "A transaction on node %s is stuck",
+	Meaning: "a transaction is still unfinished a minute after its timeout, so consumers cannot read past its records",
+	Check:   "`pulsectl transaction list` shows the oldest transactions, and `pulsectl transaction describe ID` shows the partitions that have yet to store the outcome. A transaction cannot finish while one of its partitions, or its coordinator in `__pulsemq.transactions`, has no leader or cannot write.",
+	Next:    "Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically.",
+	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
+	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
+}, {
 	Name: "ScheduledDamage", Severity: Act, Scope: Node, Page: "messages/delays.md",
 	Summary: "Scheduled messages on node %s are corrupt",
 	Meaning: "some scheduled messages could not be read in the last hour and will not be delivered",

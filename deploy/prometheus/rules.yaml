@@ -131,6 +131,14 @@ groups:
         annotations:
           summary: "The circuit breaker of queue group {{ $labels.group }} is open"
           description: "Too many deliveries failed, so the broker stopped delivering jobs. Fix the cause of the failures. Deliveries resume automatically when a trial delivery succeeds."
+      - alert: PulseMQTransactionStuck
+        expr: |
+          max by (job, instance) (pulsemq_transaction_overdue_seconds) > 60
+        labels:
+          severity: critical
+        annotations:
+          summary: "A transaction on node {{ $labels.instance }} is stuck"
+          description: "A transaction is still unfinished a minute after its timeout, so consumers cannot read past its records. Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically."
       - alert: PulseMQScheduledDamage
         expr: |
           sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0

@@ -99,6 +99,9 @@ var scenarios = map[string][]series{
 	"ScheduledLate":   {steady("scheduled_late_seconds", "topic=t", 90)},
 	"ScheduledDamage": {{1, "scheduled_damages_total", "", 0, 1, 100}},
 
+	"TransactionStuck":                 {steady("transaction_overdue_seconds", "", 90)},
+	"a transaction has just timed out": {steady("transaction_overdue_seconds", "", 40)},
+
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 

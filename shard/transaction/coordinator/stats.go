@@ -5,15 +5,16 @@ import "time"
 // Counters counts what a shard's coordinators have done since startup. Each transaction counts in
 // one of the four outcomes, once its decision is committed.
 type Counters struct {
-	Committed uint64
-	Aborted   uint64 // by the client or an operator, or because an SDK's connection closed
-	TimedOut  uint64
-	Fenced    uint64 // aborted because the transactional ID was initialized again
+	Committed uint64 `metric:"pulsemq_transactions_total{outcome=committed} Transactions that have ended, by outcome: committed, aborted, timed_out or fenced."`
+	// Aborted counts aborts by the client or an operator, or because an SDK's connection closed.
+	Aborted  uint64 `metric:"pulsemq_transactions_total{outcome=aborted} Transactions that have ended, by outcome: committed, aborted, timed_out or fenced."`
+	TimedOut uint64 `metric:"pulsemq_transactions_total{outcome=timed_out} Transactions that have ended, by outcome: committed, aborted, timed_out or fenced."`
+	// Fenced counts aborts because the transactional ID was initialized again.
+	Fenced uint64 `metric:"pulsemq_transactions_total{outcome=fenced} Transactions that have ended, by outcome: committed, aborted, timed_out or fenced."`
 
-	// CommitNanos is the total time from the arrival of a commit request to its response.
-	CommitNanos   int64
-	RejectedJoins uint64
-	Challenges    uint64
+	CommitNanos   int64  `metric:"pulsemq_transaction_commit_seconds_total Time from the arrival of commit requests to their responses. Divide by the committed transactions for the mean latency."`
+	RejectedJoins uint64 `metric:"pulsemq_transaction_joins_rejected_total Times that a coordinator refused to add a partition's writes to a transaction, for example because the producer was fenced."`
+	Challenges    uint64 `metric:"pulsemq_transaction_challenges_total Requests that a coordinator made the client repeat, to rule out a delayed request from an old connection."`
 }
 
 func (c *Counters) count(how ending) {
@@ -32,11 +33,11 @@ func (c *Counters) count(how ending) {
 // Stats describes a shard's coordinators at one moment.
 type Stats struct {
 	Counters
-	IDs               int
-	StateBytes        int
-	Open              int
-	OldestOpenNanos   int64 // the age of the oldest open transaction
-	UnfinishedMarkers int   // one for each decided transaction and partition that has yet to commit it
+	IDs               int   `metric:"pulsemq_transaction_ids Transactional IDs that the shard coordinates."`
+	StateBytes        int   `metric:"pulsemq_transaction_state_bytes Size of the state of the shard's transaction coordinators."`
+	Open              int   `metric:"pulsemq_transactions_open Open transactions that the shard coordinates."`
+	OldestOpenNanos   int64 `metric:"pulsemq_transaction_oldest_seconds Age of the oldest open transaction that the shard coordinates."`
+	UnfinishedMarkers int   `metric:"pulsemq_transaction_markers_pending Commit and abort markers that partitions have yet to store."`
 	// OverdueNanos is the longest time by which an open or unfinished transaction has outlived its
 	// timeout.
 	OverdueNanos int64

@@ -131,6 +131,21 @@ func TestOpenIntentsJoinAgainSoThatNoneHangs(t *testing.T) {
 	f.expectStable(2)
 }
 
+func TestAnIntentWithoutACoordinatorIsOverdueAfterTheLongestTimeout(t *testing.T) {
+	f := setUp(t)
+	f.produce(f.producer(1), 0)
+	f.automatic = false
+	owner := f.Owner(f.id)
+	owner.Options.TransactionTimeoutMax = 3 * time.Second
+	if f.pass(2 * time.Second); owner.Snapshot().TransactionOverdueNanos != 0 {
+		t.Error("the intent is overdue before the longest timeout")
+	}
+	f.pass(2 * time.Second)
+	if got := time.Duration(owner.Snapshot().TransactionOverdueNanos); got < time.Second || got >= 2*time.Second {
+		t.Errorf("the intent is overdue by %v, want about 1s", got)
+	}
+}
+
 func TestOneTurnSendsOneRequestToACoordinator(t *testing.T) {
 	f := setUp(t)
 	f.automatic = false
