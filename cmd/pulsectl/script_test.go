@@ -41,6 +41,7 @@ import (
 //	logged COUNT PATTERN    so many lines of the running broker's log match; waits for the first
 //	written FILE PATTERN    wait until a line of the file matches; FILE may have *
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
+//	transaction TOPIC       write to the topic in a transaction that stays open; sets TRANSACTION
 //	page STATUS PATH        get a page of the operators' port, which has to have the status
 
 func TestMain(m *testing.M) {
@@ -87,6 +88,8 @@ func runScripts(t *testing.T, dir string) {
 			"logged":  cmdLogged,
 			"written": cmdWritten,
 			"letters": cmdLetters,
+
+			"transaction": cmdTransaction,
 		},
 	})
 }

@@ -1,0 +1,27 @@
+package operate
+
+import (
+	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func TestBlockedRecordsOfATransaction(t *testing.T) {
+	topics := map[string][]pulsemq.PartitionDescription{
+		"orders": {{HighWatermark: 2, ActualHighWatermark: 10}, {Err: pulsemq.ErrNotLeader}}}
+	written := pulsemq.TransactionPartition{Topic: "orders", FirstOffset: 4}
+	for name, c := range map[string]struct {
+		other pulsemq.TransactionPartition
+		want  int64
+	}{
+		"only jobs":                {pulsemq.TransactionPartition{Topic: "jobs", FirstOffset: -1, Jobs: true}, 6},
+		"above the high watermark": {pulsemq.TransactionPartition{Topic: "orders", FirstOffset: 12}, 6},
+		"unavailable partition":    {pulsemq.TransactionPartition{Topic: "orders", Partition: 1}, -1},
+		"hidden topic":             {pulsemq.TransactionPartition{Topic: "payroll"}, -1},
+	} {
+		got := transactionOf(&pulsemq.Transaction{Partitions: []pulsemq.TransactionPartition{c.other, written}}, topics)
+		if got.BlockedRecords != c.want || got.Partitions[1].BlockedRecords != 6 {
+			t.Errorf("%s: got %+v, want a total of %d and 6 in the last partition", name, got, c.want)
+		}
+	}
+}

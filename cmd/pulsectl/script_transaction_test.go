@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// cmdTransaction starts a transaction that stays open until the script ends. It sets TRANSACTION to
+// the transactional ID once the coordinator knows about its records.
+func cmdTransaction(ts *testscript.TestScript, _ bool, args []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	client, err := pulsemq.Connect(ctx, ts.Getenv(brokersEnv), pulsemq.ClientName("billing"))
+	ts.Defer(cancel)
+	ts.Check(err)
+	ended := make(chan error, 1)
+	go func() {
+		defer close(ended)
+		ended <- client.Transact(ctx, func(tx *pulsemq.Tx) error {
+			for range 2 { // the SDK sends the first message when the second does not fit in its batch
+				if err := tx.Send(&pulsemq.Message{Topic: args[0], Value: make([]byte, 300_000)}); err != nil {
+					return err
+				}
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		}, pulsemq.TxTimeout(10*time.Minute))
+	}()
+	ts.Defer(func() {
+		cancel()
+		client.Close()
+		<-ended
+	})
+	for {
+		for t, err := range client.Admin().ListTransactions(ctx, true) {
+			if ts.Check(err); t.PartitionCount > 0 {
+				ts.Setenv("TRANSACTION", t.ID)
+				return
+			}
+		}
+		select {
+		case err := <-ended:
+			ts.Fatalf("the transaction ended: %v", err)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
