@@ -124,6 +124,7 @@ func (a *API) makeRoutes() {
 	a.queueSettingRoutes()
 	a.jobRoutes()
 	a.deadLetterRoutes()
+	a.transactionRoutes()
 	a.sessionRoutes()
 	a.ssoRoutes()
 	a.accessRoutes()

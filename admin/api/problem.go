@@ -98,6 +98,9 @@ var statuses = map[proto.Code]int{
 	proto.CodeStorageFull:       http.StatusInsufficientStorage,
 	proto.CodeInternal:          http.StatusInternalServerError,
 	proto.CodeCorruptRecord:     http.StatusInternalServerError,
+
+	proto.CodeUnknownTransaction:      http.StatusNotFound,
+	proto.CodeInvalidTransactionState: http.StatusConflict,
 }
 
 func problemOf(err error) *Problem {

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func TestTransactionsAreListedAndAborted(t *testing.T) {
+	u := newUser(t)
+	u.expect("GET /transactions", `200 {"items":\[\]}`)
+	u.expect("GET /transactions/nobody", `404 .*UNKNOWN_TRANSACTION`)
+	u.expect(`POST /topics {"name":"orders","partitions":1}`, "201")
+	client := must(pulsemq.Connect(t.Context(), u.brokers))
+	defer client.Close()
+	err := client.Transact(t.Context(), func(tx *pulsemq.Tx) error {
+		for range 2 { // the SDK sends the first message when the second does not fit in its batch
+			must(0, tx.Send(&pulsemq.Message{Topic: "orders", Value: make([]byte, 300_000)}))
+		}
+		u.await("GET /transactions", `200 .*"state":"open".*"first_offset":0,"blocked_records":[12],`)
+		open := decode[List[operate.Transaction]](u, "GET /transactions").Items[0]
+		path := "/transactions/" + url.PathEscape(open.ID)
+		abort := func(epoch int16) string {
+			return fmt.Sprintf(`POST %s/abort {"execute":true,"producer_epoch":%d}`, path, epoch)
+		}
+		u.expect("POST "+path+"/abort {}", `200 .*"executed":false`)
+		u.expect(abort(open.ProducerEpoch+1), `409 .*has already ended`)
+		u.expect("GET "+path, `200 .*"state":"open"`)
+		u.expect(abort(open.ProducerEpoch), `200 .*"executed":true`)
+		u.await("GET /transactions", `200 {"items":\[\]}`)
+		u.expect("GET /transactions?all=true", `200 .*"state":"aborted"`)
+		u.expect("POST "+path+"/abort {}", `409 .*no open transaction`)
+		return nil
+	}, pulsemq.TxTimeout(10*time.Minute))
+	if !errors.Is(err, pulsemq.ErrTransactionAborted) {
+		t.Errorf("the commit returned %v, want an abort", err)
+	}
+}
