@@ -311,5 +311,8 @@ func TestDescribeListAndAbort(t *testing.T) {
 	if s := w.stats(); s.Aborted != 1 || s.UnfinishedMarkers != 1 || s.OverdueNanos != int64(2*time.Second) {
 		t.Errorf("with one marker left, the statistics are %+v", s)
 	}
+	if got := time.Duration(w.machine().Snapshot().TransactionOverdueNanos); got != 2*time.Second {
+		t.Errorf("the shard reports a transaction that is overdue by %v, want 2s", got)
+	}
 	w.expect(w.end(true), proto.CodeInvalidProducerEpoch)
 }
