@@ -12,7 +12,7 @@ import (
 
 // A worker acknowledges a job and publishes its result in one transaction.
 func ExampleClient_Transact() {
-	ctx := begin("invoices", 1)
+	ctx := begin("bills", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
 	if err != nil {
 		log.Fatal(err)
@@ -36,14 +36,14 @@ func ExampleClient_Transact() {
 	err = worker.Handle(running, func(ctx context.Context, job *pulsemq.QueueMessage) error {
 		return client.Transact(ctx, func(tx *pulsemq.Tx) error {
 			tx.Ack(job)
-			tx.Send(&pulsemq.Message{Topic: "invoices", Value: bill(job.Value)})
+			tx.Send(&pulsemq.Message{Topic: "bills", Value: bill(job.Value)})
 			return nil
 		})
 	})
 	if !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
-	printFirst(ctx, client, "invoices")
+	printFirst(ctx, client, "bills")
 	// Output: invoice for order 17
 }
 
