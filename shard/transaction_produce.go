@@ -43,8 +43,9 @@ func (p *appender) appendTransactional(r *mail.Request, b producedBatch) *proto.
 		return err
 	}
 	run := intent.Batch{Producer: t.Producer, RecordsCRC: batch.RecordsCRC()}
-	a := &transactionalAck{acker: p.acker, ack: ack{conn: r.Conn, id: r.ID, reactor: r.Reactor,
-		received: r.Received, appended: m.Now, appendTime: -1}}
+	a := &transactionalAck{acker: p.acker, state: state, producer: t.Producer,
+		ack: ack{conn: r.Conn, id: r.ID, reactor: r.Reactor, received: r.Received,
+			appended: m.Now, appendTime: -1}}
 	if verdict == producerDuplicate {
 		run.Base, a.ack.base, a.ack.duplicate = original, original, true
 		a.startTimeout(r) // first, because the response may be sent at once
@@ -156,10 +157,14 @@ func (p *appender) checkTransactionalSequence(r *mail.Request, b producedBatch) 
 // transactionalAck is a produce that waits for its commit and for its transaction's coordinator. It
 // is not in the partition's ack queue, so it delays no other producer.
 type transactionalAck struct {
-	ack   ack
-	acker *acker
-	timer port.Timer
+	ack      ack
+	acker    *acker
+	timer    port.Timer
+	state    *intent.State
+	producer core.Producer
 }
+
+var _ intent.Expiring = (*transactionalAck)(nil)
 
 var (
 	errTransactionalTimeout = &proto.Error{Code: proto.CodeTimedOut,
@@ -204,4 +209,10 @@ func (a *transactionalAck) Failed(err *proto.Error) {
 }
 
 // Expire fails a request that has timed out.
-func (a *transactionalAck) Expire() { a.Failed(errTransactionalTimeout) }
+func (a *transactionalAck) Expire() {
+	a.Failed(errTransactionalTimeout)
+	a.state.TimedOut(a.producer)
+}
+
+// Answered reports whether the response has been sent.
+func (a *transactionalAck) Answered() bool { return a.ack.answered }

@@ -43,6 +43,7 @@ type waiter struct {
 func (w *waiter) Committed() {
 	w.committed = true
 	w.intent.release()
+	w.intent.dropAnswered()
 }
 
 // Failed fails all of the intent's writes, because the partition has stopped serving.
@@ -80,6 +81,33 @@ func (in *intent) wait(transactionalID string, owner port.CommitWaiter) *waiter 
 	in.waiters.Push(w)
 	in.state.waiters++
 	return w
+}
+
+// Expiring is implemented by a write that can time out while it waits.
+type Expiring interface {
+	// Answered reports whether the write no longer needs a response.
+	Answered() bool
+}
+
+// TimedOut frees the slots of a producer's timed-out writes. Otherwise one coordinator that is down
+// could use up the slots of all the partition's transactions.
+func (s *State) TimedOut(producer core.Producer) {
+	if in := s.byProducer[producer]; in != nil {
+		in.dropAnswered()
+	}
+}
+
+// dropAnswered removes the oldest writes while they are committed and have timed out. An uncommitted
+// write keeps its slot, because the commit queue still refers to it.
+func (in *intent) dropAnswered() {
+	for in.waiters.Len() > 0 {
+		w := *in.waiters.Front()
+		if owner, ok := w.owner.(Expiring); !ok || !w.committed || !owner.Answered() {
+			return
+		}
+		in.state.waiters--
+		in.waiters.Pop()
+	}
 }
 
 func (in *intent) release() {
