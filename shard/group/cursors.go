@@ -325,6 +325,7 @@ func (cs *Cursors) hasPending() bool {
 // Committed applies the frame's entries and notifies their waiters.
 func (f *cursorFrame) Committed() {
 	cs := f.cursors
+	var waiting []string // the frame's groups that have waiting requests
 	for _, w := range f.writes {
 		cs.writeDone(w)
 		outcome := cs.Table.Apply(&w.Entry)
@@ -340,9 +341,13 @@ func (f *cursorFrame) Committed() {
 			}
 		}
 		w.Waiter.Written(w, outcome)
-		if cs.staging.waiting > 0 {
-			cs.wake(w.Entry.Group)
+		if len(cs.staging.waits[w.Entry.Group]) > 0 {
+			waiting = append(waiting, w.Entry.Group)
 		}
+	}
+	slices.Sort(waiting)
+	for _, group := range slices.Compact(waiting) {
+		cs.wake(group)
 	}
 	if f.queues != nil {
 		cs.queueFrames--

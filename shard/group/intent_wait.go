@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -18,7 +19,8 @@ type intentWait struct {
 	timer    port.Timer
 	cursors  *Cursors
 	group    string
-	takeover bool // no offset may be staged during the wait
+	takeover bool          // no offset may be staged during the wait
+	rpc      *mail.Message // set if the request comes from another shard, which resends it
 	blocked  func() bool
 	proceed  func(*proto.Error)
 }

@@ -122,10 +122,17 @@ func (cs *Cursors) delayTakeover(r mail.Request, newOwner bool) {
 		}})
 }
 
-// delayGetOffset responds with the committed offset once the group has no staged offset.
+// delayGetOffset responds with the committed offset once the group has no staged offset. It ignores
+// a resent request that is already waiting.
 func (cs *Cursors) delayGetOffset(r mail.Message) {
-	cs.AwaitIntents(r.Group, func() bool { return cs.hasStagedOffset(r.Group) },
-		func(err *proto.Error) {
+	if slices.ContainsFunc(cs.staging.waits[r.Group], func(w *intentWait) bool {
+		return w.rpc != nil && w.rpc.From == r.From && w.rpc.RequestID == r.RequestID
+	}) {
+		return
+	}
+	cs.wait(&intentWait{group: r.Group, rpc: &r,
+		blocked: func() bool { return cs.hasStagedOffset(r.Group) },
+		proceed: func(err *proto.Error) {
 			switch err {
 			case nil:
 				cs.GetOffset(&r)
@@ -134,7 +141,7 @@ func (cs *Cursors) delayGetOffset(r mail.Message) {
 			default:
 				cs.Groups.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 			}
-		})
+		}})
 }
 
 // appendStageOffset encodes the body of mail.MessageStageOffset:
