@@ -27,7 +27,8 @@ const (
 	// being read, waiting for their frame, or not yet written to the socket.
 	grantsPerSubscriptionMax = 16
 
-	// settleRangesWaitMax bounds a partition's settled ranges that are waiting for the disk.
+	// settleRangesWaitMax bounds a partition's settled ranges that are waiting for the disk, or for a
+	// transaction to end.
 	settleRangesWaitMax = 64 << 10
 
 	// expiryCheckInterval is the minimum interval between scans of a window for expired leases and

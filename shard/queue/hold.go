@@ -178,7 +178,13 @@ func (q *queueGroup) givesUpHeldJobs(b *mail.Settle) bool {
 // learns of an abort before this partition does, and its nack would otherwise be lost.
 func (q *queueGroup) delaySettle(r mail.Request) {
 	p, b := q.partition, r.Body.(*mail.Settle)
+	if p.settles+len(b.Ranges) > settleRangesWaitMax {
+		p.shard.Refuse(&r, errOverloadedSettle)
+		return
+	}
+	p.settles += len(b.Ranges)
 	p.Cursors.AwaitIntents(q.name, func() bool { return q.givesUpHeldJobs(b) }, func(*proto.Error) {
+		p.settles -= len(b.Ranges)
 		if err := p.CheckServable(-1); err != nil {
 			p.shard.Refuse(&r, err)
 		} else {

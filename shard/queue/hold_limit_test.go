@@ -1,0 +1,32 @@
+package queue_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestDelayedSettlesCountTowardTheLimit(t *testing.T) {
+	w, p := newHolder(t)
+	mustHold(w, p, acks(1, 0, 2))
+	waiting := w.N.Owner(w.ID).Parts(w.ID).Queue.Settles()
+	*waiting = queue.SettleRangesWaitMax - 1
+	for offset := range int64(2) {
+		w.N.Send(new(settleRequest(w, nil, shardtest.Outcome(proto.SettlementReject, 1, offset, offset+1))))
+	}
+	answers := w.RunUntilIdle()
+	if len(answers) != 1 {
+		t.Fatalf("got %+v, want only the second request's response", answers)
+	}
+	shardtest.WantCode(t, answers[0].Err, proto.CodeOverloaded)
+	p.Abort()
+	if answers := w.RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil ||
+		answers[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
+		t.Fatalf("got %+v, want one dead job", answers)
+	}
+	if want := queue.SettleRangesWaitMax - 1; *waiting != want {
+		t.Errorf("%d ranges are counted as waiting, want %d", *waiting, want)
+	}
+}
