@@ -72,6 +72,5 @@
 //
 // After pulsectl cluster abandon, a coordinator's log may lack entries that were committed. The
 // coordinator then aborts its open transactions and retires all its producer IDs. A transaction that
-// was in flight can end up partly committed. A coordinator does the same, once, if it starts with a
-// corrupt log and knows that no other replica has an intact one.
+// was in flight can end up partly committed.
 package transaction

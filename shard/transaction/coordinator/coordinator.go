@@ -53,7 +53,6 @@ func (c *Coordinator) Start() {
 	c.shard.serving = append(c.shard.serving, c)
 	c.answering = make(map[rpcID]struct{})
 	c.rebind(&c.started, connection{})
-	retired := c.retireAfterCorruption()
 	c.orderByUse()
 	for _, id := range c.sorted {
 		for t := range id.transactions {
@@ -61,32 +60,12 @@ func (c *Coordinator) Start() {
 			if t.ending == abortedByLostHistory {
 				c.shard.logAbort(t)
 			}
-			if t.ending == notEnded {
-				continue
-			}
-			if t.countMarkers(); retired && t.ending == abortedByLostHistory {
-				c.await(t) // the decision is not committed yet
-			} else {
+			if t.ending != notEnded {
+				t.countMarkers()
 				c.shard.queueMarkers(t)
 			}
 		}
 	}
-}
-
-// retireAfterCorruption aborts the open transactions and retires all producers if the log has new
-// corruption, because a transaction that lost an intent must not commit. It logs this change, so it
-// happens once and on every replica. It does nothing if another voter may have an intact log, because
-// that voter takes over and may know that a transaction committed.
-func (c *Coordinator) retireAfterCorruption() bool {
-	p, until := c.partition, int64(0)
-	for _, r := range p.Replica.CorruptRanges() {
-		until = max(until, int64(r.IndexNext), 1) // IndexNext is 0 if it is unknown
-	}
-	if until <= c.lostUntil || slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn) {
-		return false
-	}
-	c.write(appendHeader(c.shard.scratch, entryLoss, until))
-	return true
 }
 
 // Stop stops the coordinator permanently. It aborts nothing, because its successor resumes from the

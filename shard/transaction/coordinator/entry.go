@@ -28,7 +28,6 @@ import (
 //	7 finish  serial u32
 //	8 forget
 //	9 counter (only in a snapshot; the counter takes the place of the key)
-//	10 loss   (retires all producers; state.lostUntil takes the place of the key)
 //
 //	producer  ID i64 | epoch i16
 const formatVersion = 1
@@ -45,7 +44,6 @@ const (
 	entryFinish
 	entryForget
 	entryCounter
-	entryLoss
 )
 
 // The sizes of entries, and of what an ID and a transaction take in a snapshot besides their text,
@@ -115,13 +113,10 @@ func appendFinish(b []byte, key int64, serial uint32) []byte {
 
 // AppendState appends a snapshot.
 func (s *state) AppendState(b []byte) []byte {
-	if s.counter == 0 && s.lostUntil == 0 {
+	if s.counter == 0 {
 		return b
 	}
 	b = appendHeader(append(slices.Grow(b, 1+entryHeaderBytes+s.bytes), formatVersion), entryCounter, s.counter)
-	if s.lostUntil > 0 { // before the IDs, so that it retires none of them
-		b = appendHeader(b, entryLoss, s.lostUntil)
-	}
 	for _, id := range s.sorted {
 		b = appendName(b, id.key, id.name, id.client, id.timeout)
 		b = appendStatus(b, id.key, s.counter, &id.status)
@@ -226,11 +221,6 @@ func (s *state) apply(r *reader) error {
 		}
 	case entryCounter:
 		s.counter = max(s.counter, key)
-	case entryLoss:
-		if r.require(key > 0) {
-			s.lostUntil = max(s.lostUntil, key)
-			s.Restored(0)
-		}
 	default:
 		return fmt.Errorf("this build cannot read entries of kind %d", kind)
 	}

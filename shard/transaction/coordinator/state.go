@@ -23,7 +23,6 @@ type state struct {
 	byIntent   map[intentKey]*transaction
 	sorted     []*identity // by name
 	bytes      int
-	lostUntil  int64 // the corrupt log entries before this index have already retired the producers
 }
 
 // identity is a transactional ID.

@@ -1,11 +1,9 @@
 package intent_test
 
 import (
-	"encoding/binary"
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -45,41 +43,4 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.pass(5 * time.Minute)
 	f.answerJoins(mail.JoinRejected)
 	f.expectStable(3)
-}
-
-func TestATransactionCannotCommitAfterItsCoordinatorLostAnIntent(t *testing.T) {
-	f := setUp(t)
-	a, b := f.topic.Partitions[0].ID, f.topic.Partitions[1].ID
-	f.Intercept = nil
-	p := f.NewKafkaTransactionalProducer("billing")
-	f.id = p.Coordinator()
-	p.Produce(a, 2)
-	p.Produce(b, 2)
-	term, _ := f.Owner(b).Parts(b).Replica.Epochs().Last()
-	// The coordinator's entry for an intent has the partition and then the term.
-	entry := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(b)), uint32(term.Term))
-	f.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageJoinTransaction }
-	f.restartWithCorrupt(entry)
-	var err *proto.Error
-	for range 2 { // the first request after a restart may be challenged
-		err = p.Command(mail.TransactionCommand{Op: mail.TransactionEnd, Commit: true, NewEpoch: true})
-		if err == nil {
-			t.Fatal("the transaction committed without one of its partitions")
-		}
-	}
-	f.Intercept = nil
-	f.pass(11 * time.Second)
-	for _, partition := range f.topic.Partitions[:2] {
-		if !f.Owner(partition.ID).Parts(partition.ID).Transactions.Aborted().Hides(p.Producer.ID, 0) {
-			t.Fatalf("the commit got %v, but partition %d has not aborted its records", err, partition.ID)
-		}
-	}
-
-	// The range is still corrupt after a restart, but it must not abort later transactions.
-	p = f.NewKafkaTransactionalProducer("billing")
-	for _, clean := range []bool{false, true} {
-		p.Produce(a, 2)
-		f.restart(clean)
-		p.Commit()
-	}
 }
