@@ -12,6 +12,7 @@ export const sections: [key: string, title: string, path: string][] = [
   ["g", "Groups", "groups"],
   ["q", "Queues", "queues"],
   ["d", "Dead letters", "dead-letters"],
+  ["x", "Transactions", "transactions"],
   ["l", "Latency", "latency"],
   ["c", "Clients", "clients"],
   ["n", "Nodes", "nodes"],

@@ -17,6 +17,7 @@ import { overviewPage } from "./pages/overview";
 import { queuesPage } from "./pages/queues";
 import { topicPage } from "./pages/topic";
 import { topicsPage } from "./pages/topics";
+import { transactionsPage } from "./pages/transactions";
 import { heading, loading } from "./parts";
 import { cached, href, type Page, parseRoute, type Route, state, type View } from "./state";
 import { clock, reason } from "./words";
@@ -30,6 +31,7 @@ function pageOf(route: Route): Page {
     ["groups", route.name ? groupPage : groupsPage],
     ["queues", route.name ? groupPage : queuesPage],
     ["dead-letters", deadLettersPage],
+    ["transactions", transactionsPage],
     ["latency", latencyPage],
     ["clients", clientsPage],
     ["nodes", nodesPage],

@@ -6,7 +6,7 @@ type Permission = "produce" | "consume" | "join" | "manage" | "secure";
 /** Whether the user has a permission. Without a name, it is enough to have it on any name. */
 export function may(
   permission: Permission,
-  resource: "topic" | "group" | "cluster",
+  resource: "topic" | "group" | "transaction" | "cluster",
   name?: string,
 ): boolean {
   if (state.session?.view_only) return false;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { identityProviderTests } from "./identity.mjs";
+import { openTransaction } from "./kafka.mjs";
 import { firstLine, open, start, startBroker, startCluster, stop } from "./site.mjs";
 
 after(stop);
@@ -70,6 +71,7 @@ const pages = {
   "groups/mailer": ["mailer", "mailer-1", "In flight"],
   queues: ["Queues", "1 queue", "on emails"],
   "dead-letters": ["Dead letters", "2 failure reasons"],
+  transactions: ["Transactions", "No open transactions."],
   latency: ["Latency", "Produce p50", "shard 0"],
   clients: ["Clients", "busiest first", "search-index-1"],
   nodes: ["Node 1", "Up for", "This is the only node"],
@@ -285,7 +287,7 @@ test("an administrator lets a user in, and out", async (t) => {
   assert.equal(await (await told())(), 403);
   await see("0 roles · 0 permissions");
   await press("Grant");
-  await fill("Topic or group name", "ord*");
+  await fill("Topic, group or transactional ID", "ord*");
   await accessible();
   await press("Grant");
   await see("produce on topic:ord*");
@@ -467,4 +469,29 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   assert.doesNotMatch(broker.ctl("topic describe hooks"), /message.ttl.ms +1ms/);
   await press("Save anyway");
   await see("1ms custom");
+});
+
+test("a transaction is aborted after a confirmation, but not a later one with its ID", async (t) => {
+  const broker = await startBroker("kafka.port=0");
+  broker.ctl("topic create orders");
+  const id = "eu/../~<b id=injected>%2F?";
+  await openTransaction(broker.kafka, id, "orders");
+  const { page, go, see, press, accessible } = await open(t, broker.url);
+  await go("transactions");
+  await see(id);
+  await page.getByRole("row", { name: / open till.* orders\/0 0 Abort$/ }).waitFor();
+  await accessible();
+  await press("Abort");
+  await see("Its messages will be discarded");
+  assert.equal(await page.locator("#injected").count(), 0);
+
+  await openTransaction(broker.kafka, id, "orders");
+  await press("Abort");
+  await see("that transaction has already ended");
+  await press("Cancel");
+  await page.reload();
+  await press("Abort");
+  await see("Its messages will be discarded");
+  await press("Abort");
+  await see("No open transactions.");
 });

@@ -43,7 +43,7 @@ export async function startBroker(more = "") {
     storage.journal-size=16MiB storage.journal-file-size=4MiB storage.min-free=1MiB
     admin.trace-url=http://traces.test/{trace} ${more}`.trim();
   const child = start("pulsemq", ...settings.split(/\s+/).map((setting) => `--set=${setting}`));
-  const { address, admin } = JSON.parse(await firstLine(child, "stderr", '"msg":"ready"'));
+  const { address, admin, kafka } = JSON.parse(await firstLine(child, "stderr", '"msg":"ready"'));
   const brokers = more.includes("cluster.") ? address : `unix:${data}/admin.sock`;
   const ctl = (args) =>
     execFileSync(`${folder}/pulsectl`, [`--brokers=${brokers}`, ...args.split(" ")], {
@@ -61,7 +61,15 @@ export async function startBroker(more = "") {
     assert.ok(response.ok, text);
     return text && JSON.parse(text);
   };
-  return { child, address, ctl, post, socket: `unix:${data}/admin.sock`, url: `http://${admin}/` };
+  return {
+    child,
+    address,
+    kafka,
+    ctl,
+    post,
+    socket: `unix:${data}/admin.sock`,
+    url: `http://${admin}/`,
+  };
 }
 
 /** Free ports below those that the system hands out by itself. */

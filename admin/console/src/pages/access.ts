@@ -64,6 +64,7 @@ function rotate(user: string): void {
 const permissions = Object.entries({
   topic: ["produce", "consume", "see", "manage"],
   group: ["join", "see", "manage"],
+  transaction: ["produce", "see", "manage"],
   cluster: ["operate", "manage", "secure"],
 }).flatMap(([on, all]) => all.map((right) => `${right} on ${on}`));
 
@@ -74,7 +75,7 @@ function grant(access: Access, principal = ""): void {
     body: [
       field("Grant to", "principal", "user:NAME, cert:NAME, token:NAME, group:NAME", principal),
       select("Permission or role", "what", [...permissions, ...roles]),
-      field("Topic or group name", "name", "orders, or a prefix such as orders.*"),
+      field("Topic, group or transactional ID", "name", "orders, or a prefix such as orders.*"),
     ],
     submit: [
       "Grant",
@@ -82,7 +83,7 @@ function grant(access: Access, principal = ""): void {
         const [principal, what, name] = [fields("principal"), fields("what"), fields("name")];
         if (!principal) throw new Error("Enter a principal, such as user:alice.");
         if (name && roles.includes(what))
-          throw new Error("A role can't be limited to a topic or group. Leave the name empty.");
+          throw new Error("A role can't be limited to a topic, group or ID. Leave the name empty.");
         return call("alterPrincipal", {
           principal,
           body: { grant: [name ? `${what}:${name}` : what] },
