@@ -213,7 +213,11 @@ func (r *recovery) replayAccepted() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
 	defer source.Segments.Close() // the segment is about to be truncated or written
-	commit := r.knownCommit()
+	commit, expected := r.knownCommit(), core.Index(1)
+	if r.state != nil {
+		expected = r.state.Index + 1
+	}
+	intact := len(r.holes) == 0 && !slices.ContainsFunc(r.frames, func(f recoveredFrame) bool { return f.Bad })
 	for i := range r.accepted {
 		f := &r.accepted[i]
 		if !f.parsed {
@@ -233,6 +237,10 @@ func (r *recovery) replayAccepted() error {
 			Generation: f.Generation,
 			BaseOffset: f.Base, Span: f.Span, Bytes: f.Bytes, AppendTime: f.appendTime,
 		}
+		// Compaction also leaves gaps between indexes, but drops no marker that aborts a run.
+		compacted := intact && f.segment != nil && f.segment.header.ReplacesNext > 0 &&
+			expected >= f.segment.header.BaseIndex
+		h.AfterLoss, expected = f.Index > expected && !compacted, f.Index+1
 		l.epochs.Add(h.Term, h.Index, h.BaseOffset)
 		l.term = max(l.term, h.Term)
 		l.generation = max(l.generation, h.Generation)

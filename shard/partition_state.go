@@ -88,6 +88,9 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 
 // Replay passes a frame to the parts that are registered for its kind.
 func (s *partitionState) Replay(h *format.FrameHeader, excerpt []byte) {
+	if h.AfterLoss && s.intents != nil {
+		s.intents.Doubt(h.Index - 1)
+	}
 	if format.IsRestored(h, excerpt) {
 		for _, p := range s.parts {
 			if counter, ok := p.Part.(port.EraCounter); ok {

@@ -184,6 +184,8 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 		t.byID = make(map[core.ProducerID]*producer)
 	}
 	spared := 0 // scheduler producers are kept, but may fill only half of the table
+	// Producers with open runs are kept too. Only the replay of a compacted log can exceed their limit.
+	running := 0
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
 		// Do not evict a scheduler's producer ID, because a scheduler may resend a batch after any
@@ -195,7 +197,9 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 			p.appended = now
 			continue
 		}
-		if p := t.oldest; p.id.Transactional() && t.intents.Active() && !t.intents.Evict(p.id) {
+		if p := t.oldest; p.id.Transactional() && t.intents.Active() && !t.intents.Evict(p.id) &&
+			running < core.IntentsPerPartitionMax {
+			running++
 			t.unlink(p)
 			t.link(p)
 			p.appended = now

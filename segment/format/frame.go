@@ -107,6 +107,9 @@ type FrameHeader struct {
 	Span       uint32      // number of offsets; only data frames have any
 	Bytes      uint32      // payload bytes
 	AppendTime int64       // wall clock, nanoseconds since the Unix epoch
+
+	// AfterLoss is not stored. Recovery sets it on the first frame that it replays after lost entries.
+	AfterLoss bool
 }
 
 // Next is the offset after the frame.

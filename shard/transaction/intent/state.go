@@ -211,7 +211,26 @@ func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
 		}
 	}
 	s.apply(&m, held)
+	s.endDecidedRuns()
 	return nil
+}
+
+// endDecidedRuns ends the runs below the last marker's stable offset that no marker has named.
+// Either compaction has dropped their commit markers, or their first batches are lost, which changes
+// their IDs. Runs in doubt stay open, because their abort markers may be lost.
+func (s *State) endDecidedRuns() {
+	for e := s.runs.Front(); e != nil; {
+		in := e.Value.(*intent)
+		switch e = e.Next(); {
+		case in.first >= s.stable:
+			return
+		case in.inDoubt():
+		case in.next <= s.stable:
+			s.remove(in, !s.aborted.Hides(in.ID.Producer.ID, in.next-1))
+		default: // the remaining batches belong to a later transaction of the same epoch
+			in.first = s.stable
+		}
+	}
 }
 
 // apply makes a committed marker visible. The held argument lists the staged offsets and held jobs

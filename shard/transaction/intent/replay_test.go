@@ -1,0 +1,44 @@
+package intent_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Compaction drops commit markers, so a replay may see only a later marker's stable offset.
+func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
+	producer := core.TransactionalProducer(3, 1)
+	for _, c := range []struct {
+		name          string
+		doubt         bool
+		stable, limit core.Offset
+	}{
+		{name: "the run is decided", stable: 12, limit: 12},
+		{name: "the run is open", stable: 10, limit: 10},
+		{name: "the second batch is in a later transaction", stable: 11, limit: 11},
+		{name: "an abort marker may be lost", doubt: true, stable: 12, limit: 10},
+	} {
+		s := newState(new(recorder))
+		marker := func(stable core.Offset) {
+			m := format.Marker{Commit: true, Stable: stable, GapStart: stable}
+			if err := s.Replay(&format.FrameHeader{}, m.Append(nil)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		marker(0)
+		for i, id := range []core.ProducerID{producer, producer, producer + 1} {
+			batch := proto.Batch(proto.AppendEmptyBatch(nil, int64(10+i), int64(11+i), 2))
+			batch.SetProducer(int64(id), 1, 0)
+			s.ReplayBatches(&format.FrameHeader{Term: 2, Index: core.Index(5 + i)}, batch)
+		}
+		if c.doubt {
+			s.Doubt(7)
+		}
+		if marker(c.stable); s.ReadLimit() != c.limit {
+			t.Errorf("%s: readers stop at %d, want %d", c.name, s.ReadLimit(), c.limit)
+		}
+	}
+}
