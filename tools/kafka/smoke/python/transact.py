@@ -47,7 +47,8 @@ def kafka_python() -> None:
             record = next(consumer)
         except kafka.errors.KafkaConnectionError:  # no broker can be reached
             continue
-        after = {kafka.TopicPartition("smoke", 0): kafka.OffsetAndMetadata(record.offset + 1, "", -1)}
+        position = kafka.OffsetAndMetadata(record.offset + 1, "", -1)
+        after = {kafka.TopicPartition("smoke", 0): position}
         for end in (producer.abort_transaction, producer.commit_transaction):
             producer.begin_transaction()
             producer.send("output", record.value).get()
