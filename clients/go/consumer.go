@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -203,7 +202,6 @@ func (k *Consumer) notAssigned(topic string, number uint32) error {
 
 // newPart is called with the lock held.
 func (k *Consumer) newPart(topic string, number uint32) *part {
-	topic = strings.Clone(topic) // its address identifies the part's records; see GroupConsumer.ack
 	p := &part{partitionBase: partitionBase{topic: topic, number: number}, consumer: k,
 		position: -1, highWatermark: -1, end: -1}
 	k.parts[partKey{topic, number}] = p

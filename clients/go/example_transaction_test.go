@@ -70,7 +70,7 @@ func ExampleClient_Transact_consumerGroup() {
 	}
 	err = client.Transact(ctx, func(tx *pulsemq.Tx) error {
 		for _, r := range records {
-			tx.Ack(&r)
+			tx.AckRecord(group, &r)
 			tx.Send(&pulsemq.Message{Topic: "shouts", Key: r.Key, Value: bytes.ToUpper(r.Value)})
 		}
 		return nil

@@ -70,8 +70,6 @@ type groupPart struct {
 	epoch     int32 // leader epoch of the record before it
 	committed int64 // last offset confirmed by the broker; -1 if none
 	acks      groupAcks
-	// The Topic of the delivered records. Its address identifies them; see GroupConsumer.ack.
-	deliveredTopic string
 
 	starting bool // GroupOnAssigned is running; reading has not started
 	sought   bool // by GroupOnAssigned

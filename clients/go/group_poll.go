@@ -224,11 +224,9 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	key := t.key()
-	p := g.owned[key]
-	if p == nil || p.leaving || g.closed {
+	if p := g.owned[key]; p == nil || p.leaving || g.closed {
 		return false
 	}
-	p.deliveredTopic = key.topic
 	at := handedOut{t.records[n-1].Offset + 1, t.records[n-1].LeaderEpoch}
 	if n == len(t.records) {
 		at = handedOut{t.through, t.epoch}

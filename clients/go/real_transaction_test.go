@@ -27,6 +27,7 @@ func TestRealBrokerTransactions(t *testing.T) {
 		"split":     (*txTest).largeTransactionIsSplit,
 		"names":     (*txTest).namesAreReusedAndBounded,
 		"unknown":   (*txTest).interruptedCommitIsUnknown,
+		"resume":    (*txTest).newLoopSkipsARecordThatCommittedUnseen,
 		"jobs":      (*txTest).jobsTakeEffectOnce,
 		"dead":      (*txTest).abortedJobsAreDeadLettered,
 		"records":   (*txTest).recordsTakeEffectOnce,
@@ -54,6 +55,7 @@ type txTest struct {
 	address          string
 	in, out          string
 	atEnd            atomic.Pointer[func()] // runs in place of writing END_TRANSACTION
+	atEnded          atomic.Pointer[func()] // runs before the client sees the response to it
 }
 
 type interceptedConn struct {
@@ -68,6 +70,15 @@ func (c interceptedConn) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	return c.Conn.Write(p)
+}
+
+func (c interceptedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	header, ok, _ := proto.DecodeFrameHeader(p[:n], 1<<30)
+	if f := c.test.atEnded.Load(); f != nil && ok && header.Command == proto.CommandEndTransaction {
+		(*f)()
+	}
+	return n, err
 }
 
 func (x *txTest) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -183,7 +194,7 @@ func (x *txTest) failuresCommitNothing() {
 		})
 	}()
 	x.want(kept.Send(x.message(nil)), pulsemq.ErrTxDone)
-	x.want(kept.Ack(&pulsemq.Record{}), pulsemq.ErrTxDone)
+	x.want(kept.Ack(&pulsemq.QueueMessage{}), pulsemq.ErrTxDone)
 	for cause, fail := range map[error]func(*pulsemq.Tx){
 		pulsemq.ErrUnknownTopic:   func(tx *pulsemq.Tx) { tx.Send(&pulsemq.Message{Topic: "missing"}) },
 		pulsemq.ErrBatchTooLarge:  func(tx *pulsemq.Tx) { tx.Send(x.message(make([]byte, 2<<20))) },
@@ -265,6 +276,34 @@ func (x *txTest) interruptedCommitIsUnknown() {
 	x.want(x.transact(send), pulsemq.ErrOutcomeUnknown, pulsemq.ErrClosed)
 	x.want(x.transact(send), pulsemq.ErrTransactionAborted, pulsemq.ErrClosed)
 	x.wantEachOnce(0)
+}
+
+// A loop exits because its commit was canceled, but the broker had already committed.
+func (x *txTest) newLoopSkipsARecordThatCommittedUnseen() {
+	x.create(x.in, 1)
+	x.fill(2)
+	g := x.group(x.in)
+	process := func(ctx context.Context) error {
+		for r, err := range g.Records(x.ctx) {
+			x.must(err)
+			return x.client.Transact(ctx, func(tx *pulsemq.Tx) error {
+				tx.AckRecord(g, r)
+				return tx.Send(x.message(r.Value))
+			}, pulsemq.TxTimeout(10*time.Minute))
+		}
+		return x.ctx.Err()
+	}
+	ctx, cancel := context.WithCancel(x.ctx)
+	returned := make(chan struct{})
+	x.atEnded.Store(new(func() {
+		cancel()
+		<-returned
+	}))
+	err := process(ctx)
+	close(returned)
+	x.want(err, pulsemq.ErrOutcomeUnknown)
+	x.must(process(x.ctx))
+	x.wantEachOnce(2)
 }
 
 // The handler swallows the errors of its transactions, which must not ack the jobs.
@@ -352,7 +391,7 @@ func (x *txTest) recordsTakeEffectOnce() {
 					return
 				}
 				if x.transact(func(tx *pulsemq.Tx) error {
-					tx.Ack(r)
+					tx.AckRecord(g, r)
 					if tx.Send(x.message(r.Value)); started.Add(1)%5 == 0 {
 						return errRefused
 					}
@@ -376,7 +415,7 @@ func (x *txTest) firstAbortRewindsToTheStart() {
 	x.must(err)
 	canceled, cancel := context.WithCancel(x.ctx)
 	cancel()
-	x.want(x.client.Transact(canceled, func(tx *pulsemq.Tx) error { return tx.Ack(&records[0]) }),
+	x.want(x.client.Transact(canceled, func(tx *pulsemq.Tx) error { return tx.AckRecord(g, &records[0]) }),
 		pulsemq.ErrTransactionAborted, context.Canceled)
 	x.want(g.Commit(x.ctx), pulsemq.ErrInvalidTransactionState)
 	if records, err = g.Poll(x.ctx); err != nil || records[0].Offset != 0 {
@@ -384,10 +423,10 @@ func (x *txTest) firstAbortRewindsToTheStart() {
 	}
 
 	ack := func(i int) error {
-		return x.transact(func(tx *pulsemq.Tx) error { return tx.Ack(&records[i]) })
+		return x.transact(func(tx *pulsemq.Tx) error { return tx.AckRecord(g, &records[i]) })
 	}
 	x.must(x.transact(func(tx *pulsemq.Tx) error {
-		tx.Ack(&records[0])
+		tx.AckRecord(g, &records[0])
 		x.want(ack(1), pulsemq.ErrInvalidTransactionState) // the partition has an open transaction
 		return nil
 	}))
@@ -402,11 +441,12 @@ func (x *txTest) firstAbortRewindsToTheStart() {
 	for other := x.group("other"); ; {
 		theirs, err := other.Poll(x.ctx)
 		if x.must(err); theirs[len(theirs)-1].Offset == 2 {
-			x.must(x.transact(func(tx *pulsemq.Tx) error { return tx.Ack(new(theirs[len(theirs)-1].Clone())) }))
+			rebuilt := pulsemq.Record{Topic: strings.Clone(x.in), Offset: 2, LeaderEpoch: -1}
+			x.must(x.transact(func(tx *pulsemq.Tx) error { return tx.AckRecord(other, &rebuilt) }))
 			break
 		}
 	}
-	x.want(x.transact(func(tx *pulsemq.Tx) error { return tx.Ack(&pulsemq.Record{Topic: x.in, Offset: 2}) }),
+	x.want(x.transact(func(tx *pulsemq.Tx) error { return tx.AckRecord(g, &pulsemq.Record{Topic: x.out}) }),
 		pulsemq.ErrStaleEpoch)
 	x.must(ack(0))
 }
@@ -455,7 +495,7 @@ func (x *txTest) rebalanceWaitsForTheTransaction() {
 			x.must(err)
 			for _, r := range records {
 				n++
-				tx.Ack(&r)
+				tx.AckRecord(g, &r)
 				tx.Send(x.message(r.Value))
 			}
 		}

@@ -89,28 +89,34 @@ func (c *Client) Transact(ctx context.Context, f func(tx *Tx) error, options ...
 	return tx.finish(f(tx))
 }
 
-// Ackable is a job ([*QueueMessage]) or a record from a consumer group ([*Record]).
-type Ackable interface{ ackIn(tx *Tx) error }
-
-// Ack acknowledges a job or a record if the transaction commits. Call it before anything that can
-// fail, because an abort redelivers only what was passed to Ack.
+// Ack acknowledges a job if the transaction commits. Call it before anything that can fail, because
+// an abort retries only the jobs that were passed to Ack.
 //
-// A job needs no other ack after a commit. After an abort it is unsettled: Handle and Messages nack
+// The job needs no other ack after a commit. After an abort it is unsettled: Handle and Messages nack
 // it instead of acking it, and you may settle it yourself or pass it to another transaction.
+func (tx *Tx) Ack(job *QueueMessage) error {
+	return tx.acknowledge(func() error { return job.ackIn(tx) })
+}
+
+// AckRecord commits the offset after a record if the transaction commits, which also covers the
+// earlier records of its partition. g must be the consumer that delivered the record. Call AckRecord
+// before anything that can fail, because an abort rewinds only the partitions that it was given.
 //
-// For a record, the transaction commits the offset after it, which also covers the earlier records
-// of its partition. Process each partition in order, with one transaction at a time. After an
-// abort, the consumer returns to its committed offset at the next poll. Until then you may retry
-// the record, but Ack rejects later ones. The record must come from a [GroupConsumer] of this
-// client, and may be a copy. If you poll again before you call Ack, turn off [GroupAutoCommit].
-func (tx *Tx) Ack(item Ackable) error {
+// Process each partition in order, with one transaction at a time. After an abort, the consumer
+// returns to its committed offset at the next poll. Until then you may retry the record, but later
+// ones are rejected. If you poll again before you call AckRecord, turn off [GroupAutoCommit].
+func (tx *Tx) AckRecord(g *GroupConsumer, r *Record) error {
+	return tx.acknowledge(func() error { return g.ackIn(tx, r) })
+}
+
+// acknowledge runs claim even if the transaction has failed, so that the abort redelivers the input.
+func (tx *Tx) acknowledge(claim func() error) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.done {
 		return ErrTxDone
 	}
-	// Even a transaction that has failed takes the item, so that the abort redelivers it.
-	return tx.fail(item.ackIn(tx))
+	return tx.fail(claim())
 }
 
 // fail records err if it is the first failure, and returns the first failure.

@@ -3,14 +3,13 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"unsafe"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This file commits a GroupConsumer's offsets in transactions. From a transaction's Ack until its
+// This file commits a GroupConsumer's offsets in transactions. From a transaction's ack until its
 // commit, or else until the rewind that follows, the consumer commits nothing for the partition on
 // its own.
 
@@ -24,8 +23,9 @@ type groupAcks struct {
 	rewind bool
 	// failed is that transaction's last record. Later ones cannot be acknowledged before it is.
 	failed int64
-	// unknown is set if that transaction may have committed, which only the broker can tell.
-	unknown bool
+	// unknown is the offset that this transaction may have committed, which only the broker can tell.
+	// It is 0 if the outcome is known.
+	unknown int64
 }
 
 // blocked reports whether committing the processed offset could skip a transaction's record.
@@ -48,45 +48,17 @@ type txOffset struct {
 	tx       *Tx
 }
 
-// ackIn finds the consumer that delivered the record, and acknowledges the record there.
-func (r *Record) ackIn(tx *Tx) error {
-	var consumers []*GroupConsumer
-	tx.client.mu.Lock()
-	for u := range tx.client.users {
-		if g, ok := u.(*GroupConsumer); ok {
-			consumers = append(consumers, g)
-		}
-	}
-	tx.client.mu.Unlock()
-	for _, g := range consumers {
-		if found, err := g.ack(tx, r); found {
-			return err
-		}
-	}
-	return ErrStaleEpoch.Errorf("cannot acknowledge offset %d of topic %q partition %d: its consumer no longer owns the partition, or is not a GroupConsumer of this client",
-		r.Offset, r.Topic, r.Partition)
-}
-
-// ack acknowledges a record if this consumer delivered it and has owned its partition ever since.
-//
-// A client's other consumers may have delivered the same offset, and acknowledging it there could
-// skip records. The address of the topic's name tells them apart: every partition that is being read
-// has its own copy, which its records share. A private field in Record would break the programs that
-// compare records.
-func (g *GroupConsumer) ack(tx *Tx, r *Record) (found bool, err error) {
+// ackIn makes a transaction commit the offset after a record.
+func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.owned[partKey{r.Topic, r.Partition}]
-	if p == nil || unsafe.StringData(p.deliveredTopic) != unsafe.StringData(r.Topic) {
-		return false, nil
-	}
-	return true, g.claim(tx, p, r)
-}
-
-// claim makes a transaction commit the offset after a record. The caller must hold the lock.
-func (g *GroupConsumer) claim(tx *Tx, p *groupPart, r *Record) error {
 	g.atHand.alive()
 	key := partKey{r.Topic, r.Partition}
+	p := g.owned[key]
+	if p == nil {
+		return ErrStaleEpoch.Errorf("cannot acknowledge offset %d of topic %q partition %d: the consumer does not own the partition",
+			r.Offset, r.Topic, r.Partition)
+	}
 	reject := func(why string) error {
 		return ErrInvalidTransactionState.Errorf("cannot acknowledge offset %d of topic %q partition %d: %s",
 			r.Offset, r.Topic, r.Partition, why)
@@ -96,11 +68,11 @@ func (g *GroupConsumer) claim(tx *Tx, p *groupPart, r *Record) error {
 	case r.Offset < max(p.began, p.acks.acked):
 		return reject("the consumer has already committed or skipped it")
 	case r.Offset >= max(p.processed, g.atHand.handed[key].offset):
-		return reject("the consumer has moved back since it delivered the record, and will deliver it again")
+		return reject("the consumer has not delivered it, or has moved back and will deliver it again")
 	case o != nil && o.tx != tx:
 		g.needRewind(p, r.Offset)
 		return reject("another transaction is open on this partition; process its records in order")
-	case p.acks.unknown:
+	case p.acks.unknown > 0:
 		return reject("the outcome of an earlier transaction is unknown; poll again")
 	case p.awaitsRetry() && r.Offset > p.acks.failed && (o == nil || o.offset <= p.acks.failed):
 		return reject("the transaction for an earlier record was aborted; poll again")
@@ -156,7 +128,9 @@ func (o *txOffset) transactionEnded(committed, unknown bool) {
 	}
 	p.acks.open = nil
 	if !committed {
-		p.acks.unknown = unknown
+		if unknown {
+			p.acks.unknown = o.offset
+		}
 		g.needRewind(p, o.offset-1)
 		return
 	}
@@ -196,7 +170,7 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 		case !p.acks.rewind:
 		case p.acks.open != nil:
 			g.rewinding = true
-		case p.acks.unknown:
+		case p.acks.unknown > 0:
 			g.rewinding, unknown, ok = true, taking{key, p.owner}, true
 		default:
 			at := p.resume()
@@ -236,7 +210,9 @@ func (g *GroupConsumer) learnOutcome(ctx context.Context, t taking) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p := g.owned[t.key]; p != nil && p.owner == t.owner {
-		p.committed, p.acks.unknown = max(p.committed, found.Committed), false
+		// If the transaction did commit, that includes a record at which a loop has exited.
+		p.acks.acked = max(p.acks.acked, min(found.Committed, p.acks.unknown))
+		p.committed, p.acks.unknown = max(p.committed, found.Committed), 0
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (t *transaction) call(_ context.Context, verb string, f line.Fields) (line.
 		case *queue:
 			return accepted(t.tx.Ack(from.last)), nil
 		case *group:
-			return accepted(t.tx.Ack(from.last)), nil
+			return accepted(t.tx.AckRecord(from.member, from.last)), nil
 		}
 	case "commit":
 		return t.end(nil), nil
