@@ -27,6 +27,8 @@ type Fields = pulsemq.ConnectOptions &
     transactionTimeout?: number;
   };
 
+type AckIn = (tx: pulsemq.Transaction) => Promise<void>;
+
 type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
 
 // Requests are passed as options, including the fields that are not options.
@@ -101,10 +103,7 @@ function transaction(client: pulsemq.Client, { transactionTimeout: timeout }: Fi
       accepted(() =>
         Promise.all(f.values.split(',').map((v) => tx.send(f.topic, decode(v), sendOptions(f)))),
       ),
-    ack: (f) =>
-      accepted(() =>
-        tx.ack(objects.get(f.from)?.last?.(f) as pulsemq.ConsumerRecord | pulsemq.QueueMessage),
-      ),
+    ack: (f) => accepted(() => (objects.get(f.from)?.ackLast?.(f) as AckIn)(tx)),
     commit: () => finish(true),
     abort: () => finish(false),
   };
@@ -143,7 +142,7 @@ function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer, decodes = false
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => show((last = await next())),
-    last: () => last,
+    ackLast: (): AckIn => (tx) => tx.ack(last, sdk as pulsemq.GroupConsumer),
     seek: (f) => {
       sdk.seek(f.topic, f.partition, f.offset);
     },
@@ -207,7 +206,7 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
-    last: () => last,
+    ackLast: (): AckIn => (tx) => tx.ack(last),
     handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
     settle: (f) =>
       f.as === 'reject'

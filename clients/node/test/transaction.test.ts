@@ -27,22 +27,21 @@ async function first(records: Promise<ConsumerRecord[]>): Promise<ConsumerRecord
   return record;
 }
 
-void test('a record is acknowledged in the group that delivered it, and a copy is rejected', async () => {
+void test('a record is acknowledged in the group that is named', async () => {
   await fill('shared', 'a');
   await using one = client.groupConsumer('one', 'shared', { commitInterval: false });
   await using two = client.groupConsumer('two', 'shared', { commitInterval: false });
   const [fromOne, fromTwo] = await Promise.all([first(one.poll()), first(two.poll())]);
-  assert.deepEqual(fromOne, { ...fromTwo });
   await assert.rejects(
-    client.transact((tx) => tx.ack({ ...fromOne })),
-    { code: 'TRANSACTION_ABORTED', message: /cannot be a copy/ },
+    client.transact((tx) => tx.ack(fromOne as never)),
+    { code: 'TRANSACTION_ABORTED', message: /and the group consumer/ },
   );
-  await client.transact((tx) => tx.ack(fromTwo));
+  await client.transact((tx) => tx.ack(fromTwo, two));
   await assert.rejects(
-    client.transact((tx) => tx.ack(fromTwo)),
+    client.transact((tx) => tx.ack(fromTwo, two)),
     /already committed/,
   );
-  await client.transact((tx) => tx.ack(fromOne));
+  await client.transact((tx) => tx.ack({ ...fromOne }, one));
 });
 
 void test('a loop that exits after an abort resumes at the aborted record', async () => {
@@ -53,7 +52,7 @@ void test('a loop that exits after an abort resumes at the aborted record', asyn
   const consume = async (): Promise<void> => {
     for await (const record of group) {
       await client.transact(async (tx) => {
-        await tx.ack(record);
+        await tx.ack(record, group);
         if (seen.push(String(record.value)) === 2) throw refused;
       });
       if (seen.length === 4) break;

@@ -9,9 +9,10 @@ import { type Cluster, idOf } from '../net/cluster.js';
 import type { GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
+import type { ConsumerRecord } from '../records/record.js';
 import { Condition, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, type StagedOffset } from './acks.js';
-import { at, Partition, type Position } from './partition.js';
+import { at, Partition } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
 /**
@@ -22,6 +23,7 @@ import { keyOf, Reading } from './reading.js';
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
   private readonly member: Member;
+  private readonly owner: RecordOwner;
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
@@ -30,13 +32,11 @@ export class GroupConsumer extends Reading {
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
-    const owner: RecordOwner = {
+    this.owner = {
       group,
-      claim: (p, record, tx) => this.claim(owner, p, record, tx),
       ended: this.transactionEnded.bind(this),
       lose: (p) => void this.call(this.options.onLost, this.forget([p])),
     };
-    this.owner = owner;
     this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
       apply: (given, signal) => (this.moving = this.apply(given, signal)),
       loseAll: async (failure) => {
@@ -144,14 +144,16 @@ export class GroupConsumer extends Reading {
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
   }
 
-  private claim(owner: RecordOwner, p: Partition, record: Position, tx: object): StagedOffset {
-    const { acks, place } = p;
-    const { offset, epoch } = record;
+  /** @internal Makes a transaction commit the offset after a record, or throws. */
+  claim(record: ConsumerRecord, tx: object): StagedOffset {
+    const { topic, partition, offset } = record;
     const refusal = (why: string, code: Code = 'INVALID_TRANSACTION_STATE'): PulseError => {
-      const where = `offset ${String(offset)} of topic "${place.topic}" partition ${place.partition}`;
+      const where = `offset ${String(offset)} of topic "${topic}" partition ${partition}`;
       return new PulseError(code, `cannot acknowledge ${where}: ${why}`);
     };
-    if (!this.owns(p)) throw refusal('the consumer no longer owns the partition', 'STALE_EPOCH');
+    const p = this.partitions.get(keyOf(record));
+    if (!p) throw refusal('the consumer does not own the partition', 'STALE_EPOCH');
+    const { acks } = p;
     if (offset < acks.floor) throw refusal('the consumer has already committed or skipped it');
     if (offset >= p.position.offset)
       throw refusal('the consumer has moved back, and will deliver the record again');
@@ -164,8 +166,8 @@ export class GroupConsumer extends Reading {
     const failed = awaitedRetry(p);
     if (failed !== undefined && offset > failed && (acks.open?.position.offset ?? 0n) <= failed)
       throw refusal('the transaction for an earlier record was aborted; poll again');
-    const position = at(offset + 1n, epoch);
-    acks.open ??= { owner, partition: p, position, tx };
+    const position = offset + 1n === p.position.offset ? p.position : at(offset + 1n);
+    acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
     return acks.open;
   }

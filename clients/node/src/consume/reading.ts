@@ -8,7 +8,7 @@ import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, ignore, turnMax } from '../waiting.js';
-import { Acks, Origin, type RecordOwner } from './acks.js';
+import { Acks } from './acks.js';
 import { Fetcher } from './fetcher.js';
 import { at, type Chunk, type Partition } from './partition.js';
 
@@ -25,7 +25,6 @@ export abstract class Reading {
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
   protected closed = false;
-  protected owner: RecordOwner | undefined; // in a group
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
   protected constructor(
@@ -152,8 +151,6 @@ export abstract class Reading {
       try {
         chunk.records = batch.records(p.place, p.position.offset).reverse();
         chunk.epoch = batch.epoch;
-        const { owner } = this;
-        if (owner) Origin.mark(chunk.records, { owner, partition: p, epoch: batch.epoch });
       } catch (e) {
         this.fetcher.stop(p);
         throw new PartitionError(

@@ -2,7 +2,8 @@
 
 import { setMaxListeners } from 'node:events';
 
-import { Origin, type StagedOffset } from '../consume/acks.js';
+import type { StagedOffset } from '../consume/acks.js';
+import { GroupConsumer } from '../consume/group.js';
 import { keyOf } from '../consume/reading.js';
 import { withDefaults } from '../defaults.js';
 import { type Code, PulseError } from '../errors.js';
@@ -116,23 +117,30 @@ export class Transaction {
   }
 
   /**
-   * Acknowledges a job or a consumer group's record if the transaction commits. Call it before
-   * anything that can fail, because an abort redelivers only what was passed to `ack`.
+   * Acknowledges a job if the transaction commits. Call it before anything that can fail, because
+   * an abort redelivers only what was passed to `ack`.
    *
-   * After an abort, a job is unsettled again, and `handle` or a loop nacks it instead of acking it.
-   *
-   * For a record, the transaction commits the offset after it. Pass the object that the consumer
-   * returned, not a copy. Process each partition in order, with one transaction at a time. After an
-   * abort, the consumer returns to its committed offset when you ask for the next message.
+   * After an abort, the job is unsettled, and `handle` or a loop nacks it instead of acking it.
    */
-  ack(item: QueueMessage | ConsumerRecord): Promise<void> {
+  ack(job: QueueMessage): Promise<void>;
+  /**
+   * Commits the offset after a record if the transaction commits. `consumer` must be the one that
+   * returned the record. Call it before anything that can fail.
+   *
+   * Process each partition in order, with one transaction at a time. After an abort, the consumer
+   * returns to its committed offset when you ask for the next message.
+   */
+  ack(record: ConsumerRecord, consumer: GroupConsumer): Promise<void>;
+  ack(item: QueueMessage | ConsumerRecord, consumer?: GroupConsumer): Promise<void> {
     return this.call(() => {
       // Even a transaction that has failed takes the item, so that the abort redelivers it.
       if (item instanceof QueueMessage) {
         if (item.reserve(this)) this.jobs.push(item);
         if (item.lost) throw new PulseError('LEASE_LOST', "the job's lease was lost");
+      } else if (consumer instanceof GroupConsumer) {
+        this.offsets.add(consumer.claim(item, this));
       } else {
-        this.offsets.add(Origin.claim(item, this));
+        throw new TypeError('ack takes a job, or a record and the group consumer that returned it');
       }
       this.throwIfFailed();
       return undefined;
