@@ -99,3 +99,19 @@ async def test_canceled_commit_is_not_taken_for_an_abort(
     with pytest.raises(asyncio.CancelledError):
         await task
     assert (await anext(group)).value == b"second"
+
+
+async def test_falsy_exception_aborts(client: pulsemq.Client, topic: str) -> None:
+    class Problems(Exception):
+        def __len__(self) -> int:
+            return 0
+
+    async def process() -> None:
+        async with client.transaction() as tx:
+            await tx.send(topic, "never")
+            raise Problems
+
+    with pytest.raises(Problems):
+        await process()
+    await client.producer().send(topic, "plain")
+    assert (await anext(client.consumer(topic))).value == b"plain"

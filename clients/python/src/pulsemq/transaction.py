@@ -86,11 +86,11 @@ class Transaction:
     async def __aexit__(self, _kind: object, raised: BaseException | None, _trace: object) -> None:
         self._open = False
         own = raised is not None and not (raised is self._error and isinstance(raised, Error))
-        self._error = self._error or raised
+        self._fail(raised)
         try:
-            if not self._error:
+            if self._error is None:
                 async with self._lock:
-                    if not self._error:  # a send on another task may have failed meanwhile
+                    if self._error is None:  # a send on another task may have failed meanwhile
                         await self._commit()
         except BaseException as e:
             self._error = e
@@ -99,11 +99,11 @@ class Transaction:
                 e.add_note(str(self._failure(e)))
                 raise
         finally:
-            if self._error:
+            if self._error is not None:
                 await asyncio.shield(spawn(self._give_up(self._failure(self._error))))
             else:
                 self._report(None)
-        if self._error and not own:
+        if self._error is not None and not own:
             raise self._failure(self._error) from self._error
 
     @contextmanager
@@ -114,8 +114,13 @@ class Transaction:
         try:
             yield
         except BaseException as e:
-            self._error = self._error or e
+            self._fail(e)
             raise
+
+    def _fail(self, error: BaseException | None) -> None:
+        """Keep the first failure. An exception can be falsy, so it is always compared with None."""
+        if self._error is None:
+            self._error = error
 
     @overload
     def ack(self, item: QueueMessage, /) -> None: ...
@@ -164,7 +169,7 @@ class Transaction:
     def _check(self) -> None:
         if isinstance(self._error, Error):
             raise self._error
-        if self._error:
+        if self._error is not None:
             raise TransactionAborted(self._error)
 
     async def send(
