@@ -273,7 +273,7 @@ async fn blocked_rebalance_callback_stops_nothing_else() {
     drop(release);
 }
 
-async fn bill(client: &Client, job: QueueMessage) -> pulsemq::Result<()> {
+async fn bill(client: Client, job: Arc<QueueMessage>) -> pulsemq::Result<()> {
     client
         .transact(async |tx| {
             tx.ack(&job)?;
@@ -313,9 +313,49 @@ async fn dropping_a_transaction_aborts_it_and_retries_its_job() -> Result<()> {
 
     let job = next(&mut worker).await?;
     assert_eq!(job.attempt(), 2);
-    let billing = client.clone();
-    tokio::spawn(async move { bill(&billing, job).await }).await.unwrap()?;
+    tokio::spawn(bill(client.clone(), job.into())).await.unwrap()?;
     let mut invoices = client.consumer(&["invoices"], Default::default()).await?;
     assert_eq!(next(&mut invoices).await?.value.unwrap(), "two chairs");
     Ok(())
+}
+
+#[tokio::test]
+async fn handler_that_ignores_an_abort_has_its_job_retried() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("orders", TOPIC).await?;
+    client.admin().create_topic("invoices", TOPIC).await?;
+    client.producer(Default::default())?.send(Message::new("orders", "one")).await?;
+    let worker = client.queue_consumer("billing", &["orders"], Default::default())?;
+
+    let (handled, mut jobs) = mpsc::unbounded_channel();
+    let handler = |job: Arc<QueueMessage>| {
+        let (client, handled) = (client.clone(), handled.clone());
+        async move {
+            if job.attempt() == 1 {
+                let aborted = client.transact(async |tx| {
+                    tx.ack(&job)?;
+                    tx.send(Message::new("nowhere", "lost")).await
+                });
+                assert!(aborted.await.is_err());
+            } else {
+                bill(client, job.clone()).await?;
+            }
+            handled.send(job).unwrap();
+            Ok::<_, Error>(())
+        }
+    };
+    let check = async {
+        let (first, second) = (jobs.recv().await.unwrap(), jobs.recv().await.unwrap());
+        assert_eq!((first.attempt(), second.attempt()), (1, 2));
+        let late = client.transact(async |tx| tx.ack(&first)).await.unwrap_err();
+        assert!(late.to_string().contains("already returned"), "{late}");
+        let mut invoices = client.consumer(&["invoices"], Default::default()).await?;
+        assert_eq!(next(&mut invoices).await?.value.unwrap(), "two chairs");
+        Ok(())
+    };
+    tokio::select! {
+        ended = worker.handle_jobs(handler) => panic!("the worker stopped: {ended:?}"),
+        checked = tokio::time::timeout(std::time::Duration::from_secs(60), check) => checked.unwrap(),
+    }
 }

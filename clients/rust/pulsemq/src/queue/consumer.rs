@@ -106,7 +106,7 @@ impl QueueConsumer {
             id,
             queue,
             settler,
-            settled: false,
+            settled: false.into(),
             reservation: Default::default(),
         };
         self.shared.cluster.received(&message, Some(&self.shared.group));

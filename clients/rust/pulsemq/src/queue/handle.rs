@@ -1,24 +1,28 @@
 //! Running a handler for each job.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{Id, JoinSet};
 
 use super::{QueueConsumer, QueueMessage};
+use crate::protocol::Settlement;
 use crate::{Admin, Deserializer, Error, Record, Result};
 
 /// How long a job waits for a worker that can decode it.
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
 
 /// The jobs whose handlers are running. They are released if `handle` is canceled.
-#[derive(Default)]
-struct Running(HashMap<Id, QueueMessage>);
+struct Running<J: Borrow<QueueMessage>>(HashMap<Id, J>);
 
-impl Drop for Running {
+impl<J: Borrow<QueueMessage>> Drop for Running<J> {
     fn drop(&mut self) {
-        self.0.drain().for_each(|(_, job)| _ = job.release());
+        for job in self.0.values() {
+            job.borrow().settle(Settlement::RELEASE, Duration::ZERO, "");
+        }
     }
 }
 
@@ -37,7 +41,22 @@ impl QueueConsumer {
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: Display,
     {
-        self.run(|job| Ok(handler(job.clone()))).await
+        self.run(|job: &QueueMessage| Ok(handler(job.record.clone()))).await
+    }
+
+    /// Like [`handle`](Self::handle), but passes the job itself, so that the handler can read its
+    /// attempt number or [ack it in a transaction](crate::Transaction::ack).
+    ///
+    /// If that transaction does not commit, the job is retried even if the handler returns `Ok`.
+    pub async fn handle_jobs<F, E>(
+        &self,
+        mut handler: impl FnMut(Arc<QueueMessage>) -> F,
+    ) -> Result<()>
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Display,
+    {
+        self.run(|job: &Arc<QueueMessage>| Ok(handler(job.clone()))).await
     }
 
     /// Like [`handle`](Self::handle), but deserializes each job first.
@@ -53,20 +72,22 @@ impl QueueConsumer {
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: Display,
     {
-        self.run(move |job| Ok(handler(job.decode(&format)?, job.clone()))).await
+        self.run(move |job: &QueueMessage| Ok(handler(job.decode(&format)?, job.record.clone())))
+            .await
     }
 
     /// `start` fails only if it cannot decode the job.
-    async fn run<F, E>(&self, mut start: impl FnMut(&Record) -> Result<F>) -> Result<()>
+    async fn run<J, F, E>(&self, mut start: impl FnMut(&J) -> Result<F>) -> Result<()>
     where
+        J: From<QueueMessage> + Borrow<QueueMessage> + Send + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: Display,
     {
-        let (mut running, mut tasks, mut ended) = (Running::default(), JoinSet::new(), None);
+        let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
         loop {
             let wanted = ended.is_none() && tasks.len() < self.concurrency();
             tokio::select! {
-                next = self.recv(), if wanted => match next {
+                next = self.recv(), if wanted => match next.map(|job| job.map(J::from)) {
                     Some(Ok(job)) => match start(&job) {
                         Ok(work) => {
                             let task = tasks.spawn(async { work.await.map_err(|e| e.to_string()) });
@@ -80,14 +101,7 @@ impl QueueConsumer {
                 },
                 Some(done) = tasks.join_next_with_id() => {
                     let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string())));
-                    let job = running.0.remove(&id).expect("every task has a job");
-                    _ = match outcome {
-                        Ok(()) => job.ack(),
-                        Err(reason) => {
-                            log::warn!("a job of topic {:?} failed: {reason}", job.topic);
-                            job.nack(Duration::ZERO, &reason)
-                        }
-                    };
+                    finish(running.0.remove(&id).expect("every task has a job").borrow(), outcome);
                 }
                 else => return ended.unwrap_or(Ok(())),
             }
@@ -95,15 +109,27 @@ impl QueueConsumer {
     }
 }
 
+/// Settles a job whose handler has ended.
+fn finish(job: &QueueMessage, outcome: Result<(), String>) {
+    match outcome.err().or_else(|| job.transaction_failure()) {
+        None => job.settle(Settlement::ACK, Duration::ZERO, ""),
+        Some(reason) => {
+            log::warn!("a job of topic {:?} failed: {reason}", job.topic);
+            job.settle(Settlement::NACK, Duration::ZERO, &reason)
+        }
+    };
+}
+
 /// Nacks a job, unless the group would then skip it.
-async fn fail_undecodable(job: QueueMessage, error: Error) {
+async fn fail_undecodable(job: impl Borrow<QueueMessage>, error: Error) {
     log::warn!("{error}");
+    let job = job.borrow();
     if job.is_last() {
         let found = Admin(job.queue.cluster.clone()).describe_topic(&job.topic).await;
         let settings = found.unwrap_or_default().configs;
         if !settings.iter().any(|s| s.key == "dead.letter.topic" && !s.value.is_empty()) {
-            return drop(job.snooze(UNDECODABLE_SNOOZE));
+            return drop(job.settle(Settlement::RELEASE, UNDECODABLE_SNOOZE, ""));
         }
     }
-    drop(job.nack(Duration::ZERO, &error.to_string()));
+    drop(job.settle(Settlement::NACK, Duration::ZERO, &error.to_string()));
 }

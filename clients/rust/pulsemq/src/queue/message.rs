@@ -1,6 +1,7 @@
 //! A record that is leased to the member of a queue group.
 
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub struct QueueMessage {
     pub(super) id: LeaseId,
     pub(super) queue: Arc<Shared>,
     pub(super) settler: Arc<Settler>,
-    pub(super) settled: bool,
+    pub(super) settled: AtomicBool,
     pub(super) reservation: OnceLock<Arc<Watched<Reservation>>>,
 }
 
@@ -63,29 +64,29 @@ impl QueueMessage {
     }
 
     /// Acknowledges the job as done.
-    pub fn ack(mut self) -> Settling {
+    pub fn ack(self) -> Settling {
         self.settle(Settlement::ACK, Duration::ZERO, "")
     }
 
     /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
     /// zero delay selects the topic's backoff.
-    pub fn nack(mut self, delay: Duration, reason: &str) -> Settling {
+    pub fn nack(self, delay: Duration, reason: &str) -> Settling {
         self.settle(Settlement::NACK, delay.min(DAY * 7), reason)
     }
 
     /// Dead-letters the job immediately, even if it has attempts left.
-    pub fn reject(mut self, reason: &str) -> Settling {
+    pub fn reject(self, reason: &str) -> Settling {
         self.settle(Settlement::REJECT, Duration::ZERO, reason)
     }
 
     /// Returns the job to the queue immediately, without counting this attempt.
-    pub fn release(mut self) -> Settling {
+    pub fn release(self) -> Settling {
         self.settle(Settlement::RELEASE, Duration::ZERO, "")
     }
 
     /// Delivers the job again after a delay, without counting this attempt. The delay is clamped to
     /// between 1 ms and 7 days.
-    pub fn snooze(mut self, delay: Duration) -> Settling {
+    pub fn snooze(self, delay: Duration) -> Settling {
         let rounded_up = delay.min(DAY * 7) + Duration::from_nanos(999_999);
         self.settle(Settlement::RELEASE, rounded_up.max(Duration::from_millis(1)), "")
     }
@@ -105,8 +106,9 @@ impl QueueMessage {
         Settling(self.settler.add(range))
     }
 
-    fn settle(&mut self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
-        self.settled = true;
+    /// Gives the job its outcome. The caller must not give it another.
+    pub(super) fn settle(&self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
+        self.settled.store(true, Ordering::Relaxed);
         if let Some(result) = self.leave_to_transaction(outcome) {
             let (done, answer) = oneshot::channel();
             _ = done.send(result);
@@ -131,7 +133,7 @@ impl std::ops::Deref for QueueMessage {
 
 impl Drop for QueueMessage {
     fn drop(&mut self) {
-        if self.settled {
+        if *self.settled.get_mut() {
             return;
         }
         if self.queue.leases.lock().closed && !std::thread::panicking() {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::task::JoinSet;
 
@@ -25,6 +26,8 @@ pub struct Reservation {
     held: bool,
     /// The application no longer has the job, so an abort must nack it.
     dropped: bool,
+    /// Why the job's last transaction did not commit.
+    failure: Option<String>,
 }
 
 /// A job that an open transaction has acknowledged.
@@ -49,6 +52,7 @@ impl QueueMessage {
             state.open.is_none() && !state.committed,
             "another transaction has acknowledged the job",
         )?;
+        require(!self.settled.load(Ordering::Relaxed), "the job's handler has already returned")?;
         state.open = Some(transaction);
         jobs.push(ReservedJob {
             reservation: reservation.clone(),
@@ -68,6 +72,11 @@ impl QueueMessage {
         self.reservation.get().is_some_and(|reservation| reservation.lock().held)
     }
 
+    /// Returns why the job's last transaction did not commit. Its handler has then failed.
+    pub(super) fn transaction_failure(&self) -> Option<String> {
+        self.reservation.get()?.lock().failure.clone()
+    }
+
     /// Returns the result of settling the job if a transaction decides its outcome instead.
     pub(super) fn leave_to_transaction(&self, outcome: Settlement) -> Option<Result<()>> {
         let mut state = self.reservation.get()?.lock();
@@ -84,6 +93,7 @@ impl ReservedJob {
     pub fn end(self, result: &Result<()>) {
         let dropped = self.reservation.update(|state| {
             (state.open, state.committed, state.held) = (None, result.is_ok(), result.is_ok());
+            state.failure = result.as_ref().err().map(ToString::to_string);
             state.dropped
         });
         if result.is_err() && !dropped {
