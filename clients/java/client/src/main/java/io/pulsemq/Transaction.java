@@ -46,7 +46,19 @@ public class Transaction {
 
   private @Nullable RuntimeException firstFailure;
   private boolean flushed;
-  private boolean done;
+  private volatile State state = State.OPEN;
+
+  /** Whether a transaction has ended, and how. */
+  public enum State {
+    /** Its function is running, or it is being committed. */
+    OPEN,
+    /** All of it has taken effect. */
+    COMMITTED,
+    /** None of it has taken effect. */
+    ABORTED,
+    /** It may or may not have committed. */
+    UNKNOWN
+  }
 
   /**
    * The function that a transaction runs.
@@ -102,9 +114,9 @@ public class Transaction {
    * messages of its partition. Call this before anything that can fail.
    *
    * <p>Process each partition in order, with one transaction at a time. After an abort, the next
-   * poll returns to the committed offset. Until then you can retry the message, or skip it with
-   * {@link GroupConsumer#markProcessed}. If you poll again before you call this method, turn off
-   * {@link GroupConsumer.Builder#autoMark}.
+   * poll returns to the committed offset, in every partition of the last poll. Until then you can
+   * retry the message, or skip it with {@link GroupConsumer#markProcessed}. If you poll again
+   * before you call this method, turn off {@link GroupConsumer.Builder#autoMark}.
    *
    * @param consumer the consumer that returned the message
    */
@@ -112,9 +124,17 @@ public class Transaction {
     perform(() -> offsets.add(consumer, record));
   }
 
+  /**
+   * Returns the transaction's state. Unlike the other methods, this one can be called after the
+   * function has returned, for example by a framework that needs the outcome.
+   */
+  public State state() {
+    return state;
+  }
+
   /** Runs the step even after a failure, because an abort redelivers only what was acknowledged. */
   private synchronized void perform(Runnable step) {
-    if (done) {
+    if (state != State.OPEN) {
       throw new IllegalStateException("the transaction has ended: use it only inside its function");
     }
     try {
@@ -218,7 +238,7 @@ public class Transaction {
 
   /** Reports the outcome to the consumers and interceptors. The failure is null after a commit. */
   private void end(@Nullable Throwable failure, boolean unknown) {
-    done = true;
+    state = failure == null ? State.COMMITTED : unknown ? State.UNKNOWN : State.ABORTED;
     dropName(!unknown);
     jobs.ended(failure);
     offsets.ended(failure == null, unknown);

@@ -6,16 +6,21 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.test.TestBroker;
 import io.pulsemq.test.TestBrokerExtension;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 @ExtendWith(TestBrokerExtension.class)
@@ -93,5 +98,27 @@ class TransactionTest {
         };
     assertThatThrownBy(() -> consumer.handle(handler)).isSameAs(failure);
     assertThat(consumer.iterator().next().offset()).isOne();
+  }
+
+  @Test
+  @Timeout(120)
+  void abortRewindsThePartitionsThatTheFunctionDidNotReach() {
+    client.admin().createTopic(topic, 2);
+    GroupConsumer consumer = client.groupConsumer(topic, topic);
+    List<ConsumerRecord> polled;
+    do {
+      client.transact(
+          tx -> {
+            tx.send(ProducerRecord.of(topic, "a").withPartition(0));
+            tx.send(ProducerRecord.of(topic, "b").withPartition(1));
+          });
+      polled = consumer.poll(100, Duration.ofMinutes(2));
+    } while (polled.stream().map(ConsumerRecord::partition).distinct().count() < 2);
+
+    abort(consumer, polled.get(0));
+    Set<String> missing = new HashSet<>(polled.stream().map(Object::toString).toList());
+    while (!missing.isEmpty()) {
+      missing.remove(next(consumer).toString());
+    }
   }
 }

@@ -79,6 +79,23 @@ final class Handout {
     rewinding = true;
   }
 
+  /**
+   * Makes the next poll rewind every partition of the last poll that has unprocessed records. An
+   * aborted transaction's function may have failed before it acknowledged them.
+   */
+  void rewindLastPoll() {
+    synchronized (fetcher) {
+      for (GroupOffsets.Progress progress : atHand) {
+        boolean sought = progress.acks.began < 0;
+        boolean unprocessed = progress.processed.offset() < progress.given.offset();
+        if (unprocessed && !sought && !progress.acks.rewind) {
+          progress.needRewind(-1); // No record has failed, so any of them can be acknowledged.
+          rewinding = true;
+        }
+      }
+    }
+  }
+
   /** Returns false while the poll has to wait for the outcome of a transaction. */
   private boolean rewindAll() {
     if (!rewinding) {

@@ -13,7 +13,9 @@ import io.pulsemq.protocol.CommitOffsetResponse;
 import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.TransactionRef;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /**
  * The offsets that a transaction commits, for internal use. Applications call {@link
@@ -21,6 +23,9 @@ import java.util.List;
  */
 public final class TransactionOffsets {
   private final List<Claim> claims = new ArrayList<>();
+
+  /** Every consumer that was passed to {@link #add}, even if its record was rejected. */
+  private final Set<GroupConsumer> consumers = new HashSet<>();
 
   private record Claim(
       GroupConsumer consumer, GroupOffsets.Progress progress, PartitionAcks acks) {}
@@ -36,6 +41,7 @@ public final class TransactionOffsets {
   /** Makes the transaction commit the offset after a record, and blocks the consumer's commits. */
   public void add(GroupConsumer consumer, ConsumerRecord record) {
     synchronized (consumer.fetcher) {
+      consumers.add(consumer);
       consumer.handout.touch();
       GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
       if (progress == null || progress.lost) {
@@ -130,6 +136,9 @@ public final class TransactionOffsets {
         }
         claim.consumer.handout.checkRewinds();
       }
+    }
+    if (!committed && !unknown) {
+      consumers.forEach(consumer -> consumer.handout.rewindLastPoll());
     }
   }
 }

@@ -1,5 +1,6 @@
 package io.pulsemq.spring;
 
+import io.pulsemq.Transaction;
 import java.time.Duration;
 
 /** A handle for acknowledging the message or batch that a listener received. */
@@ -9,6 +10,15 @@ public interface Acknowledgment {
    * its partition. Any thread can call this method.
    */
   void acknowledge();
+
+  /**
+   * Acknowledges the message if a PulseMQ transaction commits. Call this within the listener, at
+   * the start of the transaction's function. If the transaction aborts, the listener has failed,
+   * even if it catches the exception.
+   */
+  default void acknowledgeIn(Transaction tx) {
+    throw new UnsupportedOperationException("acknowledgeIn");
+  }
 
   /**
    * Redelivers the message after the delay. In a consumer group, the partition waits until then,

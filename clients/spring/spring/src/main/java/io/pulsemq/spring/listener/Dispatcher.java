@@ -1,6 +1,8 @@
 package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqException;
+import io.pulsemq.Transaction;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.spring.AckMode;
 import io.pulsemq.spring.Acknowledgment;
 import io.pulsemq.spring.observation.MqObservations;
@@ -76,6 +78,11 @@ final class Dispatcher {
       // Listeners restore the flag after catching InterruptedException. It would fail the next
       // wait.
       Thread.interrupted();
+      acknowledgment.resolveUnknownOutcome();
+    }
+    if (acknowledgment.isAborted()) {
+      return new MqException(
+          Code.TRANSACTION_ABORTED, "the listener returned, but its transaction was aborted");
     }
     if (!properties.ackMode.isManual()) {
       acknowledgment.acknowledge();
@@ -144,6 +151,9 @@ final class Dispatcher {
     private final List<? extends OpenDelivery> deliveries;
     private volatile @Nullable Thread caller = Thread.currentThread();
 
+    /** Whether this call of the listener has used a transaction. */
+    private boolean transacted;
+
     Outcomes(List<? extends OpenDelivery> deliveries) {
       this.deliveries = deliveries;
     }
@@ -154,6 +164,31 @@ final class Dispatcher {
       if (properties.ackMode == AckMode.MANUAL_IMMEDIATE) {
         deliveries.forEach(OpenDelivery::sync);
       }
+    }
+
+    @Override
+    public void acknowledgeIn(Transaction tx) {
+      Assert.state(
+          caller == Thread.currentThread(), "acknowledgeIn must be called within the listener");
+      transacted = true;
+      // If one ack fails, the abort must also apply to the messages after it.
+      deliveries.forEach(delivery -> delivery.setTransaction(tx));
+      deliveries.forEach(delivery -> delivery.acknowledgeIn(tx));
+    }
+
+    void resolveUnknownOutcome() {
+      if (transacted) {
+        deliveries.stream()
+            .filter(delivery -> delivery.is(Transaction.State.UNKNOWN))
+            .forEach(OpenDelivery::redeliverUnlessCommitted);
+      }
+    }
+
+    /** Returns whether the transaction was aborted, and the listener chose no other outcome. */
+    boolean isAborted() {
+      return transacted
+          && deliveries.stream()
+              .anyMatch(delivery -> delivery.isOpen() && delivery.is(Transaction.State.ABORTED));
     }
 
     @Override

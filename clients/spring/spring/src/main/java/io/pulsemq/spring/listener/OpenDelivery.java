@@ -1,15 +1,20 @@
 package io.pulsemq.spring.listener;
 
+import io.pulsemq.Transaction;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /** A delivery as its container sees it. The first outcome counts. */
 abstract class OpenDelivery implements Delivery {
   private final AtomicBoolean decided = new AtomicBoolean();
 
+  /** The last transaction that acknowledged it. Only an aborted one is ever replaced. */
+  private volatile @Nullable Transaction transaction;
+
   /** Whether it has no outcome yet, and is still this container's to process. */
   boolean isOpen() {
-    return !decided.get();
+    return !decided.get() && !is(Transaction.State.COMMITTED) && !is(Transaction.State.UNKNOWN);
   }
 
   /** True for the one caller that may give it an outcome. */
@@ -17,7 +22,24 @@ abstract class OpenDelivery implements Delivery {
     return isOpen() && decided.compareAndSet(false, true);
   }
 
+  /** Returns whether a transaction has acknowledged it and is now in this state. */
+  final boolean is(Transaction.State state) {
+    Transaction tx = transaction;
+    return tx != null && tx.state() == state;
+  }
+
+  final void setTransaction(Transaction tx) {
+    if (transaction == null || is(Transaction.State.ABORTED)) {
+      transaction = tx;
+    }
+  }
+
   abstract void acknowledge();
+
+  abstract void acknowledgeIn(Transaction tx);
+
+  /** After an unknown outcome, has it redelivered unless its transaction did commit. */
+  abstract void redeliverUnlessCommitted();
 
   /** Waits until the broker has the acknowledgement. */
   abstract void sync();

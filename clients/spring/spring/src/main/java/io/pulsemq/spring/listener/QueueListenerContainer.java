@@ -1,6 +1,7 @@
 package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqClient;
+import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
@@ -132,6 +133,17 @@ final class QueueListenerContainer extends MqListenerContainer {
     @Override
     void acknowledge() {
       message.ack();
+    }
+
+    @Override
+    void acknowledgeIn(Transaction tx) {
+      tx.ack(message);
+    }
+
+    /** The broker ignores the nack if the transaction has committed. */
+    @Override
+    void redeliverUnlessCommitted() {
+      message.nack(Duration.ZERO, "the outcome of the listener's transaction was unknown");
     }
 
     @Override

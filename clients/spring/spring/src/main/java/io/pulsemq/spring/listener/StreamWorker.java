@@ -3,6 +3,7 @@ package io.pulsemq.spring.listener;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
@@ -190,6 +191,21 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     @Override
     void acknowledge() {
       consumer.markProcessed(record);
+      if (is(Transaction.State.ABORTED)) {
+        // Skipping an aborted record rewinds the consumer, so the later records come again.
+        rewindTo(record.offset() + 1);
+      }
+    }
+
+    @Override
+    void acknowledgeIn(Transaction tx) {
+      tx.ack(consumer, record);
+    }
+
+    /** The next poll asks the broker where to continue. A seek would override that. */
+    @Override
+    void redeliverUnlessCommitted() {
+      rewoundInPoll.merge(record.partition(), record.offset(), Math::min);
     }
 
     @Override
@@ -245,8 +261,12 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
     @Override
     void release() {
-      rewoundInPoll.put(record.partition(), record.offset());
-      consumer.seek(record.partition(), Position.offset(record.offset()));
+      rewindTo(record.offset());
+    }
+
+    private void rewindTo(long offset) {
+      rewoundInPoll.put(record.partition(), offset);
+      consumer.seek(record.partition(), Position.offset(offset));
     }
   }
 }
