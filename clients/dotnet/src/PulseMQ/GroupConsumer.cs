@@ -53,6 +53,8 @@ public sealed class GroupConsumer : IGroupConsumer
         }
     }
 
+    internal Handout Handout => handout;
+
     /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)

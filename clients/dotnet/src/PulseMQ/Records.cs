@@ -117,8 +117,6 @@ public sealed record ConsumerRecord(
 
     internal int LeaderEpoch { get; init; }
 
-    internal Origin Origin { get; set; }
-
     /// <summary>Returns the value of the last header with this name, decoded as UTF-8.</summary>
     public string? Header(string name) => Decode(Headers.LastOrDefault(h => h.Name == name).Value);
 

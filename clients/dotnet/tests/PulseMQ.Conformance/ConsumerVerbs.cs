@@ -48,7 +48,7 @@ internal static class ConsumerVerbs
         var next = Steps(consumer, record =>
         {
             _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
-            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(record);
+            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(consumer, record);
             return Describe(record);
         });
         return r => r.Verb switch

@@ -19,15 +19,6 @@ internal static class TransactionTests
 
         var consumer = client.CreateGroupConsumer("g", ["t"]);
         var record = await Next();
-        var rebuilt = new ConsumerRecord(
-            record.Partition, 0, record.Timestamp, record.Key, record.Value, record.Headers)
-        {
-            LeaderEpoch = record.LeaderEpoch,
-        };
-        Assert.True(record == rebuilt, "a record's consumer affects its equality");
-        var rejected = await Assert.Fails<MqTransactionAbortedException>(Ack(rebuilt));
-        Assert.True(rejected.InnerException is ArgumentException, $"got {rejected}");
-
         await Assert.Fails<OperationCanceledException>(Ack(record with { }, new(canceled: true)));
         var blocked = await Assert.Fails<MqException>(consumer.CommitAsync());
         Assert.Equal(Code.InvalidTransactionState, blocked.Code);
@@ -46,9 +37,41 @@ internal static class TransactionTests
             client.TransactAsync(
                 tx =>
                 {
-                    tx.Ack(acked);
+                    tx.Ack(consumer, acked);
                     return Task.CompletedTask;
                 },
                 cancel: cancel);
+    }
+
+    public static async Task AnAbortRewindsThePartitionsThatTheFunctionDidNotReach()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateTopicAsync(new("t", 2));
+        var consumer = client.CreateGroupConsumer("g", ["t"]);
+        IReadOnlyList<ConsumerRecord> polled;
+        do
+        {
+            await client.TransactAsync(async tx =>
+            {
+                await tx.SendAsync(new ProducerRecord("t", [0]) { Partition = 0 });
+                await tx.SendAsync(new ProducerRecord("t", [1]) { Partition = 1 });
+            });
+            polled = await consumer.PollAsync(100, Assert.Patience);
+        }
+        while (polled.DistinctBy(record => record.Partition).Count() < 2);
+
+        await Assert.Fails<IOException>(client.TransactAsync(tx =>
+        {
+            tx.Ack(consumer, polled[0]);
+            throw new IOException("the disk is full");
+        }));
+        var missing = polled.Select(record => (record.Partition, record.Offset)).ToHashSet();
+        while (missing.Count > 0)
+        {
+            var again = await consumer.PollAsync(100, Assert.Patience);
+            Assert.True(again.Count > 0, $"{missing.First()} was not redelivered");
+            missing.ExceptWith(again.Select(record => (record.Partition, record.Offset)));
+        }
     }
 }

@@ -1,16 +1,5 @@
 namespace PulseMQ.Consuming;
 
-/// <summary>
-/// The member that delivered a record. All origins are equal, so that they do not affect the
-/// equality of records.
-/// </summary>
-internal readonly record struct Origin(Handout? Handout, OwnedPartition? Owned)
-{
-    public bool Equals(Origin other) => true;
-
-    public override int GetHashCode() => 0;
-}
-
 /// <summary>An offset that an open transaction will commit.</summary>
 internal sealed class StagedOffset(GroupAcks acks, OwnedPartition owned, Transaction transaction)
 {
@@ -33,13 +22,13 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
     public string Group => offsets.Group;
 
     /// <summary>Returns the staged offset if it is new to the transaction.</summary>
-    public StagedOffset? Claim(Transaction transaction, OwnedPartition owned, ConsumerRecord record)
+    public StagedOffset? Claim(Transaction transaction, ConsumerRecord record)
     {
-        if (owned.Lost)
+        if (!offsets.Owned.TryGetValue(record.Partition, out var owned) || owned.Lost)
         {
             throw new MqException(
                 Code.StaleEpoch,
-                $"cannot acknowledge {record}: its consumer no longer owns the partition");
+                $"cannot acknowledge {record}: the consumer does not own the partition");
         }
 
         if (Objection(transaction, owned, record.Offset) is { } reason)
@@ -74,6 +63,22 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         {
             owned.OutcomeUnknown = unknown;
             NeedRewind(owned, next.Offset - 1);
+        }
+    }
+
+    /// <summary>
+    /// Makes the next poll rewind those of the partitions that have unprocessed records. An aborted
+    /// transaction's function may have failed before it acknowledged them.
+    /// </summary>
+    public void RewindUnprocessed(IEnumerable<OwnedPartition> partitions)
+    {
+        foreach (var owned in partitions)
+        {
+            if (owned.Aborted is null && owned.Processed.Offset < owned.Given.Offset)
+            {
+                // No record has failed, so any of them can still be acknowledged.
+                NeedRewind(owned, long.MinValue);
+            }
         }
     }
 

@@ -178,7 +178,6 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
                 (owned.Resume, owned.AckFrom) = (new(record.Offset), record.Offset);
             }
 
-            record.Origin = new(this, owned);
             owned.Given = Place.After(record);
             AtHand.Add(owned);
         }

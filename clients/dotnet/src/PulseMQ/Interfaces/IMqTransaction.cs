@@ -26,9 +26,10 @@ public interface IMqTransaction
     void Ack(QueueMessage job);
 
     /// <summary>
-    /// Commits the offset after a consumer group's message if the transaction commits. After an
-    /// abort, the consumer returns to its committed offset at the next poll. Process each partition
-    /// in order, with one transaction at a time.
+    /// Commits the offset after a message if the transaction commits. Pass the consumer that
+    /// returned the message. After an abort, its next poll returns to the committed offset, in
+    /// every partition of the last poll. Process each partition in order, with one transaction at a
+    /// time.
     /// </summary>
-    void Ack(ConsumerRecord record);
+    void Ack(IGroupConsumer consumer, ConsumerRecord record);
 }

@@ -9,6 +9,10 @@ internal sealed class Transaction(
     : IMqTransaction
 {
     private readonly TransactionWrites writes = new(cluster);
+
+    // Of every consumer that was passed to Ack, even if its record was rejected.
+    private readonly HashSet<Handout> handouts = [];
+
     private TransactionName? name;
     private Exception? failure;
     private Task lastSend = Task.CompletedTask;
@@ -44,16 +48,15 @@ internal sealed class Transaction(
         }
     });
 
-    public void Ack(ConsumerRecord record) => Acknowledge(() =>
+    public void Ack(IGroupConsumer consumer, ConsumerRecord record) => Acknowledge(() =>
     {
-        if (record.Origin is not { Handout: { } handout, Owned: { } owned }
-            || handout.Loop != cluster.Loop)
+        if (consumer is not GroupConsumer { Handout: var handout } || handout.Loop != cluster.Loop)
         {
-            throw new ArgumentException(
-                "The message must come from a GroupConsumer of this client.");
+            throw new ArgumentException("The consumer must be a GroupConsumer of this client.");
         }
 
-        if (handout.Acks.Claim(this, owned, record) is { } staged)
+        handouts.Add(handout);
+        if (handout.Acks.Claim(this, record) is { } staged)
         {
             writes.Offsets.Add(staged);
         }
@@ -213,6 +216,11 @@ internal sealed class Transaction(
         writes.Discard(error);
         writes.Jobs.ForEach(job => job.Inbox!.TransactionEnded(job, error));
         writes.Offsets.ForEach(each => each.Acks.Ended(each, error is null, unknown));
+        foreach (var handout in error is null || unknown ? [] : handouts)
+        {
+            handout.Acks.RewindUnprocessed(handout.AtHand);
+        }
+
         return error;
     }
 
