@@ -221,41 +221,63 @@ func TestCorruptionWithoutOffsetsIsRepairedOnlyWithTransactions(t *testing.T) {
 	}
 }
 
+// abortMany writes markers that abort as many runs as possible, and returns the first one's payload.
+func (x *transactionLog) abortMany(markers int) (first []byte) {
+	for range markers {
+		x.put(0, 1, 10, "a")
+		var m format.Marker
+		for i := range core.IntentsPerPartitionMax {
+			m.Aborted = append(m.Aborted, format.AbortedRange{Producer: producerID(i), First: x.log.end - 1,
+				Next: x.log.end})
+		}
+		if payload := x.mark(m); first == nil {
+			first = payload
+		}
+		x.tick(1e6)
+	}
+	return first
+}
+
+func (x *transactionLog) checkRangeLimit(when string) {
+	x.t.Helper()
+	for _, g := range x.log.segments {
+		index, _, err := format.OpenIndex(x.fs, g.stem(), &g.header, g.end(), true, new(format.Scanner))
+		if err != nil || index.Markers.Aborted.Len() > format.SegmentRangesMax {
+			x.t.Fatalf("%s: %s has %d ranges: %v", when, g.path, index.Markers.Aborted.Len(), err)
+		}
+	}
+}
+
+func TestRewritingASegmentAtStartupKeepsTheLimitOfAbortedRanges(t *testing.T) {
+	x := newTransactionLog(t, 1, func(o *rigOptions) { o.store.FlushBytes = 4 << 20 })
+	first := x.abortMany(12)
+	x.store.logs.requestFlush(x.log, x.log.index)
+	x.abortMany(8) // these are only in the journal
+	x.reboot(false, func() { x.corrupt(first) })
+	if len(x.log.segments) < 2 || len(x.log.CorruptRanges()) > 0 {
+		t.Fatalf("the segment was not rewritten; the corrupt ranges are %+v", x.log.CorruptRanges())
+	}
+	x.checkRangeLimit("rewritten")
+	x.reboot(true, func() {})
+	x.checkRangeLimit("flushed")
+	x.checkAll()
+}
+
 func TestNoSegmentExceedsTheLimitOfAbortedRanges(t *testing.T) {
 	x := newTransactionLog(t, 1, func(o *rigOptions) { o.log.Compact, o.log.RetentionNanos = true, -1 })
-	abortMany := func(markers int) {
-		for range markers {
-			x.put(0, 1, 10, "a")
-			var m format.Marker
-			for i := range core.IntentsPerPartitionMax {
-				m.Aborted = append(m.Aborted, format.AbortedRange{Producer: producerID(i), First: x.log.end - 1,
-					Next: x.log.end})
-			}
-			x.mark(m)
-			x.tick(1e6)
-		}
-	}
-	check := func(when string, x *transactionLog) {
-		for _, g := range x.log.segments {
-			index, _, err := format.OpenIndex(x.fs, g.stem(), &g.header, g.end(), true, new(format.Scanner))
-			if err != nil || index.Markers.Aborted.Len() > format.SegmentRangesMax {
-				t.Fatalf("%s: %s has %d ranges: %v", when, g.path, index.Markers.Aborted.Len(), err)
-			}
-		}
-	}
-	abortMany(10)
+	x.abortMany(10)
 	x.reboot(true, func() {})
-	abortMany(40)
-	check("written", x)
-	check("copied", x.copy(1<<20, func() {}))
+	x.abortMany(40)
+	x.checkRangeLimit("written")
+	x.copy(1<<20, func() {}).checkRangeLimit("copied")
 	for range 3 {
 		x.log.writing.rollWanted = true
-		abortMany(2)
+		x.abortMany(2)
 	}
 	if x.compact(); x.log.segments[1].header.ReplacesNext == 0 {
 		t.Fatal("the log was not compacted")
 	}
-	check("compacted", x)
+	x.checkRangeLimit("compacted")
 }
 
 func BenchmarkReadCommitted(b *testing.B) {

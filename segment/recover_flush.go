@@ -160,14 +160,14 @@ func (s *Store) writeChunkNow(l *Log, f core.File, g *segment, c *chunk) error {
 	return nil
 }
 
-// rewrite repairs a hole in the last segment by copying all frames from the hole onward to a new
+// rewrite repairs a hole in the last segment by copying its frames from the hole onward to a new
 // segment. The new file is renamed into place once it is complete and fsynced. Until then, the old
 // segment and the journal together have every frame. Afterward, the old segment's frames from the
 // hole on are ignored.
-func (r *recovery) rewrite(source *replay.Source, hole int) error {
+func (r *recovery) rewrite(source *replay.Source, frames []recoveredFrame) error {
 	s, l := r.store, r.log
 	old := l.active()
-	first := &r.accepted[hole]
+	first := &frames[0]
 	s.log.Warn("a segment lost frames that the journal still holds; they are written to a new one",
 		"log", l.id.String(), "file", old.path, "index", first.Index)
 	g := s.newSegment(l, l.nextSegment, first.Base, first.Index, s.nextSalt())
@@ -204,8 +204,8 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	}
 	g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
 	mark(first)
-	for i := hole; i < len(r.accepted); i++ {
-		frame := &r.accepted[i]
+	for i := range frames {
+		frame := &frames[i]
 		h, raw, err := source.Frame(&frame.Frame, frame.path())
 		if err != nil {
 			return err

@@ -16,12 +16,21 @@ func (r *recovery) loadTail() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
 	defer source.Segments.Close()
+	rest := r.accepted
 	if hole := r.findHole(); hole >= 0 {
-		return r.rewrite(source, hole)
+		// Only the frames that were in the segment are sure to fit its limits.
+		n := len(rest)
+		for rest[n-1].segment == nil {
+			n--
+		}
+		if err := r.rewrite(source, rest[hole:n]); err != nil {
+			return err
+		}
+		rest = rest[n:]
 	}
 	end, index := l.end, l.index
-	for i := range r.accepted {
-		f := &r.accepted[i]
+	for i := range rest {
+		f := &rest[i]
 		if f.segment != nil {
 			continue
 		}
