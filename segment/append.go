@@ -260,13 +260,14 @@ func (l *Log) updateEpochs(base core.Offset) {
 
 // appendTail copies a small batch to the partition's tail, its in-memory write buffer. The small
 // batches of one journal group are collected in one log entry (frame). The frame gets the append
-// time of its last batch, so that no batch expires early.
+// time of its last batch, so that no batch expires early. It gets the flags of its first batch, so
+// that they never apply to an earlier one.
 func (s *Store) appendTail(l *Log, e *Entry) error {
 	batch := e.batch()
 	c := l.chunks.last()
 	if c != nil && c.frameOpen && (c.frameUsed+len(batch) > c.limit ||
 		c.frameUsed-c.used-format.FrameHeaderBytes+len(batch) > core.GatherFrameBytesMax ||
-		e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > holdNanosMax) {
+		e.Flags&^c.frameFlags != 0 || e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > holdNanosMax) {
 		s.tails.closeFrame(c)
 	}
 	if c == nil || !c.frameOpen {
@@ -274,7 +275,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 			return ErrStoreBusy
 		}
 		c.frameOpen, c.frameUsed, c.frameCRC = true, c.used+format.FrameHeaderBytes, 0
-		c.frameBase = l.end
+		c.frameBase, c.frameFlags = l.end, e.Flags
 		l.index++
 		l.updateEpochs(l.end)
 		if c.lastIndex < c.firstIndex || c.empty() {
@@ -322,7 +323,7 @@ func (s *Store) appendDirect(l *Log, e *Entry) error {
 	c.direct, c.maxTimestamp = true, e.MaxTimestamp
 	batch := e.batch()
 	h := format.FrameHeader{
-		Kind: format.FrameData, PayloadCRC: e.crc(batch), Partition: l.id.Partition,
+		Kind: format.FrameData, Flags: e.Flags, PayloadCRC: e.crc(batch), Partition: l.id.Partition,
 		Index: l.index + 1, Term: l.term,
 		Generation: l.generation, BaseOffset: l.end, Span: e.Span, Bytes: e.Bytes,
 		AppendTime: e.AppendTime,

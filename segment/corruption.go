@@ -104,6 +104,17 @@ func (s *environment) recordLostMarker(l *Log, at core.Offset) {
 
 var errEntriesLost = errors.New("log entries are missing, which may include a transaction marker")
 
+// RecordLostState records that the owner's state lacks the effect of some entries, although no record
+// may be missing. If the log has other replicas, it then counts as corrupt, so that one of them takes
+// over and repairs it.
+func (s *Store) RecordLostState(l *Log) {
+	if l.replica != nil && !l.options.OnlyReplica {
+		s.recordCorruption(l, CorruptRange{Start: l.start, Next: l.start, Cause: errStateLost}, msgCorruptLog)
+	}
+}
+
+var errStateLost = errors.New("the state of its groups or transactions could not be fully recovered")
+
 // clearUnreadable drops the read errors recorded for indexes [first, next) of a file, after that
 // range was read successfully.
 func (l *Log) clearUnreadable(file string, first, next core.Index) {

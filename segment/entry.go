@@ -22,6 +22,8 @@ type Entry struct {
 	RecordsCRC uint32
 	Level      core.Durability
 	AppendTime int64 // wall clock, nanoseconds since the Unix epoch
+	// Flags are those that the batch's frame must have. See format.FrameTransactional.
+	Flags uint16
 
 	// Reserve lets the entry be appended even when the disk is full, and use the journal's reserved
 	// space. It is for entries that help to free space.

@@ -167,7 +167,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 			}
 			into.Frames = append(into.Frames, replay.Frame{
 				Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
-				Span: h.Span, Bytes: h.Bytes,
+				Span: h.Span, Bytes: h.Bytes, Flags: h.Flags,
 				Kind: h.Kind, Bad: err != nil, Held: f.path, Position: at,
 			})
 		}

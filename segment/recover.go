@@ -19,6 +19,9 @@ type recoveredFrame struct {
 	replay.Frame
 	segment       *segment // nil: in the journal file
 	alsoInJournal bool     // also in the journal, so the segment's copy may never have been fsynced
+	// compactedFrom is the first index of the gap that compaction may have left before the frame, or
+	// 0. It is also 0 if corrupt bytes precede the frame, because they may have held entries.
+	compactedFrom core.Index
 
 	// parsed is set if the scan kept the fields below, so the frame need not be read again.
 	parsed       bool
@@ -35,6 +38,11 @@ func (f *recoveredFrame) path() string {
 		return ""
 	}
 	return f.segment.path
+}
+
+// followsCompacted reports whether compaction removed the entries between an index and the frame.
+func (f *recoveredFrame) followsCompacted(index core.Index) bool {
+	return f.compactedFrom != 0 && f.compactedFrom <= index && index < f.Index
 }
 
 // end returns the file position of the next write after the frame.
@@ -407,6 +415,7 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	if r.state != nil && r.state.Segment == g.header.Segment {
 		sc.Seek(r.state.Sealed())
 	}
+	from, holes := g.header.BaseIndex, 0
 	for sc.Next() {
 		h := &sc.Frame
 		if h.Kind == format.FrameWriteMark {
@@ -422,9 +431,13 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 		}
 		f := recoveredFrame{segment: g, Frame: replay.Frame{
 			Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
-			Span: h.Span, Bytes: h.Bytes,
+			Span: h.Span, Bytes: h.Bytes, Flags: h.Flags,
 			Kind: h.Kind, Position: sc.Position,
 		}}
+		if h.Index < g.header.ReplacesNext && len(sc.Holes) == holes {
+			f.compactedFrom = from
+		}
+		from, holes = h.Index+1, len(sc.Holes)
 		r.keepExcerpt(&f, h, sc.Payload)
 		r.frames = append(r.frames, f)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -38,12 +39,14 @@ func (r *recovery) merge() error {
 }
 
 // orderFrames merges the journal's frames with those of the segments. It omits frames that the
-// state covers or that a later generation discarded.
+// state covers or that a later generation discarded, and the originals of compacted frames.
 func (r *recovery) orderFrames() {
 	base := r.log.index
 	r.frames = slices.Grow(r.frames, len(r.journal.Frames))
 	for _, f := range r.journal.Frames {
-		r.frames = append(r.frames, recoveredFrame{Frame: f})
+		if f.Index > base && !r.compacted(f.Index) {
+			r.frames = append(r.frames, recoveredFrame{Frame: f})
+		}
 	}
 	live := r.frames[:0]
 	for _, f := range r.frames {
@@ -57,6 +60,13 @@ func (r *recovery) orderFrames() {
 	if !slices.IsSortedFunc(r.frames, compareRecovered) {
 		slices.SortStableFunc(r.frames, compareRecovered)
 	}
+}
+
+// compacted reports whether an index is in a segment that compaction has written.
+func (r *recovery) compacted(index core.Index) bool {
+	all := r.log.segments
+	n := sort.Search(len(all), func(i int) bool { return all[i].header.BaseIndex > index })
+	return n > 0 && index < all[n-1].header.ReplacesNext
 }
 
 // acceptFrames accepts one frame per index, up to the first gap above the durable point. It returns
@@ -78,7 +88,10 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			continue // a duplicate or older generation of an index that is already decided
 		}
 		last = f.Index
-		if f.Index > expected {
+		if f.followsCompacted(expected) {
+			// No record is missing, but the state may lack the effect of dropped frames.
+			r.store.RecordLostState(l)
+		} else if f.Index > expected {
 			if l.replica != nil && expected == 1 && len(l.segments) == 0 {
 				break // the directory is gone, and the journal alone would give a wrong state
 			}
@@ -217,7 +230,6 @@ func (r *recovery) replayAccepted() error {
 	if r.state != nil {
 		expected = r.state.Index + 1
 	}
-	intact := len(r.holes) == 0 && !slices.ContainsFunc(r.frames, func(f recoveredFrame) bool { return f.Bad })
 	for i := range r.accepted {
 		f := &r.accepted[i]
 		if !f.parsed {
@@ -235,12 +247,11 @@ func (r *recovery) replayAccepted() error {
 		h := format.FrameHeader{
 			Kind: f.Kind, Partition: l.id.Partition, Index: f.Index, Term: f.Term,
 			Generation: f.Generation,
-			BaseOffset: f.Base, Span: f.Span, Bytes: f.Bytes, AppendTime: f.appendTime,
+			BaseOffset: f.Base, Span: f.Span, Bytes: f.Bytes, Flags: f.Flags, AppendTime: f.appendTime,
 		}
-		// Compaction also leaves gaps between indexes, but drops no marker that aborts a run.
-		compacted := intact && f.segment != nil && f.segment.header.ReplacesNext > 0 &&
-			expected >= f.segment.header.BaseIndex
-		h.AfterLoss, expected = f.Index > expected && !compacted, f.Index+1
+		compacted := f.followsCompacted(expected)
+		h.AfterGap, expected = f.Index > expected, f.Index+1
+		h.AfterLoss = h.AfterGap && !compacted
 		l.epochs.Add(h.Term, h.Index, h.BaseOffset)
 		l.term = max(l.term, h.Term)
 		l.generation = max(l.generation, h.Generation)
@@ -252,7 +263,10 @@ func (r *recovery) replayAccepted() error {
 					g.indexFrom, g.index.LastIndex = r.state.Position, r.state.Index
 				}
 			}
-			if g.index.NoteGap(&h); h.Kind == format.FrameMarker {
+			if !compacted {
+				g.index.NoteGap(&h)
+			}
+			if h.Kind == format.FrameMarker {
 				g.index.Markers.Add(&h, f.marker)
 			}
 			g.index.Add(&h, f.Position, f.maxTimestamp)

@@ -279,6 +279,7 @@ func (r *rig) stop() {
 
 // rigOwner is a partition: its state is a sum over its batches, in order.
 type rigOwner struct {
+	flags   uint16 // of its entries
 	rig     *rig
 	id      core.PartitionID
 	log     *Log
@@ -409,6 +410,7 @@ func (o *rigOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durab
 		BaseOffset: l.EndOffset(), Span: uint32(count),
 		MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(), Level: level,
 		AppendTime: o.rig.store.Stamp(o.rig.clock.wall, o.rig.clock.mono), Reserve: o.reserve,
+		Flags: o.flags,
 	}
 	if err := o.rig.store.Append(l, &e); err != nil {
 		slab.Release()

@@ -118,7 +118,7 @@ func (s *tails) closeFrame(c *chunk) {
 	l := c.log
 	h := format.FrameHeader{
 		Kind: format.FrameData, PayloadCRC: c.frameCRC, Partition: l.id.Partition, Index: l.index,
-		Term:       l.term,
+		Term: l.term, Flags: c.frameFlags,
 		Generation: l.generation, BaseOffset: c.frameBase, Span: uint32(l.end - c.frameBase),
 		Bytes: uint32(c.frameUsed - c.used - format.FrameHeaderBytes), AppendTime: c.frameTime,
 	}

@@ -27,10 +27,14 @@ func TestCommittedReadsMatchAModel(t *testing.T) {
 
 func runTransactionModel(t *testing.T, seed uint64, total *Stats) {
 	random := rand.New(rand.NewPCG(seed, 5))
+	dropsTombstones := seed%4 == 3
 	x := newTransactionLog(t, 1+random.IntN(3), func(o *rigOptions) {
 		tinySegments(o)
 		o.log.Compact, o.store.FlushBytes = seed%2 == 1, 1<<10<<random.IntN(5)
 		o.log.SegmentBytes = 12 << 10 << random.IntN(2)
+		if dropsTombstones {
+			o.log.TombstoneNanos = 1
+		}
 	})
 	count := func() { // the store is about to be replaced
 		s := &x.store.stats
@@ -44,7 +48,11 @@ func runTransactionModel(t *testing.T, seed uint64, total *Stats) {
 		for i := range keys {
 			keys[i] = fmt.Sprint(random.IntN(20))
 		}
-		add(producer, 1+random.Int64N(1000), 10<<random.IntN(9), keys...)
+		size := 10 << random.IntN(9)
+		if size < 40 && dropsTombstones {
+			size = tombstones
+		}
+		add(producer, 1+random.Int64N(1000), size, keys...)
 	}
 	for range 5 { // as releases 0.1 and 0.2 allowed
 		write(x.put, producerID(random.IntN(4)))
@@ -75,7 +83,7 @@ func runTransactionModel(t *testing.T, seed uint64, total *Stats) {
 					x.removeIndexes()
 				}
 			})
-		case n < 88:
+		case n < 88 && !dropsTombstones: // a copy must take less time than tombstones are kept
 			x.sync()
 			count()
 			x = x.copy(8<<10, func() { x.tick(random.Int64N(compactNanosDefault)) })

@@ -19,7 +19,7 @@ import (
 type transactionLog struct {
 	*rigReplica
 	*history
-	table  *aborted.Table // nil before the first marker
+	table  *aborted.Table // nil before the first transaction
 	stable core.Offset
 }
 
@@ -36,6 +36,7 @@ type writtenRecord struct {
 	timestamp int64
 	producer  core.ProducerID // 0 for a plain record
 	aborted   bool
+	tombstone bool
 }
 
 func compactedSegments(o *rigOptions) {
@@ -76,6 +77,11 @@ func (x *transactionLog) reboot(clean bool, between func()) {
 	}
 	x.fs = x.fs.Kill(1)
 	between()
+	x.reopen()
+}
+
+func (x *transactionLog) reopen() {
+	x.t.Helper()
 	x.start()
 	var err error
 	if x.log, err = x.store.OpenLog(rigIdentity(replicaID), x.logOptions(), x); err != nil {
@@ -111,6 +117,9 @@ func (x *transactionLog) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 }
 
 func (x *transactionLog) Replay(h *format.FrameHeader, excerpt []byte) {
+	if x.table == nil && (h.Kind == format.FrameMarker || h.Flags&format.FrameTransactional != 0) {
+		x.table = &aborted.Table{Limit: x.tableSize}
+	}
 	if h.Kind != format.FrameMarker {
 		return
 	}
@@ -118,9 +127,7 @@ func (x *transactionLog) Replay(h *format.FrameHeader, excerpt []byte) {
 	if err := m.Parse(excerpt); err != nil {
 		x.t.Fatal(err)
 	}
-	if x.stable = m.Stable; x.table == nil {
-		x.table = &aborted.Table{Limit: x.tableSize}
-	}
+	x.stable = m.Stable
 	for _, r := range m.Aborted {
 		x.table.Add(r)
 	}
@@ -133,22 +140,36 @@ func (x *transactionLog) sync() {
 
 func producerID(n int) core.ProducerID { return core.TransactionalProducer(0, int64(n)) }
 
+// tombstones is the size of records without a value.
+const tombstones = -1
+
 // put appends a batch with a record for each key, outside any transaction.
 func (x *transactionLog) put(producer core.ProducerID, timestamp int64, size int, keys ...string) {
 	x.t.Helper()
+	x.putFlagged(0, producer, timestamp, size, keys)
+}
+
+func (x *transactionLog) putFlagged(flags uint16, producer core.ProducerID, timestamp int64, size int, keys []string) {
+	x.t.Helper()
 	var b proto.BatchBuilder
 	for _, key := range keys {
-		if err := b.Append(&proto.Record{Timestamp: timestamp, Key: []byte(key), Value: make([]byte, size)}); err != nil {
+		r := proto.Record{Timestamp: timestamp, Key: []byte(key)}
+		if size != tombstones {
+			r.Value = make([]byte, size)
+		}
+		if err := b.Append(&r); err != nil {
 			x.t.Fatal(err)
 		}
-		x.written = append(x.written, writtenRecord{key: key, timestamp: timestamp, producer: producer})
+		x.written = append(x.written, writtenRecord{key: key, timestamp: timestamp, producer: producer,
+			tombstone: size == tombstones})
 	}
 	batch, err := b.Build()
 	if err == nil && producer != 0 {
 		batch.SetProducer(int64(producer), 0, 0)
 	}
 	if err == nil {
-		err = x.tryAppendBatch(batch)
+		owner := rigOwner{rig: x.rig, log: x.log, flags: flags}
+		err = owner.tryAppendBatch(batch, len(keys), x.options.log.Durability)
 	}
 	if err != nil {
 		x.t.Fatal(err)
@@ -162,7 +183,7 @@ func (x *transactionLog) send(producer core.ProducerID, timestamp int64, size in
 	if !open {
 		run = format.AbortedRange{Producer: producer, First: x.log.end}
 	}
-	x.put(producer, timestamp, size, keys...)
+	x.putFlagged(format.FrameTransactional, producer, timestamp, size, keys)
 	run.Next = x.log.end
 	x.runs[producer] = run
 }
@@ -267,18 +288,21 @@ func (x *transactionLog) visible(from core.Offset, bytesMax int) (offsets []core
 }
 
 // check compares the log with the model: a reader gets every committed record that compaction may
-// not remove, and no aborted one. It returns the offsets that were read.
+// not remove, no aborted one, and none whose tombstone is gone. It returns the offsets that were read.
 func (x *transactionLog) check(from core.Offset, bytesMax int) []core.Offset {
 	x.t.Helper()
 	got, err := x.visible(from, bytesMax)
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	replaced := map[string]bool{}
+	replaced, deleted := map[string]bool{}, map[string]bool{}
 	for offset := x.stable - 1; offset >= from; offset-- {
 		r := x.written[offset]
 		_, seen := slices.BinarySearch(got, offset)
-		if seen && r.aborted || !seen && !r.aborted && !replaced[r.key] {
+		if !seen && r.tombstone && !r.aborted && !replaced[r.key] && x.options.log.Compact {
+			replaced[r.key], deleted[r.key] = true, true
+		}
+		if seen && (r.aborted || deleted[r.key]) || !seen && !r.aborted && !replaced[r.key] {
 			x.t.Fatalf("reading from %d: offset %d is visible: %t, but it is %+v", from, offset, seen, r)
 		}
 		replaced[r.key] = replaced[r.key] || !r.aborted && x.options.log.Compact
@@ -302,8 +326,10 @@ func (x *transactionLog) files(extension string) (paths []string) {
 	return paths
 }
 
-func (x *transactionLog) removeIndexes() {
-	for _, name := range x.files(format.IndexExtension) {
+func (x *transactionLog) removeIndexes() { x.remove(format.IndexExtension) }
+
+func (x *transactionLog) remove(extension string) {
+	for _, name := range x.files(extension) {
 		if err := x.fs.Remove(name); err != nil {
 			x.t.Fatal(err)
 		}

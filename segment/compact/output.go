@@ -149,6 +149,9 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 		return w.mergeEmpty(h)
 	}
 	head := *h
+	if !c.TrimOnly {
+		head.Flags &^= format.FrameTransactional
+	}
 	head.Bytes, head.PayloadCRC = uint32(len(filtered)), proto.CRC(filtered)
 	return w.writeFrame(&head, filtered)
 }
@@ -165,7 +168,7 @@ func (w *outputWriter) mergeEmpty(h *format.FrameHeader) error {
 		return err
 	}
 	w.empty, w.hasEmpty = *h, true
-	w.empty.Bytes, w.empty.PayloadCRC = 0, proto.CRC(nil)
+	w.empty.Flags, w.empty.Bytes, w.empty.PayloadCRC = 0, 0, proto.CRC(nil)
 	return nil
 }
 

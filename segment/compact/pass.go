@@ -439,11 +439,11 @@ func (c *Pass) shouldKeep(r *proto.Record) bool {
 	return !ok || offset >= newest
 }
 
-// wouldChange reports whether compaction would remove anything from a segment.
+// wouldChange reports whether compaction would change anything in a segment.
 func (c *Pass) wouldChange(s *Segment) (bool, error) {
 	lastMarker := c.lastMarker(*s)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
-		if !c.KeepState && obsolete(h, payload, lastMarker) {
+		if !c.KeepState && obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {
 			return errStopWalk
 		}
 		if h.Kind != format.FrameData {

@@ -12,7 +12,8 @@ import (
 // Transactions is a copy of a partition's aborted.Table. It tells a pass about the markers that come
 // after its segments. Every transaction in those segments must be decided.
 //
-// A pass drops aborted batches without learning their keys. It keeps two kinds of markers:
+// A pass drops aborted batches without learning their keys. The others are committed, so it clears
+// format.FrameTransactional, and a replay needs no marker for them. It keeps two kinds of markers:
 //
 //   - Those that abort a run. A replica that is copying the log may already have the batches.
 //   - The last one of each output. Its stable offset ends a reader's search for aborted ranges.

@@ -30,10 +30,11 @@
 //	journal.jnl   [header 4096][group header 64|frames|zeros to 4 KiB]...[stale groups or zeros]
 //	journal-id    [header 4096][token 8|stopped 1|path of the data directory][crc]
 //
-// A transaction marker is a frame without offsets. It lists the intents that it ends, and a range for
-// each run of batches that it aborts. A segment's index repeats its markers' ranges and their last
-// stable offset. If the segment has lost entries, the index also has the offsets whose outcome is
-// therefore unknown. An index with none of these omits the markers part.
+// A data frame with transactional batches has the flag FrameTransactional. A transaction marker is a
+// frame without offsets. It lists the intents that it ends, and a range for each run of batches among
+// them. A segment's index repeats the ranges of its abort markers, and the last stable offset. If the
+// segment has lost entries, the index also has the offsets whose outcome is therefore unknown. An
+// index with none of these omits the markers part.
 //
 //	marker  [version 1|commit 1|stable 8|gap start 8|intents 4|ranges 4][intent 26]...[range 24]...
 //	markers [stable 8|unknown first 8|unknown next 8][range 24]...

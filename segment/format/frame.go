@@ -69,6 +69,12 @@ func (k FrameKind) String() string {
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
 
+// FrameTransactional is the flag of a data frame whose batches belong to transactions if their
+// producer IDs are in the transactional range. In any other frame, such a batch is a plain one from
+// release 0.1 or 0.2, which stored any ID, or a committed one that compaction has rewritten. The flag
+// needs core.LevelTransactions.
+const FrameTransactional uint16 = 1
+
 const (
 	// FrameHeaderBytes is the size of a frame's header.
 	FrameHeaderBytes = 64
@@ -97,7 +103,7 @@ var (
 // FrameHeader is the decoded header of a frame.
 type FrameHeader struct {
 	Kind       FrameKind
-	Flags      uint16 // none is defined yet
+	Flags      uint16 // 0 or FrameTransactional
 	PayloadCRC uint32 // Castagnoli over the payload
 	Partition  core.PartitionID
 	Index      core.Index
@@ -108,8 +114,9 @@ type FrameHeader struct {
 	Bytes      uint32      // payload bytes
 	AppendTime int64       // wall clock, nanoseconds since the Unix epoch
 
-	// AfterLoss is not stored. Recovery sets it on the first frame that it replays after lost entries.
-	AfterLoss bool
+	// These fields are not stored. Recovery sets AfterGap on the first frame that it replays after
+	// missing entries. It also sets AfterLoss, unless it was compaction that removed them.
+	AfterGap, AfterLoss bool
 }
 
 // Next is the offset after the frame.
@@ -179,7 +186,7 @@ func ParseFrameHeader(b []byte) (FrameHeader, error) {
 		return h, ErrFrameHeader
 	}
 	h = DecodeFrameHeader(b)
-	if b[4] != frameVersion || h.Flags != 0 ||
+	if b[4] != frameVersion || h.Flags&^FrameTransactional != 0 ||
 		(h.Kind < FrameData || h.Kind > FrameCheckpoint) && h.Kind != FrameMarker {
 		return h, ErrFrameUnknown
 	}

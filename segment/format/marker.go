@@ -11,7 +11,7 @@ import (
 // partition, with the same outcome:
 //
 //	version u8 (1) | commit u8 | stable i64 | gap start i64 | intents u32 | ranges u32
-//	intents (see core.IntentID) | ranges: producer ID i64 | first i64 | next i64
+//	intents (see core.IntentID) | ranges, one per run: producer ID i64 | first i64 | next i64
 type Marker struct {
 	Commit bool
 	// Stable is the first offset of the oldest run that is still open after this marker, or the log
@@ -23,6 +23,22 @@ type Marker struct {
 	Intents  []core.IntentID
 	// Aborted has a range for each run that the marker aborts.
 	Aborted []AbortedRange
+	// Committed takes the place of Aborted in a commit marker. A replay that lacks some entries finds
+	// the runs by these offsets, because a run's ID depends on its first batch.
+	Committed []AbortedRange
+}
+
+// Runs returns the ranges of the runs that the marker ends.
+func (m *Marker) Runs() []AbortedRange { return *m.runs() }
+
+// AddRun adds a run that the marker ends.
+func (m *Marker) AddRun(r AbortedRange) { *m.runs() = append(*m.runs(), r) }
+
+func (m *Marker) runs() *[]AbortedRange {
+	if m.Commit {
+		return &m.Committed
+	}
+	return &m.Aborted
 }
 
 // AbortedRange says that a producer's batches in the offsets [First, Next) are aborted.
@@ -64,19 +80,26 @@ func (m *Marker) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(append(b, markerVersion, commit), uint64(m.Stable))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.GapStart))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Intents)))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Aborted)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(m.Runs())))
 	for _, id := range m.Intents {
 		b = id.Append(b)
 	}
-	for _, r := range m.Aborted {
+	for _, r := range m.Runs() {
 		b = r.Append(b)
 	}
 	return b
 }
 
 // ParseMarkerOutcome returns the parts of a marker that storage needs: Stable, and a view of the
-// encoded ranges.
+// encoded ranges that it aborts.
 func ParseMarkerOutcome(b []byte) (stable core.Offset, aborted []byte, err error) {
+	if stable, aborted, err = parseMarker(b); err == nil && b[1] == 1 {
+		aborted = nil
+	}
+	return stable, aborted, err
+}
+
+func parseMarker(b []byte) (stable core.Offset, runs []byte, err error) {
 	if len(b) < markerHeaderBytes || b[0] != markerVersion || b[1] > 1 {
 		return 0, nil, ErrMarker
 	}
@@ -98,18 +121,18 @@ func CountAborted(kind FrameKind, payload []byte) int {
 
 // Parse decodes a frame's payload into m, and reuses m's slices.
 func (m *Marker) Parse(b []byte) error {
-	stable, aborted, err := ParseMarkerOutcome(b)
+	stable, runs, err := parseMarker(b)
 	if err != nil {
 		return err
 	}
 	*m = Marker{Commit: b[1] == 1, Stable: stable,
 		GapStart: core.Offset(binary.BigEndian.Uint64(b[10:])), Intents: m.Intents[:0],
-		Aborted: m.Aborted[:0]}
-	for b = b[markerHeaderBytes:]; len(b) > len(aborted); b = b[core.IntentIDBytes:] {
+		Aborted: m.Aborted[:0], Committed: m.Committed[:0]}
+	for b = b[markerHeaderBytes:]; len(b) > len(runs); b = b[core.IntentIDBytes:] {
 		m.Intents = append(m.Intents, core.ParseIntentID(b))
 	}
 	for ; len(b) > 0; b = b[AbortedRangeBytes:] {
-		m.Aborted = append(m.Aborted, ParseAbortedRange(b))
+		m.AddRun(ParseAbortedRange(b))
 	}
 	return nil
 }

@@ -121,3 +121,14 @@ func TestRangeSetAgreesWithAList(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRunsOfACommitMarkerAreNotAborted(t *testing.T) {
+	m := format.Marker{Commit: true}
+	m.AddRun(format.AbortedRange{Producer: testProducer, First: 3, Next: 5})
+	payload := m.Append(nil)
+	var parsed format.Marker
+	if err := parsed.Parse(payload); err != nil || !slices.Equal(parsed.Committed, m.Runs()) ||
+		len(parsed.Aborted)+format.CountAborted(format.FrameMarker, payload) > 0 {
+		t.Errorf("the marker %+v is parsed as %+v: %v", m, parsed, err)
+	}
+}

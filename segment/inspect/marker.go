@@ -69,8 +69,8 @@ func describeMarker(payload []byte) string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d intents, stable offset %d", outcome, len(m.Intents), m.Stable)
-	for _, r := range m.Aborted {
-		b.WriteString(", aborts " + AbortedLine{r.Producer, r.First, r.Next}.text())
+	for _, r := range m.Runs() {
+		b.WriteString(", " + outcome + "s " + AbortedLine{r.Producer, r.First, r.Next}.text())
 	}
 	return b.String()
 }
@@ -80,7 +80,7 @@ func checkMarker(r *Report, name string, h *format.FrameHeader, payload []byte) 
 	var m format.Marker
 	if err := m.Parse(payload); err != nil {
 		r.corruptf(name, "log entry %d: %v", h.Index, err)
-	} else if m.Stable > h.BaseOffset || slices.ContainsFunc(m.Aborted, func(a format.AbortedRange) bool {
+	} else if m.Stable > h.BaseOffset || slices.ContainsFunc(m.Runs(), func(a format.AbortedRange) bool {
 		return a.First > a.Next || a.Next > h.BaseOffset
 	}) {
 		r.corruptf(name, "log entry %d: the transaction marker at offset %d has invalid offsets: %s", h.Index,

@@ -21,6 +21,7 @@ type Frame struct {
 	Base       core.Offset
 	Span       uint32
 	Bytes      uint32
+	Flags      uint16
 	Kind       format.FrameKind
 	Bad        bool // the header is valid but the payload is corrupt
 	Synced     bool // its group is known to have been synced
@@ -510,7 +511,7 @@ func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at i
 	case format.FrameIndexed(h.Kind):
 		p.Frames = append(p.Frames, Frame{
 			Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
-			Span: h.Span, Bytes: h.Bytes,
+			Span: h.Span, Bytes: h.Bytes, Flags: h.Flags,
 			Kind: h.Kind, Bad: err != nil, Synced: synced, repaired: g.repaired,
 			File: g.file.Listed.Number, Position: at,
 		})
