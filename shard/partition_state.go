@@ -88,8 +88,11 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 
 // Replay passes a frame to the parts that are registered for its kind.
 func (s *partitionState) Replay(h *format.FrameHeader, excerpt []byte) {
-	if h.AfterLoss && s.intents != nil {
-		s.intents.Doubt(h.Index - 1)
+	if h.AfterGap {
+		s.replayGap(h)
+	}
+	if h.Flags&format.FrameTransactional != 0 && s.kind == kindData {
+		s.transactions().Activate(h.BaseOffset)
 	}
 	if format.IsRestored(h, excerpt) {
 		for _, p := range s.parts {

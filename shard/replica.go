@@ -43,7 +43,7 @@ type localReplica struct {
 
 	corruptTransferAt int64 // monotonic; earliest next leadership transfer because of corruption
 
-	receivedMarker bool // the log has or had a transaction marker, possibly not applied yet
+	receivedTransaction bool // the log has had a transactional batch or a marker, possibly not applied yet
 
 	advanceQueued, watched bool // in replicas.toAdvance and replicas.watched
 	removed                bool
@@ -184,8 +184,8 @@ func (r *localReplica) Restore(state []byte) error {
 
 // Excerpt appends to b the part of a log entry that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
-	if h.Kind == format.FrameMarker {
-		r.receivedMarker = true
+	if h.Kind == format.FrameMarker || h.Flags&format.FrameTransactional != 0 {
+		r.receivedTransaction = true
 		r.limitFollowerReads()
 	}
 	return r.applied.Excerpt(b, h, payload)

@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
@@ -60,7 +61,7 @@ func (p *appender) appendTransactional(r *mail.Request, b producedBatch) *proto.
 	if err := m.Admit(p.acker.pendingBytes, int64(len(batch))); err != nil {
 		return err
 	}
-	if err := state.PrepareAppend(t.Producer); err != nil {
+	if err := state.AdmitBatch(t.Producer); err != nil {
 		return err
 	}
 	maxTimestamp := batch.MaxTimestamp()
@@ -69,11 +70,14 @@ func (p *appender) appendTransactional(r *mail.Request, b producedBatch) *proto.
 		batch.SetAppendTime(maxTimestamp)
 	}
 	bytes, records := int64(len(batch)), int64(batch.Count())
-	base, _, stored := p.ids.append(batch, p.entry(r, core.DurabilitySync, uint32(b.span), maxTimestamp))
-	if stored != nil {
+	e := p.entry(r, core.DurabilitySync, uint32(b.span), maxTimestamp)
+	e.Flags = format.FrameTransactional
+	base, _, stored := p.ids.append(batch, e)
+	if e.Flags = 0; stored != nil { // the shard reuses the entry
 		return appendError(stored)
 	}
 	// The store now owns the slab and the batch.
+	state.Activate(base)
 	p.producers.append(b, base, m.Stamp)
 	p.count(records, bytes)
 	run.Base, run.Next, a.ack.base = base, base+core.Offset(b.span), base
@@ -142,7 +146,7 @@ func (p *appender) checkTransactionalAttributes(batch proto.Batch) *proto.Error 
 // which clients treat as success.
 func (p *appender) checkTransactionalSequence(r *mail.Request, b producedBatch) (producerVerdict,
 	core.Offset, *proto.Error) {
-	// Before the partition's first marker, the table can know the ID only from an old plain batch.
+	// Before the partition's first transaction, the table can know the ID only from an old plain batch.
 	if p.intents.Active() && p.producers.byID[b.id] != nil {
 		return p.producers.check(b, true)
 	}

@@ -8,7 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/aborted"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
@@ -58,14 +60,34 @@ func (s *partitionState) TransactionsActivated() {
 	}
 }
 
-// noteRecoveredCorruption puts the intents in a recovered log in doubt if recovery skipped corrupt
-// entries, which may have been their markers.
-func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
-	if len(log.CorruptRanges()) == 0 {
-		return
+// replayGap is called before a frame is replayed if the entries before it are missing.
+func (s *partitionState) replayGap(h *format.FrameHeader) {
+	if s.intents != nil {
+		s.intents.ReplayGap(h)
 	}
-	if s.corruptUntil = log.LastIndex(); s.intents != nil {
+	if c := existing[*coordinator.Coordinator](s); c != nil {
+		c.EntriesSkipped()
+	}
+}
+
+// noteRecoveredCorruption puts the intents in a recovered log in doubt if recovery skipped corrupt
+// entries, which may have been their markers. It also has the replica repaired if its transaction state
+// is incomplete. A state file keeps that condition across a restart, but hides the corrupt entries.
+func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
+	c := existing[*coordinator.Coordinator](s)
+	for _, lost := range log.CorruptRanges() {
+		if lost.IndexNext != 0 {
+			s.corruptUntil = log.LastIndex()
+		}
+		if c != nil && lost.IndexNext > log.LastIndex() { // no later frame has reported this gap
+			c.EntriesSkipped()
+		}
+	}
+	if s.intents != nil {
 		s.intents.Doubt(s.corruptUntil)
+	}
+	if len(log.CorruptRanges()) == 0 && (c != nil && c.Incomplete() || s.intents != nil && s.intents.LostOutcome()) {
+		s.machine.Store.RecordLostState(log)
 	}
 }
 
@@ -115,14 +137,14 @@ func (p *partition) describeProducers(r *mail.Request) {
 // that the state does not include yet.
 type followerTransactions struct {
 	applied *partitionState
-	none    aborted.Table // used until the first marker is applied
+	none    aborted.Table // used until a transaction is applied
 }
 
 // limitFollowerReads gives the follower's readers a transaction view once the replica has received a
-// marker. One precedes the partition's first transactional batch.
+// transactional batch or a marker.
 func (r *localReplica) limitFollowerReads() {
 	if p := r.followerReads; p != nil && p.Transactions == nil &&
-		(r.receivedMarker || r.applied.intents.Active()) {
+		(r.receivedTransaction || r.applied.intents.Active()) {
 		p.Transactions = &followerTransactions{applied: r.applied}
 	}
 }

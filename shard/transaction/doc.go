@@ -73,4 +73,7 @@
 // After pulsectl cluster abandon, a coordinator's log may lack entries that were committed. The
 // coordinator then aborts its open transactions and retires all its producer IDs. A transaction that
 // was in flight can end up partly committed.
+//
+// If corruption has destroyed one of a coordinator's frames, it answers no request and waits for a
+// healthy replica to take over. If there is none, it acts as it does after an abandon.
 package transaction

@@ -36,6 +36,8 @@ type Coordinator struct {
 	byUse      [useClasses]list.List // of *identity, least recently used first
 	sweep      port.Timer
 	sweptIndex core.Index // lastIndex at the last sweep
+
+	handover handover
 }
 
 const (
@@ -50,9 +52,13 @@ const (
 // Start resumes the transactions in the log. Each open one gets its full timeout again, so that
 // neither downtime nor a clock change aborts it.
 func (c *Coordinator) Start() {
+	if c.Incomplete() && c.awaitHandover() {
+		return
+	}
 	c.shard.serving = append(c.shard.serving, c)
 	c.answering = make(map[rpcID]struct{})
 	c.rebind(&c.started, connection{})
+	retired := c.retireIfIncomplete()
 	c.orderByUse()
 	for _, id := range c.sorted {
 		for t := range id.transactions {
@@ -60,8 +66,12 @@ func (c *Coordinator) Start() {
 			if t.ending == abortedByLostHistory {
 				c.shard.logAbort(t)
 			}
-			if t.ending != notEnded {
-				t.countMarkers()
+			if t.ending == notEnded {
+				continue
+			}
+			if t.countMarkers(); retired && t.ending == abortedByLostHistory {
+				c.await(t) // the decision may not be committed yet
+			} else {
 				c.shard.queueMarkers(t)
 			}
 		}
@@ -78,6 +88,7 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	c.stopped = true
 	m.serving = slices.DeleteFunc(m.serving, func(other *Coordinator) bool { return other == c })
 	m.Wheel.Disarm(&c.sweep)
+	m.Wheel.Disarm(&c.handover.timer)
 	for _, id := range c.sorted {
 		if id.open != nil {
 			m.Wheel.Disarm(&id.open.timer)
@@ -102,7 +113,9 @@ func (c *Coordinator) write(entry []byte) {
 	core.Assert(c.apply(&reader{rest: entry}) == nil, "an entry that was just encoded must be readable")
 	last := len(c.frames) - 1
 	if last < 0 || c.mayCut && len(c.frames[last]) >= frameBytesTarget {
-		c.frames, last = append(c.frames, append(make([]byte, 0, 256), formatVersion)), last+1
+		c.history.lastFrame++
+		frame := appendHeader(append(make([]byte, 0, 256), formatVersion), entryFrame, c.history.lastFrame)
+		c.frames, last = append(c.frames, frame), last+1
 	}
 	c.frames[last] = append(c.frames[last], entry...)
 	kind := entryKind(entry[0])

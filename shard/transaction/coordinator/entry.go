@@ -28,6 +28,9 @@ import (
 //	7 finish  serial u32
 //	8 forget
 //	9 counter (only in a snapshot; the counter takes the place of the key)
+//	10 frame   (first in each frame; the frame's number takes the place of the key)
+//	11 history loss u8 (only in a snapshot; the last frame's number takes the place of the key)
+//	12 retire  (retires all producers after a loss; the counter takes the place of the key)
 //
 //	producer  ID i64 | epoch i16
 const formatVersion = 1
@@ -44,6 +47,9 @@ const (
 	entryFinish
 	entryForget
 	entryCounter
+	entryFrame
+	entryHistory
+	entryRetire
 )
 
 // The sizes of entries, and of what an ID and a transaction take in a snapshot besides their text,
@@ -113,10 +119,11 @@ func appendFinish(b []byte, key int64, serial uint32) []byte {
 
 // AppendState appends a snapshot.
 func (s *state) AppendState(b []byte) []byte {
-	if s.counter == 0 {
+	if s.counter == 0 && s.history == (history{}) {
 		return b
 	}
 	b = appendHeader(append(slices.Grow(b, 1+entryHeaderBytes+s.bytes), formatVersion), entryCounter, s.counter)
+	b = s.history.append(b)
 	for _, id := range s.sorted {
 		b = appendName(b, id.key, id.name, id.client, id.timeout)
 		b = appendStatus(b, id.key, s.counter, &id.status)
@@ -221,6 +228,14 @@ func (s *state) apply(r *reader) error {
 		}
 	case entryCounter:
 		s.counter = max(s.counter, key)
+	case entryFrame:
+		s.history.addFrame(key)
+	case entryHistory:
+		s.history = history{lastFrame: key, loss: loss(r.u8())}
+		r.require(s.history.loss <= lossCertain)
+	case entryRetire:
+		s.counter = max(s.counter, key)
+		s.Restored(0)
 	default:
 		return fmt.Errorf("this build cannot read entries of kind %d", kind)
 	}

@@ -47,7 +47,7 @@ func restored(t *testing.T, snapshot []byte) *Coordinator {
 
 // recount returns what state.bytes must be.
 func recount(s *state) int {
-	size := len(s.AppendState(nil)) - 1 - entryHeaderBytes
+	size := len(s.AppendState(nil)) - 1 - entryHeaderBytes - len(s.history.append(nil))
 	for _, id := range s.sorted {
 		if id.open != nil {
 			size += len(appendDecide(nil, id.key, committed))
@@ -121,4 +121,32 @@ func FuzzReplay(f *testing.F) {
 			t.Fatalf("a snapshot of %d bytes counts as %d", len(snapshot), s.bytes)
 		}
 	})
+}
+
+func TestASnapshotRemembersALostFrame(t *testing.T) {
+	c := restored(t, goldenSnapshot)
+	for _, step := range []struct {
+		name, frame string // without a frame, replay skips entries
+		incomplete  bool
+	}{
+		{"the first frame", "01 0a 0000000000000001", false},
+		{"skipped entries", "", true},
+		{"the next frame, which shows that none was among them", "01 0a 0000000000000002", false},
+		{"a gap in the numbers", "01 0a 0000000000000004", true},
+		{"skipped entries", "", true},
+		{"a later frame", "01 0a 0000000000000005", true},
+		{"retiring the producers", "01 0a 0000000000000006 0c 0000000001000006", false},
+	} {
+		if step.frame == "" {
+			c.EntriesSkipped()
+		} else if err := c.Replay(nil, fromHex(step.frame)); err != nil {
+			t.Fatal(err)
+		}
+		if c = restored(t, c.AppendState(nil)); c.Incomplete() != step.incomplete {
+			t.Fatalf("after %s, the state is incomplete: %t", step.name, c.Incomplete())
+		}
+	}
+	if id := c.byName["id"]; id.open != nil || id.producer.ID != 0 || c.counter != 6+countersPerLoss {
+		t.Errorf("the counter is %d, and the ID is %+v", c.counter, id)
+	}
 }

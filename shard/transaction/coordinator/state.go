@@ -23,6 +23,7 @@ type state struct {
 	byIntent   map[intentKey]*transaction
 	sorted     []*identity // by name
 	bytes      int
+	history    history
 }
 
 // identity is a transactional ID.
@@ -206,6 +207,7 @@ const (
 // allocated producer IDs, raised epochs and ended transactions, so no producer can continue.
 func (s *state) Restored(era int64) {
 	s.counter = max(s.counter, min(era, eraMax)*countersPerEra)
+	s.history.loss = lossNone
 	for _, id := range s.sorted {
 		retired := status{ended: id.ended, usedAt: id.usedAt}
 		if id.open != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
+	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 )
 
 // restartWithCorrupt corrupts the entry of the fixture's partition that contains the given bytes.
@@ -43,4 +44,28 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.pass(5 * time.Minute)
 	f.answerJoins(mail.JoinRejected)
 	f.expectStable(3)
+}
+
+func TestACoordinatorThatLostStateWaitsForAHealthyReplica(t *testing.T) {
+	f := setUp(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has other voters")
+	}
+	p, entry := f.writeToTwoPartitions(func() {})
+	f.loseEntries(entry, entry+1)
+	// The other voter can be added only now, so a second coordinator stands in for the first.
+	partition := f.partition().Partition
+	placement := &partition.Topic.Partitions[partition.Number]
+	placement.Voters = append(placement.Voters[:1:1], 2) // a node that never reports
+	c := (&coordinator.Shard{Shard: partition.Shard}).NewCoordinator(partition)
+	c.EntriesSkipped()
+	c.Start()
+	f.pass(time.Minute)
+	if err := p.Command(mail.TransactionCommand{Op: mail.TransactionDescribe}); err == nil ||
+		!err.Code.Retriable() || !c.Incomplete() {
+		t.Fatalf("got %v, want a retriable error while the other voter may take over", err)
+	}
+	if f.pass(5 * time.Minute); c.Incomplete() || partition.Unavailable != nil {
+		t.Fatal("the coordinator is still waiting for a dead node")
+	}
 }

@@ -18,16 +18,17 @@
 // the leader, and that no other leader has the intent. An intent accepts no more batches once its
 // marker is appended. Readers, staged offsets and held jobs see the outcome once it is committed.
 //
-// Markers without intents have two more uses:
-//
-//   - One precedes a partition's first run. Releases 0.1 and 0.2 stored any producer ID that a client
-//     made up, so only the batches after a partition's first marker can be transactional.
-//   - Every replica fsyncs a marker before it acknowledges it. On a replicated topic that does not
-//     use fsync, a marker after the turn's transactional writes makes them durable on a quorum.
+// Every replica fsyncs a marker before it acknowledges it. On a replicated topic that does not use
+// fsync, a marker without intents follows the turn's transactional writes, and makes them durable on
+// a quorum.
 //
 // # Lost log entries
 //
 // If the log has lost entries, an intent that seems open may have lost its marker. Registering it
 // again could commit it with a later transaction. Such an intent is in doubt: it accepts no batches,
 // and its join only asks for the outcome. It is aborted if the coordinator no longer knows it.
+//
+// The missing entries may also have ended one run and started the producer's next. Replay therefore
+// continues no run across them. It starts a new one, whose ID is wrong if the batches did belong to
+// an earlier run. So a marker also lists the offsets of its runs, and ends everything within them.
 package intent

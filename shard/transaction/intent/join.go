@@ -2,7 +2,6 @@ package intent
 
 import (
 	"container/list"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -159,7 +158,7 @@ func (in *intent) ask() {
 		// intent's ID could then be reused, so no coordinator may learn it yet.
 		in.askAfter(joinInterval)
 		s.Commits.Wait(term.Index, port.CommitDurable, termWaiter{in})
-	case in.inDoubt() && s.Shard.Now-in.since < int64(handoverWaitMax) && s.hasHealthyReplica():
+	case in.inDoubt() && s.Shard.Now-in.since < int64(port.HandoverWaitMax) && s.HasHealthyReplica():
 		in.askAfter(joinBackoff) // the leadership may move to a replica that has the marker
 	default:
 		s.shared.enqueue(in)
@@ -171,12 +170,6 @@ type termWaiter struct{ intent *intent }
 
 func (w termWaiter) Committed()          { w.intent.ask() }
 func (w termWaiter) Failed(*proto.Error) {}
-
-// hasHealthyReplica reports whether this log is corrupt, and another voter's may not be.
-func (s *State) hasHealthyReplica() bool {
-	return len(s.Replica.CorruptRanges()) > 0 &&
-		slices.ContainsFunc(s.Topic.Partitions[s.Number].Voters, s.Replica.IntactOn)
-}
 
 func (in *intent) join() mail.Join {
 	j := mail.Join{Intent: in.ID, Partition: in.state.ID, Kind: in.Kind, Number: in.Number,
@@ -207,6 +200,9 @@ func (in *intent) joined(result mail.JoinResult) {
 		in.ask()
 		in.failWaiters(result.Err())
 	case mail.JoinFenced, mail.JoinRejected, mail.JoinTooLarge:
+		if in.inDoubt() && in.mergeIntoEarlierRun() {
+			return
+		}
 		s.shared.Counts.JoinsRejected++
 		in.abort(result)
 	default:

@@ -16,10 +16,6 @@ const (
 	joinInterval = 10 * time.Second
 	// joinBackoff is the delay before a join that got no result is sent again.
 	joinBackoff = 100 * time.Millisecond
-	// handoverWaitMax is how long a leader with a corrupt log delays the join of an intent in doubt,
-	// so that a healthy replica can take over. It allows for a restart of that replica's node. If the
-	// node stays down, consumers are blocked no longer than this.
-	handoverWaitMax = 5 * time.Minute
 
 	// joinsPerRequestMax limits one request to a coordinator. requestsPerCoordinatorMax limits a
 	// shard's unanswered requests to it, so that a coordinator that is down cannot use up the shard's

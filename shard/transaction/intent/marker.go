@@ -111,7 +111,7 @@ func (s *State) append(m *marker) error {
 	if err != nil {
 		return err
 	}
-	s.activate(s.Replica.LogEndOffset())
+	s.Activate(s.Replica.LogEndOffset())
 	if m.endsRun {
 		s.readLimits.Push(s.oldestRun())
 	}
@@ -156,16 +156,15 @@ func (s *State) appendGap() error {
 	return err
 }
 
-// describe fills in a marker's aborted ranges, and the stable offset and gap that follow it. It
+// describe fills in a marker's ranges, and the stable offset and gap that follow it. It
 // does not change the state, because the log may still reject the marker.
 func (s *State) describe(m *marker, ended []*intent) {
-	m.Aborted = nil
+	m.Aborted, m.Marker.Committed = nil, nil
 	end, tail := s.Replica.LogEndOffset(), s.tail
 	tail.skip(end, end)
 	for _, in := range ended {
-		if in.ending = true; in.Kind == core.IntentRun && !m.Commit {
-			m.Aborted = append(m.Aborted,
-				format.AbortedRange{Producer: in.ID.Producer.ID, First: in.first, Next: in.next})
+		if in.ending = true; in.Kind == core.IntentRun {
+			m.AddRun(in.offsets())
 		}
 	}
 	committedEnd := core.Offset(0)

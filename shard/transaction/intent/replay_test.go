@@ -32,7 +32,9 @@ func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
 		for i, id := range []core.ProducerID{producer, producer, producer + 1} {
 			batch := proto.Batch(proto.AppendEmptyBatch(nil, int64(10+i), int64(11+i), 2))
 			batch.SetProducer(int64(id), 1, 0)
-			s.ReplayBatches(&format.FrameHeader{Term: 2, Index: core.Index(5 + i)}, batch)
+			s.ReplayBatches(&format.FrameHeader{Flags: format.FrameTransactional, Term: 2,
+				Index: core.Index(5 + 2*i)}, batch)
+			s.ReplayGap(&format.FrameHeader{Index: core.Index(7 + 2*i)})
 		}
 		if c.doubt {
 			s.Doubt(7)

@@ -47,20 +47,12 @@ func (s *State) CheckRun(t *mail.Transaction) *proto.Error {
 	return nil
 }
 
-// PrepareAppend returns an error if the partition has no room for a producer's next batch. Before
-// the partition's first run, it appends an empty marker.
-func (s *State) PrepareAppend(producer core.Producer) *proto.Error {
-	newIntents := 1
+// AdmitBatch returns an error if the partition has no room for a producer's next batch.
+func (s *State) AdmitBatch(producer core.Producer) *proto.Error {
 	if s.byProducer[producer] != nil {
-		newIntents = 0
+		return s.Admit(0)
 	}
-	if err := s.Admit(newIntents); err != nil || s.active {
-		return err
-	}
-	if err := s.append(&marker{state: s}); err != nil {
-		return port.StorageError(err)
-	}
-	return nil
+	return s.Admit(1)
 }
 
 // Appended records the batch that was just appended. It notifies w once the batch is committed and
@@ -100,7 +92,7 @@ func (s *State) Retried(b Batch, transactionalID string, w port.CommitWaiter) *p
 // extendRun adds a batch in the given frame to its producer's run, which it opens if necessary.
 func (s *State) extendRun(b Batch, term core.Term, index core.Index) *intent {
 	s.tail.skip(b.Base, b.Next)
-	in := s.byProducer[b.Producer]
+	in := s.currentRun(b.Producer)
 	if in == nil {
 		// A frame spans fewer than 2^32 offsets, so the offset's low bits are unique within it.
 		id := core.IntentID{Producer: b.Producer, Term: term, Index: index, Position: uint32(b.Base)}
@@ -112,20 +104,17 @@ func (s *State) extendRun(b Batch, term core.Term, index core.Index) *intent {
 	return in
 }
 
-// ReplayBatches applies the excerpt of a data frame.
-func (s *State) ReplayBatches(h *format.FrameHeader, excerpt []byte) {
-	for len(excerpt) > 0 {
-		var header proto.Batch
-		header, _, excerpt = port.NextBatchExcerpt(excerpt)
-		base, next := core.Offset(header.BaseOffset()), core.Offset(header.NextOffset())
-		if id := core.ProducerID(header.ProducerID()); id.Transactional() {
-			s.extendRun(Batch{Producer: core.Producer{ID: id, Epoch: header.ProducerEpoch()},
-				Base: base, Next: next, RecordsCRC: RecordsCRC(header)}, h.Term, h.Index)
-		} else if header.Count() == 0 && header.ProducerID() == proto.ProducerIDNone &&
-			!header.HasAttributes() {
-			s.tail.skip(base, next)
-		}
+// currentRun returns the run that a producer's next batch continues, or nil.
+func (s *State) currentRun(producer core.Producer) *intent {
+	if in := s.byProducer[producer]; in != nil && in.ID.Index >= s.afterGap {
+		return in
 	}
+	return nil
+}
+
+// offsets returns a run's range as a marker lists it.
+func (in *intent) offsets() format.AbortedRange {
+	return format.AbortedRange{Producer: in.ID.Producer.ID, First: in.first, Next: in.next}
 }
 
 // checksummedFrom is where the bytes that a batch's checksum covers begin.

@@ -9,13 +9,13 @@ import (
 
 // The stored state lists the open intents in log order:
 //
-//	version u8 (1) | flags u8 | in doubt until index u64 | stable i64 | gap start i64
-//	committed end i64 | tracked end i64 | intents u32
+//	version u8 (1) | flags u8 | in doubt until index u64 | index after the last gap u64
+//	stable i64 | gap start i64 | committed end i64 | tracked end i64 | intents u32
 //	each: ID | kind u8 | number i32 | first i64 | next i64 | committed end i64 | first checksum u32
 //	aborted ranges (see aborted.Table)
 const (
 	stateVersion      = 1
-	stateHeaderBytes  = 46
+	stateHeaderBytes  = 54
 	storedIntentBytes = core.IntentIDBytes + 33
 
 	flagActive  = 1
@@ -36,6 +36,7 @@ func (s *State) AppendState(b []byte) []byte {
 	}
 	be := binary.BigEndian
 	b = be.AppendUint64(append(b, stateVersion, flags), uint64(s.doubtfulUntil))
+	b = be.AppendUint64(b, uint64(s.afterGap))
 	b = appendOffsets(b, s.stable, s.gapStart, s.tail.committedEnd, s.tail.trackedEnd)
 	b = be.AppendUint32(b, uint32(len(s.byID)))
 	for e := s.open.Front(); e != nil; e = e.Next() {
@@ -54,8 +55,8 @@ func (s *State) Restore(state []byte) error {
 	}
 	be := binary.BigEndian
 	s.active, s.evicted = state[1]&flagActive != 0, state[1]&flagEvicted != 0
-	s.doubtfulUntil = core.Index(be.Uint64(state[2:]))
-	b := parseOffsets(state[10:], &s.stable, &s.gapStart, &s.tail.committedEnd, &s.tail.trackedEnd)
+	s.doubtfulUntil, s.afterGap = core.Index(be.Uint64(state[2:])), core.Index(be.Uint64(state[10:]))
+	b := parseOffsets(state[18:], &s.stable, &s.gapStart, &s.tail.committedEnd, &s.tail.trackedEnd)
 	count := be.Uint32(b)
 	if b = b[4:]; uint64(count)*storedIntentBytes > uint64(len(b)) {
 		return fmt.Errorf("transaction state of %d bytes is truncated", len(state))
@@ -67,7 +68,7 @@ func (s *State) Restore(state []byte) error {
 		b = parseOffsets(b[5:], &in.first, &in.next, &in.committedEnd)
 		in.firstCRC, b = be.Uint32(b), b[4:]
 		if in.Kind < core.IntentRun || in.Kind > core.IntentJobs || s.byID[in.ID] != nil ||
-			in.Kind == core.IntentRun && (!s.active || s.byProducer[in.ID.Producer] != nil) {
+			in.Kind == core.IntentRun && (!s.active || s.currentRun(in.ID.Producer) != nil) {
 			return fmt.Errorf("transaction state of %d bytes: an intent of producer %d is malformed",
 				len(state), in.ID.Producer.ID)
 		}

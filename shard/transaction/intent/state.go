@@ -15,23 +15,25 @@ import (
 type Host interface {
 	// IntentHolder returns the part that stores staged offsets and held jobs, or nil.
 	IntentHolder() port.IntentHolder
-	// TransactionsActivated is called at the partition's first marker.
+	// TransactionsActivated is called at the partition's first transactional batch or marker.
 	TransactionsActivated()
 }
 
 // State is the port.Part for a partition's transactions. It implements port.Intents and
 // port.TransactionView.
 //
-// Invariants: byID and open hold the intents whose markers are not appended. runs, byProducer and
-// runCounts hold the runs among them. Both lists are in log order.
+// Invariants: byID and open hold the intents whose markers are not appended. runs and runCounts
+// hold the runs among them, and byProducer holds each producer's newest. A producer has several only
+// after a gap in the log. Both lists are in log order.
 type State struct {
 	*port.Partition
 	shared *Shard
 	host   Host
 
-	active        bool       // the log has a marker, so batches can be transactional
+	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
 	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
+	afterGap      core.Index // of the entry after the last gap in the log; earlier runs do not continue
 
 	byID       map[core.IntentID]*intent
 	byProducer map[core.Producer]*intent
@@ -80,12 +82,12 @@ func (m *Shard) New(of *port.Partition, host Host) *State {
 	return s
 }
 
-// Active reports whether batches with a transactional producer ID belong to transactions. s may be
-// nil.
+// Active reports whether the log has had a transactional batch or a marker. s may be nil.
 func (s *State) Active() bool { return s != nil && s.active }
 
-// activate handles the partition's first marker, which is at the given offset.
-func (s *State) activate(at core.Offset) {
+// Activate must be called for a transactional batch at an offset, before the partition remembers its
+// producer.
+func (s *State) Activate(at core.Offset) {
 	if !s.active {
 		s.active, s.Transactions, s.tail = true, s, logTail{at, at}
 		s.host.TransactionsActivated()
@@ -122,7 +124,9 @@ func (s *State) remove(in *intent, commit bool) {
 	}
 	s.runs.Remove(in.inRuns)
 	producer := in.ID.Producer
-	delete(s.byProducer, producer)
+	if s.byProducer[producer] == in {
+		delete(s.byProducer, producer)
+	}
 	if s.runCounts[producer.ID]--; s.runCounts[producer.ID] == 0 {
 		delete(s.runCounts, producer.ID)
 	}
@@ -193,44 +197,6 @@ func (s *State) OpenIntents() (count int, oldestNanos int64) {
 		oldestNanos = s.Shard.Now - e.Value.(*intent).since
 	}
 	return len(s.byID), oldestNanos
-}
-
-// Replay applies a marker.
-func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
-	var m format.Marker
-	if err := m.Parse(payload); err != nil {
-		return err
-	}
-	s.activate(h.BaseOffset)
-	var held []core.IntentID
-	for _, id := range m.Intents {
-		if in := s.byID[id]; in != nil {
-			if s.remove(in, m.Commit); in.Kind != core.IntentRun {
-				held = append(held, id)
-			}
-		}
-	}
-	s.apply(&m, held)
-	s.endDecidedRuns()
-	return nil
-}
-
-// endDecidedRuns ends the runs below the last marker's stable offset that no marker has named.
-// Either compaction has dropped their commit markers, or their first batches are lost, which changes
-// their IDs. Runs in doubt stay open, because their abort markers may be lost.
-func (s *State) endDecidedRuns() {
-	for e := s.runs.Front(); e != nil; {
-		in := e.Value.(*intent)
-		switch e = e.Next(); {
-		case in.first >= s.stable:
-			return
-		case in.inDoubt():
-		case in.next <= s.stable:
-			s.remove(in, !s.aborted.Hides(in.ID.Producer.ID, in.next-1))
-		default: // the remaining batches belong to a later transaction of the same epoch
-			in.first = s.stable
-		}
-	}
 }
 
 // apply makes a committed marker visible. The held argument lists the staged offsets and held jobs

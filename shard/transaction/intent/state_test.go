@@ -66,7 +66,8 @@ func TestStagedOffsetsJoinAndDoNotHoldUpReaders(t *testing.T) {
 }
 
 // storedState has an open run, a staged offset and an aborted range.
-const storedState = "01010000000000000000000000000000000b000000000000000a000000000000000a000000000000000c00000002" +
+const storedState = "010100000000000000000000000000000000" +
+	"000000000000000b000000000000000a000000000000000a000000000000000c00000002" +
 	"001000000000040300010000000200000000000000050000000b01ffffff" +
 	"ff000000000000000b000000000000000c000000000000000a00000000" +
 	"001000000000000300010000000200000000000000060000000102000000" +
@@ -91,7 +92,7 @@ func TestReplayAndStoredFormat(t *testing.T) {
 		batch.SetProducer(int64(producer(i).ID), 1, 0)
 		excerpt = append(excerpt, batch...)
 	}
-	s.ReplayBatches(&format.FrameHeader{Term: 2, Index: 5}, excerpt)
+	s.ReplayBatches(&format.FrameHeader{Flags: format.FrameTransactional, Term: 2, Index: 5}, excerpt)
 	held := func(position uint32) core.IntentID {
 		return core.IntentID{Producer: producer(0), Term: 2, Index: 6, Position: position}
 	}

@@ -1,0 +1,116 @@
+package intent
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file rebuilds the state from the log, which may lack entries.
+
+// ReplayGap is called before a frame is replayed if the entries before it are missing.
+func (s *State) ReplayGap(h *format.FrameHeader) {
+	if s.afterGap = h.Index; h.AfterLoss {
+		s.Doubt(h.Index - 1)
+	}
+}
+
+// ReplayBatches applies the excerpt of a data frame.
+func (s *State) ReplayBatches(h *format.FrameHeader, excerpt []byte) {
+	for len(excerpt) > 0 {
+		var header proto.Batch
+		header, _, excerpt = port.NextBatchExcerpt(excerpt)
+		base, next := core.Offset(header.BaseOffset()), core.Offset(header.NextOffset())
+		if id := core.ProducerID(header.ProducerID()); id.Transactional() && h.Flags&format.FrameTransactional != 0 {
+			s.extendRun(Batch{Producer: core.Producer{ID: id, Epoch: header.ProducerEpoch()},
+				Base: base, Next: next, RecordsCRC: RecordsCRC(header)}, h.Term, h.Index)
+		} else if header.Count() == 0 && header.ProducerID() == proto.ProducerIDNone &&
+			!header.HasAttributes() {
+			s.tail.skip(base, next)
+		}
+	}
+}
+
+// Replay applies a marker.
+func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
+	var m format.Marker
+	if err := m.Parse(payload); err != nil {
+		return err
+	}
+	s.Activate(h.BaseOffset)
+	var held []core.IntentID
+	unmatched := m.Runs() // in the order of their intents
+	for _, id := range m.Intents {
+		in := s.byID[id]
+		if in == nil {
+			continue
+		}
+		switch s.remove(in, m.Commit); {
+		case in.Kind != core.IntentRun:
+			held = append(held, id)
+		case len(unmatched) > 0 && unmatched[0] == in.offsets():
+			unmatched = unmatched[1:]
+		case !m.Commit:
+			// A repeated marker has no range, and the first one may be lost.
+			s.aborted.Add(in.offsets())
+		}
+	}
+	for _, r := range unmatched {
+		s.endRunsWithin(r, m.Commit)
+	}
+	s.apply(&m, held)
+	s.endDecidedRuns()
+	return nil
+}
+
+// endRunsWithin ends the parts of a run that replay has given other IDs.
+func (s *State) endRunsWithin(r format.AbortedRange, commit bool) {
+	for e := s.runs.Back(); e != nil && e.Value.(*intent).first >= r.First; {
+		in := e.Value.(*intent)
+		if e = e.Prev(); in.ID.Producer.ID == r.Producer && in.next <= r.Next {
+			s.remove(in, commit)
+		}
+	}
+}
+
+// endDecidedRuns ends the runs below the last marker's stable offset that no marker has ended.
+// Compaction has dropped their commit markers, but not yet rewritten this replica's batches. Runs in
+// doubt stay open, because their abort markers may be lost.
+func (s *State) endDecidedRuns() {
+	for e := s.runs.Front(); e != nil && e.Value.(*intent).first < s.stable; {
+		in := e.Value.(*intent)
+		if e = e.Next(); !in.inDoubt() {
+			s.remove(in, true)
+		}
+	}
+}
+
+// LostOutcome reports whether the log shows that a run was decided, but has lost its marker.
+func (s *State) LostOutcome() bool { return s.oldestRun() < s.stable }
+
+// mergeIntoEarlierRun is for a run in doubt that the coordinator does not know. It reports whether
+// that is only because a gap in the log has split it from the producer's previous run. This is certain
+// if the previous run's transaction is still open, because that run cannot have had a marker.
+func (in *intent) mergeIntoEarlierRun() bool {
+	s := in.state
+	if in.Kind != core.IntentRun {
+		return false
+	}
+	for e := in.inRuns.Prev(); e != nil; e = e.Prev() {
+		earlier := e.Value.(*intent)
+		if earlier.ID.Producer != in.ID.Producer {
+			continue
+		}
+		if !earlier.granted || earlier.closed != nil {
+			return false
+		}
+		in.close(errInDoubt)
+		s.remove(in, false)
+		if earlier.next = in.next; s.byProducer[in.ID.Producer] == nil {
+			s.byProducer[in.ID.Producer] = earlier
+		}
+		return true
+	}
+	return false
+}
