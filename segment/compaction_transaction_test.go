@@ -296,7 +296,14 @@ func TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers(t *testing.T) {
 		x.compact()
 		x.reboot(true, func() { x.remove(format.StateExtension) })
 		x.checkAll()
-		// Group state may be lost, so another replica should repair this one.
+		first := x.log.segments[0]
+		x.roll(3)
+		if err := x.store.Trim(x.log, x.log.end); err != nil {
+			t.Fatal(err)
+		}
+		x.sync()
+		x.until("the removal of a segment", func() bool { x.tick(1e9); return x.log.segments[0] != first })
+		// Group state may be lost, so another replica should still repair this one.
 		if got := x.log.CorruptRanges(); only && len(got) > 0 || !only && (len(got) != 1 || got[0].Cause != errStateLost) {
 			t.Errorf("only replica %t: the corrupt ranges are %+v", only, got)
 		}

@@ -147,9 +147,12 @@ func (l *Log) clearHarmlessCorruption(file string) {
 	})
 }
 
-// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read.
+// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read. Lost
+// state is still missing after its entries are deleted.
 func (l *Log) pruneCorruptRanges() {
-	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool { return d.Next <= l.start })
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
+		return d.Next <= l.start && d.Cause != errStateLost
+	})
 }
 
 // logAttrs returns the slog attributes that identify the log.

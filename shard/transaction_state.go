@@ -72,7 +72,8 @@ func (s *partitionState) replayGap(h *format.FrameHeader) {
 
 // noteRecoveredCorruption puts the intents in a recovered log in doubt if recovery skipped corrupt
 // entries, which may have been their markers. It also has the replica repaired if its transaction state
-// is incomplete. A state file keeps that condition across a restart, but hides the corrupt entries.
+// may be incomplete. That condition outlasts the corrupt entries, which retention may delete and a
+// later state file may cover.
 func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 	c := existing[*coordinator.Coordinator](s)
 	for _, lost := range log.CorruptRanges() {
@@ -86,7 +87,8 @@ func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 	if s.intents != nil {
 		s.intents.Doubt(s.corruptUntil)
 	}
-	if len(log.CorruptRanges()) == 0 && (c != nil && c.Incomplete() || s.intents != nil && s.intents.LostOutcome()) {
+	skipped := s.corruptUntil != 0
+	if c != nil && (skipped || c.Incomplete()) || s.intents != nil && (skipped || s.intents.LostOutcome()) {
 		s.machine.Store.RecordLostState(log)
 	}
 }

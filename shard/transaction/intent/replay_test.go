@@ -39,8 +39,9 @@ func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
 		if c.doubt {
 			s.Doubt(7)
 		}
-		if marker(c.stable); s.ReadLimit() != c.limit {
-			t.Errorf("%s: readers stop at %d, want %d", c.name, s.ReadLimit(), c.limit)
+		if marker(c.stable); s.ReadLimit() != c.limit || s.LostOutcome() != c.doubt {
+			t.Errorf("%s: readers stop at %d, want %d; an outcome is lost: %t", c.name, s.ReadLimit(), c.limit,
+				s.LostOutcome())
 		}
 	}
 }
