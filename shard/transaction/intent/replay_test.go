@@ -32,13 +32,16 @@ func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
 		for i, id := range []core.ProducerID{producer, producer, producer + 1} {
 			batch := proto.Batch(proto.AppendEmptyBatch(nil, int64(10+i), int64(11+i), 2))
 			batch.SetProducer(int64(id), 1, 0)
-			s.ReplayBatches(&format.FrameHeader{Term: 2, Index: core.Index(5 + i)}, batch)
+			s.ReplayBatches(&format.FrameHeader{Flags: format.FrameTransactional, Term: 2,
+				Index: core.Index(5 + 2*i)}, batch)
+			s.ReplayGap(&format.FrameHeader{Index: core.Index(7 + 2*i)})
 		}
 		if c.doubt {
 			s.Doubt(7)
 		}
-		if marker(c.stable); s.ReadLimit() != c.limit {
-			t.Errorf("%s: readers stop at %d, want %d", c.name, s.ReadLimit(), c.limit)
+		if marker(c.stable); s.ReadLimit() != c.limit || s.LostOutcome() != c.doubt {
+			t.Errorf("%s: readers stop at %d, want %d; an outcome is lost: %t", c.name, s.ReadLimit(), c.limit,
+				s.LostOutcome())
 		}
 	}
 }
