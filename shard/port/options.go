@@ -48,6 +48,8 @@ type Options struct {
 	TransactionTimeoutMax time.Duration
 	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.
 	AbortedRangesMax int
+	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
+	TransactionEpochMax int16
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 

@@ -18,13 +18,21 @@ func (c *cluster) forcedRecovery() {
 	if c.failed != nil || !c.has("force") || c.plan.flips {
 		return
 	}
+	if c.loseNodesSafely(c.abandon) {
+		c.awaitWrites(clusterHealTime, 1)
+	}
+}
+
+// loseNodesSafely chooses nodes to lose, and calls abandon once the survivors have all their data. It
+// returns false if no node can be lost.
+func (c *cluster) loseNodesSafely(abandon func(lost, survivors []*node)) bool {
 	c.once(atRest, func() {})
 	c.await(clusterHealTime, c.changed)
 	c.await(clusterHealTime, c.settled)
 	c.await(clusterHealTime, c.consumed)
 	lost, survivors := c.chooseLost()
 	if c.failed != nil || len(lost) == 0 {
-		return
+		return false
 	}
 	c.until(c.clock.monotonic+1e9, nil)
 	if len(c.queues) == 0 { // a job that is being dead-lettered during abandon may be stored twice
@@ -38,9 +46,9 @@ func (c *cluster) forcedRecovery() {
 	c.until(c.clock.monotonic+c.between(1e9, 2e9), nil)
 	// The controller may have moved a partition onto the doomed nodes since they were chosen.
 	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.leaves && n.seesPartitionOnlyOn(lost) }) {
-		c.abandon(lost, survivors)
+		abandon(lost, survivors)
 	}
-	c.awaitWrites(clusterHealTime, 1)
+	return true
 }
 
 // abandon destroys nodes, and recovers the cluster from the survivors.

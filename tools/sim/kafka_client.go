@@ -116,28 +116,29 @@ func (k *kafkaConn) lost() {
 
 // Kafka's error codes.
 const (
-	kafkaOffsetOutOfRange        = 1
-	kafkaCorrupt                 = 2
-	kafkaUnknownTopic            = 3
-	kafkaNotLeader               = 6
-	kafkaTimedOut                = 7
-	kafkaCoordinatorLoading      = 14
-	kafkaNoCoordinator           = 15
-	kafkaNotCoordinator          = 16
-	kafkaNotEnoughReplicas       = 19
-	kafkaIllegalGeneration       = 22
-	kafkaUnknownMember           = 25
-	kafkaRebalancing             = 27
-	kafkaOutOfOrder              = 45
-	kafkaInvalidProducerEpoch    = 47
-	kafkaInvalidTransactionState = 48
-	kafkaConcurrentTransactions  = 51
-	kafkaStorageError            = 56
-	kafkaMemberIDRequired        = 79
-	kafkaFencedInstance          = 82
-	kafkaUnstableOffset          = 88
-	kafkaProducerFenced          = 90
-	kafkaTransactionAbortable    = 120
+	kafkaOffsetOutOfRange         = 1
+	kafkaCorrupt                  = 2
+	kafkaUnknownTopic             = 3
+	kafkaNotLeader                = 6
+	kafkaTimedOut                 = 7
+	kafkaCoordinatorLoading       = 14
+	kafkaNoCoordinator            = 15
+	kafkaNotCoordinator           = 16
+	kafkaNotEnoughReplicas        = 19
+	kafkaIllegalGeneration        = 22
+	kafkaUnknownMember            = 25
+	kafkaRebalancing              = 27
+	kafkaOutOfOrder               = 45
+	kafkaInvalidProducerEpoch     = 47
+	kafkaInvalidTransactionState  = 48
+	kafkaInvalidProducerIDMapping = 49
+	kafkaConcurrentTransactions   = 51
+	kafkaStorageError             = 56
+	kafkaMemberIDRequired         = 79
+	kafkaFencedInstance           = 82
+	kafkaUnstableOffset           = 88
+	kafkaProducerFenced           = 90
+	kafkaTransactionAbortable     = 120
 )
 
 // nativeError translates a Kafka error code for the checkers. They fail on any code that is not

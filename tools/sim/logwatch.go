@@ -12,7 +12,10 @@ import (
 // its other partitions, and only a restart recovers this one.
 const refusedPartition = "a partition cannot serve"
 
-const copiedReplica = "a replica is too far behind to catch up, so it will be replaced by a copy from the leader"
+const (
+	copiedReplica      = "a replica was filled by a copy"
+	abortedByLostState = "aborted a transaction because its coordinator's log lost history; it may be partly committed"
+)
 
 // Only the first of these explains the others.
 const (
@@ -49,6 +52,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.faults.injected.deletedReplicas++
 	case r.Message == copiedReplica && l.world.transactions != nil:
 		l.world.counts.transactions[eventReplicaCopy]++
+	case r.Message == abortedByLostState:
+		l.world.counts.transactions[eventLostHistoryAbort]++
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
 	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).mayDiverge():

@@ -20,14 +20,19 @@ import (
 type transactionRun struct {
 	*cluster
 	transactionPlan
-	inputs       *clusterTopic // it may also be the output topic
-	outputs      [2]*output
-	applications []*application
-	results      []*result                   // by number
-	producers    map[core.Producer]*instance // who was given each producer ID and epoch
-	queueReader  *queueReader                // nil if the run has none
-	lastError    string                      // for the report of a run that is stuck
-	running      int                         // instances that have not stopped
+	inputs        *clusterTopic // it may also be the output topic
+	outputs       [2]*output
+	applications  []*application
+	results       []*result                      // by number
+	producers     map[core.Producer]*instance    // who was given each producer ID and epoch
+	latest        map[core.Producer]*transaction // the last one that each of them began
+	abortedEpochs map[core.Producer]bool         // ended by an operator's abort
+	issuedAt      map[core.ProducerID]int64      // when a client first got each producer ID
+	retiredUntil  int64                          // a forced recovery may have retired the IDs issued before this time
+	impatient     bool                           // clients use short timeouts
+	queueReader   *queueReader                   // nil if the run has none
+	lastError     string                         // for the report of a run that is stuck
+	running       int                            // instances that have not stopped
 	// lostMarker is set once the only copy of a marker is corrupt. Committed records may then be
 	// unreadable, but aborted ones must stay hidden.
 	lostMarker bool
@@ -36,7 +41,10 @@ type transactionRun struct {
 // transactionPlan is what a transaction run chooses before the nodes start.
 type transactionPlan struct {
 	segmentTime      time.Duration
-	abortedRangesMax int // 0 is the broker's default
+	abortedRangesMax int   // 0 is the broker's default
+	epochMax         int16 // likewise
+	incident         incident
+	lossy            bool // the incident is a forced recovery that loses committed entries
 }
 
 // inputsPerPartition is how many inputs each partition of the input topic starts with.
@@ -51,8 +59,19 @@ func (w *world) planTransactions() *transactionPlan {
 	if w.cluster == nil || w.chance(3) {
 		w.messages = cmp.Or(w.messages, newMessages(w, w.seed))
 	}
-	return &transactionPlan{segmentTime: pick(w, 200*time.Millisecond, time.Second, time.Hour),
-		abortedRangesMax: pick(w, 2, 2, 0)}
+	t := &transactionPlan{segmentTime: pick(w, 200*time.Millisecond, time.Second, time.Hour),
+		abortedRangesMax: pick(w, 2, 2, 0), epochMax: pick[int16](w, 0, 0, 0, 2, 5), incident: w.chooseIncident()}
+	switch t.incident {
+	case corruptEntry:
+		p.flushBytes = 256 // so that small frames soon reach their segments
+	case wipedReplica:
+		t.segmentTime, p.time = 200*time.Millisecond, max(p.time, 3e9)
+	case forcedRecovery:
+		t.lossy, p.time = w.seed%2 == 0, p.time/4
+	case lastingFullDisks:
+		p.time /= 4
+	}
+	return t
 }
 
 // configure adjusts a node's next process. It does nothing in other kinds of run.
@@ -61,7 +80,7 @@ func (p *transactionPlan) configure(c *core.Config, o *reactor.StepOptions) {
 		c.Storage.SegmentTime, c.Storage.CompactionInterval = p.segmentTime, 4*retentionInterval
 		c.Kafka.InitialRebalanceDelay = 0
 		o.Adjust = func(o *port.Options) {
-			o.AbortedRangesMax = p.abortedRangesMax
+			o.AbortedRangesMax, o.TransactionEpochMax = p.abortedRangesMax, p.epochMax
 			o.Rules.GroupsPartitions = 2 // idle partitions would only make a run slower
 		}
 	}
@@ -69,7 +88,8 @@ func (p *transactionPlan) configure(c *core.Config, o *reactor.StepOptions) {
 
 func (w *world) runTransactions() {
 	r := &transactionRun{cluster: w.withRightClocks(), transactionPlan: *w.transactions,
-		producers: map[core.Producer]*instance{}}
+		producers: map[core.Producer]*instance{}, latest: map[core.Producer]*transaction{},
+		abortedEpochs: map[core.Producer]bool{}, issuedAt: map[core.ProducerID]int64{}}
 	r.batches = map[int64]*sentBatch{}
 	r.chooseTransactionFaults()
 	faultyMessages := w.messages.suspend()
@@ -81,11 +101,14 @@ func (w *world) runTransactions() {
 	}
 	faultyMessages()
 	for i := range 1 + r.random.IntN(3) {
-		r.addApplication(clientKind((w.seed + 3*uint64(i)) % uint64(clientKinds)))
+		r.newApplication(clientKind((w.seed + 3*uint64(i)) % uint64(clientKinds))).start()
 	}
-	r.addBystanders()
+	if !r.lossy { // their checks allow no loss
+		r.addBystanders()
+	}
 	r.beginTransactionFaults()
 	r.until(r.clock.monotonic+r.plan.time, nil)
+	r.runLastingIncident()
 	r.endFaults()
 	r.auditTransactions()
 }
@@ -94,7 +117,11 @@ func (w *world) runTransactions() {
 // the inputs too, so that one partition has a transaction's records and its offset or jobs.
 func (r *transactionRun) createTopics() {
 	t := r.newPairOfPartitions()
-	switch r.random.IntN(6) {
+	kinds := 6
+	if r.incident == wipedReplica {
+		kinds = 3
+	}
+	switch r.random.IntN(kinds) {
 	case 0:
 		t.forgets = true
 		t.set("retention.ms", r.between(1000, 2000))
@@ -124,7 +151,7 @@ func (r *transactionRun) newPairOfPartitions() *clusterTopic {
 			at: map[int64]*sentBatch{}})
 	}
 	t.set("queue.max.deliveries", "unlimited")
-	t.set("queue.ack.timeout.ms", 300)
+	t.set("queue.ack.timeout.ms", pick(r.world, 100, 300))
 	t.set("queue.backoff.ms", 10)
 	return t
 }
@@ -203,7 +230,7 @@ func (r *transactionRun) addBystanders() {
 			o.newKafkaReader(r.chance(2)).follow()
 		}
 	}
-	if o := r.outputs[0]; r.chance(4) {
+	if o := r.outputs[0]; r.chance(4) && !(r.lossy && o.topic.forgets) { // it must start at offset 0
 		r.queueReader = r.newQueueReader("reader", o.history)
 	}
 	if o := pick(r.world, r.outputs[:]...); o.topic.forgets {

@@ -51,30 +51,44 @@ type application struct {
 	*transactionRun
 	mishaps       *mishaps
 	kind          clientKind
-	group         string // also the start of its transactional IDs
-	timeoutMillis int32  // of a transaction
-	thinkTime     int64  // the longest pause between transactions
+	name          string
+	group         string
+	timeoutMillis int32 // of a transaction
+	thinkTime     int64 // the longest pause between transactions
 
-	instances  int
+	instances  []*instance
+	watcher    *caller // polls the group's offsets
 	newest     *instance
 	results    []*result
-	inputsUsed int  // by the transactions that were asked to commit
-	finished   bool // it has committed a transaction that began after healing
+	inputsUsed int // by the transactions that were asked to commit
+	// finished is set once it has committed a transaction that began after healing, or was replaced.
+	finished bool
+	change   groupChange
 }
 
-func (r *transactionRun) addApplication(kind clientKind) {
-	w := r.world
-	a := &application{transactionRun: r, kind: kind, group: kind.String(), mishaps: r.chooseMishaps(),
+func (r *transactionRun) newApplication(kind clientKind) *application {
+	w, name := r.world, fmt.Sprint(kind, "-", len(r.applications))
+	a := &application{transactionRun: r, kind: kind, name: name, group: name, mishaps: r.chooseMishaps(),
+		watcher:       r.newCaller(),
 		timeoutMillis: pick[int32](w, 300, 1500, 1500), thinkTime: pick[int64](w, 100e6, 300e6)}
 	r.applications = append(r.applications, a)
+	return a
+}
+
+func (a *application) start() {
 	a.startInstance()
-	if kind.resumes() {
-		a.timeoutMillis = 600_000 // a transaction that a checkpoint depends on must never be aborted
+	if a.kind.resumes() {
+		// A transaction that a checkpoint depends on must never be aborted.
+		a.timeoutMillis, a.mishaps.operatorAbort = 600_000, 0
 		return
 	}
-	a.watchOffsets()
-	if r.chance(2) {
-		r.faults.later(10e6, pick[int64](w, 400e6, 1500e6), a.replaceInstance)
+	if a.kind != nativeQueue {
+		a.watchOffsets()
+	} else if a.chance(2) { // a second worker gets the jobs whose leases run out
+		a.startInstance()
+	}
+	if a.chance(2) {
+		a.faults.later(10e6, pick[int64](a.world, 400e6, 1500e6), a.replaceInstance)
 	}
 }
 
@@ -83,7 +97,8 @@ func (r *transactionRun) chooseMishaps() *mishaps {
 	w := r.world
 	m := &mishaps{lateResponse: pick(w, 0, 0.02, 0.15), pause: pick(w, 0, 0.01, 0.04),
 		staleLeader: pick(w, 0, 0.2, 0.6), giveUp: pick(w, 0, 0.3, 0.9), abort: pick(w, 0, 0.1, 0.3),
-		brokerFault: pick(w, 0, 0.01, 0.04)}
+		brokerFault: pick(w, 0, 0.01, 0.04), operatorAbort: pick(w, 0, 0, 0.2), groupChange: pick(w, 0, 0, 0.15),
+		slowJob: pick(w, 0, 0.1, 0.3)}
 	for i := range m.lateRequest {
 		m.lateRequest[i] = pick(w, 0, 0, 0.03, 0.1, 0.25)
 	}
@@ -91,6 +106,9 @@ func (r *transactionRun) chooseMishaps() *mishaps {
 }
 
 func (a *application) replaceInstance() {
+	if a.finished {
+		return
+	}
 	if old := a.newest; a.chance(3) {
 		a.count(eventCrash)
 		a.startInstance()
@@ -113,6 +131,9 @@ type instance struct {
 	sequences [2]int32 // by output partition
 	positions [2]int64 // by input partition
 	aborted   *result  // of the last transaction, if that was aborted
+
+	inTransaction bool
+	offsetRefused bool // so it has probably lost its partitions
 }
 
 // protocol is the part of an instance that differs between Kafka's protocol and the native one.
@@ -126,19 +147,23 @@ type protocol interface {
 }
 
 func (a *application) startInstance() {
-	a.instances++
 	a.running++
-	i := &instance{caller: a.newCaller(), app: a, name: fmt.Sprint(a.group, "-", a.instances)}
+	i := &instance{caller: a.newCaller(), app: a, name: fmt.Sprint(a.name, "-", len(a.instances))}
+	a.instances = append(a.instances, i)
 	i.mishaps, i.id, a.newest = a.mishaps, i.name, i
 	if a.kind.native() {
 		i.protocol = &nativeInstance{instance: i}
 	} else {
 		if a.kind.resumes() || a.chance(2) {
-			i.id = a.group // so it fences the instances that had this ID
+			i.id = a.kind.String() // so it fences the instances that had this ID
 		}
 		i.protocol = &kafkaInstance{instance: i}
 	}
 	a.after(0, i.protocol.start)
+}
+
+func (i *instance) coordinator() destination {
+	return transactionCoordinator(i.id, !i.app.kind.native())
 }
 
 // stop ends the process, after a crash or a fatal error. The newest instance is restarted.
@@ -164,6 +189,12 @@ func (i *instance) adopt(id int64, epoch int16) {
 	if !p.ID.Transactional() {
 		i.fail("%s gets producer ID %d, which is not transactional", i.name, id)
 	}
+	if _, known := i.issuedAt[p.ID]; !known {
+		i.issuedAt[p.ID] = i.clock.monotonic
+		if i.producer.ID != 0 && i.retiredUntil == 0 {
+			i.count(eventEpochsExhausted)
+		}
+	}
 	if p != i.producer {
 		i.producers[p], i.producer, i.sequences = i, p, [2]int32{}
 	}
@@ -183,10 +214,15 @@ func (i *instance) begin() {
 		i.after(i.between(0, i.app.thinkTime), i.begin)
 	default:
 		i.protocol.takeInputs(func(partition uint32, offsets []int64) {
-			t := &transaction{result: i.resultFor(partition, offsets), afterHealing: i.healed}
+			t := &transaction{result: i.resultFor(partition, offsets), afterHealing: i.healed,
+				knownAborted: i.abortedEpochs[i.producer]}
 			t.offsets = slices.Repeat([]int64{-1}, len(t.batches))
 			t.attempts = append(t.attempts, t)
 			i.notef("%s begins %v as %v", i.name, t.result, i.producer)
+			i.latest[i.producer], i.inTransaction = t, true
+			if i.happens(i.operatorAbort) {
+				i.after(i.between(0, 3*i.stepTime()), i.abortOpenTransaction)
+			}
 			i.protocol.run(t)
 		})
 	}
@@ -271,6 +307,22 @@ func (i *instance) produce(t *transaction, prepare batchSender, others []*exchan
 	}
 }
 
+// staged runs when all of a transaction's writes have succeeded. An operator may now reset or delete
+// the group, either before the transaction ends or at the same time.
+func (i *instance) staged(t *transaction, end func()) {
+	a := i.app
+	t.stagedBeforeChange = t.stagedBeforeChange || a.change == groupUnchanged
+	switch {
+	case a.finished || !i.faults.on || !i.happens(i.groupChange):
+		end()
+	case i.chance(3):
+		a.changeGroup(func() {})
+		i.after(i.between(0, 4*i.stepTime()), end)
+	default:
+		a.changeGroup(end)
+	}
+}
+
 // requestCommit records that the transaction may be committed from now on.
 func (i *instance) requestCommit(t *transaction) {
 	t.commitRequested = true
@@ -280,18 +332,24 @@ func (i *instance) requestCommit(t *transaction) {
 // ended records the outcome that the coordinator has reported.
 func (i *instance) ended(t *transaction, committed bool) {
 	i.notef("%s: %v is committed: %v", i.name, t.result, committed)
-	if !committed {
+	if i.inTransaction = false; !committed {
 		i.count(eventAbort)
-		t.knownAborted, i.aborted = true, t.result
-		t.checkNotSeen()
+		i.aborted = t.result
+		t.setAborted()
 		return
 	}
-	i.count(eventCommit)
-	t.knownCommitted, i.aborted = true, nil
+	if i.count(eventCommit); i.app.change != groupUnchanged {
+		i.count(eventCommitAfterChange)
+	}
+	i.aborted = nil
+	t.setCommitted()
 	i.positions[t.partition] = slices.Max(t.inputs) + 1
 	i.app.finished = i.app.finished || t.afterHealing
 }
 
 // mustRejoin reports whether an aborted transaction ends the instance. After healing, an abort means
 // that the instance has lost its partitions or has the wrong sequences, and only a restart helps.
-func (i *instance) mustRejoin() bool { return i.healed && i.app.kind != nativeQueue }
+// Before that, an instance may ignore a refused offset and continue as a zombie.
+func (i *instance) mustRejoin() bool {
+	return i.app.kind != nativeQueue && (i.healed || i.offsetRefused && i.chance(2))
+}

@@ -19,11 +19,11 @@ func (r *transactionRun) auditTransactions() {
 	r.await(clusterHealTime, func() string {
 		for _, a := range r.applications {
 			if !a.finished {
-				return fmt.Sprintf("%s commits nothing; last error: %s", a.group, r.lastError)
+				return fmt.Sprintf("%s commits nothing; last error: %s", a.name, r.lastError)
 			}
 		}
-		if r.running > 0 {
-			return "a client still waits for a response; last error: " + r.lastError
+		if r.running > 0 || r.changes > 0 {
+			return "a client or an operator still waits for a response; last error: " + r.lastError
 		}
 		return ""
 	})
@@ -35,7 +35,7 @@ func (r *transactionRun) auditTransactions() {
 		logs[i] = o.readFinalLog()
 	}
 	for _, result := range r.results {
-		if r.failed == nil && result.committed() {
+		if r.failed == nil && result.committed() && !result.uncertain {
 			result.auditBatches(logs)
 		}
 	}
@@ -54,7 +54,7 @@ func (r *transactionRun) auditTransactions() {
 // awaitResponse repeats a request until its response is accepted.
 func (r *transactionRun) awaitResponse(problem string, to destination, request proto.Message,
 	accept func(proto.Message) bool) {
-	k, accepted := r.newCaller(), false
+	k, accepted := r.newOperator(), false
 	var last proto.Message
 	var ask func()
 	ask = func() {
@@ -183,7 +183,14 @@ func (a *application) auditInputs(logs [2]*finalLog) {
 		return
 	}
 	for _, h := range a.inputs.partitions {
+		if a.change != groupUnchanged {
+			a.auditChangedGroup(h)
+			continue
+		}
 		consumed := a.consumedInputs(h)
+		if len(a.results) > 0 && a.results[0].uncertain {
+			continue
+		}
 		var certain, possible [inputsPerPartition][]int
 		for _, r := range a.results {
 			for _, offset := range r.inputs {
@@ -200,6 +207,35 @@ func (a *application) auditInputs(logs [2]*finalLog) {
 				a.fail("not exactly once: input %d/%d of %s has the results %v, and is consumed: %v",
 					h.number, offset, a.group, results, consumed(int64(offset)))
 			}
+		}
+	}
+}
+
+// auditChangedGroup checks the transactions that had stored their offsets or acks before an operator
+// changed the group. No two may have committed the same input, and a deletion must have discarded
+// them all. After a reset, the successor's audit shows that they are discarded.
+func (a *application) auditChangedGroup(h *history) {
+	committed, later := map[int64]*result{}, map[int64]bool{}
+	for _, r := range a.results {
+		for _, offset := range r.inputs {
+			switch {
+			case r.partition != h.number:
+			case !r.stagedBeforeChange || r.uncertain:
+				later[offset] = later[offset] || r.mayBeCommitted()
+			case r.committed() && committed[offset] != nil:
+				a.fail("not exactly once: %v and %v are both committed", committed[offset], r)
+			case r.committed():
+				committed[offset] = r
+			}
+		}
+	}
+	if a.change != groupDeleted {
+		return
+	}
+	consumed := a.consumedInputs(h) // for a consumer group, this checks where the offset came from
+	for offset := range int64(inputsPerPartition) {
+		if a.kind == nativeQueue && consumed(offset) && !later[offset] {
+			a.fail("discarded ack: job %d of group %s is acknowledged, although the group was deleted", offset, a.group)
 		}
 	}
 }

@@ -22,13 +22,16 @@ const (
 
 // mishaps are the probabilities of an application's own faults. They end when the run is healed.
 type mishaps struct {
-	lateRequest  [roles]float64 // it is held in the network while the client continues
-	lateResponse float64
-	pause        float64 // the client freezes before a request
-	staleLeader  float64
-	giveUp       float64 // instead of a retry
-	abort        float64
-	brokerFault  float64 // a fault hits the broker that is handling a request
+	lateRequest   [roles]float64 // it is held in the network while the client continues
+	lateResponse  float64
+	pause         float64 // the client freezes before a request
+	staleLeader   float64
+	giveUp        float64 // instead of a retry
+	abort         float64
+	brokerFault   float64 // a fault hits the broker that is handling a request
+	slowJob       float64 // a worker outlives its lease
+	operatorAbort float64
+	groupChange   float64 // an operator resets or deletes the group during a transaction
 
 	held []*wire // with a late request
 }
@@ -50,6 +53,7 @@ type caller struct {
 	connections  map[destination]*connection
 	destinations []destination // the keys of connections, in a repeatable order
 	stopped      bool
+	patient      bool // it never uses short timeouts
 }
 
 func (r *transactionRun) newCaller() *caller {
@@ -67,7 +71,7 @@ func (r *transactionRun) stepTime() int64 {
 }
 
 func (k *caller) timeout() int64 {
-	if !k.faults.on {
+	if k.patient || !k.impatient {
 		return requestTime
 	}
 	return 40e6 + 6*k.stepTime()
@@ -248,6 +252,13 @@ func (k *caller) nativeVerdict(request proto.Message, e *proto.Error) verdict {
 		proto.CodeInvalidProducerEpoch, proto.CodeOutOfOrderSequence, proto.CodeUnknownProducer,
 		proto.CodeStaleEpoch, proto.CodeLeaseLost:
 		return refused
+	case proto.CodeGroupNotEmpty, proto.CodeUnknownGroup:
+		if request.Command() != proto.CommandDeleteGroup {
+			k.fail("%v gets %v", request.Command(), e)
+		}
+		return refused
+	case proto.CodeStorageFull:
+		k.count(eventDiskFull)
 	case proto.CodeUnknownTopic: // a lagging node may not know it yet
 	default:
 		if !passing(e) || e.Code == proto.CodeTransactionBusy {
@@ -332,8 +343,17 @@ func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 	case kafkaConcurrentTransactions:
 		k.count(eventChallenge)
 		return challenged
+	case kafkaStorageError:
+		if k.plan.fullDisk {
+			k.count(eventDiskFull)
+		}
+		return transient
+	case kafkaInvalidProducerIDMapping:
+		if k.epochMax == 0 && k.retiredUntil == 0 {
+			k.fail("a Kafka client gets %s, although no producer ID was replaced", k.lastError)
+		}
 	case kafkaUnknownTopic, kafkaNotLeader, kafkaTimedOut, kafkaCoordinatorLoading, kafkaNoCoordinator,
-		kafkaNotCoordinator, kafkaNotEnoughReplicas, kafkaStorageError, kafkaUnstableOffset:
+		kafkaNotCoordinator, kafkaNotEnoughReplicas, kafkaUnstableOffset:
 		return transient
 	case kafkaOffsetOutOfRange, kafkaCorrupt, kafkaIllegalGeneration, kafkaUnknownMember, kafkaRebalancing,
 		kafkaOutOfOrder, kafkaInvalidProducerEpoch, kafkaInvalidTransactionState, kafkaFencedInstance,

@@ -33,34 +33,56 @@ const (
 	eventWeakTopic
 	eventReplicaCopy
 	eventCorruptMarker
+	eventCorruptDecision
+	eventEpochsExhausted
+	eventOperatorAbort
+	eventGroupReset
+	eventGroupDeleted
+	eventCommitAfterChange
+	eventDiskFull
+	eventEndedOnFullDisks
+	eventForcedRecovery
+	eventCommitLost
+	eventLostHistoryAbort
 	transactionEvents
 )
 
 var transactionEventNames = [transactionEvents]string{
-	eventCommit:          "commits",
-	eventAbort:           "aborts",
-	eventResumedCommit:   "resumed commits",
-	eventCommitGivenUp:   "commits given up",
-	eventFenced:          "producers fenced or timed out",
-	eventWriteRefused:    "batches refused",
-	eventSequenceRefused: "sequences refused",
-	eventOffsetRefused:   "offsets refused",
-	eventLeaseLost:       "leases lost",
-	eventChallenge:       "challenges",
-	eventLateRequest:     "requests on abandoned connections",
-	eventCrash:           "client crashes",
-	eventZombie:          "zombies",
-	eventLeaderTransfer:  "leader transfers",
-	eventReaderBlocked:   "reads stopped by an open transaction",
-	eventAbortedSeen:     "aborted batches read uncommitted",
-	eventFollowerRead:    "full reads of a follower",
-	eventOldRangeRead:    "reads beyond the table of aborted ranges",
-	eventJobRead:         "results leased as jobs",
-	eventCompacted:       "results compacted",
-	eventExpired:         "results removed by retention",
-	eventWeakTopic:       "topics without fsync",
-	eventReplicaCopy:     "replica copies",
-	eventCorruptMarker:   "markers corrupted",
+	eventCommit:            "commits",
+	eventAbort:             "aborts",
+	eventResumedCommit:     "resumed commits",
+	eventCommitGivenUp:     "commits given up",
+	eventFenced:            "producers fenced or timed out",
+	eventWriteRefused:      "batches refused",
+	eventSequenceRefused:   "sequences refused",
+	eventOffsetRefused:     "offsets refused",
+	eventLeaseLost:         "leases lost",
+	eventChallenge:         "challenges",
+	eventLateRequest:       "requests on abandoned connections",
+	eventCrash:             "client crashes",
+	eventZombie:            "zombies",
+	eventLeaderTransfer:    "leader transfers",
+	eventReaderBlocked:     "reads stopped by an open transaction",
+	eventAbortedSeen:       "aborted batches read uncommitted",
+	eventFollowerRead:      "full reads of a follower",
+	eventOldRangeRead:      "reads beyond the table of aborted ranges",
+	eventJobRead:           "results leased as jobs",
+	eventCompacted:         "results compacted",
+	eventExpired:           "results removed by retention",
+	eventWeakTopic:         "topics without fsync",
+	eventReplicaCopy:       "replica copies",
+	eventCorruptMarker:     "markers corrupted",
+	eventCorruptDecision:   "coordinator entries corrupted",
+	eventEpochsExhausted:   "producer IDs out of epochs",
+	eventOperatorAbort:     "aborts by an operator",
+	eventGroupReset:        "groups reset",
+	eventGroupDeleted:      "groups deleted",
+	eventCommitAfterChange: "commits after a reset or deletion",
+	eventDiskFull:          "writes rejected by a full disk",
+	eventEndedOnFullDisks:  "runs that ended all transactions on full disks",
+	eventForcedRecovery:    "forced recoveries",
+	eventCommitLost:        "commits on nodes about to be abandoned",
+	eventLostHistoryAbort:  "aborts after lost history",
 }
 
 // transactionCounts counts each transactionEvent.

@@ -27,8 +27,6 @@ type kafkaInstance struct {
 	generation int32
 }
 
-func (k *kafkaInstance) coordinator() destination { return transactionCoordinator(k.id, true) }
-
 // version returns the version of a request in the instance's protocol.
 func (k *kafkaInstance) version(old, kip890 int16) int16 {
 	if k.app.kind.oldProtocol() {
@@ -108,6 +106,7 @@ func (k *kafkaInstance) step(t *transaction, to destination, request kmsg.Reques
 		}
 		if v == refused && to.role == toGroup {
 			k.count(eventOffsetRefused)
+			k.offsetRefused = true
 		}
 		k.end(t, false, false)
 	})
@@ -168,7 +167,7 @@ func (k *kafkaInstance) produced(t *transaction, ok bool) {
 // commitOffsets commits each input with a request of its own, and then ends the transaction.
 func (k *kafkaInstance) commitOffsets(t *transaction, inputs []int64) {
 	if len(inputs) == 0 {
-		k.end(t, !k.happens(k.abort), false)
+		k.staged(t, func() { k.end(t, !k.happens(k.abort), false) })
 		return
 	}
 	group := k.app.group
@@ -228,10 +227,13 @@ func (k *kafkaInstance) resume(t *transaction, times int) {
 	k.connections[k.coordinator()].abandon()
 	k.callKafka(k.coordinator(), k.endRequest(4, true), false, func(m kmsg.Response, v verdict) {
 		switch {
+		case v != succeeded && k.issuedAt[k.producer.ID] < k.retiredUntil:
+			k.stop()
 		case v != succeeded:
 			k.fail("resume: %s gets Kafka error %d for the commit of %v", k.name, kafkaCodeOf(m), t.result)
 		case times > 1:
 			k.count(eventResumedCommit)
+			t.setCommitted()
 			k.resume(t, times-1)
 		default:
 			k.ended(t, true)

@@ -18,8 +18,6 @@ type nativeInstance struct {
 	taken      []proto.SettledRange // the jobs of the current transaction
 }
 
-func (n *nativeInstance) coordinator() destination { return transactionCoordinator(n.id, false) }
-
 // require sends a request. It continues after a success and otherwise stops the instance.
 func (n *nativeInstance) require(to destination, request proto.Message, then func(proto.Message)) {
 	n.callNative(to, request, func(m proto.Message, e *proto.Error) {
@@ -89,6 +87,14 @@ func (n *nativeInstance) takeInputs(then func(uint32, []int64)) {
 	for _, r := range n.taken {
 		offsets = append(offsets, r.BaseOffset)
 	}
+	if n.happens(n.slowJob) {
+		n.after(n.between(100e6, 500e6), func() {
+			if !n.stopped {
+				then(0, offsets)
+			}
+		})
+		return
+	}
 	then(0, offsets)
 }
 
@@ -113,10 +119,17 @@ func (n *nativeInstance) run(t *transaction) {
 				n.count(eventLeaseLost)
 			} else if v == refused {
 				n.count(eventOffsetRefused)
+				n.offsetRefused = true
 			}
 			return v
 		})
-	n.produce(t, n.prepareBatch, []*exchange{inputs}, func(ok bool) { n.end(t, ok && !n.happens(n.abort)) })
+	n.produce(t, n.prepareBatch, []*exchange{inputs}, func(ok bool) {
+		if ok {
+			n.staged(t, func() { n.end(t, !n.happens(n.abort)) })
+		} else {
+			n.end(t, false)
+		}
+	})
 }
 
 func (n *nativeInstance) prepareBatch(b *resultBatch, sent proto.Batch, acked func(int64),

@@ -73,7 +73,7 @@ func (o *output) sawResult(b *resultBatch, offset int64) {
 	switch r := b.result; {
 	case !r.mayBeCommitted():
 		o.fail("aborted read: a consumer gets %v at %d", r, offset)
-	case b.output != o || o.stored[offset] != b:
+	case b.output != o || o.stored[offset] != b && !r.uncertain:
 		o.fail("aborted read: a consumer gets %v at %d, where it was never acknowledged", r, offset)
 	case b.offset >= 0 && b.offset != offset:
 		o.fail("duplicate: a batch of %v is at %d and at %d", r, b.offset, offset)

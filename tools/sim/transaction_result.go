@@ -26,6 +26,9 @@ type result struct {
 	batches   []*resultBatch
 	attempts  []*transaction // more than one only if a client sends the same records again
 	seen      bool           // a consumer got one of its records, or its offset was the group's
+
+	stagedBeforeChange bool // its offset or jobs were stored before an operator changed the group
+	uncertain          bool // the cluster has since lost history, so it may be partly applied
 }
 
 // resultBatch is one batch of a result.
@@ -47,7 +50,7 @@ type transaction struct {
 }
 
 func (r *result) String() string {
-	return fmt.Sprintf("result %d (%s, inputs %d/%v)", r.number, r.app.group, r.partition, r.inputs)
+	return fmt.Sprintf("result %d (%s, inputs %d/%v)", r.number, r.app.name, r.partition, r.inputs)
 }
 
 // addBatch adds a batch whose values name the result and the batch.
@@ -93,17 +96,23 @@ func (r *result) committed() bool {
 	return r.seen || slices.ContainsFunc(r.attempts, func(t *transaction) bool { return t.knownCommitted })
 }
 
-// checkNotSeen runs when a client learns of an abort.
-func (r *result) checkNotSeen() {
-	if r.seen && !r.mayBeCommitted() {
-		r.app.fail("aborted read: %v has taken effect, but its client is told that it is aborted", r)
+// setAborted runs when a client or an operator learns of an abort.
+func (t *transaction) setAborted() {
+	if t.knownAborted = true; t.knownCommitted || t.seen && !t.mayBeCommitted() {
+		t.app.fail("aborted read: %v has taken effect, but is reported as aborted", t.result)
+	}
+}
+
+func (t *transaction) setCommitted() {
+	if t.knownCommitted = true; t.knownAborted {
+		t.app.fail("aborted read: %v is committed after an operator has aborted it", t.result)
 	}
 }
 
 // sawOffset checks a group's committed offset, whose metadata is the number of its result. It returns
 // where a consumer starts.
 func (a *application) sawOffset(partition uint32, offset int64, metadata string) int64 {
-	if offset < 0 {
+	if offset < 0 || offset == 0 && metadata == "" { // the latter is a reset
 		return 0
 	}
 	number, err := strconv.Atoi(metadata)
@@ -114,6 +123,9 @@ func (a *application) sawOffset(partition uint32, offset int64, metadata string)
 	switch r := a.transactionRun.results[number]; {
 	case !r.mayBeCommitted():
 		a.fail("aborted offset: group %s is at %d/%d by %v", a.group, partition, offset, r)
+	case r.app != a && r.app.group == a.group || a.change == groupDeleted && r.stagedBeforeChange && !r.uncertain:
+		a.fail("discarded offset: group %s is at %d/%d by %v, although it was reset or deleted", a.group,
+			partition, offset, r)
 	case r.app != a || r.partition != partition || !slices.Contains(r.inputs, offset-1):
 		a.fail("group %s is at %d/%d, which %v did not commit", a.group, partition, offset, r)
 	default:
@@ -130,14 +142,10 @@ func (a *application) offsetRequest(partition uint32) *proto.FetchOffsetsRequest
 // watchOffsets polls the group's offsets until the run is healed, because the next commit would
 // cover up an aborted offset.
 func (a *application) watchOffsets() {
-	if a.kind == nativeQueue {
-		return
-	}
-	k := a.newCaller()
 	var poll func()
 	poll = func() {
 		h := pick(a.world, a.inputs.partitions...)
-		k.callNative(nativePartition(h), a.offsetRequest(h.number), func(m proto.Message, e *proto.Error) {
+		a.watcher.callNative(nativePartition(h), a.offsetRequest(h.number), func(m proto.Message, e *proto.Error) {
 			if e == nil {
 				r := &m.(*proto.FetchOffsetsResponse).Items[0]
 				a.sawOffset(h.number, r.Committed, r.Metadata)

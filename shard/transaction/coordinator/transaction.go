@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -28,7 +29,7 @@ func (c *Coordinator) allocate() core.ProducerID {
 // bump moves a status to the next epoch.
 func (c *Coordinator) bump(s *status) {
 	s.previous, s.explicit, s.number = s.producer, false, 0
-	if s.producer.Epoch < core.TransactionEpochMax {
+	if s.producer.Epoch < cmp.Or(c.shard.Options.TransactionEpochMax, core.TransactionEpochMax) {
 		s.producer.Epoch++
 		return
 	}

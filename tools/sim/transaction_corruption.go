@@ -1,0 +1,117 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// corruptionTarget is a kind of frame in one replica.
+type corruptionTarget struct {
+	node  *node
+	dir   string
+	kind  format.FrameKind
+	event transactionEvent
+}
+
+// framePlace is a byte of a frame.
+type framePlace struct {
+	file  string
+	at    int
+	value byte
+}
+
+// corruptSoon corrupts a frame as soon as a replica has enough of them in its segments.
+func (r *transactionRun) corruptSoon(inCoordinator bool) {
+	if r.faults.on && r.failed == nil && !r.corruptFrame(r.chooseCorruptionTarget(inCoordinator)) {
+		r.after(30e6, func() { r.corruptSoon(inCoordinator) })
+	}
+}
+
+// chooseCorruptionTarget chooses a coordinator's entries or a partition's markers. On a single node,
+// only an output partition is chosen.
+func (r *transactionRun) chooseCorruptionTarget(inCoordinator bool) corruptionTarget {
+	t := corruptionTarget{node: pick(r.world, r.nodes...), kind: format.FrameMarker, event: eventCorruptMarker}
+	topic, number := r.outputs[0].topic.id, uint32(r.random.IntN(2))
+	switch view := r.newestView(); {
+	case r.world.cluster == nil || view == nil || view.TopicByName(core.TransactionsTopic) == nil:
+	case inCoordinator:
+		topic, t.kind, t.event = view.TopicByName(core.TransactionsTopic).ID, format.FrameState, eventCorruptDecision
+		number, _ = pick(r.world, r.applications...).newest.coordinator().in(view)
+	case r.chance(4):
+		topic = r.inputs.id
+	}
+	t.dir = format.PartitionDir(topic, core.PartitionNumber(number))
+	return t
+}
+
+// corruptFrame kills a node and corrupts a frame, unless there are too few. It may also delete the
+// files that repeat the frame's contents, so that the node has to read it again.
+func (r *transactionRun) corruptFrame(t corruptionTarget) (done bool) {
+	n := t.node
+	r.withoutDiskFaults(n, func() { done = len(r.findFrames(t)) > 0 })
+	if !done {
+		return false
+	}
+	n.kill()
+	r.withoutDiskFaults(n, func() {
+		places := r.findFrames(t)
+		if done = len(places) > 0; !done {
+			return
+		}
+		place := pick(r.world, places...)
+		err := overwrite(n.files, place.file, place.at, ^place.value)
+		withIndex, withState := r.chance(2), r.chance(2)
+		entries, _ := n.files.List(t.dir)
+		for _, e := range entries {
+			name := path.Join(t.dir, e.Name)
+			if withIndex && name == strings.TrimSuffix(place.file, format.LogExtension)+format.IndexExtension ||
+				withState && path.Ext(name) == format.StateExtension {
+				err = errors.Join(err, n.files.Remove(name))
+			}
+		}
+		if err != nil {
+			r.fail("corrupt a frame on %v: %v", n, err)
+		}
+		r.notef("corrupt frame of kind %d on %v in %s at %d; index deleted: %v, state deleted: %v", t.kind, n,
+			place.file, place.at, withIndex, withState)
+		r.count(t.event)
+		r.plan.flips, r.lostMarker = true, r.world.cluster == nil
+		r.losses++
+	})
+	return done
+}
+
+// findFrames returns a random byte of each frame that may be corrupted. It leaves out the last two,
+// because corruption in the last write to a log looks like a torn write.
+func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
+	magic := binary.BigEndian.AppendUint32(nil, format.FrameMagic)
+	entries, _ := t.node.files.List(t.dir) // the node may have no replica
+	for _, e := range entries {
+		file := path.Join(t.dir, e.Name)
+		if path.Ext(file) != format.LogExtension {
+			continue
+		}
+		content, err := format.ReadFile(t.node.files, file, 32<<20)
+		if err != nil {
+			r.fail("read %s on %v: %v", file, t.node, err)
+		}
+		for at := 0; ; at += len(magic) {
+			skip := bytes.Index(content[at:], magic)
+			if skip < 0 {
+				break
+			}
+			at += skip
+			if h, _, err := format.ParseFrame(content[at:]); err == nil && h.Kind == t.kind {
+				i := at + r.random.IntN(format.FrameHeaderBytes+int(h.Bytes))
+				places = append(places, framePlace{file, i, content[i]})
+			}
+		}
+	}
+	return places[:max(0, len(places)-2)]
+}

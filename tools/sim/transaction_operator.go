@@ -1,0 +1,119 @@
+package main
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// This file has what an operator does to running transactions.
+
+func (r *transactionRun) newOperator() *caller {
+	k := r.newCaller()
+	k.patient = true
+	return k
+}
+
+// abortOpenTransaction looks up an instance's transaction and aborts it, as pulsectl does. The
+// transaction may end between the two requests.
+func (i *instance) abortOpenTransaction() {
+	k, id := i.newOperator(), i.id
+	if i.app.kind.native() {
+		id = proto.SDKTransactionalID(netio.Anonymous.Name, id)
+	}
+	to := transactionCoordinator(i.id, false)
+	k.callNative(to, &proto.DescribeTransactionsRequest{TransactionalID: id}, func(m proto.Message, e *proto.Error) {
+		if e != nil {
+			k.disconnect()
+			return
+		}
+		info := &m.(*proto.DescribeTransactionsResponse).Transactions[0]
+		k.callNative(to, &proto.AbortTransactionRequest{TransactionalID: id, ProducerID: info.ProducerID,
+			ProducerEpoch: info.ProducerEpoch}, func(_ proto.Message, e *proto.Error) {
+			if k.disconnect(); e == nil {
+				k.abortedByOperator(core.Producer{ID: core.ProducerID(info.ProducerID), Epoch: info.ProducerEpoch})
+			}
+		})
+	})
+}
+
+// abortedByOperator records a successful abort. It ends the epoch, so neither the epoch's latest
+// transaction nor any later one can commit.
+func (r *transactionRun) abortedByOperator(p core.Producer) {
+	r.notef("an operator has aborted the transaction of %v", p)
+	r.count(eventOperatorAbort)
+	r.abortedEpochs[p] = true
+	if t := r.latest[p]; t != nil && !t.uncertain {
+		t.setAborted()
+	}
+}
+
+// groupChange is what an operator has done to an application's group.
+type groupChange uint8
+
+const (
+	groupUnchanged groupChange = iota
+	groupReset
+	groupDeleted
+)
+
+// changeGroup resets the application's group to offset 0 or deletes it, and then calls then. The
+// application only ends the transactions that it has begun. Its successor processes all inputs again.
+func (a *application) changeGroup(then func()) {
+	a.finished, a.change = true, pick(a.world, groupReset, groupDeleted)
+	a.notef("an operator changes group %s; deletes it: %v", a.group, a.change == groupDeleted)
+	a.changes++
+	a.watcher.disconnect()
+	for _, i := range a.instances {
+		if !i.inTransaction {
+			i.stop()
+		}
+	}
+	if a.change == groupDeleted { // a late request would rightly create the group again
+		for _, w := range a.mishaps.held {
+			w.reset()
+		}
+		a.mishaps.lateRequest = [roles]float64{}
+	}
+	k := a.newOperator()
+	a.fenceAndChange(k, func() {
+		k.disconnect()
+		a.changes--
+		next := a.newApplication(a.kind)
+		if a.change == groupReset {
+			a.count(eventGroupReset)
+			next.group = a.group
+		} else {
+			a.count(eventGroupDeleted)
+		}
+		next.start()
+		then()
+	})
+}
+
+// fenceAndChange starts over if a member's late request gets in between its steps.
+func (a *application) fenceAndChange(k *caller, done func()) {
+	step := func(to destination, request proto.Message, then func(proto.Message)) {
+		k.callNative(to, request, func(m proto.Message, e *proto.Error) {
+			if e == nil || e.Code == proto.CodeUnknownGroup { // an earlier attempt has deleted it
+				then(m)
+			} else {
+				a.fenceAndChange(k, done)
+			}
+		})
+	}
+	coordinator := groupCoordinator(a.group, false)
+	step(coordinator, &proto.FenceGroupRequest{Group: a.group, Force: true}, func(m proto.Message) {
+		if a.change == groupDeleted {
+			step(coordinator, &proto.DeleteGroupRequest{Group: a.group}, func(proto.Message) { done() })
+			return
+		}
+		seek := func(h *history, then func()) {
+			step(nativePartition(h), &proto.CommitOffsetRequest{Group: a.group, Seek: true,
+				Items: []proto.CommitOffsetItem{{TopicID: h.topic.id, Partition: h.number,
+					OwnerEpoch: m.(*proto.FenceGroupResponse).Epoch, LastEpoch: -1}}},
+				func(proto.Message) { then() })
+		}
+		seek(a.inputs.partitions[1], func() { seek(a.inputs.partitions[0], done) })
+	})
+}
