@@ -14,6 +14,8 @@ const refusedPartition = "a partition cannot serve"
 
 const (
 	copiedReplica      = "a replica was filled by a copy"
+	corruptLog         = "a log is damaged below its durable point"
+	corruptSegment     = "a sealed segment is damaged"
 	abortedByLostState = "aborted a transaction because its coordinator's log lost history; it may be partly committed"
 )
 
@@ -52,6 +54,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.faults.injected.deletedReplicas++
 	case r.Message == copiedReplica && l.world.transactions != nil:
 		l.world.counts.transactions[eventReplicaCopy]++
+	case (r.Message == corruptLog || r.Message == corruptSegment) && l.world.transactions != nil:
+		l.world.counts.transactions[eventCorruptionFound] = 1
 	case r.Message == abortedByLostState:
 		l.world.counts.transactions[eventLostHistoryAbort]++
 	case r.Message == uncleanElection:

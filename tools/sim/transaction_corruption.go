@@ -14,7 +14,7 @@ import (
 // corruptionTarget is a kind of frame in one replica.
 type corruptionTarget struct {
 	node  *node
-	dir   string
+	dir   string // empty if no leader is known
 	kind  format.FrameKind
 	event transactionEvent
 }
@@ -28,45 +28,61 @@ type framePlace struct {
 
 // corruptSoon corrupts a frame as soon as a replica has enough of them in its segments.
 func (r *transactionRun) corruptSoon(inCoordinator bool) {
-	if r.faults.on && r.failed == nil && !r.corruptFrame(r.chooseCorruptionTarget(inCoordinator)) {
+	t, found := r.chooseCorruptionTarget(inCoordinator), false
+	n := t.node
+	r.withoutDiskFaults(n, func() { found = len(r.findFrames(t)) > 0 })
+	switch {
+	case !r.faults.on:
+		return
+	case !found || n.state != nodeUp:
 		r.after(30e6, func() { r.corruptSoon(inCoordinator) })
+		return
+	case r.chance(4): // the journal may still have an intact copy
+		n.kill()
+	default:
+		n.stop()
 	}
+	n.held = true
+	r.every(10e6, func() bool {
+		if n.held = n.state != nodeDown && r.faults.on; !n.held && r.faults.on {
+			r.corruptFrame(t)
+		}
+		return n.held
+	})
 }
 
 // chooseCorruptionTarget chooses a coordinator's entries or a partition's markers. On a single node,
 // only an output partition is chosen.
 func (r *transactionRun) chooseCorruptionTarget(inCoordinator bool) corruptionTarget {
 	t := corruptionTarget{node: pick(r.world, r.nodes...), kind: format.FrameMarker, event: eventCorruptMarker}
-	topic, number := r.outputs[0].topic.id, uint32(r.random.IntN(2))
-	switch view := r.newestView(); {
-	case r.world.cluster == nil || view == nil || view.TopicByName(core.TransactionsTopic) == nil:
-	case inCoordinator:
-		topic, t.kind, t.event = view.TopicByName(core.TransactionsTopic).ID, format.FrameState, eventCorruptDecision
-		number, _ = pick(r.world, r.applications...).newest.coordinator().in(view)
-	case r.chance(4):
-		topic = r.inputs.id
+	to := nativePartition(pick(r.world, r.outputs[:]...).history)
+	if inCoordinator {
+		to, t.kind, t.event = pick(r.world, r.applications...).newest.coordinator(), format.FrameState, eventCorruptDecision
+	} else if r.world.cluster != nil && r.chance(4) {
+		to = nativePartition(pick(r.world, r.inputs.partitions...))
 	}
-	t.dir = format.PartitionDir(topic, core.PartitionNumber(number))
+	view := r.newestView()
+	if number, leader := to.in(view); leader != 0 {
+		t.dir = format.PartitionDir(view.TopicByName(to.topic).ID, core.PartitionNumber(number))
+		if r.chance(2) {
+			t.node = r.nodes[leader-1]
+		}
+	}
 	return t
 }
 
-// corruptFrame kills a node and corrupts a frame, unless there are too few. It may also delete the
+// corruptFrame corrupts a frame while its node is down. It may also delete the
 // files that repeat the frame's contents, so that the node has to read it again.
-func (r *transactionRun) corruptFrame(t corruptionTarget) (done bool) {
+func (r *transactionRun) corruptFrame(t corruptionTarget) {
 	n := t.node
-	r.withoutDiskFaults(n, func() { done = len(r.findFrames(t)) > 0 })
-	if !done {
-		return false
-	}
-	n.kill()
 	r.withoutDiskFaults(n, func() {
 		places := r.findFrames(t)
-		if done = len(places) > 0; !done {
+		if len(places) == 0 {
 			return
 		}
 		place := pick(r.world, places...)
 		err := overwrite(n.files, place.file, place.at, ^place.value)
-		withIndex, withState := r.chance(2), r.chance(2)
+		withIndex, withState := r.chance(2), !r.chance(3)
 		entries, _ := n.files.List(t.dir)
 		for _, e := range entries {
 			name := path.Join(t.dir, e.Name)
@@ -84,13 +100,15 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) (done bool) {
 		r.plan.flips, r.lostMarker = true, r.world.cluster == nil
 		r.losses++
 	})
-	return done
 }
 
 // findFrames returns a random byte of each frame that may be corrupted. It leaves out the last two,
 // because corruption in the last write to a log looks like a torn write.
 func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 	magic := binary.BigEndian.AppendUint32(nil, format.FrameMagic)
+	if t.dir == "" {
+		return nil
+	}
 	entries, _ := t.node.files.List(t.dir) // the node may have no replica
 	for _, e := range entries {
 		file := path.Join(t.dir, e.Name)

@@ -34,6 +34,7 @@ const (
 	eventReplicaCopy
 	eventCorruptMarker
 	eventCorruptDecision
+	eventCorruptionFound
 	eventEpochsExhausted
 	eventOperatorAbort
 	eventGroupReset
@@ -73,6 +74,7 @@ var transactionEventNames = [transactionEvents]string{
 	eventReplicaCopy:       "replica copies",
 	eventCorruptMarker:     "markers corrupted",
 	eventCorruptDecision:   "coordinator entries corrupted",
+	eventCorruptionFound:   "runs in which a node found corruption",
 	eventEpochsExhausted:   "producer IDs out of epochs",
 	eventOperatorAbort:     "aborts by an operator",
 	eventGroupReset:        "groups reset",
