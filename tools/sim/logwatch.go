@@ -16,6 +16,7 @@ const (
 	copiedReplica      = "a replica was filled by a copy"
 	corruptLog         = "a log is damaged below its durable point"
 	corruptSegment     = "a sealed segment is damaged"
+	abortedInDoubt     = "a partition lost the outcome of a transaction and has aborted its part; committed messages, offsets or job acknowledgments may be missing"
 	abortedByLostState = "aborted a transaction because its coordinator's log lost history; it may be partly committed"
 )
 
@@ -56,6 +57,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.counts.transactions[eventReplicaCopy]++
 	case (r.Message == corruptLog || r.Message == corruptSegment) && l.world.transactions != nil:
 		l.world.counts.transactions[eventCorruptionFound] = 1
+	case r.Message == abortedInDoubt:
+		l.world.counts.transactions[eventAbortInDoubt]++
 	case r.Message == abortedByLostState:
 		l.world.counts.transactions[eventLostHistoryAbort]++
 	case r.Message == uncleanElection:

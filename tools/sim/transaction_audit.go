@@ -324,13 +324,11 @@ func (o *output) followerReaders(start int64) (readers []*reader) {
 	return readers
 }
 
-// readWhatIsLeft reads the output partitions from several offsets, because a corrupt marker may stop
-// the consumers that start before it.
+// readWhatIsLeft ends all transactions. It then reads the output partitions from several offsets,
+// because a corrupt marker may stop the consumers that start before it.
 func (r *transactionRun) readWhatIsLeft() {
-	for _, a := range r.applications {
-		a.finished = true
-	}
 	r.calm = true
+	r.endAllTransactions()
 	for _, o := range r.outputs {
 		for range 6 {
 			k := o.newKafkaReader(true)

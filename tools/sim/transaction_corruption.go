@@ -19,11 +19,11 @@ type corruptionTarget struct {
 	event transactionEvent
 }
 
-// framePlace is a byte of a frame.
+// framePlace is a frame in a segment.
 type framePlace struct {
 	file  string
 	at    int
-	value byte
+	frame []byte
 }
 
 // corruptSoon corrupts a frame as soon as a replica has enough of them in its segments.
@@ -37,7 +37,7 @@ func (r *transactionRun) corruptSoon(inCoordinator bool) {
 	case !found || n.state != nodeUp:
 		r.after(30e6, func() { r.corruptSoon(inCoordinator) })
 		return
-	case r.chance(4): // the journal may still have an intact copy
+	case r.chance(4):
 		n.kill()
 	default:
 		n.stop()
@@ -81,7 +81,9 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 			return
 		}
 		place := pick(r.world, places...)
-		err := overwrite(n.files, place.file, place.at, ^place.value)
+		i := r.random.IntN(len(place.frame))
+		err := errors.Join(overwrite(n.files, place.file, place.at+i, ^place.frame[i]),
+			corruptInJournal(n.files, place.frame, i))
 		withIndex, withState := r.chance(2), !r.chance(3)
 		entries, _ := n.files.List(t.dir)
 		for _, e := range entries {
@@ -95,14 +97,30 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 			r.fail("corrupt a frame on %v: %v", n, err)
 		}
 		r.notef("corrupt frame of kind %d on %v in %s at %d; index deleted: %v, state deleted: %v", t.kind, n,
-			place.file, place.at, withIndex, withState)
+			place.file, place.at+i, withIndex, withState)
 		r.count(t.event)
 		r.plan.flips, r.lostMarker = true, r.world.cluster == nil
 		r.losses++
 	})
 }
 
-// findFrames returns a random byte of each frame that may be corrupted. It leaves out the last two,
+// corruptInJournal corrupts byte i of a frame's copies in the journal, which would otherwise restore it.
+func corruptInJournal(files core.FS, frame []byte, i int) error {
+	names, err := metadataFiles(files, ".")
+	for _, name := range names {
+		if path.Ext(name) != ".jnl" {
+			continue
+		}
+		content, failed := format.ReadFile(files, name, 32<<20)
+		if at := bytes.Index(content, frame); at >= 0 {
+			failed = overwrite(files, name, at+i, ^frame[i])
+		}
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// findFrames returns the frames that may be corrupted. It leaves out the last two,
 // because corruption in the last write to a log looks like a torn write.
 func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 	magic := binary.BigEndian.AppendUint32(nil, format.FrameMagic)
@@ -126,8 +144,7 @@ func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 			}
 			at += skip
 			if h, _, err := format.ParseFrame(content[at:]); err == nil && h.Kind == t.kind {
-				i := at + r.random.IntN(format.FrameHeaderBytes+int(h.Bytes))
-				places = append(places, framePlace{file, i, content[i]})
+				places = append(places, framePlace{file, at, content[at:][:format.FrameHeaderBytes+h.Bytes]})
 			}
 		}
 	}

@@ -35,6 +35,7 @@ const (
 	eventCorruptMarker
 	eventCorruptDecision
 	eventCorruptionFound
+	eventAbortInDoubt
 	eventEpochsExhausted
 	eventOperatorAbort
 	eventGroupReset
@@ -75,6 +76,7 @@ var transactionEventNames = [transactionEvents]string{
 	eventCorruptMarker:     "markers corrupted",
 	eventCorruptDecision:   "coordinator entries corrupted",
 	eventCorruptionFound:   "runs in which a node found corruption",
+	eventAbortInDoubt:      "aborts for a lost marker",
 	eventEpochsExhausted:   "producer IDs out of epochs",
 	eventOperatorAbort:     "aborts by an operator",
 	eventGroupReset:        "groups reset",

@@ -84,25 +84,33 @@ func (r *transactionRun) endTransactionsOnFullDisks() {
 	r.until(r.clock.monotonic+5500e6, func() bool { // a node checks its free space every 5 seconds
 		return r.counts.transactions[eventDiskFull] > rejected+10
 	})
-	running := r.stopApplications()
-	r.until(r.clock.monotonic+100e6, nil)
-	for _, a := range running {
-		if a.kind.resumes() { // its timeout is too long to wait for
-			r.every(500e6, func() bool {
-				if a.finished && !r.healed {
-					a.newest.abortOpenTransaction()
-				}
-				return a.finished && !r.healed
-			})
-		}
-	}
-	r.awaitNothingOpen()
+	running := r.endAllTransactions()
 	undo()
 	r.count(eventEndedOnFullDisks)
 	for _, a := range running {
 		a.finished = false
 		a.startInstance()
 	}
+}
+
+// endAllTransactions kills the clients, and waits until no transaction is open. It returns the
+// applications that were running.
+func (r *transactionRun) endAllTransactions() []*application {
+	running, ended := r.stopApplications(), false
+	for _, a := range running {
+		if a.kind.resumes() { // its timeout is too long to wait for
+			r.every(500e6, func() bool {
+				if !ended {
+					a.newest.abortOpenTransaction()
+				}
+				return !ended
+			})
+		}
+	}
+	r.until(r.clock.monotonic+100e6, nil)
+	r.awaitNothingOpen()
+	ended = true
+	return running
 }
 
 // stopApplications kills all instances, and returns the applications that were running.

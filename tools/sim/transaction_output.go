@@ -37,7 +37,7 @@ func (o *output) sawCommitted(position int64, b proto.Batch) []record {
 		passed = b.NextOffset()
 	}
 	for offset := position; offset < passed; offset++ {
-		if o.hidden[offset] = true; o.visible[offset] != nil {
+		if o.hidden[offset] = true; o.visible[offset] != nil && !o.run.mayHideCommitted() {
 			o.fail("consumers disagree: one skips %v at %d", o.visible[offset].result, offset)
 		}
 	}
@@ -77,13 +77,16 @@ func (o *output) sawResult(b *resultBatch, offset int64) {
 		o.fail("aborted read: a consumer gets %v at %d, where it was never acknowledged", r, offset)
 	case b.offset >= 0 && b.offset != offset:
 		o.fail("duplicate: a batch of %v is at %d and at %d", r, b.offset, offset)
-	case o.hidden[offset] && !o.run.lostMarker:
+	case o.hidden[offset]:
 		o.fail("consumers disagree: one gets %v at %d, which another has skipped", r, offset)
 	}
-	b.result.seen, b.offset = true, offset
-	if !o.run.lostMarker {
-		o.visible[offset] = b
-	}
+	b.result.seen, b.offset, o.visible[offset] = true, offset, b
+}
+
+// mayHideCommitted reports whether the only copy of a marker is corrupt, and the broker has warned
+// that it aborted a transaction whose outcome it no longer knows.
+func (r *transactionRun) mayHideCommitted() bool {
+	return r.lostMarker && r.counts.transactions[eventAbortInDoubt] > 0
 }
 
 // sawJobs checks a batch that a queue worker got. The records that are not leased must not be
@@ -114,6 +117,9 @@ func (o *output) sawUncommitted(position int64, b proto.Batch) {
 		want := o.stored[offset]
 		if o.topic.compacted {
 			want = o.visible[offset]
+		}
+		if o.topic.compacted && o.run.mayHideCommitted() {
+			want = nil
 		}
 		if want != nil && (want != own || offset != b.BaseOffset()) {
 			o.fail("lost: a read_uncommitted consumer does not get %v at %d", want.result, offset)
