@@ -28,14 +28,14 @@ type transactionRun struct {
 	latest        map[core.Producer]*transaction // the last one that each of them began
 	abortedEpochs map[core.Producer]bool         // ended by an operator's abort
 	issuedAt      map[core.ProducerID]int64      // when a client first got each producer ID
-	retiredUntil  int64                          // a forced recovery may have retired the IDs issued before this time
+	retiredUntil  int64                          // a coordinator may have retired the IDs issued before this time
 	impatient     bool                           // clients use short timeouts
 	queueReader   *queueReader                   // nil if the run has none
 	lastError     string                         // for the report of a run that is stuck
 	running       int                            // instances that have not stopped
-	// lostMarker is set once the only copy of a marker is corrupt. Committed records may then be
+	// lostEntry is set once the only copy of a marker or a coordinator's entry is corrupt. Committed records may then be
 	// unreadable, but aborted ones must stay hidden.
-	lostMarker bool
+	lostEntry bool
 }
 
 // transactionPlan is what a transaction run chooses before the nodes start.

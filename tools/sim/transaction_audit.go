@@ -12,7 +12,7 @@ import (
 
 // auditTransactions runs after healing. After a failure, the remaining steps do nothing.
 func (r *transactionRun) auditTransactions() {
-	if r.lostMarker {
+	if r.lostEntry {
 		r.readWhatIsLeft()
 		return
 	}

@@ -253,7 +253,7 @@ func (k *caller) nativeVerdict(request proto.Message, e *proto.Error) verdict {
 		proto.CodeStaleEpoch, proto.CodeLeaseLost:
 		return refused
 	case proto.CodeGroupNotEmpty, proto.CodeUnknownGroup:
-		if request.Command() != proto.CommandDeleteGroup {
+		if !slices.ContainsFunc(k.applications, func(a *application) bool { return a.change == groupDeleted }) {
 			k.fail("%v gets %v", request.Command(), e)
 		}
 		return refused

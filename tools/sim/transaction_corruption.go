@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 	"path"
 	"strings"
 
@@ -52,7 +53,7 @@ func (r *transactionRun) corruptSoon(inCoordinator bool) {
 }
 
 // chooseCorruptionTarget chooses a coordinator's entries or a partition's markers. On a single node,
-// only an output partition is chosen.
+// it spares the input topic.
 func (r *transactionRun) chooseCorruptionTarget(inCoordinator bool) corruptionTarget {
 	t := corruptionTarget{node: pick(r.world, r.nodes...), kind: format.FrameMarker, event: eventCorruptMarker}
 	to := nativePartition(pick(r.world, r.outputs[:]...).history)
@@ -99,8 +100,11 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 		r.notef("corrupt frame of kind %d on %v in %s at %d; index deleted: %v, state deleted: %v", t.kind, n,
 			place.file, place.at+i, withIndex, withState)
 		r.count(t.event)
-		r.plan.flips, r.lostMarker = true, r.world.cluster == nil
+		r.plan.flips, r.lostEntry = true, r.world.cluster == nil
 		r.losses++
+		if r.lostEntry && t.kind == format.FrameState {
+			r.retiredUntil = math.MaxInt64 // the coordinator fences its producers whenever it notices
+		}
 	})
 }
 

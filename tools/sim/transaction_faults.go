@@ -43,7 +43,7 @@ func (r *transactionRun) beginTransactionFaults() {
 	r.impatient = true
 	switch r.incident {
 	case corruptEntry:
-		inCoordinator := r.world.cluster != nil && r.chance(3)
+		inCoordinator := r.chance(3)
 		r.after(r.between(0, r.plan.time*2/3), func() { r.corruptSoon(inCoordinator) })
 	case wipedReplica:
 		r.after(r.between(r.plan.time*2/3, r.plan.time), r.wipeReplica)

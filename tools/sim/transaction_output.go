@@ -86,7 +86,7 @@ func (o *output) sawResult(b *resultBatch, offset int64) {
 // mayHideCommitted reports whether the only copy of a marker is corrupt, and the broker has warned
 // that it aborted a transaction whose outcome it no longer knows.
 func (r *transactionRun) mayHideCommitted() bool {
-	return r.lostMarker && r.counts.transactions[eventAbortInDoubt] > 0
+	return r.lostEntry && r.counts.transactions[eventAbortInDoubt] > 0
 }
 
 // sawJobs checks a batch that a queue worker got. The records that are not leased must not be
