@@ -56,10 +56,13 @@ func (m *Machine) Flush() {
 	if m.metadata != nil {
 		m.metadata.Run()
 	}
-	m.intents.Flush()
 	m.groups.CheckClaims()
 	m.ReceiveLoopback(m.Message)
 	m.groups.FlushCursors()
+	if m.intents.Busy() { // a coordinator on this shard logs the joins with the same fsync as their writes
+		m.intents.Flush()
+		m.ReceiveLoopback(m.Message)
+	}
 	m.groups.FlushGroups()
 	m.coordinators.Flush()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
