@@ -35,7 +35,8 @@ type transactionRun struct {
 	running       int                            // instances that have not stopped
 	// lostEntry is set once the only copy of a marker or a coordinator's entry is corrupt. Committed records may then be
 	// unreadable, but aborted ones must stay hidden.
-	lostEntry bool
+	lostEntry    bool
+	stateDeleted bool // the corrupt log has lost its state files too
 }
 
 // transactionPlan is what a transaction run chooses before the nodes start.

@@ -328,7 +328,13 @@ func (o *output) followerReaders(start int64) (readers []*reader) {
 // because a corrupt marker may stop the consumers that start before it.
 func (r *transactionRun) readWhatIsLeft() {
 	r.calm = true
-	r.endAllTransactions()
+	r.await(clusterHealTime, r.allServe)
+	// A log whose start is deleted cannot be opened without a state file.
+	if n := r.nodes[0]; n.refused == n.life && r.stateDeleted {
+		r.stopApplications()
+	} else {
+		r.endAllTransactions()
+	}
 	for _, o := range r.outputs {
 		for range 6 {
 			k := o.newKafkaReader(true)

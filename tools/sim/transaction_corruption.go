@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -24,6 +25,7 @@ type corruptionTarget struct {
 type framePlace struct {
 	file  string
 	at    int
+	kind  format.FrameKind
 	frame []byte
 }
 
@@ -47,8 +49,23 @@ func (r *transactionRun) corruptSoon(inCoordinator bool) {
 	r.every(10e6, func() bool {
 		if n.held = n.state != nodeDown && r.faults.on; !n.held && r.faults.on {
 			r.corruptFrame(t)
+			if r.chance(2) {
+				r.restartOnceUp(n)
+			}
 		}
 		return n.held
+	})
+}
+
+// restartOnceUp stops a node right after its next startup. It then has a new state file, but may not
+// have repaired its replica yet.
+func (r *transactionRun) restartOnceUp(n *node) {
+	r.every(20e6, func() bool {
+		up := n.state == nodeUp
+		if up && r.faults.on {
+			n.stop()
+		}
+		return !up
 	})
 }
 
@@ -81,7 +98,7 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 		if len(places) == 0 {
 			return
 		}
-		place := pick(r.world, places...)
+		place := pick(r.world, pick(r.world, places...), places[len(places)-1])
 		i := r.random.IntN(len(place.frame))
 		err := errors.Join(overwrite(n.files, place.file, place.at+i, ^place.frame[i]),
 			corruptInJournal(n.files, place.frame, i))
@@ -102,6 +119,7 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 		r.count(t.event)
 		r.plan.flips, r.lostEntry = true, r.world.cluster == nil
 		r.losses++
+		r.stateDeleted = withState
 		if r.lostEntry && t.kind == format.FrameState {
 			r.retiredUntil = math.MaxInt64 // the coordinator fences its producers whenever it notices
 		}
@@ -124,7 +142,7 @@ func corruptInJournal(files core.FS, frame []byte, i int) error {
 	return err
 }
 
-// findFrames returns the frames that may be corrupted. It leaves out the last two,
+// findFrames returns the frames that may be corrupted. It leaves out the log's last two frames,
 // because corruption in the last write to a log looks like a torn write.
 func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 	magic := binary.BigEndian.AppendUint32(nil, format.FrameMagic)
@@ -147,10 +165,10 @@ func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 				break
 			}
 			at += skip
-			if h, _, err := format.ParseFrame(content[at:]); err == nil && h.Kind == t.kind {
-				places = append(places, framePlace{file, at, content[at:][:format.FrameHeaderBytes+h.Bytes]})
+			if h, _, err := format.ParseFrame(content[at:]); err == nil {
+				places = append(places, framePlace{file, at, h.Kind, content[at:][:format.FrameHeaderBytes+h.Bytes]})
 			}
 		}
 	}
-	return places[:max(0, len(places)-2)]
+	return slices.DeleteFunc(places[:max(0, len(places)-2)], func(p framePlace) bool { return p.kind != t.kind })
 }
