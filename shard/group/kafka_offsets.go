@@ -129,9 +129,12 @@ func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 		o := &b.Offsets[i]
 		o.RejectCode = cmp.Or(o.RejectCode, code)
 		// Kafka lets a member commit offsets for another member's partition. Refuse that if the
-		// holder is a native client, because the commit's new epoch would fence it.
+		// holder is a native client, because the commit's new epoch would fence it. Also refuse it
+		// in a transaction, because the holder may already have read the old offset. The member's
+		// epoch does not show this, since it stays the same when a partition is reassigned.
 		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
-		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
+		if code == kafkaNone && holder != nil && holder != m &&
+			(holder.consumer == nil || m != nil && b.Transaction != nil) {
 			o.RejectCode = stale
 		}
 	}

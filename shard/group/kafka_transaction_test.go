@@ -195,6 +195,37 @@ func TestKafkaMemberIsCheckedAgainAfterStaging(t *testing.T) {
 	expect(t, "the former member's commit", commit().Offsets[0].RejectCode, unknownMember)
 }
 
+// Under the consumer protocol, a member keeps its epoch when it loses a partition. If its offset
+// were accepted, both members would commit their results for the same records.
+func TestKafkaMemberCannotStageAnOffsetForAReassignedPartition(t *testing.T) {
+	n := newSplitNode(t)
+	p := n.NewKafkaTransactionalProducer("p")
+	epoch := n.consume("a", "", 0).MemberEpoch
+	offsets := func() *mail.GroupOffsets {
+		b := n.txnOffsets(p, "a", epoch, 5)
+		for number := range core.PartitionNumber(2) {
+			b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: n.topic, Number: number + 1, Offset: 5})
+		}
+		return b
+	}
+	deliver := n.delayStaging()
+	inFlight := later[mail.GroupOffsets](n, "", offsets())
+	b := n.consume("b", "", 0)
+	n.consume("a", "", epoch, n.consume("a", "", epoch).Assignment.Topics[0].Partitions...)
+	moved := n.consume("b", "", b.MemberEpoch).Assignment.Topics[0].Partitions
+	expect(t, "reassigned partitions", len(moved), 1)
+	deliver()
+	for _, response := range []*mail.GroupOffsets{inFlight(), later[mail.GroupOffsets](n, "", offsets())()} {
+		for _, o := range response.Offsets {
+			expect(t, "the offset's code", o.Code, proto.CodeNone)
+			if want := int32(o.Number) == moved[0]; (o.RejectCode == illegalGeneration) != want {
+				t.Errorf("partition %d got Kafka code %d, and partition %d was reassigned", o.Number,
+					o.RejectCode, moved[0])
+			}
+		}
+	}
+}
+
 func TestKafkaTransactionCannotFenceANativeMember(t *testing.T) {
 	n := newNativeNode(t)
 	p := n.NewKafkaTransactionalProducer("p")
