@@ -195,6 +195,24 @@ func TestKafkaMemberIsCheckedAgainAfterStaging(t *testing.T) {
 	expect(t, "the former member's commit", commit().Offsets[0].RejectCode, unknownMember)
 }
 
+// A deposed coordinator would not know that its successor has replaced the member.
+func TestKafkaMemberIsCheckedAgainByAConfirmedCoordinator(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	p := n.NewKafkaTransactionalProducer("p")
+	n.stable()
+	id := n.GroupRequest("g", nil).Partition
+	coordinator := n.Owner(id).Parts(id)
+	round := coordinator.Confirmations.Round + 1000
+	coordinator.Confirmations.Start = func() uint32 { return round }
+	commit := later[mail.GroupOffsets](n, "", n.txnOffsets(p, "a", 1, 5))
+	expect(t, "intents", n.intents(), 1)
+	expect(t, "the response before the confirmation", commit(), nil)
+	later[kmsg.LeaveGroupResponse](n, "", &kmsg.LeaveGroupRequest{Group: "g", MemberID: "a"})
+	coordinator.Confirmations.Round = round
+	coordinator.AdvanceConfirmations()
+	expect(t, "the former member's commit", commit().Offsets[0].RejectCode, unknownMember)
+}
+
 // Under the consumer protocol, a member keeps its epoch when it loses a partition. If its offset
 // were accepted, both members would commit their results for the same records.
 func TestKafkaMemberCannotStageAnOffsetForAReassignedPartition(t *testing.T) {

@@ -83,6 +83,48 @@ func TestStagedOffsetTakesEffectOnlyIfTheTransactionCommits(t *testing.T) {
 	}
 }
 
+// useCoordinatorOnOtherShard switches to a producer whose coordinator is not on partition 0's shard.
+func (n *nativeNode) useCoordinatorOnOtherShard() {
+	for name := "q"; n.Owner(n.p.Coordinator()) == n.Owner(n.id); name += "q" {
+		n.p = n.NewTransactionalProducer(name)
+	}
+}
+
+func TestStagedOffsetIsFsyncedAtEveryDurability(t *testing.T) {
+	for _, durability := range []string{"none", "batch", "sync"} {
+		n := newNativeNode(t)
+		expect(t, "setting the durability", n.One(mail.Request{Kind: mail.RequestAdmin,
+			Body: &proto.AlterTopicRequest{Name: "orders",
+				Set: []proto.TopicConfig{{Key: "durability", Value: durability}}}}).Err, nil)
+		n.useCoordinatorOnOtherShard() // otherwise the join's fsync would cover the offset too
+		expect(t, "staging", n.stage(5, "")().Err, nil)
+		shardtest.PowerLoss(n.Node)
+		n.p.Commit()
+		expect(t, "the offset with durability "+durability, n.committed(), 5)
+	}
+}
+
+// A coordinator may have registered the lost offset, and its marker must not end the new one.
+func TestStagedOffsetIDsAreNotReusedAfterAPowerLoss(t *testing.T) {
+	n := newNativeNode(t)
+	n.useCoordinatorOnOtherShard()
+	joined := map[core.IntentID]bool{}
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind == mail.MessageJoinTransaction {
+			joins, _ := mail.ParseJoins(m.Body)
+			joined[joins[0].Intent] = true
+		}
+		return false
+	}
+	n.Held = true
+	expect(t, "the response before the fsync", n.stage(5, "")(), nil)
+	shardtest.PowerLoss(n.Node)
+	n.Held = false
+	expect(t, "intents after the power loss", n.intents(), 0)
+	expect(t, "staging another offset", n.stage(9, "")().Err, nil)
+	expect(t, "different intent IDs", len(joined), 2)
+}
+
 func TestRetriedStagingAddsNoIntent(t *testing.T) {
 	n := newNativeNode(t)
 	first, duringWrite := n.stage(5, ""), n.stage(5, "")

@@ -104,6 +104,19 @@ func TestHeldJobIsOutOfReach(t *testing.T) {
 		shardtest.Records(2, 0, 1))
 }
 
+func TestOnlyOneOfTwoSimultaneousTransactionsHoldsAJob(t *testing.T) {
+	w, p := newHolder(t)
+	other := w.N.NewTransactionalProducer("other")
+	w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 1)))) // it is not in the log yet
+	w.N.Send(new(settleRequest(w, other.Current(), acks(1, 0, 1))))
+	answers := w.RunUntilIdle()
+	if len(answers) != 2 || answers[1].Err != nil {
+		t.Fatalf("got %+v, want an error and then a success", answers)
+	}
+	shardtest.WantCode(t, answers[0].Err, proto.CodeLeaseLost)
+	wantIntents(t, w, 1)
+}
+
 func TestLostLeaseHoldsNothing(t *testing.T) {
 	w, p := newHolder(t)
 	w.Ack(1, 3, 4)

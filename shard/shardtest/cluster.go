@@ -1,6 +1,7 @@
 package shardtest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -68,6 +69,17 @@ func (n *Node) LeadersActive() bool {
 		return active
 	})
 	return active
+}
+
+// Depose tells a cluster's node that another node now leads one of a topic's partitions. It runs no
+// turn, so a request that has just arrived finds a leader that no quorum will confirm.
+func (n *Node) Depose(topic *core.Topic, number core.PartitionNumber) {
+	changed := *topic
+	changed.Partitions = slices.Clone(topic.Partitions)
+	p := &changed.Partitions[number]
+	p.Leader, p.Voters = nodeID+1, []core.NodeID{nodeID, nodeID + 1}
+	p.LeaderEpoch = n.Owner(p.ID).Parts(p.ID).LeaderEpoch() + 1
+	n.Configure(p.ID, &changed)
 }
 
 // Ticks returns the number of timers that are always armed. A cluster node has one for each shard's

@@ -47,6 +47,19 @@ func TestRetriesAreAcknowledgedOnlyInTheOpenRun(t *testing.T) {
 	f.expect(f.send(f.request(p, 16)), proto.CodeInvalidProducerEpoch)
 }
 
+// The new leader may already have aborted the run, and the batch may be the next transaction's.
+func TestADeposedLeaderDoesNotAcknowledgeARetry(t *testing.T) {
+	f := setUp(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster can depose a leader")
+	}
+	p := f.producer(1)
+	f.produce(p, 0)
+	f.Send(new(f.request(p, 0)))
+	f.Depose(f.topic, 0)
+	f.expect(f.send(), proto.CodeTimedOut)
+}
+
 func TestABatchThatArrivesAfterItsMarkerIsAborted(t *testing.T) {
 	f := setUp(t)
 	p := f.producer(1)

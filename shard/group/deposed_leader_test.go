@@ -1,0 +1,61 @@
+package group_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// In these tests, a request reaches a leader that does not know yet that it has been replaced. The
+// new leader may already have staged, committed or aborted an offset.
+
+func newClusteredNativeNode(t *testing.T) *nativeNode {
+	n := newNativeNode(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster can depose a leader")
+	}
+	return n
+}
+
+// expectNotLeader deposes the leader of partition 0, and checks that a pending request fails.
+func (n *nativeNode) expectNotLeader(response func() *mail.Answer) {
+	n.T.Helper()
+	n.Depose(n.topic, 0)
+	n.Until("the response", func() bool { return response() != nil })
+	shardtest.WantCode(n.T, response().Err, proto.CodeNotLeader)
+}
+
+func TestADeposedLeaderDoesNotAcknowledgeARetriedOffset(t *testing.T) {
+	n := newClusteredNativeNode(t)
+	expect(t, "staging", n.stage(5, "")().Err, nil)
+	n.expectNotLeader(n.stage(5, ""))
+}
+
+func TestADeposedLeaderReportsNoOffsetToItsOwner(t *testing.T) {
+	n := newClusteredNativeNode(t)
+	n.expectNotLeader(n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner}))
+}
+
+func TestADeposedLeaderReportsNoOffsetToKafkaClients(t *testing.T) {
+	const requestID = 1 << 20
+	n := newClusteredNativeNode(t)
+	from := n.Machines[0]
+	if from == n.Owner(n.id) {
+		from = n.Machines[1]
+	}
+	var response *mail.Message
+	n.Intercept = func(m *mail.Message) bool {
+		ours := m.Kind == mail.MessageAnswer && m.RequestID == requestID
+		if ours {
+			response = new(*m)
+		}
+		return ours
+	}
+	n.Owner(n.id).Message(&mail.Message{Kind: mail.MessageGetStableOffset, From: from.Address(),
+		RequestID: requestID, Partition: n.id, Group: "g"})
+	n.Depose(n.topic, 0)
+	n.Until("the response", func() bool { return response != nil })
+	expect(t, "the response's code", response.Code, proto.CodeNotLeader)
+}
