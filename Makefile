@@ -174,7 +174,7 @@ chaos: build ## Inject faults into a real broker: make chaos SCENARIO=full-disk,
 		bin/chaos -bin bin/pulsemq -forgetful bin/forgetful -rounds "$(ROUNDS)" -faults "$(FAULTS)" -scenario "$(SCENARIO)" -seed $(SEED)
 
 .PHONY: mutants
-mutants: ## Remove recovery and acknowledgement rules one at a time and expect their tests to fail: make mutants ONLY=journal
+mutants: ## Remove safety rules one at a time and expect their tests to fail: make mutants ONLY=journal
 	@cd "$(ROOT)" && go run ./tools/mutants -run '$(ONLY)'
 
 # Benchmarks keep their data in DIR while they run, and write their reports to OUT.

@@ -1,13 +1,13 @@
-// Mutants shows that the tests hold the rules of recovery, of acknowledgement and of what nodes
-// agree on: it takes one rule at a time out of the source and requires the tests that are said to
-// hold it to fail.
+// Mutants checks that the broker's safety rules are tested. The rules cover recovery,
+// acknowledgments, replication, queues and transactions. Each mutant removes one rule from the source
+// for one build, and the tests that it lists must then fail.
 //
-//	go run ./tools/mutants -list            each rule, and the tests that hold it
-//	go run ./tools/mutants -run generation  the mutants whose name matches
-//	make mutants                            all of them
+//	go run ./tools/mutants -list            print each rule and its tests
+//	go run ./tools/mutants -run generation  run the mutants whose names match
+//	make mutants                            run all mutants
 //
-// A rule and its tests are known by their texts and names alone, so that both may move to another
-// file or folder. A test in this folder fails when one of them is gone.
+// A mutant finds its rule by source text and its tests by name, so both can move to another file or
+// directory. TestTable fails if either no longer exists.
 package main
 
 import (
@@ -26,16 +26,22 @@ import (
 	"github.com/pulsemq/pulsemq/tools/overlay"
 )
 
-// mutant takes one rule out of the source.
+// mutant removes one rule from the source.
 type mutant struct {
 	Name      string         // short and unique; -run matches it
-	Rule      string         // a sentence: what holds while the mutant is not there
-	Find, Put string         // a text that the source holds once, and what takes its place
-	Also      []overlay.Edit // for a rule that stands in two places
-	Tests     []string       // functions that must each fail
+	Rule      string         // a sentence that states what the unchanged source guarantees
+	Find, Put string         // a text that occurs exactly once in the source, and its replacement
+	Also      []overlay.Edit // more edits, if the rule is enforced in several places
+	Tests     []string       // the test functions that must each fail without the rule
 }
 
-// edits are all changes that take the rule out.
+// allMutants returns the mutants of every area.
+func allMutants() []mutant {
+	return slices.Concat(acknowledgement, recovery, consensus, links, replication, replicatedLog,
+		failover, queues, accidents, transactionCoordinator, transactionPartition, transactionOffsets)
+}
+
+// edits returns all the changes that remove the rule.
 func (m *mutant) edits() []overlay.Edit {
 	return append([]overlay.Edit{{Find: m.Find, Put: m.Put}}, m.Also...)
 }
@@ -52,9 +58,9 @@ func main() {
 func run(ctx context.Context, arguments []string, out io.Writer) error {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	list := flags.Bool("list", false,
-		"print the rules and the tests that hold them, and run nothing")
+		"print each rule and its tests, and run nothing")
 	pattern := flags.String("run", "",
-		"only the mutants whose name matches this regular expression")
+		"run only the mutants whose names match this regular expression")
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil
@@ -65,17 +71,13 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Concat(acknowledgement, recovery, consensus, links,
-		replication, replicatedLog, failover, queues, accidents),
-		func(m mutant) bool {
-			return !match.MatchString(m.Name)
-		})
+	chosen := slices.DeleteFunc(allMutants(), func(m mutant) bool { return !match.MatchString(m.Name) })
 	if len(chosen) == 0 {
 		return fmt.Errorf("no mutant matches %q; -list prints them", *pattern)
 	}
 	if *list {
 		for _, m := range chosen {
-			fmt.Fprintf(out, "%s\n    %s\n    held by %s\n", m.Name, m.Rule,
+			fmt.Fprintf(out, "%s\n    %s\n    tested by %s\n", m.Name, m.Rule,
 				strings.Join(m.Tests, ", "))
 		}
 		return nil

@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,8 +24,7 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := map[string]bool{}
-	for _, m := range slices.Concat(acknowledgement, recovery, consensus, links, replication,
-		replicatedLog, failover, queues, accidents) {
+	for _, m := range allMutants() {
 		if names[m.Name] || !strings.HasSuffix(m.Rule, ".") || len(m.Tests) == 0 {
 			t.Errorf("mutant %q: its name is not unique, its rule is no sentence, or it names no test",
 				m.Name)

@@ -1,0 +1,128 @@
+package main
+
+import "github.com/pulsemq/pulsemq/tools/overlay"
+
+// transactionPartition holds the rules for transactional batches, markers and readers in a partition.
+var transactionPartition = []mutant{
+	{
+		Name:  "transactional-ack-waits-for-commit",
+		Rule:  "A transactional batch is acknowledged only after it is committed.",
+		Find:  "s.Commits.Wait(index, port.CommitDurable, waiter)",
+		Put:   "waiter.Committed()",
+		Tests: []string{"TestAcksWaitForAnFsyncAtEveryDurability"},
+	},
+	{
+		Name: "transactional-batch-is-fsynced",
+		Rule: "A transactional batch is fsynced before it is acknowledged, whatever the topic's durability.",
+		Find: "s.Commits.Wait(index, port.CommitDurable, waiter)",
+		Put:  "s.Commits.Wait(index, port.CommitWritten, waiter)",
+		Also: []overlay.Edit{{Find: "p.entry(r, core.DurabilitySync, uint32(b.span), maxTimestamp)",
+			Put: "p.entry(r, core.DurabilityBatch, uint32(b.span), maxTimestamp)"}},
+		Tests: []string{"TestAcksWaitForAnFsyncAtEveryDurability"},
+	},
+	{
+		Name:  "transactional-write-is-fsynced-by-quorum",
+		Rule:  "On a replicated topic without fsync, a transactional write waits for a marker, which every replica fsyncs.",
+		Find:  "if s.Shard.Options.Cluster == nil || s.Topic.Config.Durability == core.DurabilitySync {",
+		Put:   "if true {",
+		Tests: []string{"TestReplicatedTopicWithoutFsyncWritesAMarkerBeforeItAcks"},
+	},
+	{
+		Name:  "run-id-has-leader-epoch",
+		Rule:  "A run's ID includes the leader epoch, so a lost run's marker cannot end a later run.",
+		Find:  "Producer: b.Producer, Term: term,",
+		Put:   "Producer: b.Producer,",
+		Tests: []string{"TestIntentIDsAreNotReusedAfterAPowerLoss"},
+	},
+	{
+		Name:  "join-waits-for-durable-leader-epoch",
+		Rule:  "A partition sends a join only after its leader epoch is durable, because a crash could reuse that epoch.",
+		Find:  "case in.ID.Term == term.Term && term.Index > s.Replica.CommittedIndex(core.DurabilitySync):",
+		Put:   "case false:",
+		Tests: []string{"TestIntentIDsAreNotReusedAfterAPowerLoss"},
+	},
+	{
+		Name:  "transactional-ack-waits-for-join",
+		Rule:  "A transactional batch is acknowledged only after the coordinator has registered its run.",
+		Find:  "for in.granted && in.waiters.Len() > 0",
+		Put:   "for in.waiters.Len() > 0",
+		Tests: []string{"TestAcksWaitForTheJoinWithoutDelayingOtherProducers"},
+	},
+	{
+		Name:  "new-leader-repeats-joins",
+		Rule:  "A new leader repeats the join of every open intent, so that none stays open forever.",
+		Find:  "in.since = s.Shard.Now in.ask()",
+		Put:   "in.since = s.Shard.Now",
+		Tests: []string{"TestOpenIntentsJoinAgainSoThatNoneHangs"},
+	},
+	{
+		Name:  "marker-ends-only-named-intents",
+		Rule:  "A marker ends only the intents that it names, and no later run of the same producer.",
+		Find:  "if in := s.byID[id]; in != nil && !in.ending {",
+		Put:   "in := s.byID[id]\nif in == nil {\nin = s.byProducer[id.Producer]\n}\nif in != nil && !in.ending {",
+		Tests: []string{"TestABatchThatArrivesAfterItsMarkerIsAborted"},
+	},
+	{
+		Name:  "marker-is-always-written",
+		Rule:  "A marker is written even if it ends nothing, because a deposed leader may not know the intent.",
+		Find:  "m.request = key }",
+		Put:   "m.request = key\n}\nif len(s.openAmong(m.Intents)) == 0 {\nm.answer(proto.CodeNone)\ncontinue\n}",
+		Tests: []string{"TestAMarkerIsWrittenEvenIfItEndsNothing"},
+	},
+	{
+		Name:  "marker-ack-waits-for-commit",
+		Rule:  "A partition acknowledges a marker only after it is committed.",
+		Find:  "s.Commits.Wait(index, port.CommitDurable, m)",
+		Put:   "s.Commits.Wait(index, port.CommitDurable, m)\nm.answer(proto.CodeNone)",
+		Tests: []string{"TestAMarkerTakesEffectAndWakesReadersOnceItIsCommitted"},
+	},
+	{
+		Name:  "retry-needs-open-run",
+		Rule:  "A retried batch is rejected if its producer has no open run.",
+		Find:  "case in == nil || b.Base < in.first:",
+		Put:   "case in == nil:\nw.Committed()\nreturn nil\ncase b.Base < in.first:",
+		Tests: []string{"TestRetriesAreAcknowledgedOnlyInTheOpenRun"},
+	},
+	{
+		Name:  "retry-needs-original-in-run",
+		Rule:  "A retried batch is rejected if the original belongs to an earlier transaction.",
+		Find:  "case in == nil || b.Base < in.first:",
+		Put:   "case in == nil:",
+		Tests: []string{"TestRetriesAreAcknowledgedOnlyInTheOpenRun"},
+	},
+	{
+		Name:  "retry-needs-same-checksum",
+		Rule:  "A retry of a run's first batch must have the same records as the original.",
+		Find:  "case b.Base == in.first && b.RecordsCRC != in.firstCRC:",
+		Put:   "case false:",
+		Tests: []string{"TestRetriesAreAcknowledgedOnlyInTheOpenRun"},
+	},
+	{
+		Name:  "retry-confirms-leadership",
+		Rule:  "A retried transactional batch is acknowledged only after a quorum has confirmed the leader.",
+		Find:  "s.Confirm(in.lastIndex, waiter)",
+		Put:   "s.Commits.Wait(in.lastIndex, port.CommitDurable, waiter)\ns.Commits.Advance(&s.Replica)",
+		Tests: []string{"TestADeposedLeaderDoesNotAcknowledgeARetry"},
+	},
+	{
+		Name:  "confirmation-asks-replicas",
+		Rule:  "In a cluster, a transaction request that needs a confirmed leader starts a confirmation round.",
+		Find:  "if m.clustered() { p.Confirmations.Start",
+		Put:   "if false {\np.Confirmations.Start",
+		Tests: []string{"TestADeposedLeaderDoesNotAcknowledgeARetry"},
+	},
+	{
+		Name:  "readers-stop-at-stable-offset",
+		Rule:  "Consumers read only up to the first offset of the oldest open run.",
+		Find:  "return min(high, max(p.Transactions.ReadLimit(), p.Replica.LogStartOffset()))",
+		Put:   "return high",
+		Tests: []string{"TestFetchStopsAtTheStableOffset"},
+	},
+	{
+		Name:  "readers-wait-for-marker-commit",
+		Rule:  "A run blocks consumers until its marker is committed.",
+		Find:  "if s.readLimits.Len() > 0 {",
+		Put:   "if false {",
+		Tests: []string{"TestAMarkerTakesEffectAndWakesReadersOnceItIsCommitted"},
+	},
+}
