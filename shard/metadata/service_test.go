@@ -152,6 +152,10 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 		got[1].Err.Code != proto.CodeTopicExists {
 		t.Fatalf("answers %+v", got)
 	}
+	// The rejected command has advanced the epoch too. A reactor with an older view counts as stale.
+	if view, state := n.View.Epoch(), n.Service().State().Epoch(); view != state {
+		t.Errorf("the published view has epoch %d, want %d", view, state)
+	}
 }
 
 func TestChangesInFlightAreBounded(t *testing.T) {
