@@ -128,7 +128,9 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 }
 
 // Each program copies the topic "smoke" to "output", one record at a time. For each record it aborts
-// one transaction and commits another, both with the record's offset.
+// one transaction and commits another, both with the record's offset. Then it prints the value.
+//
+// The programs don't handle errors, so the broker restarts only while they are idle.
 func TestSmokeTransactions(t *testing.T) {
 	folder := installed(t)
 	python := func(client string) []string { return []string{"python3", "smoke/python/transact.py", client} }
@@ -140,6 +142,8 @@ func TestSmokeTransactions(t *testing.T) {
 		"aiokafka": python("aiokafka"), "2023-aiokafka": python2023("aiokafka"),
 		"kafka-python": python("kafka-python"),
 		"kafkajs":      {"node", folder + "/node/kafkajs-transact.mjs"},
+		"sarama":       {folder + "/smoke-go", "sarama", "transact"},
+		"2023-sarama":  {folder + "/smoke-go-2023", "sarama", "transact"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -147,12 +151,15 @@ func TestSmokeTransactions(t *testing.T) {
 			admin := newClient(t, b)
 			createTopic(t, admin, "smoke", 1)
 			createTopic(t, admin, "output", 1)
-			launch(t, append(command, b.kafka)...)
+			p := launch(t, append(command, b.kafka)...)
 			for i, value := range []string{"a", "b", "c", "d"} {
 				if i == 2 {
 					b.restart()
+					// A consumer that rejoined during a transaction could read its record again.
+					awaitMembers(t, admin, "smoke", 1)
 				}
 				spread(t, b, "smoke", value)
+				eventually(t, "the commit of "+value, func() bool { return len(p.printed()) > i })
 				awaitCommitted(t, admin, "smoke", "smoke", i+1)
 			}
 			expectValues(t, b, "output", "a b c d", readCommitted)

@@ -27,6 +27,9 @@ func main() {
 		map[string]func(string){"franz-go": consumeFranz, "sarama": consumeSarama,
 			"kafka-go": consumeKafkaGo}[client](address)
 	}
+	if verb == "transact" {
+		map[string]func(string){"sarama": transactSarama}[client](address)
+	}
 	for codec, name := range codecs {
 		var values [][]byte
 		for i := range 100 {
@@ -122,6 +125,44 @@ func (p printer) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGr
 				fmt.Println(string((<-again.Messages()).Value))
 			}
 		}
+	}
+	return nil
+}
+
+func transactSarama(address string) {
+	config := saramaConfig()
+	// Sarama requires these settings for transactions.
+	config.Producer.Transaction.ID, config.Producer.Idempotent = "smoke", true
+	config.Producer.RequiredAcks, config.Net.MaxOpenRequests = sarama.WaitForAll, 1
+	config.Producer.Return.Successes = true
+	config.Consumer.IsolationLevel = sarama.ReadCommitted
+	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	config.Consumer.Offsets.AutoCommit.Enable = false
+	producer, err := sarama.NewSyncProducer([]string{address}, config)
+	check(err)
+	group, err := sarama.NewConsumerGroup([]string{address}, "smoke", config)
+	check(err)
+	for {
+		log.Print(group.Consume(ctx, []string{"smoke"}, copier{producer: producer}))
+	}
+}
+
+type copier struct {
+	printer
+	producer sarama.SyncProducer
+}
+
+func (c copier) ConsumeClaim(_ sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	for r := range claim.Messages() {
+		for _, end := range []func() error{c.producer.AbortTxn, c.producer.CommitTxn} {
+			check(c.producer.BeginTxn())
+			_, _, err := c.producer.SendMessage(&sarama.ProducerMessage{Topic: "output",
+				Value: sarama.ByteEncoder(r.Value)})
+			check(err)
+			check(c.producer.AddMessageToTxn(r, "smoke", nil))
+			check(end())
+		}
+		fmt.Println(string(r.Value))
 	}
 	return nil
 }

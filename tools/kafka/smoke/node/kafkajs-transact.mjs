@@ -21,5 +21,6 @@ await consumer.run({
       await transaction.sendOffsets({ consumerGroupId: "smoke", topics: [{ topic, partitions }] });
       await transaction[end]();
     }
+    console.log(`${message.value}`);
   },
 });

@@ -36,6 +36,7 @@ def librdkafka() -> None:
             producer.flush()
             producer.send_offsets_to_transaction([after], consumer.consumer_group_metadata())
             end()
+        print((record.value() or b"").decode(), flush=True)
 
 
 def kafka_python() -> None:
@@ -54,6 +55,7 @@ def kafka_python() -> None:
             producer.send("output", record.value).get()
             producer.send_offsets_to_transaction(after, "smoke")
             end()
+        print(record.value.decode(), flush=True)
 
 
 async def aio() -> None:
@@ -67,6 +69,7 @@ async def aio() -> None:
                 await producer.send_and_wait("output", record.value)
                 await producer.send_offsets_to_transaction(after, "smoke")
                 await end()
+            print(record.value.decode(), flush=True)
 
 
 if client == "aiokafka":
