@@ -149,6 +149,13 @@ func (p *appender) checkTransactionalSequence(r *mail.Request, b producedBatch) 
 	if b.sequence == 0 || r.AnySequence && p.intents.HasEvicted() {
 		return producerAppend, 0, nil
 	}
+	if r.AnySequence {
+		// An older Kafka client keeps counting when its topic is recreated. This code makes it start
+		// again at 0. Accepting the batch, as Kafka does, could hide the loss of an earlier one.
+		return producerReject, 0, proto.CodeUnknownProducer.Errorf(
+			"producer %d is new to this partition, but sent sequence %d instead of 0; the topic may have been recreated: abort the transaction and try again",
+			b.id, b.sequence)
+	}
 	return producerReject, 0, proto.CodeOutOfOrderSequence.Errorf(
 		"producer %d is new to this partition, but sent sequence %d instead of 0: an earlier batch was lost or rejected",
 		b.id, b.sequence)

@@ -53,6 +53,7 @@ const (
 	codeNotAttempted              code = 55
 	codeStorageError              code = 56
 	codeSASLFailed                code = 58
+	codeUnknownProducerID         code = 59
 	codeNonEmptyGroup             code = 68
 	codeGroupIDNotFound           code = 69
 	codeFencedLeaderEpoch         code = 74

@@ -27,12 +27,13 @@ type exchange struct {
 	memory netio.Reservation
 	waited bool // it has reached the front of the memory wait queue
 
-	topics     []produceTopic
-	parts      []producePart
-	noResponse bool   // acks=0: no response is sent
-	arrived    bool   // all batches have arrived
-	waiting    int    // batches in flight to shards
-	throttleMs uint32 // throttle time in milliseconds
+	topics        []produceTopic
+	parts         []producePart
+	noResponse    bool   // acks=0: no response is sent
+	transactional bool   // the request has a transactional ID
+	arrived       bool   // all batches have arrived
+	waiting       int    // batches in flight to shards
+	throttleMs    uint32 // throttle time in milliseconds
 }
 
 // numberMask limits an exchange's sequence number to 30 bits. The number goes into the IDs of shard

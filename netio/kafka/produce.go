@@ -70,6 +70,7 @@ func (s *session) parseProduce(r *reader) {
 	}
 	// Shards acknowledge even with acks=0, which provides the backpressure on the producer.
 	in.exchange.noResponse = acks == acksNone
+	in.exchange.transactional = transaction != nil
 	in.to.Acks, in.to.Wait = proto.AcksDurable, int64(timeout)*1e6
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
@@ -228,6 +229,10 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	p.code, p.text, p.hint = codeForVersion(codeOf(e), x.header), e.Text, hintOf(e)
 	if len(p.keyless) > 0 {
 		p.code = codeInvalidRecord
+	}
+	if e.Code == proto.CodeUnknownProducer && x.transactional {
+		// Without a log start offset, Java would resend the batch until it times out.
+		p.code, p.logStartOffset = codeUnknownProducerID, 0
 	}
 	x.throttleMs = max(x.throttleMs, e.WaitMs)
 	s.holdFor(x, entryBytes*(1+len(p.keyless))+len(e.Text))

@@ -70,6 +70,22 @@ func TestTransactionalBatchIsStoredWithoutKafkasBit(t *testing.T) {
 	}
 }
 
+// After OUT_OF_ORDER_SEQUENCE, librdkafka would stop and Java would repeat the sequence forever.
+func TestUnknownTransactionalProducerIsToldToStartAgain(t *testing.T) {
+	b := newTransactionBench(t)
+	b.failing = proto.CodeUnknownProducer.Errorf("the producer is new to this partition")
+	p := ask(b, produceIn("a", 9, transactionalBatch(t, "v", testProducer, true)),
+		&kmsg.ProduceResponse{}).Topics[0].Partitions[0]
+	if code(p.ErrorCode) != codeUnknownProducerID || p.LogStartOffset != 0 {
+		t.Errorf("got error %d and log start offset %d, want %d and 0", p.ErrorCode, p.LogStartOffset,
+			codeUnknownProducerID)
+	}
+	idempotent := produce(9, acksAll, transactionalBatch(t, "v", core.Producer{ID: 77}, false), 0)
+	if got := codeOfPart(ask(b, idempotent, &kmsg.ProduceResponse{})); got != codeOutOfOrderSequence {
+		t.Errorf("outside a transaction: got error %d, want %d", got, codeOutOfOrderSequence)
+	}
+}
+
 func TestInvalidTransactionalBatchesAreRejected(t *testing.T) {
 	good, idempotent := transactionalBatch(t, "v", testProducer, true), core.Producer{ID: 77}
 	corrupt := bytes.Clone(good)

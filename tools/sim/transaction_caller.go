@@ -337,7 +337,7 @@ func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 		return transient
 	case kafkaOffsetOutOfRange, kafkaCorrupt, kafkaIllegalGeneration, kafkaUnknownMember, kafkaRebalancing,
 		kafkaOutOfOrder, kafkaInvalidProducerEpoch, kafkaInvalidTransactionState, kafkaFencedInstance,
-		kafkaProducerFenced, kafkaTransactionAbortable:
+		kafkaProducerFenced, kafkaTransactionAbortable, kafkaUnknownProducer:
 	default:
 		k.fail("a Kafka client gets an unexpected error from %s", k.lastError)
 	}

@@ -128,6 +128,10 @@ func (k *kafkaInstance) run(t *transaction) {
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{topic}}, write)
 }
 
+// kafkaUnknownProducer is the error for a batch that overtook its producer's first one on another
+// connection.
+const kafkaUnknownProducer = 59
+
 func (k *kafkaInstance) prepareBatch(b *resultBatch, sent proto.Batch, acked func(int64),
 	outOfOrder func() verdict) *exchange {
 	sent[kafkaAttributesAt+1] |= kafkaTransactionalBit
@@ -138,7 +142,7 @@ func (k *kafkaInstance) prepareBatch(b *resultBatch, sent proto.Batch, acked fun
 			Topic: h.topic.name, Partitions: []kmsg.ProduceRequestTopicPartition{{
 				Partition: int32(h.number), Records: sent}}}}},
 		func(m kmsg.Response, code int16, v verdict) verdict {
-			if code == kafkaOutOfOrder {
+			if code == kafkaOutOfOrder || code == kafkaUnknownProducer {
 				return outOfOrder()
 			}
 			if v == succeeded {

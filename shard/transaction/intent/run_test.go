@@ -76,7 +76,7 @@ func TestProducersWithOpenRunsAreNotEvicted(t *testing.T) {
 	f.produce(open, 0)
 	f.produce(idle, 0)
 	f.end(idle, true)
-	f.expect(f.send(oldClient(stranger, 6)), outOfOrder)
+	f.expect(f.send(oldClient(stranger, 6)), proto.CodeUnknownProducer)
 	for id := range int64(3) { // each new producer evicts those that have been idle for an hour
 		f.pass(40 * time.Minute)
 		f.expect(f.send(f.ProduceRequest(f.id, shardtest.BatchSpec{Records: 1, Producer: id})), ok)
