@@ -20,7 +20,7 @@ func startClusterWith(t *testing.T, all, last []string) []*broker {
 	for id := 1; id <= 3; id++ {
 		listen := "127.0.0.1:" + freePort(t)
 		settings := []string{fmt.Sprint("broker.node-id=", id), "cluster.listen=" + listen,
-			"network.port=" + freePort(t), "replication.factor=3"}
+			"network.port=" + freePort(t), "kafka.port=" + freePort(t), "replication.factor=3"}
 		settings = append(settings, all...)
 		if id > 1 {
 			settings = append(settings, "cluster.seeds="+strings.Join(seeds, ","))

@@ -67,28 +67,39 @@ func testStreams(t *testing.T, class, store string) {
 	}
 }
 
+const connectWorker = "org.apache.kafka.connect.cli.ConnectDistributed"
+
 // startConnect starts a distributed Connect worker with a connector.
 func startConnect(t *testing.T, b *broker, connector string) *program {
-	rest, file := "http://127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "worker.properties")
-	settings := []string{"bootstrap.servers=" + b.kafka, "listeners=" + rest, "group.id=workers",
-		"offset.flush.interval.ms=200", "plugin.discovery=service_load",
-		"plugin.path=" + installed(t) + "/plugins",
+	rest, file := configureConnect(t, b.kafka, 1, "group.id=workers", "offset.flush.interval.ms=200",
+		"plugin.path="+installed(t)+"/plugins")
+	worker := launch(t, java(t, "kafka", connectWorker, file)...)
+	createConnector(t, rest, connector)
+	return worker
+}
+
+// configureConnect writes a worker's settings, and returns the URL of its REST API and the file.
+func configureConnect(t *testing.T, addresses string, replicas int, settings ...string) (rest, file string) {
+	rest, file = "http://127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "worker.properties")
+	settings = append(settings, "bootstrap.servers="+addresses, "listeners="+rest,
+		"plugin.discovery=service_load",
 		"key.converter=org.apache.kafka.connect.storage.StringConverter",
-		"value.converter=org.apache.kafka.connect.storage.StringConverter"}
+		"value.converter=org.apache.kafka.connect.storage.StringConverter")
 	for _, topic := range []string{"config", "offset", "status"} {
 		settings = append(settings, topic+".storage.topic="+topic,
-			topic+".storage.replication.factor=1")
+			fmt.Sprint(topic, ".storage.replication.factor=", replicas))
 	}
 	must(t, os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o600))
-	worker := launch(t, java(t, "kafka", "org.apache.kafka.connect.cli.ConnectDistributed",
-		file)...)
+	return rest, file
+}
+
+func createConnector(t *testing.T, rest, connector string) {
 	eventually(t, "a connector", func() bool {
 		response, err := http.Post(rest+"/connectors", "application/json",
 			strings.NewReader(connector))
 		return err == nil && response.Body.Close() == nil &&
 			response.StatusCode == http.StatusCreated
 	})
-	return worker
 }
 
 // A distributed Connect worker makes its topics, forms its group and runs a connector.
