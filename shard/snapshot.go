@@ -61,7 +61,7 @@ type Snapshot struct {
 	Intents                 intent.Counts
 	OpenIntents             int   `metric:"pulsemq_transaction_intents Unfinished transactional writes in the partitions that the shard leads: one for each transaction's messages, staged offset or held jobs in a partition."`
 	OldestIntentNanos       int64 `metric:"pulsemq_transaction_intent_oldest_seconds Age of the oldest unfinished transactional write. It starts over when the partition's leader changes."`
-	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout. If its coordinator is down, this counts from transactions.timeout-max."`
+	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -108,6 +108,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		if p.intents != nil {
 			count, oldest := p.intents.OpenIntents()
 			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
+			s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, p.intents.OverdueNanos())
 		}
 		if p.kind == kindGroups {
 			c := p.coordinator()
@@ -119,9 +120,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		}
 	}
 	s.Transactions = m.coordinators.Stats()
-	// Only its coordinator knows a transaction's timeout. A partition knows the upper limit.
-	s.TransactionOverdueNanos = max(s.Transactions.OverdueNanos,
-		s.OldestIntentNanos-int64(m.Options.TransactionTimeoutMax))
+	s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, s.Transactions.OverdueNanos)
 	s.Intents = m.intents.Counts
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()

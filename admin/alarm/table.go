@@ -145,8 +145,8 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "TransactionStuck", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "A transaction on node %s is stuck",
-	Meaning: "a transaction is still unfinished a minute after its timeout, so consumers cannot read past its records",
-	Check:   "`pulsectl transaction list` shows the oldest transactions, and `pulsectl transaction describe ID` shows the partitions that have yet to store the outcome. A transaction cannot finish while one of its partitions, or its coordinator in `__pulsemq.transactions`, has no leader or cannot write.",
+	Meaning: "a transaction is unfinished a minute after its timeout, or its coordinator has been down for a minute, so consumers cannot read past its records",
+	Check:   "`pulsectl transaction list` shows the oldest transactions and names any coordinator that is down, and `pulsectl transaction describe ID` shows the partitions that have yet to store the outcome. A transaction cannot finish while one of its partitions, or its coordinator in `__pulsemq.transactions`, has no leader or cannot write.",
 	Next:    "Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically.",
 	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },

@@ -138,7 +138,7 @@ groups:
           severity: critical
         annotations:
           summary: "A transaction on node {{ $labels.instance }} is stuck"
-          description: "A transaction is still unfinished a minute after its timeout, so consumers cannot read past its records. Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically."
+          description: "A transaction is unfinished a minute after its timeout, or its coordinator has been down for a minute, so consumers cannot read past its records. Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically."
       - alert: PulseMQScheduledDamage
         expr: |
           sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0

@@ -18,6 +18,7 @@ import (
 type joining struct {
 	fresh     bool       // this leader appended the intent
 	since     int64      // monotonic; when this leader appended it or started serving
+	grantedAt int64      // monotonic; when the coordinator last granted its join, or 0
 	lastIndex core.Index // of the last batch that this leader appended to it
 
 	// transactionalID is the ID that requests for this intent have named, or "" before the first.
@@ -166,6 +167,16 @@ func (in *intent) ask() {
 	}
 }
 
+// OverdueNanos returns the longest time for which an open intent has been waiting for its coordinator
+// to grant its join. While the coordinator is down, the transaction can neither end nor time out.
+func (s *State) OverdueNanos() (longest int64) {
+	for e := s.open.Front(); e != nil && s.serving; e = e.Next() {
+		in := e.Value.(*intent)
+		longest = max(longest, s.Shard.Now-max(in.since, in.grantedAt)-int64(joinInterval))
+	}
+	return longest
+}
+
 // termWaiter sends an intent's join once the first entry of its term is durable.
 type termWaiter struct{ intent *intent }
 
@@ -192,7 +203,7 @@ func (in *intent) joined(result mail.JoinResult) {
 	s := in.state
 	switch result {
 	case mail.JoinGranted:
-		in.granted = true
+		in.granted, in.grantedAt = true, s.Shard.Now
 		in.askAfter(joinInterval)
 		in.release()
 	case mail.JoinCommitted, mail.JoinAborted:

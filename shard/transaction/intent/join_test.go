@@ -131,19 +131,24 @@ func TestOpenIntentsJoinAgainSoThatNoneHangs(t *testing.T) {
 	f.expectStable(2)
 }
 
-func TestAnIntentWithoutACoordinatorIsOverdueAfterTheLongestTimeout(t *testing.T) {
+func TestAnIntentIsOverdueWhileItsCoordinatorIsDown(t *testing.T) {
 	f := setUp(t)
 	f.produce(f.producer(1), 0)
+	expect := func(when string, from, to time.Duration) {
+		t.Helper()
+		if got := time.Duration(f.Owner(f.id).Snapshot().TransactionOverdueNanos); got < from || got > to {
+			t.Errorf("%s, the intent is overdue by %v, want %v to %v", when, got, from, to)
+		}
+	}
+	for range 8 {
+		f.pass(11 * time.Second)
+	}
+	expect("while the coordinator grants its joins", 0, 0)
 	f.automatic = false
-	owner := f.Owner(f.id)
-	owner.Options.TransactionTimeoutMax = 3 * time.Second
-	if f.pass(2 * time.Second); owner.Snapshot().TransactionOverdueNanos != 0 {
-		t.Error("the intent is overdue before the longest timeout")
-	}
-	f.pass(2 * time.Second)
-	if got := time.Duration(owner.Snapshot().TransactionOverdueNanos); got < time.Second || got >= 2*time.Second {
-		t.Errorf("the intent is overdue by %v, want about 1s", got)
-	}
+	f.pass(71 * time.Second)
+	expect("71 s after the last granted join", 61*time.Second, 62*time.Second)
+	f.answerJoins(mail.JoinGranted)
+	expect("once the coordinator is back", 0, 0)
 }
 
 func TestOneTurnSendsOneRequestToACoordinator(t *testing.T) {
