@@ -8,6 +8,7 @@ import (
 )
 
 func newTransactionCoordinator(s *partitionState) port.Part {
+	s.machine.ids.inUse.Store(true) // so that sweepIDs reports its memory
 	return s.machine.coordinators.NewCoordinator(&s.Partition)
 }
 

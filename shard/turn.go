@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 )
 
 // This file holds the methods that the loop calls in each turn.
@@ -30,18 +31,26 @@ func (m *Machine) Tick() {
 	}
 }
 
-// sweepIDs expires old deduplication IDs in all partitions and recounts the remaining ones.
+// sweepIDs expires old deduplication IDs in all partitions and recounts the remaining ones. It
+// reports their memory to the pool, together with that of the transactional IDs.
 func (m *Machine) sweepIDs() {
 	m.ids.sweepAt = m.Now + idSweepInterval
 	m.ids.usage.Reset()
+	transactional, coordinates := 0, false
+	sweep := func(s *partitionState) {
+		s.ids.sweep()
+		if c := existing[*coordinator.Coordinator](s); c != nil {
+			transactional, coordinates = transactional+c.IDMemory(), true
+		}
+	}
 	for _, p := range m.partitions {
-		p.ids.sweep()
+		sweep(&p.partitionState)
 	}
 	for _, r := range m.replicas.byID {
-		r.applied.ids.sweep()
+		sweep(r.applied)
 	}
-	m.ids.inUse.Store(m.ids.usage.Total() > 0)
-	m.Options.IDLoan.Use(m.ids.usage.Total() * idMemoryBytes)
+	m.ids.inUse.Store(m.ids.usage.Total() > 0 || coordinates)
+	m.Options.IDLoan.Use(m.ids.usage.Total()*idMemoryBytes + transactional)
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to

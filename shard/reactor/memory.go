@@ -31,6 +31,10 @@ const (
 	// creditMax is the most data in flight on one link. It is enough for 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
 
+	// transactionalIDShare is the fraction of memory.limit that transactional IDs can use. They count
+	// against the memory pool together with message IDs.
+	transactionalIDShare = 32
+
 	// readsMin is enough address space for the largest possible batch, which may have been stored
 	// when the limit was higher. It uses no memory until such a batch is read.
 	readsMin = core.SlabBytesMax + core.SlabClassBytesMax
@@ -73,5 +77,6 @@ func (n *Node) limitHeap(o *port.Options) {
 		p := core.PlanMemory(n.options.Config)
 		o.IDLoan, o.ScheduleMemoryBytes = pool.CappedLoan(p.IDs), int64(p.Scheduled)
 		o.DecompressBudget = n.options.DecompressBudget
+		o.TransactionalIDMemoryBytes = int(n.options.Config.Memory.Limit / transactionalIDShare)
 	}
 }

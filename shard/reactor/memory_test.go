@@ -25,6 +25,9 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 			o.ScheduleMemoryBytes != int64(plan.Scheduled) {
 			t.Errorf("shard %d has no budget for decompression or for scheduled messages", id)
 		}
+		if want := int(256 * core.MiB); o.TransactionalIDMemoryBytes != want {
+			t.Errorf("shard %d has %d bytes for transactional IDs, want %d", id, o.TransactionalIDMemoryBytes, want)
+		}
 		o.IDLoan.Use(int(o.MemoryBytes))
 	}
 	requests := pool.Loan(0)

@@ -38,7 +38,7 @@ const parkedMax = 16
 
 var (
 	errTooManyWaiters = port.Overloaded("too many transaction requests are waiting for the disk or for partitions")
-	errFull           = port.Overloaded("the transaction coordinator is full of transactional IDs and transactions that are in use")
+	errFull           = port.Overloaded("the transaction coordinator is full of open transactions and recently used transactional IDs: retry later, use fewer IDs, or raise memory.limit")
 )
 
 // Receive handles a mail.RequestTransaction.

@@ -73,7 +73,7 @@ func (c *Coordinator) initialize(k *call) {
 	if id != nil {
 		key, growth = id.key, len(client)-len(id.client)
 	}
-	if !c.makeRoom(growth, id) {
+	if !c.makeRoom(growth, id) || id == nil && !c.makeRoomForID(k.ID, client) {
 		if id == nil {
 			k.Failed(errFull)
 			return

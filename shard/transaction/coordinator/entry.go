@@ -239,6 +239,7 @@ func (s *state) applyName(key int64, name, client string, timeout time.Duration)
 		id = s.create(key, name)
 	}
 	s.bytes += len(client) - len(id.client)
+	s.idMemory += len(client) - len(id.client)
 	s.counter, id.client, id.timeout = max(s.counter, key+1), client, timeout
 }
 

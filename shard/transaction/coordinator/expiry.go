@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -97,14 +98,38 @@ func (c *Coordinator) oldest(class useClass, idle time.Duration, keep *identity)
 // makeRoom evicts idle IDs other than keep until the state can grow by some bytes, and reports
 // whether it can.
 func (c *Coordinator) makeRoom(bytes int, keep *identity) bool {
-	for class := useClass(0); class < inUse && c.bytes+bytes > core.TransactionsBytesMax; {
+	return c.evictUntil(func() bool { return c.bytes+bytes <= core.TransactionsBytesMax }, keep)
+}
+
+// idMemoryBytes estimates the heap that an ID uses in one instance of a coordinator.
+func idMemoryBytes(name, client string) int { return 600 + len(name) + len(client) }
+
+// IDMemory estimates the heap that this instance's IDs use.
+func (c *Coordinator) IDMemory() int { return c.idMemory }
+
+// idMemoryMax returns the limit for idMemory. A leader has two instances of the coordinator.
+func (c *Coordinator) idMemoryMax() int {
+	return cmp.Or(c.shard.Options.TransactionalIDMemoryBytes, math.MaxInt) / core.TransactionsPartitions / 2
+}
+
+// makeRoomForID evicts idle IDs until there is memory for a new one, and reports whether there is.
+// A previous leader with more memory may have stored more IDs than fit. The new ID then only has to
+// replace its own size, and Expire evicts the rest gradually.
+func (c *Coordinator) makeRoomForID(name, client string) bool {
+	target := max(c.idMemoryMax(), c.idMemory) - idMemoryBytes(name, client)
+	return c.evictUntil(func() bool { return c.idMemory <= target }, nil)
+}
+
+// evictUntil evicts idle IDs other than keep until enough returns true, and reports whether it does.
+func (c *Coordinator) evictUntil(enough func() bool, keep *identity) bool {
+	for class := useClass(0); class < inUse && !enough(); {
 		if id := c.oldest(class, evictionAgeMin, keep); id != nil {
 			c.evict(id)
 		} else {
 			class++
 		}
 	}
-	return c.bytes+bytes <= core.TransactionsBytesMax
+	return enough()
 }
 
 func (c *Coordinator) evict(id *identity) {
@@ -113,12 +138,16 @@ func (c *Coordinator) evict(id *identity) {
 	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
 }
 
-// Expire forgets the expired IDs. If the coordinator has been idle since the last time, it also
-// logs the finish entries that are waiting for a frame.
+// Expire forgets the expired IDs, and those above the memory limit. If the coordinator has been idle
+// since the last time, it also logs the finish entries that are waiting for a frame.
 func (c *Coordinator) Expire() {
 	left := sweepIDsMax
 	for class := useClass(0); class < inUse && left > 0; {
-		if id := c.oldest(class, class.expiry(), nil); id != nil {
+		idle := class.expiry()
+		if c.idMemory > c.idMemoryMax() {
+			idle = evictionAgeMin
+		}
+		if id := c.oldest(class, idle, nil); id != nil {
 			c.evict(id)
 			left--
 		} else {

@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,18 +44,7 @@ func TestAFullCoordinatorFirstEvictsIDsThatWereUsedOnce(t *testing.T) {
 	ids := w.neighbors(strings.Repeat("x", 240), 21_500)
 	large := initialize(1)
 	large.Client = strings.Repeat("é", 200)
-	overloaded := 0
-	for i, id := range ids {
-		if w.Send(w.request(on(id, large))); i%1000 == 0 || i == len(ids)-1 {
-			w.RunUntilIdle()
-			for _, a := range w.Answers() {
-				if a.Err != nil {
-					w.check(a, proto.CodeOverloaded)
-					overloaded++
-				}
-			}
-		}
-	}
+	overloaded := w.initializeAll(ids, large)
 	if bytes := w.stats().StateBytes; overloaded == 0 || bytes > core.TransactionsBytesMax {
 		t.Fatalf("%d new IDs were rejected, and the state has %d bytes", overloaded, bytes)
 	}
@@ -76,6 +66,60 @@ func TestAFullCoordinatorFirstEvictsIDsThatWereUsedOnce(t *testing.T) {
 	w.expect(on(ids[0], command{Op: mail.TransactionDescribe}), proto.CodeUnknownTransaction)
 	w.ok(on(ids[5], command{Op: mail.TransactionDescribe}))
 	w.describe()
+}
+
+// initializeAll initializes IDs, and returns how many of them got OVERLOADED.
+func (w *world) initializeAll(ids []string, c command) (overloaded int) {
+	for some := range slices.Chunk(ids, 1000) {
+		for _, id := range some {
+			w.Send(w.request(on(id, c)))
+		}
+		w.RunUntilIdle()
+		for _, a := range w.Answers() {
+			if a.Err != nil {
+				w.check(a, proto.CodeOverloaded)
+				overloaded++
+			}
+		}
+	}
+	return overloaded
+}
+
+func TestIDsStayWithinTheirMemory(t *testing.T) {
+	const poolBytes, perCoordinator = 1 << 30, 128 << 10
+	w := newWorld(t, "app")
+	pool, options := core.NewMemoryPool(poolBytes), &w.machine().Options
+	options.IDLoan, options.TransactionalIDMemoryBytes = pool.Loan(0), perCoordinator*core.TransactionsPartitions
+	expectMemory := func(limit int) {
+		t.Helper()
+		w.wait(2 * time.Second)
+		others := pool.Loan(0)
+		if used := poolBytes - others.Limit(); used > limit || used < limit*9/10 {
+			t.Fatalf("%d IDs take %d bytes from the pool, want just under %d", w.stats().IDs, used, limit)
+		}
+	}
+	w.join(mail.JoinGranted, w.run(w.a, 1))
+	w.down[w.a] = true
+	w.ok(w.end(true))
+
+	ids := w.neighbors("flink-", 400)
+	if w.initializeAll(ids[:200], initialize(1)) == 0 {
+		t.Fatal("a full coordinator evicted IDs that were just used")
+	}
+	expectMemory(perCoordinator)
+	for some := range slices.Chunk(ids[200:], 50) {
+		if w.wait(time.Minute); w.initializeAll(some, initialize(1)) > 0 {
+			t.Fatal("idle IDs did not make room for new ones")
+		}
+		expectMemory(perCoordinator)
+	}
+
+	// This is what a leader with less memory than its predecessor finds.
+	options.TransactionalIDMemoryBytes /= 4
+	w.wait(2 * time.Minute)
+	expectMemory(perCoordinator / 4)
+	w.ok(on(ids[len(ids)-1], command{Op: mail.TransactionDescribe}))
+	w.expectState(proto.TransactionStateCommitting)
 }
 
 func TestTheLogDoesNotGrowWithoutBound(t *testing.T) {

@@ -23,6 +23,7 @@ type state struct {
 	byIntent   map[intentKey]*transaction
 	sorted     []*identity // by name
 	bytes      int
+	idMemory   int // the sum of idMemoryBytes over all IDs
 }
 
 // identity is a transactional ID.
@@ -127,6 +128,7 @@ func (s *state) create(key int64, name string) *identity {
 	at, _ := s.search(name)
 	s.byKey[key], s.byName[name], s.sorted = id, id, slices.Insert(s.sorted, at, id)
 	s.bytes += identityBytes + len(name)
+	s.idMemory += idMemoryBytes(name, "")
 	return id
 }
 
@@ -143,6 +145,7 @@ func (s *state) forget(id *identity) {
 	at, _ := s.search(id.name)
 	s.sorted = core.ShrinkSlice(slices.Delete(s.sorted, at, at+1))
 	s.bytes -= identityBytes + len(id.name) + len(id.client)
+	s.idMemory -= idMemoryBytes(id.name, id.client)
 }
 
 func (s *state) setStatus(id *identity, to status) {
