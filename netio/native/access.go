@@ -3,6 +3,7 @@ package native
 import (
 	"bytes"
 	"crypto/rand"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -77,7 +78,18 @@ func (s *session) describeAccess(id uint64, p []byte) {
 			p.Secrets = policy.Entry(p.Name).Secrets
 		}
 		s.conn.Audit(core.AuditAccess, core.AuditOK, "cluster", "read password verifiers")
+	} else if s.predatesTransactions {
+		hideTransactionGrants(answer.Principals)
 	}
 	s.endPending(id)
 	s.push(id, answer)
+}
+
+// hideTransactionGrants removes the grants on transactional IDs from a page. Release 0.2's pulsectl
+// rejects the whole page if it contains a resource type that it doesn't know.
+func hideTransactionGrants(page []access.Entry) {
+	for i := range page {
+		page[i].Grants = slices.DeleteFunc(slices.Clone(page[i].Grants), // the policy owns the original
+			func(g access.Grant) bool { return g.Resource == proto.ResourceTransaction })
+	}
 }

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -38,6 +40,8 @@ func (s *session) hello(id uint64, p []byte) {
 		r.countWindows()
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.clientName = m.ClientName
+		s.predatesTransactions = len(m.Commands) > 0 && !slices.ContainsFunc(m.Commands,
+			func(c proto.CommandRange) bool { return c.Command == proto.CommandInitTransaction })
 		s.state = stateOpen
 		r.Stats.Handshakes++
 	}

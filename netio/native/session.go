@@ -38,7 +38,9 @@ type session struct {
 	consuming bool // has fetched or subscribed
 
 	clientName string // as reported in HELLO
-	opened     int64  // Reactor.Uptime
+	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
+	predatesTransactions bool
+	opened               int64 // Reactor.Uptime
 
 	in       parser
 	inFlight pendingTable

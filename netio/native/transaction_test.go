@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -154,5 +155,33 @@ func TestOperatorsAbortIsLogged(t *testing.T) {
 	if got := log(); len(got) != 1 || got[0]["msg"] != "a transaction was aborted" ||
 		got[0]["transaction"] != "billing" {
 		t.Errorf("the log has %v, want only the abort of billing", got)
+	}
+}
+
+func TestHelloShowsWhetherAClientPredatesTransactions(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	describe := proto.CommandRange{Command: proto.CommandDescribeAccess}
+	for _, x := range []struct {
+		commands []proto.CommandRange
+		want     bool
+	}{
+		{[]proto.CommandRange{describe}, true},
+		{[]proto.CommandRange{describe, {Command: proto.CommandInitTransaction}}, false},
+		{nil, false},
+	} {
+		s, c := b.open()
+		b.ask(s, c, 1, &proto.HelloRequest{Magic: proto.Magic, Commands: x.commands})
+		if s.predatesTransactions != x.want {
+			t.Errorf("with the commands %v, got %v", x.commands, s.predatesTransactions)
+		}
+	}
+}
+
+func TestHidingTransactionGrantsLeavesThePolicyUnchanged(t *testing.T) {
+	stored := []access.Grant{{Resource: proto.ResourceTransaction, Name: "billing"}, {Name: "orders"}}
+	page := []access.Entry{{Grants: stored}}
+	hideTransactionGrants(page)
+	if got := page[0].Grants; len(got) != 1 || got[0].Name != "orders" || stored[0].Name != "billing" {
+		t.Errorf("the page has %v, and the policy %v", got, stored)
 	}
 }
