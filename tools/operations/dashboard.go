@@ -68,6 +68,15 @@ var panels = []panel{
 		{"without a leader", sumBy("job", "leaderless_partitions{NODES}")}}},
 	{"Replication lag", "s",
 		each("instance", "max by (instance) (pulsemq_replication_lag_seconds{NODES})")},
+	{"Transactions by outcome", "cps", each("outcome", rateBy("outcome", "transactions_total{NODES}"))},
+	{"Open transactions", "short", []query{{"open", sumBy("job", "transactions_open{NODES}")},
+		{"pending markers", sumBy("job", "transaction_markers_pending{NODES}")}}},
+	{"Oldest transaction", "s", []query{
+		{"age", "max by (job) (pulsemq_transaction_oldest_seconds{NODES})"},
+		{"overdue", "max by (job) (pulsemq_transaction_overdue_seconds{NODES})"}}},
+	{"Messages blocked by transactions", "short", each("topic", sumBy("topic", "topic_blocked_records{TOPICS}"))},
+	{"Transaction commit latency", "s", []query{{"mean", rateBy("job", "transaction_commit_seconds_total{NODES}") +
+		" / " + rateBy("job", `transactions_total{NODES,outcome="committed"}`)}}},
 }
 
 const nodes = `job=~"$job",instance=~"$instance"`
