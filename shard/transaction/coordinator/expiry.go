@@ -98,7 +98,7 @@ func (c *Coordinator) oldest(class useClass, idle time.Duration, keep *identity)
 // makeRoom evicts idle IDs other than keep until the state can grow by some bytes, and reports
 // whether it can.
 func (c *Coordinator) makeRoom(bytes int, keep *identity) bool {
-	return c.evictUntil(func() bool { return c.bytes+bytes <= core.TransactionsBytesMax }, keep)
+	return c.evictUntil(func() bool { return c.bytes+bytes <= core.TransactionsBytesMax }, inUse, keep)
 }
 
 // idMemoryBytes estimates the heap that an ID uses in one instance of a coordinator.
@@ -117,12 +117,17 @@ func (c *Coordinator) idMemoryMax() int {
 // replace its own size, and Expire evicts the rest gradually.
 func (c *Coordinator) makeRoomForID(name, client string) bool {
 	target := max(c.idMemoryMax(), c.idMemory) - idMemoryBytes(name, client)
-	return c.evictUntil(func() bool { return c.idMemory <= target }, nil)
+	spared := inUse
+	if c.byUse[reusedByKafka].Len() <= len(c.sorted)/2 {
+		spared = reusedByKafka // a burst of new IDs must not make long-lived producers fail
+	}
+	return c.evictUntil(func() bool { return c.idMemory <= target }, spared, nil)
 }
 
-// evictUntil evicts idle IDs other than keep until enough returns true, and reports whether it does.
-func (c *Coordinator) evictUntil(enough func() bool, keep *identity) bool {
-	for class := useClass(0); class < inUse && !enough(); {
+// evictUntil evicts idle IDs until enough returns true, and reports whether it does. It evicts only
+// from the classes before spared, and never evicts keep.
+func (c *Coordinator) evictUntil(enough func() bool, spared useClass, keep *identity) bool {
+	for class := useClass(0); class < spared && !enough(); {
 		if id := c.oldest(class, evictionAgeMin, keep); id != nil {
 			c.evict(id)
 		} else {

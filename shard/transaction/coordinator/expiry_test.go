@@ -122,6 +122,19 @@ func TestIDsStayWithinTheirMemory(t *testing.T) {
 	w.expectState(proto.TransactionStateCommitting)
 }
 
+func TestABurstOfNewIDsSparesALongLivedProducer(t *testing.T) {
+	w := newWorld(t, "app")
+	w.machine().Options.TransactionalIDMemoryBytes = 16 << 10 * core.TransactionsPartitions
+	for range 2 {
+		w.producer = w.ok(w.end(true)).Producer
+	}
+	w.wait(time.Hour)
+	if w.initializeAll(w.neighbors("burst-", 50), initialize(1)) == 0 {
+		t.Fatal("the coordinator is not full")
+	}
+	w.ok(w.end(true))
+}
+
 func TestTheLogDoesNotGrowWithoutBound(t *testing.T) {
 	w := newWorld(t, "app")
 	large := initialize(1)
