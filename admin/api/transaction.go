@@ -12,6 +12,12 @@ type TransactionPath struct {
 	ID string `path:"id" doc:"The transactional ID. Write a slash as %2F."`
 }
 
+// Transactions is a page of transactions.
+type Transactions struct {
+	List[operate.Transaction]
+	Missing string `json:"missing,omitempty" doc:"Set if the list is incomplete. It names the coordinators that are unavailable."`
+}
+
 // TransactionAbort is a request to abort an ID's open transaction.
 type TransactionAbort struct {
 	Confirmation
@@ -35,15 +41,17 @@ func (a *API) transactionRoutes() {
 
 func listTransactions(ctx context.Context, c *caller, in *struct {
 	Paging
-	All bool `query:"all" doc:"Also list transactional IDs whose last transaction has finished."`
-}) (List[operate.Transaction], error) {
-	listed, err := operate.ListTransactions(ctx, c.Admin(), in.All)
+	All   bool   `query:"all" doc:"Also list transactional IDs whose last transaction has finished."`
+	Topic string `query:"topic" doc:"List only the transactions that have messages, offsets or acks in this topic."`
+}) (Transactions, error) {
+	a := c.Admin().Partial()
+	listed, err := operate.ListTransactions(ctx, a, in.All, in.Topic)
 	if err != nil {
-		return List[operate.Transaction]{}, err
+		return Transactions{}, err
 	}
 	page := pageOf(&in.Paging, listed, func(t pulsemq.Transaction) string { return t.ID })
-	items, err := operate.DescribeTransactions(ctx, c.Admin(), page.Items)
-	return List[operate.Transaction]{Items: items, Next: page.Next}, err
+	items, err := operate.DescribeTransactions(ctx, a, page.Items)
+	return Transactions{List[operate.Transaction]{items, page.Next}, textOf(a.Missing())}, err
 }
 
 func getTransaction(ctx context.Context, c *caller, in *TransactionPath) (operate.Transaction, error) {

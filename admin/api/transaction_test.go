@@ -15,6 +15,8 @@ func TestTransactionsAreListedAndAborted(t *testing.T) {
 	u := newUser(t)
 	u.expect("GET /transactions", `200 {"items":\[\]}`)
 	u.expect("GET /transactions/nobody", `404 .*UNKNOWN_TRANSACTION`)
+	u.expect("GET /transactions/%FF", `422 .*INVALID_NAME.*not valid UTF-8`)
+	u.expect("GET /transactions/a%1B%0A", `422 .*INVALID_NAME.*contains an invalid character`)
 	u.expect(`POST /topics {"name":"orders","partitions":1}`, "201")
 	client := must(pulsemq.Connect(t.Context(), u.brokers))
 	defer client.Close()
@@ -24,6 +26,10 @@ func TestTransactionsAreListedAndAborted(t *testing.T) {
 		}
 		u.await("GET /transactions", `200 .*"state":"open".*"first_offset":0,"blocked_records":[12],`)
 		open := decode[List[operate.Transaction]](u, "GET /transactions").Items[0]
+		u.expect("GET /transactions?topic=orders", `200 .*"state":"open"`)
+		u.expect("GET /transactions?topic=odrers", `404 .*UNKNOWN_TOPIC`)
+		u.expect(`POST /topics/orders/messages {"messages":[{"value":"plain"}]}`, "200")
+		u.expect("GET /topics/orders/messages", `200 {"items":\[\]`)
 		path := "/transactions/" + url.PathEscape(open.ID)
 		abort := func(epoch int16) string {
 			return fmt.Sprintf(`POST %s/abort {"execute":true,"producer_epoch":%d}`, path, epoch)
@@ -39,5 +45,14 @@ func TestTransactionsAreListedAndAborted(t *testing.T) {
 	}, pulsemq.TxTimeout(10*time.Minute))
 	if !errors.Is(err, pulsemq.ErrTransactionAborted) {
 		t.Errorf("the commit returned %v, want an abort", err)
+	}
+	// The console's message browser uses these routes.
+	u.await("GET /transactions", `200 {"items":\[\]}`)
+	u.expect("GET /topics/orders/messages/0/0", "404")
+	for _, query := range []string{"", "?from=start"} {
+		got := decode[List[struct{ Value string }]](u, "GET /topics/orders/messages"+query).Items
+		if len(got) != 1 || got[0].Value != "plain" {
+			t.Errorf("the search %q found %d messages, want only the plain one", query, len(got))
+		}
 	}
 }

@@ -19,9 +19,10 @@ type Transaction struct {
 	ProducerEpoch  int16   `json:"producer_epoch"`
 	TimeoutSeconds float64 `json:"timeout_seconds"`
 	AgeSeconds     float64 `json:"age_seconds" doc:"The age of the oldest open or unfinished transaction, or 0 if there is none."`
-	BlockedRecords int64   `json:"blocked_records" doc:"The sum over the partitions, or -1 if it is unknown for any of them."`
+	BlockedRecords int64   `json:"blocked_records" doc:"The sum over the partitions, or -1 if one of them is unavailable or you may not see its topic."`
 
-	Partitions []TransactionPartition `json:"partitions" doc:"The partitions in which a transaction is open or unfinished."`
+	PartitionCount int                    `json:"partition_count" doc:"The number of partitions in which a transaction is open or unfinished."`
+	Partitions     []TransactionPartition `json:"partitions" doc:"Those partitions, except in topics that you may not see."`
 }
 
 // TransactionPartition is a partition in which a transaction is open or unfinished.
@@ -29,20 +30,37 @@ type TransactionPartition struct {
 	Topic          string `json:"topic"`
 	Partition      uint32 `json:"partition"`
 	FirstOffset    int64  `json:"first_offset" doc:"The offset of the transaction's first record, or -1 if it has no records here."`
-	BlockedRecords int64  `json:"blocked_records" doc:"Records from the first offset to the high watermark, which consumers cannot read yet. -1 if the partition is unavailable or you may not see the topic."`
+	BlockedRecords int64  `json:"blocked_records" doc:"Records from the first offset to the high watermark, which consumers cannot read yet. -1 if the partition is unavailable."`
 	Offsets        bool   `json:"offsets" doc:"True if the transaction commits a group's offset here."`
 	Jobs           bool   `json:"jobs" doc:"True if the transaction acknowledges jobs here."`
 }
 
 // ListTransactions returns the open and unfinished transactions, oldest first. With all, it adds the
-// idle transactional IDs. Pass the ones to show to [DescribeTransactions].
-func ListTransactions(ctx context.Context, a *pulsemq.Admin, all bool) ([]pulsemq.Transaction, error) {
-	var list []pulsemq.Transaction
+// idle transactional IDs. With a topic, it returns only the transactions that involve the topic. Pass
+// the ones to show to [DescribeTransactions].
+func ListTransactions(ctx context.Context, a *pulsemq.Admin, all bool,
+	topic string) (list []pulsemq.Transaction, err error) {
+	if topic != "" {
+		if all {
+			return nil, Inputf("all and topic cannot be combined, because a finished transaction has no topics")
+		}
+		if _, err := a.DescribeTopic(ctx, topic); err != nil { // an empty list would hide a misspelled name
+			return nil, err
+		}
+	}
 	for t, err := range a.ListTransactions(ctx, !all) {
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, t)
+	}
+	if topic != "" {
+		if list, err = withPartitions(ctx, a, list); err != nil {
+			return nil, err
+		}
+		list = slices.DeleteFunc(list, func(t pulsemq.Transaction) bool {
+			return !slices.ContainsFunc(t.Partitions, func(p pulsemq.TransactionPartition) bool { return p.Topic == topic })
+		})
 	}
 	slices.SortFunc(list, func(a, b pulsemq.Transaction) int {
 		return cmp.Or(cmp.Compare(b.Age, a.Age), strings.Compare(a.ID, b.ID))
@@ -53,9 +71,16 @@ func ListTransactions(ctx context.Context, a *pulsemq.Admin, all bool) ([]pulsem
 // DescribeTransactions adds the partitions and blocked records to listed transactions.
 func DescribeTransactions(ctx context.Context, a *pulsemq.Admin,
 	listed []pulsemq.Transaction) ([]Transaction, error) {
+	current, err := withPartitions(ctx, a, listed)
+	return withBlockedRecords(ctx, a, current), err
+}
+
+// withPartitions describes the transactions whose partitions are not known yet.
+func withPartitions(ctx context.Context, a *pulsemq.Admin,
+	listed []pulsemq.Transaction) ([]pulsemq.Transaction, error) {
 	current := make([]pulsemq.Transaction, 0, len(listed))
 	for _, t := range listed {
-		if t.PartitionCount > 0 {
+		if t.PartitionCount > 0 && t.Partitions == nil {
 			var err error
 			if t, err = a.DescribeTransaction(ctx, t.ID); errors.Is(err, pulsemq.ErrUnknownTransaction) {
 				continue // it has expired since it was listed
@@ -65,7 +90,7 @@ func DescribeTransactions(ctx context.Context, a *pulsemq.Admin,
 		}
 		current = append(current, t)
 	}
-	return withBlockedRecords(ctx, a, current), nil
+	return current, nil
 }
 
 // DescribeTransaction describes one transactional ID.
@@ -111,7 +136,10 @@ func withBlockedRecords(ctx context.Context, a *pulsemq.Admin, list []pulsemq.Tr
 func transactionOf(t *pulsemq.Transaction, topics map[string][]pulsemq.PartitionDescription) Transaction {
 	d := Transaction{ID: t.ID, State: t.State.String(), Client: t.Client, ProducerID: t.ProducerID,
 		ProducerEpoch: t.ProducerEpoch, TimeoutSeconds: t.Timeout.Seconds(), AgeSeconds: t.Age.Seconds(),
-		Partitions: []TransactionPartition{}}
+		PartitionCount: t.PartitionCount, Partitions: []TransactionPartition{}}
+	if len(t.Partitions) < t.PartitionCount {
+		d.BlockedRecords = -1 // the broker has left out the topics that the caller may not see
+	}
 	for _, p := range t.Partitions {
 		var blocked int64
 		switch partitions := topics[p.Topic]; {

@@ -17,11 +17,17 @@ func TestBlockedRecordsOfATransaction(t *testing.T) {
 		"only jobs":                {pulsemq.TransactionPartition{Topic: "jobs", FirstOffset: -1, Jobs: true}, 6},
 		"above the high watermark": {pulsemq.TransactionPartition{Topic: "orders", FirstOffset: 12}, 6},
 		"unavailable partition":    {pulsemq.TransactionPartition{Topic: "orders", Partition: 1}, -1},
-		"hidden topic":             {pulsemq.TransactionPartition{Topic: "payroll"}, -1},
+		"deleted topic":            {pulsemq.TransactionPartition{Topic: "payroll"}, -1},
 	} {
 		got := transactionOf(&pulsemq.Transaction{Partitions: []pulsemq.TransactionPartition{c.other, written}}, topics)
 		if got.BlockedRecords != c.want || got.Partitions[1].BlockedRecords != 6 {
 			t.Errorf("%s: got %+v, want a total of %d and 6 in the last partition", name, got, c.want)
 		}
+	}
+}
+
+func TestBlockedRecordsAreUnknownIfATopicIsHidden(t *testing.T) {
+	if got := transactionOf(&pulsemq.Transaction{PartitionCount: 2}, nil); got.BlockedRecords != -1 || got.PartitionCount != 2 {
+		t.Errorf("got %+v, want 2 partitions and an unknown number of blocked records", got)
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
@@ -57,44 +59,73 @@ func (a *Admin) ListTransactions(ctx context.Context, openOnly bool) iter.Seq2[T
 	return func(yield func(Transaction, error) bool) {
 		t, err := a.client.cluster.Refresh(ctx, proto.TransactionsTopic)
 		if err != nil {
-			if !errors.Is(err, ErrUnknownTopic) { // otherwise no transaction has run yet
+			// Without the topic, no transaction has run yet. Brokers before 0.3 reject its name.
+			if !errors.Is(err, ErrUnknownTopic) && !errors.Is(err, ErrInvalidName) {
 				yield(Transaction{}, err)
 			}
 			return
 		}
-		for number := range uint32(len(t.Partitions)) {
-			for after, more := "", true; more; {
-				page, err := a.transactionsPage(ctx,
-					&proto.DescribeTransactionsRequest{Partition: number, After: after, OpenOnly: openOnly})
-				if err != nil {
-					yield(Transaction{}, err)
-					return
-				}
-				for i := range page.Transactions {
-					after = page.Transactions[i].TransactionalID
-					if !yield(transactionOf(&page.Transactions[i]), nil) {
+		// The first pages are fetched concurrently, so that the waits for unavailable coordinators
+		// don't add up.
+		pages, errs := make([]*proto.DescribeTransactionsResponse, len(t.Partitions)), make([]error, len(t.Partitions))
+		fetch := func(number int, after string) {
+			pages[number], errs[number] = a.transactionsPage(ctx,
+				&proto.DescribeTransactionsRequest{Partition: uint32(number), After: after, OpenOnly: openOnly})
+		}
+		var fetching sync.WaitGroup
+		for number := range pages {
+			fetching.Go(func() { fetch(number, "") })
+		}
+		fetching.Wait()
+		for number := range pages {
+			for errs[number] == nil {
+				page := pages[number].Transactions
+				for i := range page {
+					if !yield(transactionOf(&page[i]), nil) {
 						return
 					}
 				}
-				more = page.More && len(page.Transactions) > 0
+				if !pages[number].More || len(page) == 0 {
+					break
+				}
+				fetch(number, page[len(page)-1].TransactionalID)
+			}
+			if errs[number] != nil {
+				yield(Transaction{}, errs[number])
+				return
 			}
 		}
 	}
 }
 
+// transactionsPage returns a page of one coordinator's IDs. The page is empty if a partial Admin
+// skips the coordinator.
 func (a *Admin) transactionsPage(ctx context.Context,
 	request *proto.DescribeTransactionsRequest) (*proto.DescribeTransactionsResponse, error) {
-	return retried(ctx, a.client, func() (*proto.DescribeTransactionsResponse, error) {
-		return askPartition[proto.DescribeTransactionsResponse](ctx, a, proto.TransactionsTopic,
+	wait := ctx
+	if a.absent != nil && a.client.cluster.Several() {
+		var cancel context.CancelFunc
+		wait, cancel = context.WithTimeout(ctx, partialWait)
+		defer cancel()
+	}
+	page, err := retried(wait, a.client, func() (*proto.DescribeTransactionsResponse, error) {
+		return askPartition[proto.DescribeTransactionsResponse](wait, a, proto.TransactionsTopic,
 			request.Partition, func(TopicID) proto.Message { return request })
 	}, proto.TransactionsTopic)
+	if err == nil || a.absent == nil || ctx.Err() != nil || !leaderless(err) && wait.Err() == nil {
+		return page, err
+	}
+	a.absent.mu.Lock()
+	defer a.absent.mu.Unlock()
+	a.absent.coordinators = append(a.absent.coordinators, request.Partition)
+	return &proto.DescribeTransactionsResponse{}, nil
 }
 
 // DescribeTransaction describes a transactional ID with the partitions of its open or unfinished
 // transaction. It returns [ErrUnknownTransaction] if the ID does not exist or has expired.
 func (a *Admin) DescribeTransaction(ctx context.Context, id string) (Transaction, error) {
-	if id == "" {
-		return Transaction{}, ErrInvalidName.Errorf("the transactional ID is empty")
+	if id == "" || !utf8.ValidString(id) {
+		return Transaction{}, ErrInvalidName.Errorf("the transactional ID is empty or is not valid UTF-8")
 	}
 	answer, err := askTxCoordinator[proto.DescribeTransactionsResponse](ctx, a.client, id,
 		&proto.DescribeTransactionsRequest{TransactionalID: id})

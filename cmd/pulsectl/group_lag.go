@@ -91,7 +91,7 @@ with 1.`,
 	return cmd
 }
 
-// look is like admin, for commands that only display groups. It shows the data from reachable
+// look is like admin, for commands that only display data. It shows the data from reachable
 // nodes, then fails if any is missing, so that a script does not mistake a partial sum for the
 // total.
 func (s *session) look(ctx context.Context, do func(context.Context, *pulsemq.Admin) error) error {

@@ -41,7 +41,8 @@ import (
 //	logged COUNT PATTERN    so many lines of the running broker's log match; waits for the first
 //	written FILE PATTERN    wait until a line of the file matches; FILE may have *
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
-//	transaction TOPIC       write to the topic in a transaction that stays open; sets TRANSACTION
+//	transaction TOPIC [USER]  write to the topic in a transaction that stays open; sets TRANSACTION
+//	                        and COORDINATOR; the user's password is in USER.secret
 //	page STATUS PATH        get a page of the operators' port, which has to have the status
 
 func TestMain(m *testing.M) {

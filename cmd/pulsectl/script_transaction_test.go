@@ -2,18 +2,27 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // cmdTransaction starts a transaction that stays open until the script ends. It sets TRANSACTION to
-// the transactional ID once the coordinator knows about its records.
+// the transactional ID once the coordinator knows about its records, and COORDINATOR to the ID's
+// partition of the transactions topic.
 func cmdTransaction(ts *testscript.TestScript, _ bool, args []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	client, err := pulsemq.Connect(ctx, ts.Getenv(brokersEnv), pulsemq.ClientName("billing"))
+	options := []pulsemq.ClientOption{pulsemq.ClientName("billing\x1b[2J\n")}
+	if len(args) > 1 {
+		options = append(options, pulsemq.ClientUser(args[1], strings.TrimSpace(ts.ReadFile(args[1]+".secret"))))
+	}
+	client, err := pulsemq.Connect(ctx, ts.Getenv(brokersEnv), options...)
 	ts.Defer(cancel)
 	ts.Check(err)
 	ended := make(chan error, 1)
@@ -36,8 +45,9 @@ func cmdTransaction(ts *testscript.TestScript, _ bool, args []string) {
 	})
 	for {
 		for t, err := range client.Admin().ListTransactions(ctx, true) {
-			if ts.Check(err); t.PartitionCount > 0 {
+			if ts.Check(err); t.PartitionCount > 0 && t.State == pulsemq.TransactionOpen {
 				ts.Setenv("TRANSACTION", t.ID)
+				ts.Setenv("COORDINATOR", fmt.Sprint(proto.TransactionCoordinator(t.ID, core.TransactionsPartitions)))
 				return
 			}
 		}

@@ -34,7 +34,8 @@ func newTopicOffsets(s *session) *cobra.Command {
 		Use:   "offsets NAME",
 		Short: "Show each partition's offset range and size",
 		Long: `Shows each partition's first retained offset, high watermark, log end offset and size.
-Consumers can read the messages below the high watermark.
+Consumers can read the messages below the high watermark. An open transaction holds it back,
+and the command then prints a note.
 
 With --at, it also shows the offset of the first message at or after TIME.
 ` + momentHelp,
@@ -82,6 +83,7 @@ func (s *session) printOffsets(ctx context.Context, a *pulsemq.Admin, topic stri
 			}
 		}
 	}
+	defer s.noteBlocked(&d)
 	lines := newJSONLines(s.out)
 	rows := make([][]string, 0, len(d.Partitions))
 	for _, p := range d.Partitions {

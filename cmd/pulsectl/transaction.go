@@ -36,21 +36,28 @@ may not see its topic.`
 func newTransactionList(s *session) *cobra.Command {
 	var all bool
 	var count int
+	var topic string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List open transactions, oldest first",
 		Long: `Lists the transactions that are open, committing or aborting. A transaction is committing or
 aborting until all of its partitions have stored the outcome.
 
+With --topic, it shows only the transactions that involve the topic. The oldest one with
+messages in a partition is the one that consumers are waiting for.
+
+If a coordinator is down, its transactions are missing. The command then shows the others,
+and fails. The missing transactions keep blocking consumers until the coordinator is back.
+
 ` + blockedHelp,
-		Example: "  pulsectl transaction list\n  pulsectl transaction list --all -o json",
+		Example: "  pulsectl transaction list\n  pulsectl transaction list --topic orders\n  pulsectl transaction list --all -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if count < 1 {
 				return usagef("-n %d: must be at least 1", count)
 			}
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				listed, err := operate.ListTransactions(ctx, a, all)
+			return s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				listed, err := operate.ListTransactions(ctx, a, all, topic)
 				if err != nil {
 					return err
 				}
@@ -69,6 +76,7 @@ aborting until all of its partitions have stored the outcome.
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also show transactional IDs whose last transaction has finished")
+	cmd.Flags().StringVar(&topic, "topic", "", "show only the transactions that involve this `topic`")
 	cmd.Flags().IntVarP(&count, "count", "n", 100, "maximum number of transactions to show")
 	return cmd
 }
@@ -150,7 +158,7 @@ func (s *session) transactionTable(list ...operate.Transaction) error {
 			age = words.Seconds(t.AgeSeconds)
 		}
 		rows = append(rows, []string{t.ID, t.State, t.Client, age, words.Seconds(t.TimeoutSeconds),
-			strconv.Itoa(len(t.Partitions)), blockedCell(t.BlockedRecords)})
+			strconv.Itoa(t.PartitionCount), blockedCell(t.BlockedRecords)})
 	}
 	return s.table([]string{"ID", "STATE", "CLIENT", "AGE", "TIMEOUT", "PARTITIONS", "BLOCKED"}, rows)
 }
@@ -187,4 +195,20 @@ func blockedCell(records int64) string {
 		return "unknown"
 	}
 	return strconv.FormatInt(records, 10)
+}
+
+// noteBlocked reports the partitions in which consumers are waiting for a transaction. The partitions'
+// leaders know this even while the transaction's coordinator is down.
+func (s *session) noteBlocked(d *pulsemq.TopicDescription) {
+	found := false
+	for _, p := range d.Partitions {
+		if blocked := p.ActualHighWatermark - p.HighWatermark; blocked > 0 {
+			fmt.Fprintf(s.err, "pulsectl: partition %d: an open transaction at offset %d blocks %s\n", p.Number,
+				p.HighWatermark, words.Counted(blocked, "record"))
+			found = true
+		}
+	}
+	if found {
+		fmt.Fprintf(s.err, "pulsectl: find it with: pulsectl transaction list --topic %s\n", printable(d.Name))
+	}
 }

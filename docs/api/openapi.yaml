@@ -1397,19 +1397,6 @@ components:
       required:
         - items
       type: object
-    ListTransaction:
-      additionalProperties: false
-      properties:
-        items:
-          items:
-            $ref: "#/components/schemas/Transaction"
-          type: array
-        next:
-          description: Pass this as the after parameter to get the next page. Absent on the last page.
-          type: string
-      required:
-        - items
-      type: object
     ListedGroup:
       additionalProperties: false
       properties:
@@ -2908,7 +2895,7 @@ components:
           format: double
           type: number
         blocked_records:
-          description: The sum over the partitions, or -1 if it is unknown for any of them.
+          description: The sum over the partitions, or -1 if one of them is unavailable or you may not see its topic.
           format: int64
           type: integer
         client:
@@ -2917,8 +2904,12 @@ components:
         id:
           description: A Kafka client's transactional.id, or ~PRINCIPAL/NAME for a PulseMQ SDK.
           type: string
+        partition_count:
+          description: The number of partitions in which a transaction is open or unfinished.
+          format: int64
+          type: integer
         partitions:
-          description: The partitions in which a transaction is open or unfinished.
+          description: Those partitions, except in topics that you may not see.
           items:
             $ref: "#/components/schemas/TransactionPartition"
           type: array
@@ -2951,6 +2942,7 @@ components:
         - timeout_seconds
         - age_seconds
         - blocked_records
+        - partition_count
         - partitions
       type: object
     TransactionAbort:
@@ -2970,7 +2962,7 @@ components:
       additionalProperties: false
       properties:
         blocked_records:
-          description: Records from the first offset to the high watermark, which consumers cannot read yet. -1 if the partition is unavailable or you may not see the topic.
+          description: Records from the first offset to the high watermark, which consumers cannot read yet. -1 if the partition is unavailable.
           format: int64
           type: integer
         first_offset:
@@ -2996,6 +2988,22 @@ components:
         - blocked_records
         - offsets
         - jobs
+      type: object
+    Transactions:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Transaction"
+          type: array
+        missing:
+          description: Set if the list is incomplete. It names the coordinators that are unavailable.
+          type: string
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
       type: object
     Trim:
       additionalProperties: false
@@ -5265,12 +5273,19 @@ paths:
           schema:
             description: Also list transactional IDs whose last transaction has finished.
             type: boolean
+        - description: List only the transactions that have messages, offsets or acks in this topic.
+          explode: false
+          in: query
+          name: topic
+          schema:
+            description: List only the transactions that have messages, offsets or acks in this topic.
+            type: string
       responses:
         "200":
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ListTransaction"
+                $ref: "#/components/schemas/Transactions"
           description: OK
         default:
           content:

@@ -449,11 +449,6 @@ export interface ListStored {
   next?: string;
 }
 
-export interface ListTransaction {
-  items: Transaction[];
-  next?: string;
-}
-
 export interface ListedGroup {
   kind: string;
   members: number;
@@ -920,6 +915,7 @@ export interface Transaction {
   blocked_records: number;
   client: string;
   id: string;
+  partition_count: number;
   partitions: TransactionPartition[];
   producer_epoch: number;
   producer_id: number;
@@ -939,6 +935,12 @@ export interface TransactionPartition {
   offsets: boolean;
   partition: number;
   topic: string;
+}
+
+export interface Transactions {
+  items: Transaction[];
+  missing?: string;
+  next?: string;
 }
 
 export interface Trim {
@@ -1244,8 +1246,8 @@ export interface Operations {
     output: Topic;
   };
   listTransactions: {
-    input: { after?: string; all?: boolean; limit?: number; match?: string };
-    output: ListTransaction;
+    input: { after?: string; all?: boolean; limit?: number; match?: string; topic?: string };
+    output: Transactions;
   };
   getTransaction: {
     input: { id: string };

@@ -295,6 +295,15 @@ test("an administrator lets a user in, and out", async (t) => {
   await press("Reset password");
   await press("Generate password");
   assert.equal(await (await told())(), 200);
+  await press("Revoke");
+  await press("Revoke");
+  await see("No roles or permissions yet.");
+  await press("Grant");
+  await page.getByLabel("Permission or role").selectOption("manage on transaction");
+  await fill("Topic, group or transactional ID", "<b id=injected>: *");
+  await press("Grant");
+  await see("manage on transaction:<b id=injected>: *");
+  assert.match(broker.ctl("access export"), /manage on transaction:<b id=injected>: \*/);
   for (const [verb, outcome] of [
     ["Revoke", "No roles or permissions yet."],
     ["Disable", /Disabled$/],
@@ -494,4 +503,16 @@ test("a transaction is aborted after a confirmation, but not a later one with it
   await see("Its messages will be discarded");
   await press("Abort");
   await see("No open transactions.");
+
+  await openTransaction(broker.kafka, "..", "orders");
+  await page.reload();
+  await press("Abort");
+  await see("Its messages will be discarded");
+  await press("Abort");
+  await see("This ID can't be part of a URL.");
+
+  const partial = { items: [], missing: "partition 3 is unavailable" };
+  await page.route("**/v1/transactions?*", (route) => route.fulfill({ json: partial }));
+  await page.reload();
+  await see("This list is incomplete: partition 3 is unavailable");
 });

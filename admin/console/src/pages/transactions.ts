@@ -17,7 +17,11 @@ function abort({ id, client, producer_epoch }: Transaction): void {
       Its messages will be discarded, and its acks and offsets won't be committed.</p>`,
     submit: [
       { destructive: "Abort" },
-      () => call("abortTransaction", { id, body: { producer_epoch, execute: true } }),
+      async () => {
+        // Browsers resolve these two path segments even if they are percent-encoded.
+        if (id === "." || id === "..") throw new Error("This ID can't be part of a URL. Use pulsectl transaction abort.");
+        return call("abortTransaction", { id, body: { producer_epoch, execute: true } });
+      },
     ],
   });
 }
@@ -29,7 +33,8 @@ function abortButton(t: Transaction): unknown {
 
 function partitions(t: Transaction): string {
   const shown = t.partitions.slice(0, 5).map((p) => `${p.topic}/${p.partition}`);
-  const more = t.partitions.length - shown.length;
+  const more = t.partition_count - shown.length;
+  if (shown.length === 0) return more > 0 ? `${exact(more)} that you may not see` : "";
   return shown.join(", ") + (more > 0 ? ` and ${exact(more)} more` : "");
 }
 
@@ -43,11 +48,17 @@ export function transactionsPage(): Page {
     match = text;
   });
   return async () => {
-    const { items, next } = await call("listTransactions", { match, limit: rowsMax });
+    const { items, next, missing } = await call("listTransactions", { match, limit: rowsMax });
     const status = next
       ? `Showing the first ${rowsMax}`
       : counted(items.length, "unfinished transaction");
-    const empty = match ? "No matches." : "No open transactions.";
+    const none = missing
+      ? "The available coordinators have no open transactions."
+      : "No open transactions.";
+    const empty = match ? "No matches." : none;
+    const notice = missing
+      ? html`<p class="notice act">This list is incomplete: ${missing}</p>`
+      : "";
     const rows = table(items, (t) => t.id, empty, [
       ["ID", (t) => code(t.id), "prose"],
       ["State", (t) => t.state],
@@ -58,6 +69,6 @@ export function transactionsPage(): Page {
       ["(Abort)", abortButton, "number"],
     ]);
     return () =>
-      html`${heading("Transactions", [status])} <div class="row">${search}</div> ${rows}`;
+      html`${heading("Transactions", [status])} ${notice} <div class="row">${search}</div> ${rows}`;
   };
 }

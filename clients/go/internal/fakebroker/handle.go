@@ -95,6 +95,13 @@ func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.M
 			return nil, err
 		}
 		return s.describe(t), nil
+	case *proto.DescribeTransactionsRequest: // each coordinator lists two IDs, one per page
+		id := fmt.Sprintf("%d-a", r.Partition)
+		if r.After == id {
+			id = fmt.Sprintf("%d-b", r.Partition)
+		}
+		return &proto.DescribeTransactionsResponse{More: r.After == "",
+			Transactions: []proto.TransactionInfo{{TransactionalID: id}}}, nil
 	case *proto.VerifyTopicRequest:
 		t, err := c.named(r.Name, r.TopicID)
 		if err != nil {
