@@ -151,6 +151,20 @@ func (s *site) transact(value string, outcome error) error {
 	}, pulsemq.TxTimeout(time.Minute))
 }
 
+// listGrants checks that a grant on transactional IDs doesn't break an earlier release's pulsectl.
+func (s *site) listGrants(old, current string) {
+	root := &site{T: s.T, address: "unix:" + s.folder + "/data/admin.sock", broker: s.broker}
+	root.ctl(current, "role create billing")
+	root.ctl(current, "grant produce billing-* --on transaction --to role:billing")
+	root.ctl(old, "grant produce invoices --to role:billing")
+	if got := root.ctl(old, "access export"); !strings.Contains(got, "topic:invoices") {
+		s.Fatalf("the earlier release exports\n%s", got)
+	}
+	if got := root.ctl(current, "access export"); !strings.Contains(got, "transaction:billing-*") {
+		s.Fatalf("the grant on transactional IDs is missing from\n%s", got)
+	}
+}
+
 func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	s := &site{T: t, folder: t.TempDir(), address: must(process.FreeAddress())}
 	must(0, s.start(old))
@@ -160,6 +174,9 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	s.ctl(old, "topic create outcomes --partitions 1")
 	if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnknownCommand) {
 		t.Fatalf("a transaction on the earlier release: %v", err)
+	}
+	if got := s.ctl(current, "transaction list -o json"); got != "" {
+		t.Fatalf("the earlier release lists the transactions %s", got)
 	}
 	s.wantAttributes(level >= core.LevelQueues)
 	stop := s.produce()
@@ -218,6 +235,15 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 		if got != strings.Repeat("true\n", 4) {
 			t.Fatalf("consume %s: of committed and aborted messages the earlier client reads %q", how, got)
 		}
+	}
+	if level >= core.LevelQueues { // release 0.1 has neither backups nor users
+		s.ctl(old, "backup "+s.folder+"/copy outcomes")
+		s.ctl(old, "topic delete outcomes")
+		s.ctl(current, "restore "+s.folder+"/copy")
+		if got := strings.ReplaceAll(s.ctl(current, "consume outcomes"), " ", ""); got != strings.Repeat("true\n", 4) {
+			t.Fatalf("the earlier release's backup contains %q, want only the committed messages", got)
+		}
+		s.listGrants(old, current)
 	}
 	for _, how := range []string{"", "-g late --queue -n 1"} {
 		if got := s.ctl(old, "consume ids "+how); got != "stays\n" {
