@@ -43,8 +43,8 @@ func newTransactionList(s *session) *cobra.Command {
 		Long: `Lists the transactions that are open, committing or aborting. A transaction is committing or
 aborting until all of its partitions have stored the outcome.
 
-With --topic, it shows only the transactions that involve the topic. The oldest one with
-messages in a partition is the one that consumers are waiting for.
+With --topic, it shows only the transactions that involve the topic. In each partition,
+consumers wait for the one with the lowest first offset, which describe shows.
 
 If a coordinator is down, its transactions are missing. The command then shows the others,
 and fails. The missing transactions keep blocking consumers until the coordinator is back.
