@@ -94,8 +94,8 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 	return added, records
 }
 
-// recordLostMarker records that entries are missing before an offset, unless that is known. An index
-// file remembers such a loss across a restart, but the list of corrupt ranges does not.
+// recordLostMarker records that entries are missing before an offset, unless a corrupt range already
+// covers it. After a restart, only the segment's index file knows about such a loss.
 func (s *environment) recordLostMarker(l *Log, at core.Offset) {
 	if !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool { return d.Start <= at && at <= d.Next }) {
 		s.recordCorruption(l, CorruptRange{Start: at, Next: at, Cause: errEntriesLost}, msgCorruptRead)
@@ -147,8 +147,8 @@ func (l *Log) clearHarmlessCorruption(file string) {
 	})
 }
 
-// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read. Lost
-// state is still missing after its entries are deleted.
+// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read. It
+// keeps the one from RecordLostState, because deleting entries does not repair the state.
 func (l *Log) pruneCorruptRanges() {
 	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
 		return d.Next <= l.start && d.Cause != errStateLost

@@ -59,6 +59,19 @@ func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 	}
 }
 
+// A coordinator's log has no records, so its start and end offsets are equal.
+func TestTruncatingALogWithoutRecordsKeepsItMarkedForRepair(t *testing.T) {
+	r := newReplica(t, smallSegments)
+	r.lead(1)
+	r.store.RecordLostState(r.log)
+	r.promise(2)
+	r.until("the truncation", func() bool { return r.store.Truncate(r.log, 1) })
+	if got := r.log.CorruptRanges(); r.log.LastIndex() != 0 || len(got) != 1 {
+		t.Fatalf("the log ends at index %d and has the corrupt ranges %+v, want index 0 and one range",
+			r.log.LastIndex(), got)
+	}
+}
+
 func TestStateAndLogStartWaitForTheCommit(t *testing.T) {
 	r := newReplica(t, smallSegments)
 	r.lead(1)

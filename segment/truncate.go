@@ -34,8 +34,9 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	}
 	s.StepDown(l)
 	l.durableIndex, l.durable = last, end
+	// A truncation does not repair lost state. See RecordLostState.
 	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
-		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end
+		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end && d.Cause != errStateLost
 	})
 	for i := range l.corruptRanges {
 		l.corruptRanges[i].Next = min(l.corruptRanges[i].Next, end)
