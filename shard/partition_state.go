@@ -55,6 +55,7 @@ func (s *partitionState) reset() {
 
 // copyFrom loads the parts of a committed state into a new state.
 func (s *partitionState) copyFrom(from *partitionState) {
+	s.corruptUntil = from.corruptUntil
 	for _, p := range from.parts {
 		if p.Part == &from.ids && !s.machine.clustered() {
 			from.ids.shareTable(&s.ids)

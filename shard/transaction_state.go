@@ -60,6 +60,9 @@ func (s *partitionState) TransactionsActivated() {
 	}
 }
 
+// SkippedCorruptEntries reports whether the state was recovered from a log with corrupt entries.
+func (s *partitionState) SkippedCorruptEntries() bool { return s.corruptUntil != 0 }
+
 // replayGap is called before a frame is replayed if the entries before it are missing.
 func (s *partitionState) replayGap(h *format.FrameHeader) {
 	if s.intents != nil {
@@ -70,10 +73,11 @@ func (s *partitionState) replayGap(h *format.FrameHeader) {
 	}
 }
 
-// noteRecoveredCorruption puts the intents in a recovered log in doubt if recovery skipped corrupt
-// entries, which may have been their markers. It also has the replica repaired if its transaction state
-// may be incomplete. That condition outlasts the corrupt entries, which retention may delete and a
-// later state file may cover.
+// noteRecoveredCorruption is called after recovery. If recovery skipped corrupt entries, it puts the
+// open intents in doubt, because those entries may have been their markers.
+//
+// It also marks the replica for repair if its transaction state may be incomplete. The corrupt entries
+// alone are not enough for that: retention may delete them, and a later recovery may start after them.
 func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 	c := existing[*coordinator.Coordinator](s)
 	for _, lost := range log.CorruptRanges() {
@@ -87,7 +91,7 @@ func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 	if s.intents != nil {
 		s.intents.Doubt(s.corruptUntil)
 	}
-	skipped := s.corruptUntil != 0
+	skipped := s.SkippedCorruptEntries()
 	if c != nil && (skipped || c.Incomplete()) || s.intents != nil && (skipped || s.intents.LostOutcome()) {
 		s.machine.Store.RecordLostState(log)
 	}
@@ -103,7 +107,6 @@ func (m *Machine) endIntents(r *mail.Message) {
 	case p.kind != kindData:
 		code = proto.CodeInvalidRequest
 	case !m.transactionsEnabled(): // this node's metadata is behind
-	case p.local != nil && p.local.transferee != 0 && p.local.corrupt(): // it may lack an aborted run
 	default:
 		p.transactions().EndIntents(r)
 		return

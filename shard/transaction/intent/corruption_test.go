@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
@@ -44,6 +45,28 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.pass(5 * time.Minute)
 	f.answerJoins(mail.JoinRejected)
 	f.expectStable(3)
+}
+
+// The leader's marker would not list the lost batch, which the other replicas still have.
+func TestALeaderThatLostARunWritesNoMarkerWhileAHealthyReplicaMayTakeOver(t *testing.T) {
+	f := setUp(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has other voters")
+	}
+	p := f.producer(1)
+	f.produce(p, 0)
+	entry := f.partition().Log.LastIndex()
+	f.plain()
+	f.loseEntries(entry, entry+1)
+	placement := &f.partition().Topic.Partitions[0]
+	placement.Voters = append(placement.Voters[:1:1], 2) // a node that never reports
+	before := f.partition().Log.LastIndex()
+	request := f.sendDecision(f.decision(p, false))
+	if f.pass(time.Minute); f.partition().Log.LastIndex() != before {
+		t.Fatal("the marker was written without waiting for the other voter")
+	}
+	f.pass(5 * time.Minute)
+	f.expectMarker(request, proto.CodeNone)
 }
 
 func TestACoordinatorThatLostStateWaitsForAHealthyReplica(t *testing.T) {

@@ -31,4 +31,6 @@
 // The missing entries may also have ended one run and started the producer's next. Replay therefore
 // continues no run across them. It starts a new one, whose ID is wrong if the batches did belong to
 // an earlier run. So a marker also lists the offsets of its runs, and ends everything within them.
+//
+// A leader that has lost entries writes no markers while a healthy replica may still take over.
 package intent

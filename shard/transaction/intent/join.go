@@ -159,7 +159,7 @@ func (in *intent) ask() {
 		// intent's ID could then be reused, so no coordinator may learn it yet.
 		in.askAfter(joinInterval)
 		s.Commits.Wait(term.Index, port.CommitDurable, termWaiter{in})
-	case in.inDoubt() && s.Shard.Now-in.since < int64(port.HandoverWaitMax) && s.HasHealthyReplica():
+	case in.inDoubt() && s.mayHandOver():
 		in.askAfter(joinBackoff) // the leadership may move to a replica that has the marker
 	default:
 		s.shared.enqueue(in)

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// marker is a marker that is waiting for room in the log, or for its commit.
+// marker is a marker that is waiting to be appended or committed.
 type marker struct {
 	format.Marker
 	state   *State
@@ -53,7 +53,7 @@ func (s *State) EndIntents(r *mail.Message) {
 	}
 }
 
-// write appends a marker now, or in a later turn if the log has no room.
+// write appends a marker now if it can, and otherwise in a later turn.
 func (s *State) write(m *marker) {
 	s.unwritten.Push(m)
 	if s.unwritten.Len() == 1 && s.append(m) == nil {
@@ -70,7 +70,7 @@ func (s *State) scheduleFlush() {
 	}
 }
 
-// flush appends the markers that had no room, and the one that the turn's writes wait for.
+// flush appends the delayed markers, and the one that the turn's writes wait for.
 func (s *State) flush() {
 	for s.unwritten.Len() > 0 && s.append(*s.unwritten.Front()) == nil {
 		s.unwritten.Pop()
@@ -98,6 +98,11 @@ func (s *State) awaitQuorumSync(w *waiter) bool {
 
 // append appends a marker and ends its intents. After an error, the call may be repeated.
 func (s *State) append(m *marker) error {
+	// A marker's ranges and stable offset would ignore the batches that this leader has lost. Healthy
+	// replicas still have those batches, and rely on the marker to hide them.
+	if s.host.SkippedCorruptEntries() && s.mayHandOver() {
+		return errAwaitingHandover
+	}
 	ended := s.openAmong(m.Intents)
 	m.endsRun = slices.ContainsFunc(ended, func(in *intent) bool { return in.Kind == core.IntentRun })
 	if m.gap && m.endsRun {
@@ -127,7 +132,10 @@ func (s *State) append(m *marker) error {
 	return nil
 }
 
-var errEnded = mail.JoinRejected.Err()
+var (
+	errEnded            = mail.JoinRejected.Err()
+	errAwaitingHandover = errors.New("the log is corrupt, and a healthy replica may still take over")
+)
 
 // openAmong returns the open intents that a list names, each once.
 func (s *State) openAmong(ids []core.IntentID) (open []*intent) {

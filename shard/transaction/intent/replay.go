@@ -11,7 +11,8 @@ import (
 
 // ReplayGap is called before a frame is replayed if the entries before it are missing.
 func (s *State) ReplayGap(h *format.FrameHeader) {
-	if s.afterGap = h.Index; h.AfterLoss {
+	s.afterGap = h.Index
+	if h.AfterLoss {
 		s.Doubt(h.Index - 1)
 	}
 }
@@ -74,24 +75,28 @@ func (s *State) endRunsWithin(r format.AbortedRange, commit bool) {
 	}
 }
 
-// endDecidedRuns ends the runs below the last marker's stable offset that no marker has ended.
-// Compaction has dropped their commit markers, but not yet rewritten this replica's batches. Runs in
-// doubt stay open, because their abort markers may be lost.
+// endDecidedRuns commits the runs whose commit markers compaction has dropped. Such a run is below the
+// last marker's stable offset, and a gap in the log follows it. A run in doubt stays open, because the
+// gap may have held its abort marker.
+//
+// The stable offset alone proves nothing, because the marker's leader may have lost the run.
 func (s *State) endDecidedRuns() {
 	for e := s.runs.Front(); e != nil && e.Value.(*intent).first < s.stable; {
 		in := e.Value.(*intent)
-		if e = e.Next(); !in.inDoubt() {
+		if e = e.Next(); in.ID.Index < s.afterGap && !in.inDoubt() {
 			s.remove(in, true)
 		}
 	}
 }
 
-// LostOutcome reports whether the log shows that a run was decided, but has lost its marker.
-func (s *State) LostOutcome() bool { return s.oldestRun() < s.stable }
+// LostOutcome reports whether this replica has lost the marker of a run that was decided.
+func (s *State) LostOutcome() bool {
+	return s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
+}
 
-// mergeIntoEarlierRun is for a run in doubt that the coordinator does not know. It reports whether
-// that is only because a gap in the log has split it from the producer's previous run. This is certain
-// if the previous run's transaction is still open, because that run cannot have had a marker.
+// mergeIntoEarlierRun repairs a run that a gap in the log has split in two, and reports whether it
+// did. It is called for the second part, which the coordinator does not know. If the transaction of
+// the producer's previous run is still open, no marker can have come between them, so they are one run.
 func (in *intent) mergeIntoEarlierRun() bool {
 	s := in.state
 	if in.Kind != core.IntentRun {

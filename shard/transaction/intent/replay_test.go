@@ -45,3 +45,29 @@ func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
 		}
 	}
 }
+
+// A leader that has lost a run's batches writes markers whose stable offset passes that run.
+func TestAnIntactReplicaDoesNotCommitARunThatItsLeaderLost(t *testing.T) {
+	s := newState(new(recorder))
+	id := core.IntentID{Producer: core.Producer{ID: core.TransactionalProducer(3, 1)}, Term: 2, Index: 5,
+		Position: 10}
+	replay := func(m format.Marker) {
+		m.Stable, m.GapStart = 11, 11
+		if err := s.Replay(&format.FrameHeader{BaseOffset: 11}, m.Append(nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	batch := proto.Batch(proto.AppendEmptyBatch(nil, 10, 11, 2))
+	batch.SetProducer(int64(id.Producer.ID), 0, 0)
+	s.Activate(10)
+	s.ReplayBatches(&format.FrameHeader{Flags: format.FrameTransactional, Term: id.Term, Index: id.Index}, batch)
+	if replay(format.Marker{Commit: true}); s.ReadLimit() != 10 {
+		t.Errorf("readers stop at %d, although the run at offset 10 is open", s.ReadLimit())
+	}
+	if s.LostOutcome() {
+		t.Error("the intact replica asks to be repaired")
+	}
+	if replay(format.Marker{Intents: []core.IntentID{id}}); !s.Aborted().Hides(id.Producer.ID, 10) {
+		t.Error("the run is visible after its abort")
+	}
+}

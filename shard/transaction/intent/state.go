@@ -17,14 +17,16 @@ type Host interface {
 	IntentHolder() port.IntentHolder
 	// TransactionsActivated is called at the partition's first transactional batch or marker.
 	TransactionsActivated()
+	// SkippedCorruptEntries reports whether the state was recovered from a log with corrupt entries.
+	SkippedCorruptEntries() bool
 }
 
 // State is the port.Part for a partition's transactions. It implements port.Intents and
 // port.TransactionView.
 //
 // Invariants: byID and open hold the intents whose markers are not appended. runs and runCounts
-// hold the runs among them, and byProducer holds each producer's newest. A producer has several only
-// after a gap in the log. Both lists are in log order.
+// hold the runs among them. byProducer holds the newest run of each producer ID and epoch, which can
+// have more than one only after a gap in the log. open and runs are in log order.
 type State struct {
 	*port.Partition
 	shared *Shard
@@ -33,7 +35,7 @@ type State struct {
 	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
 	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
-	afterGap      core.Index // of the entry after the last gap in the log; earlier runs do not continue
+	afterGap      core.Index // the entry after the last gap in the log; no batch extends an earlier run
 
 	byID       map[core.IntentID]*intent
 	byProducer map[core.Producer]*intent
@@ -46,11 +48,12 @@ type State struct {
 	stable, gapStart core.Offset // of the last marker
 
 	// The remaining fields are used only while the partition serves.
-	serving bool
+	serving      bool
+	servingSince int64 // monotonic
 	// readLimits has an item for each uncommitted marker that ends a run: the first offset of the
 	// oldest run that was open before it.
 	readLimits core.Queue[core.Offset]
-	unwritten  core.Queue[*marker] // markers for which the log had no room
+	unwritten  core.Queue[*marker] // markers that could not be appended yet
 	requests   map[requestKey]bool // the coordinators' requests that are not answered yet
 	unsynced   []*waiter           // writes that need a marker to be fsynced by a quorum
 	waiters    int                 // in all intents
@@ -163,6 +166,11 @@ func (s *State) Restored(int64) {
 
 func (in *intent) inDoubt() bool { return !in.fresh && in.ID.Index <= in.state.doubtfulUntil }
 
+// mayHandOver reports whether this leader's log is corrupt, and a healthy replica may still take over.
+func (s *State) mayHandOver() bool {
+	return s.Shard.Now-s.servingSince < int64(port.HandoverWaitMax) && s.HasHealthyReplica()
+}
+
 // oldestRun returns the first offset of the oldest run whose marker is not appended.
 func (s *State) oldestRun() core.Offset {
 	if e := s.runs.Front(); e != nil {
@@ -218,7 +226,7 @@ func (s *State) Start() {
 	if s.Unavailable != nil {
 		return
 	}
-	s.serving, s.requests = true, map[requestKey]bool{}
+	s.serving, s.servingSince, s.requests = true, s.Shard.Now, map[requestKey]bool{}
 	for e := s.open.Front(); e != nil; e = e.Next() {
 		in := e.Value.(*intent)
 		in.since = s.Shard.Now
