@@ -49,7 +49,7 @@ func (q *abortSearch) advance(l *Log, until core.Offset, mono int64) *segment {
 			g.indexUsed, indexed = mono, g.index.LastIndex
 			q.add(&g.index.Markers)
 		}
-		// An index does not know about entries that are missing after its last one.
+		// Entries that are missing at the end of a segment are not recorded in its index.
 		last, next := g.lastIndex, g.next
 		if i+1 < len(l.segments) {
 			after := &l.segments[i+1].header

@@ -28,7 +28,7 @@ type indexJob struct {
 	active  bool  // index the active segment, below upTo
 	upTo    int64 // file position
 
-	transactional bool
+	transactional bool // a corrupt range may have held a transaction marker
 
 	index   *format.Index
 	holes   []format.Hole

@@ -184,7 +184,7 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 		t.byID = make(map[core.ProducerID]*producer)
 	}
 	spared := 0 // scheduler producers are kept, but may fill only half of the table
-	// Producers with open runs are kept too. Only the replay of a log with gaps can exceed their limit.
+	// Producers with open runs are kept too. The limit on them matters only when a log with gaps is replayed.
 	running := 0
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {

@@ -70,8 +70,8 @@ func (o *outcomes) noteLoss(first, next core.Offset) {
 }
 
 // excludeUndecided keeps the pass away from the segments with a batch whose outcome it cannot know.
-// If the marker may be lost, the segment is skipped. If the marker is in a later segment and the
-// table has evicted its ranges, the pass ends before the segment, and a later pass continues there.
+// That can happen only if the table has evicted the batch's range. If its marker may be lost, the
+// segment is skipped. If its marker comes after the pass's segments, the segment is left to a later pass.
 func (c *Pass) excludeUndecided() {
 	t, o := c.Transactions, &c.outcomes
 	if t == nil {

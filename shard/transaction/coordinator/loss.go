@@ -8,7 +8,8 @@ import (
 )
 
 // This file handles a log that has lost frames to corruption. A lost frame may have registered an
-// intent, decided a transaction or fenced a producer, so such a state must never answer a request.
+// intent, decided a transaction or fenced a producer. So the coordinator answers no request until a
+// healthy replica has taken over, or until it has fenced all its producers.
 
 const (
 	// handoverCheckInterval is how often a coordinator checks whether to keep waiting for a handover.
@@ -26,7 +27,7 @@ type history struct {
 	loss      loss
 }
 
-// loss is whether the state lacks a frame. The numbers are stored.
+// loss says whether one of the coordinator's frames was lost. The numbers are stored.
 type loss uint8
 
 const (
