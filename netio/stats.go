@@ -50,7 +50,7 @@ type Stats struct {
 }
 
 // failureCodes is greater than the highest error code.
-const failureCodes = 128
+const failureCodes = 160
 
 // NewLatency returns a histogram of nanoseconds up to a minute, with two significant digits.
 func NewLatency() *hdrhistogram.Histogram {

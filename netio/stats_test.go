@@ -1,0 +1,18 @@
+package netio
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A code that is counted as INTERNAL fires a critical alert.
+func TestEveryErrorCodeHasItsOwnCounter(t *testing.T) {
+	for _, info := range proto.Codes() {
+		var s Stats
+		s.Fail(info.Code)
+		if info.Code != proto.CodeInternal && s.Failures[proto.CodeInternal] != 0 {
+			t.Errorf("%s is counted as INTERNAL; raise failureCodes", info.Name)
+		}
+	}
+}
