@@ -57,6 +57,25 @@ async def test_large_batch_is_split(client: pulsemq.Client, topic: str) -> None:
     assert [(await anext(consumer)).value for _ in values] == values
 
 
+async def test_send_without_await_aborts(client: pulsemq.Client, topic: str) -> None:
+    await client.producer().send(topic, "job")
+    jobs = aiter(client.queue_consumer(topic, topic))
+    job = await anext(jobs)
+
+    async def forget() -> None:
+        async with client.transaction() as tx:
+            tx.ack(job)
+            tx.send(topic, "lost").close()  # close only silences Python's warning
+
+    with pytest.raises(pulsemq.TransactionAborted, match="not awaited"):
+        await forget()
+    async with client.transaction() as tx:
+        tx.ack(job)
+        await asyncio.gather(tx.send(topic, "a"), tx.send(topic, "b"))
+    consumer = client.consumer(topic)
+    assert [(await anext(consumer)).value for _ in range(3)] == [b"job", b"a", b"b"]
+
+
 async def test_job_is_nacked_after_its_loop_moved_on(client: pulsemq.Client, topic: str) -> None:
     for value in "ab":
         await client.producer().send(topic, value)

@@ -6,8 +6,9 @@ import asyncio
 import random
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import wraps
 from time import time_ns
-from typing import Self, Unpack, overload
+from typing import ParamSpec, Self, TypeVar, Unpack, overload
 
 from pulsemq import _attributes, _headers
 from pulsemq._arguments import to_bytes, to_int
@@ -33,6 +34,9 @@ from pulsemq.options import Attributes
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
 
+P = ParamSpec("P")
+T = TypeVar("T")
+
 _BUFFER_BYTES_MAX = 4 << 20
 _TIMEOUT_MS_MAX = 2**32 - 1
 
@@ -49,7 +53,8 @@ class Transaction:
     """Messages and acks that take effect together. Use it as `async with client.transaction()`.
 
     The transaction commits when the block ends, and aborts if the block raises an exception. A
-    failed send or ack also aborts it, even if you catch the error.
+    failed send or ack also aborts it, even if you catch the error. So does a send that you forget
+    to await.
 
     Raises:
         TransactionAborted: Nothing took effect. The exception's cause says why.
@@ -74,8 +79,21 @@ class Transaction:
         self._sticky: dict[str, int] = {}  # by topic, the partition for messages without a key
         self._buffered = 0  # bytes
         self._flushed = False  # some batches are written and no longer in memory
+        self._unstarted = 0  # calls to send whose coroutine has not started
+        self.send = self._counted(self.send)  # type: ignore[method-assign]
         self._jobs: list[QueueMessage] = []
         self._offsets: set[StagedOffset] = set()
+
+    def _counted(self, send: Callable[P, T]) -> Callable[P, T]:
+        """Count the calls to send. A coroutine that is never awaited cannot count itself."""
+
+        @wraps(send)
+        def call(*arguments: P.args, **keywords: P.kwargs) -> T:
+            coroutine = send(*arguments, **keywords)
+            self._unstarted += 1
+            return coroutine
+
+        return call
 
     async def __aenter__(self) -> Self:
         if self._entered:
@@ -87,6 +105,8 @@ class Transaction:
         self._open = False
         own = raised is not None and not (raised is self._error and isinstance(raised, Error))
         self._fail(raised)
+        if self._unstarted > 0:  # a commit would ack the input without its result
+            self._fail(RuntimeError("tx.send was not awaited; await it inside the with block"))
         try:
             if self._error is None:
                 async with self._lock:
@@ -188,6 +208,7 @@ class Transaction:
         Messages are buffered until the block ends or a batch reaches 256 KiB. A message cannot have
         delay or deliver_at. It can have an id only if the topic's dedup.window.ms is 0.
         """
+        self._unstarted -= 1
         with self._call():
             key = None if key is None else to_bytes("key", key)
             value = None if value is None else to_bytes("value", value)
