@@ -128,7 +128,11 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 		return printJSON(s, all...)
 	}
 	var rows [][]string
+	var caughtUp []string // topics with a partition that shows no lag
 	for _, l := range all {
+		if l.Lag == 0 {
+			caughtUp = append(caughtUp, l.Topic)
+		}
 		age := "-"
 		if l.LagSeconds != nil {
 			age = strconv.FormatFloat(*l.LagSeconds, 'f', 1, 64)
@@ -137,6 +141,7 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 			strconv.FormatInt(l.Committed, 10),
 			strconv.FormatInt(l.End, 10), strconv.FormatInt(l.Lag, 10), age, l.Member})
 	}
+	defer s.noteBlockedTopics(ctx, a, caughtUp)
 	return s.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG SECONDS",
 		"CONSUMER"}, rows)
 }

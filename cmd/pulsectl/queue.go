@@ -169,6 +169,13 @@ messages.`,
 				if s.output == outputJSON {
 					return printJSON(s, list...)
 				}
+				var drained []string // topics with a partition that has no ready jobs
+				for _, p := range list {
+					if p.Available == 0 {
+						drained = append(drained, p.Topic)
+					}
+				}
+				defer s.noteBlockedTopics(ctx, a, drained)
 				return s.queueTables(list)
 			})
 		},

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -203,12 +205,26 @@ func (s *session) noteBlocked(d *pulsemq.TopicDescription) {
 	found := false
 	for _, p := range d.Partitions {
 		if blocked := p.ActualHighWatermark - p.HighWatermark; blocked > 0 {
-			fmt.Fprintf(s.err, "pulsectl: partition %d: an open transaction at offset %d blocks %s\n", p.Number,
-				p.HighWatermark, words.Counted(blocked, "record"))
+			fmt.Fprintf(s.err, "pulsectl: %s partition %d: an open transaction at offset %d blocks %s\n",
+				printable(d.Name), p.Number, p.HighWatermark, words.Counted(blocked, "record"))
 			found = true
 		}
 	}
 	if found {
 		fmt.Fprintf(s.err, "pulsectl: find it with: pulsectl transaction list --topic %s\n", printable(d.Name))
+	}
+}
+
+// noteBlockedTopics calls noteBlocked for each topic, because lag and queue depth leave out blocked
+// records. The note is only a hint, so it neither fails the command nor waits long for a leader.
+func (s *session) noteBlockedTopics(ctx context.Context, a *pulsemq.Admin, topics []string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	a = a.Partial() // has its own list of missing nodes
+	slices.Sort(topics)
+	for _, topic := range slices.Compact(topics) {
+		if d, err := a.DescribeTopic(ctx, topic); err == nil {
+			s.noteBlocked(&d)
+		}
 	}
 }
