@@ -299,7 +299,9 @@ test("an administrator lets a user in, and out", async (t) => {
   await press("Revoke");
   await see("No roles or permissions yet.");
   await press("Grant");
-  await page.getByLabel("Permission or role").selectOption("manage on transaction");
+  await page
+    .getByRole("combobox", { name: "Permission or role" })
+    .selectOption("manage on transaction");
   await fill("Topic, group or transactional ID", "<b id=injected>: *");
   await press("Grant");
   await see("manage on transaction:<b id=injected>: *");

@@ -19,7 +19,8 @@ function abort({ id, client, producer_epoch }: Transaction): void {
       { destructive: "Abort" },
       async () => {
         // Browsers resolve these two path segments even if they are percent-encoded.
-        if (id === "." || id === "..") throw new Error("This ID can't be part of a URL. Use pulsectl transaction abort.");
+        if (id === "." || id === "..")
+          throw new Error("This ID can't be part of a URL. Use pulsectl transaction abort.");
         return call("abortTransaction", { id, body: { producer_epoch, execute: true } });
       },
     ],
