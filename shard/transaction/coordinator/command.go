@@ -181,6 +181,10 @@ func (id *identity) markersAhead(partitions []core.PartitionID) (ahead map[await
 func (c *Coordinator) end(k *call) {
 	id, p := c.byName[k.ID], k.Producer
 	if id == nil || !id.recognizes(p.ID) {
+		if k.Commit && !k.Native && c.hasForgotten(p.ID) {
+			k.respond(errForgotten(k.ID, p))
+			return
+		}
 		k.respond(k.errStale(id))
 		return
 	}

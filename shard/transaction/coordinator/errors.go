@@ -42,6 +42,14 @@ func errFenced(id *identity, p core.Producer) *proto.Error {
 		p.ID, p.Epoch, core.Quote(id.name), why)
 }
 
+// errForgotten returns the error for a Kafka producer's commit after its ID has expired or been
+// evicted. Flink repeats the commits of the checkpoint that it restores. It continues if it is fenced,
+// but could never restore that checkpoint if the ID were reported as unknown, as Kafka does.
+func errForgotten(name string, p core.Producer) *proto.Error {
+	return proto.CodeInvalidProducerEpoch.Errorf("producer %d can no longer use transactional ID %s: its last transaction has ended, and the outcome has expired",
+		p.ID, core.Quote(name))
+}
+
 // errStale returns the error for ending a transaction that the producer can no longer end, and that
 // is not known to be committed. An SDK learns whether it is certain that nothing was committed. The
 // ID may be nil.

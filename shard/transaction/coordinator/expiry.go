@@ -26,14 +26,20 @@ const (
 	sweepIDsMax   = 1024
 )
 
-// useClass groups the IDs that expire and are evicted alike.
+// useClass groups the IDs that expire and are evicted alike. The classes are in the order of eviction,
+// which starts with the IDs that are least likely to be needed again.
 type useClass uint8
 
 const (
+	// An SDK drops an ID after it has aborted a transaction, and never asks for that outcome.
+	abortedBySDK useClass = iota
+	// An SDK also drops an ID whose connection has closed, but may first ask for its last outcome.
+	disconnectedSDK
 	// An ID is used once if it has ended at most one transaction. Flink leaves one per checkpoint.
-	usedOnceBySDK useClass = iota
 	usedOnceByKafka
-	reusedBySDK
+	// Evicting these makes a client's next transaction fail. An SDK then continues with a new ID,
+	// whereas a Kafka producer may have to be restarted.
+	connectedSDK
 	reusedByKafka
 	// inUse IDs have an open or unfinished transaction, and are never forgotten.
 	inUse
@@ -44,21 +50,31 @@ func (id *identity) useClass() useClass {
 	switch sdk := proto.IsSDKTransactionalID(id.name); {
 	case !id.idle():
 		return inUse
-	case id.ended <= 1 && sdk:
-		return usedOnceBySDK
+	case sdk && id.last.ending == abortedByClient:
+		return abortedBySDK
+	case sdk && id.session == nil:
+		return disconnectedSDK
+	case sdk:
+		return connectedSDK
 	case id.ended <= 1:
 		return usedOnceByKafka
-	case sdk:
-		return reusedBySDK
 	}
 	return reusedByKafka
 }
 
 func (class useClass) expiry() time.Duration {
-	if class == usedOnceBySDK || class == reusedBySDK {
-		return sdkIDExpiry
+	if class == usedOnceByKafka || class == reusedByKafka {
+		return kafkaIDExpiry
 	}
-	return kafkaIDExpiry
+	return sdkIDExpiry
+}
+
+// evictionAge returns how long an ID must be idle before it can be evicted.
+func (class useClass) evictionAge() time.Duration {
+	if class == abortedBySDK {
+		return 0 // otherwise a failing application would fill the coordinator, because each abort takes an ID
+	}
+	return evictionAgeMin
 }
 
 // used makes an ID the most recently used one of its class.
@@ -117,18 +133,23 @@ func (c *Coordinator) idMemoryMax() int {
 // replace its own size, and Expire evicts the rest gradually.
 func (c *Coordinator) makeRoomForID(name, client string) bool {
 	target := max(c.idMemoryMax(), c.idMemory) - idMemoryBytes(name, client)
-	spared := inUse
+	return c.evictUntil(func() bool { return c.idMemory <= target }, c.spared(), nil)
+}
+
+// spared returns the first class that is not evicted to stay within the memory limit. A burst of new
+// IDs must not make long-lived Kafka producers fail, so their IDs stay unless they are the majority.
+func (c *Coordinator) spared() useClass {
 	if c.byUse[reusedByKafka].Len() <= len(c.sorted)/2 {
-		spared = reusedByKafka // a burst of new IDs must not make long-lived producers fail
+		return reusedByKafka
 	}
-	return c.evictUntil(func() bool { return c.idMemory <= target }, spared, nil)
+	return inUse
 }
 
 // evictUntil evicts idle IDs until enough returns true, and reports whether it does. It evicts only
 // from the classes before spared, and never evicts keep.
 func (c *Coordinator) evictUntil(enough func() bool, spared useClass, keep *identity) bool {
 	for class := useClass(0); class < spared && !enough(); {
-		if id := c.oldest(class, evictionAgeMin, keep); id != nil {
+		if id := c.oldest(class, class.evictionAge(), keep); id != nil {
 			c.evict(id)
 		} else {
 			class++
@@ -143,14 +164,20 @@ func (c *Coordinator) evict(id *identity) {
 	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
 }
 
+// hasForgotten reports whether this coordinator allocated a producer ID that no transactional ID has now.
+func (c *Coordinator) hasForgotten(p core.ProducerID) bool {
+	return p.Transactional() && p.Coordinator() == c.partition.Number &&
+		p < core.TransactionalProducer(c.partition.Number, c.counter) && c.byProducer[p] == nil
+}
+
 // Expire forgets the expired IDs, and those above the memory limit. If the coordinator has been idle
 // since the last time, it also logs the finish entries that are waiting for a frame.
 func (c *Coordinator) Expire() {
 	left := sweepIDsMax
 	for class := useClass(0); class < inUse && left > 0; {
 		idle := class.expiry()
-		if c.idMemory > c.idMemoryMax() {
-			idle = evictionAgeMin
+		if c.idMemory > c.idMemoryMax() && class < c.spared() {
+			idle = class.evictionAge()
 		}
 		if id := c.oldest(class, idle, nil); id != nil {
 			c.evict(id)

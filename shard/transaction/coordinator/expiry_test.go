@@ -27,7 +27,7 @@ func TestIdleIDsExpire(t *testing.T) {
 		w.wait(20 * time.Second)
 		w.expectState(proto.TransactionStateCommitted)
 		w.wait(time.Minute)
-		w.expect(w.end(true), proto.CodeUnknownTransaction)
+		w.expect(w.end(false), proto.CodeUnknownTransaction)
 		w.join(mail.JoinFenced, w.run(w.a, 2))
 		if s := w.stats(); s.StateBytes != 0 || w.machine().ConnectionCount() != 0 {
 			t.Errorf("%s: %d bytes and %d connections are left", id, s.StateBytes, w.machine().ConnectionCount())
@@ -132,7 +132,58 @@ func TestABurstOfNewIDsSparesALongLivedProducer(t *testing.T) {
 	if w.initializeAll(w.neighbors("burst-", 50), initialize(1)) == 0 {
 		t.Fatal("the coordinator is not full")
 	}
+	w.machine().Options.TransactionalIDMemoryBytes /= 2 // as after a failover to a smaller node
+	w.wait(20 * time.Second)
 	w.ok(w.end(true))
+}
+
+// Flink keeps a coordinator full. A worker that runs a transaction every few minutes must keep its ID,
+// because its jobs would otherwise lose an attempt.
+func TestAConnectedSDKOutlastsIDsThatWereUsedOnce(t *testing.T) {
+	w := newWorld(t, sdkID)
+	w.machine().Options.TransactionalIDMemoryBytes = 16 << 10 * core.TransactionsPartitions
+	worker, gone := w.connection, w.neighbors("~alice/gone", 1)[0]
+	w.connection.Slot++
+	p := w.ok(on(gone, initialize(1))).Producer
+	for range 2 {
+		p = w.ok(on(gone, as(p, w.end(true)))).Producer
+	}
+	w.reconnect()
+	w.connection = worker
+
+	for _, id := range w.neighbors("flink-", 30) {
+		w.wait(30 * time.Second)
+		w.ok(on(id, initialize(1)))
+	}
+	w.expect(on(gone, command{Op: mail.TransactionDescribe}), proto.CodeUnknownTransaction)
+	w.ok(w.end(true))
+}
+
+// An SDK takes a new ID after each abort.
+func TestAbortsDoNotFillTheCoordinator(t *testing.T) {
+	w := newWorld(t, sdkID)
+	w.machine().Options.TransactionalIDMemoryBytes = 16 << 10 * core.TransactionsPartitions
+	for _, id := range w.neighbors("~alice/failing", 30) {
+		w.ok(on(id, as(w.ok(on(id, initialize(1))).Producer, w.end(false))))
+	}
+	w.ok(w.end(true))
+}
+
+// When Flink restores a checkpoint, it repeats that checkpoint's commits. It continues after
+// PRODUCER_FENCED, but fails on every restart after INVALID_PRODUCER_ID_MAPPING.
+func TestARepeatedCommitOfAForgottenKafkaIDIsFenced(t *testing.T) {
+	w := newWorld(t, "flink-0-1")
+	w.ok(w.add(1))
+	w.ok(w.endOld(1, true))
+	w.wait(8 * 24 * time.Hour)
+	w.expect(w.endOld(2, true), proto.CodeInvalidProducerEpoch)
+	w.expect(w.endOld(2, false), proto.CodeUnknownTransaction)
+	w.expect(w.add(2), proto.CodeUnknownTransaction)
+
+	next := w.ok(initialize(3)).Producer
+	w.expect(w.endOld(2, true), proto.CodeInvalidProducerEpoch)
+	next.ID += next.ID - w.producer.ID // not allocated yet
+	w.expect(as(next, w.endOld(2, true)), proto.CodeUnknownTransaction)
 }
 
 func TestTheLogDoesNotGrowWithoutBound(t *testing.T) {

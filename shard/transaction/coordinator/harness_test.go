@@ -128,7 +128,7 @@ func (w *world) request(c command) *mail.Request {
 	if c.ID == "" && c.Op != mail.TransactionList {
 		c.ID = w.id
 	}
-	c.View, c.Native = w.View, c.Native || proto.IsSDKTransactionalID(w.id)
+	c.View, c.Native = w.View, c.Native || proto.IsSDKTransactionalID(w.id) && proto.IsSDKTransactionalID(c.ID)
 	return &mail.Request{Kind: mail.RequestTransaction, Partition: w.home, Conn: w.connection, Body: &c}
 }
 

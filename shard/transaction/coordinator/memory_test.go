@@ -29,3 +29,19 @@ func TestTheMemoryEstimateCoversAnID(t *testing.T) {
 		t.Errorf("the IDs use %d bytes, but the estimate is %d", used, estimate)
 	}
 }
+
+func TestTheMemoryEstimateSurvivesASnapshotAndALoss(t *testing.T) {
+	s, restored := newState(), newState()
+	s.applyName(0, "renamed", "first client", 0)
+	s.applyName(0, "renamed", "second", 0)
+	s.applyName(1, "recreated", "first client", 0)
+	s.applyName(2, "recreated", "second", 0) // the entry that forgot it is lost
+	s.Restored(1)
+	if err := restored.Restore(s.AppendState(nil)); err != nil {
+		t.Fatal(err)
+	}
+	want := idMemoryBytes("renamed", "second") + idMemoryBytes("recreated", "second")
+	if s.idMemory != want || restored.idMemory != want {
+		t.Errorf("the estimate is %d, and %d after a restore, want %d", s.idMemory, restored.idMemory, want)
+	}
+}

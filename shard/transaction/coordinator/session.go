@@ -33,6 +33,7 @@ func (c *Coordinator) joinSession(id *identity, r *mail.Request) {
 		return &session{coordinator: c, connection: connection}
 	})
 	id.session, id.inSession = s, s.ids.PushBack(id)
+	c.used(id)
 }
 
 func (c *Coordinator) leaveSession(id *identity) {
