@@ -209,6 +209,16 @@ func (x *txTest) failuresCommitNothing() {
 			return nil
 		}), pulsemq.ErrTransactionAborted, cause)
 	}
+	for _, excluded := range []*pulsemq.Message{{Topic: x.out, Delay: time.Hour}, {Topic: x.out, ID: "a"},
+		{Topic: x.out, DeliverAt: time.Now().Add(time.Hour)}, {Topic: proto.TransactionsTopic}} {
+		x.want(x.transact(func(tx *pulsemq.Tx) error {
+			x.write(tx)
+			tx.Send(excluded)
+			return nil
+		}), pulsemq.ErrTransactionAborted, pulsemq.ErrInvalidRequest)
+	}
+	x.want(x.client.Transact(x.ctx, func(tx *pulsemq.Tx) error { return tx.Send(x.message(nil)) },
+		pulsemq.TxTimeout(2*time.Hour)), pulsemq.ErrTransactionAborted, pulsemq.ErrInvalidTimeout)
 	x.want(x.client.Transact(x.ctx, func(*pulsemq.Tx) error { return nil }, pulsemq.TxTimeout(0)),
 		pulsemq.ErrInvalidTimeout)
 	x.wantEachOnce(0)

@@ -112,6 +112,12 @@ func TestInvalidTransactionalBatchesAreRejected(t *testing.T) {
 			t.Errorf("%s: got error %d and %d stored batches, want error %d and none", name, got, len(b.seen), c.want)
 		}
 	}
+	unacknowledged := produceIn("a", 9, good)
+	unacknowledged.Acks = 0
+	b.receive(request(1, unacknowledged))
+	if b.run(); len(b.seen) > 0 {
+		t.Error("a transactional batch with acks=0 was stored")
+	}
 }
 
 // Releases 0.1 and 0.2 stored any producer ID that a client made up.

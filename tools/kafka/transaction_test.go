@@ -26,7 +26,7 @@ func TestTransactions(t *testing.T) {
 		b := &broker{kafka: shared.kafka, options: options}
 		for name, test := range map[string]func(*testing.T, *broker, string){
 			"commit-and-abort": testCommitAndAbort, "fencing": testFencing, "timeout": testTimeout,
-			"pipeline": testPipeline,
+			"pipeline": testPipeline, "limits": testLimits,
 		} {
 			name = protocol + "-" + name
 			t.Run(name, func(t *testing.T) {
@@ -37,6 +37,7 @@ func TestTransactions(t *testing.T) {
 		}
 	}
 	t.Run("late-request", func(t *testing.T) { testLateRequest(t, shared) })
+	t.Run("excluded-features", func(t *testing.T) { testExcludedFeatures(t, shared) })
 	t.Run("reserved-id", func(t *testing.T) {
 		_, _, err := newClient(t, shared, kgo.TransactionalID("~mine")).ProducerID(within(t))
 		if !errors.Is(err, kerr.ClusterAuthorizationFailed) {

@@ -157,9 +157,13 @@ func (s *site) listGrants(old, current string) {
 	root.ctl(current, "role create billing")
 	root.ctl(current, "grant produce billing-* --on transaction --to role:billing")
 	root.ctl(old, "grant produce invoices --to role:billing")
-	if got := root.ctl(old, "access export"); !strings.Contains(got, "topic:invoices") {
-		s.Fatalf("the earlier release exports\n%s", got)
+	exported, file := root.ctl(old, "access export"), s.folder+"/access.yaml"
+	if !strings.Contains(exported, "topic:invoices") {
+		s.Fatalf("the earlier release exports\n%s", exported)
 	}
+	// Editing the role must keep the grant that the earlier release cannot see.
+	must(0, os.WriteFile(file, []byte(strings.ReplaceAll(exported, "invoices", "receipts")), 0o600))
+	root.ctl(old, "access apply --prune -f "+file)
 	if got := root.ctl(current, "access export"); !strings.Contains(got, "transaction:billing-*") {
 		s.Fatalf("the grant on transactional IDs is missing from\n%s", got)
 	}
