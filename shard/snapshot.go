@@ -62,6 +62,7 @@ type Snapshot struct {
 	OpenIntents             int   `metric:"pulsemq_transaction_intents Unfinished transactional writes in the partitions that the shard leads: one for each transaction's messages, staged offset or held jobs in a partition."`
 	OldestIntentNanos       int64 `metric:"pulsemq_transaction_intent_oldest_seconds Age of the oldest unfinished transactional write. It starts over when the partition's leader changes."`
 	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
+	TransactionLoss         bool  `metric:"pulsemq_transaction_loss 1 if the shard found in the last hour that corruption or lost history may have left a transaction partly committed."`
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -121,7 +122,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	s.Transactions = m.coordinators.Stats()
 	s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, s.Transactions.OverdueNanos)
-	s.Intents = m.intents.Counts
+	s.Intents, s.TransactionLoss = m.intents.Counts, m.RecentTransactionLoss()
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()
 	s.Readers = m.groups.Lag.DoneReaders

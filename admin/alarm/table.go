@@ -151,6 +151,13 @@ var Table = []*Alarm{down, {
 	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
 }, {
+	Name: "TransactionLoss", Severity: Act, Scope: Node, Page: "operations/recovery.md",
+	Summary: "A transaction on node %s may be partly committed",
+	Meaning: "in the last hour, the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed",
+	Check:   "Search the node's log for `partly committed` and `lost the outcome`. These lines name the transactional ID or the partition.",
+	Next:    "Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced.",
+	when:    positive("pulsemq_transaction_loss"),
+}, {
 	Name: "ScheduledDamage", Severity: Act, Scope: Node, Page: "messages/delays.md",
 	Summary: "Scheduled messages on node %s are corrupt",
 	Meaning: "some scheduled messages could not be read in the last hour and will not be delivered",

@@ -139,6 +139,14 @@ groups:
         annotations:
           summary: "A transaction on node {{ $labels.instance }} is stuck"
           description: "A transaction is unfinished a minute after its timeout, or its coordinator has been down for a minute, so consumers cannot read past its records. Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically."
+      - alert: PulseMQTransactionLoss
+        expr: |
+          sum by (job, instance) (pulsemq_transaction_loss) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "A transaction on node {{ $labels.instance }} may be partly committed"
+          description: "In the last hour, the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed. Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced."
       - alert: PulseMQScheduledDamage
         expr: |
           sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0

@@ -2,6 +2,7 @@ package port
 
 import (
 	"maps"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -49,4 +50,13 @@ type PartitionStats struct {
 	Deduplicated int64 `topic:"pulsemq_topic_messages_deduplicated_total Messages dropped as duplicates because of their message ID."`
 	Expired      int64 `topic:"pulsemq_topic_messages_expired_total Expired messages skipped by consumers that are not in a queue group. A message counts each time it is skipped."`
 	DeadLetters  int64 `topic:"pulsemq_topic_dead_letters_total Dead-lettered messages stored, by dead-letter topic."`
+}
+
+// ReportTransactionLoss records that lost log entries may have left a transaction partly committed.
+func (s *Shard) ReportTransactionLoss() { s.transactionLossUntil = s.Now + int64(time.Hour) }
+
+// RecentTransactionLoss reports whether ReportTransactionLoss was called in the last hour. A counter
+// would not do: most losses are found at startup, so monitoring would never see it increase.
+func (s *Shard) RecentTransactionLoss() bool {
+	return s.transactionLossUntil != 0 && s.Now < s.transactionLossUntil
 }

@@ -35,6 +35,8 @@ type Shard struct {
 	// SawUnreadable is set once a read on this shard has found corrupt records. Until then, no
 	// partition can have its Unreadable field set.
 	SawUnreadable bool
+	// transactionLossUntil is the monotonic time until which RecentTransactionLoss is true.
+	transactionLossUntil int64
 	// DeferError may take over an error response, to send it later with RefuseNow. It is nil on a
 	// standalone broker. It takes a copy, because otherwise every request would escape to the heap.
 	DeferError func(mail.Request, *proto.Error) bool

@@ -100,6 +100,7 @@ var scenarios = map[string][]series{
 	"ScheduledDamage": {{1, "scheduled_damages_total", "", 0, 1, 100}},
 
 	"TransactionStuck":                 {steady("transaction_overdue_seconds", "", 90)},
+	"TransactionLoss":                  {steady("transaction_loss", "", 1)},
 	"a transaction has just timed out": {steady("transaction_overdue_seconds", "", 40)},
 
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},

@@ -93,6 +93,7 @@ func (c *Coordinator) retireIfIncomplete() bool {
 		return false
 	}
 	m := c.shard
+	m.ReportTransactionLoss()
 	m.Ports.Log.Error("a transaction coordinator lost part of its log and has fenced its producers; recent transactions may be partly committed",
 		"topic", c.partition.Topic.Name, "partition", int(c.partition.Number))
 	c.write(appendHeader(m.scratch, entryRetire, c.counter+countersPerLoss))

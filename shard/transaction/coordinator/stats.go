@@ -82,6 +82,7 @@ func (m *Shard) logAbort(t *transaction) {
 	details := []any{"transactional_id", t.id.name, "client", t.id.client, "producer_id", int64(t.producer.ID),
 		"producer_epoch", t.producer.Epoch}
 	if t.ending == abortedByLostHistory {
+		m.ReportTransactionLoss()
 		log.Warn("aborted a transaction because its coordinator's log lost history; it may be partly committed", details...)
 		return
 	}

@@ -227,6 +227,7 @@ func (in *intent) abort(result mail.JoinResult) {
 	if s.shared.Counts.SelfAborts++; in.inDoubt() {
 		s.shared.Counts.AbortsInDoubt++
 		s.Shard.Stats.Corrupt++
+		s.Shard.ReportTransactionLoss()
 		s.Shard.Ports.Log.Error("a partition lost the outcome of a transaction and has aborted its part; committed messages, offsets or job acknowledgments may be missing",
 			"topic", s.Topic.Name, "partition", int(s.Number), "producer", int64(in.ID.Producer.ID),
 			"first_offset", int64(in.first))

@@ -238,6 +238,12 @@ func TestATransactionCannotCommitAfterItsCoordinatorLostAnIntent(t *testing.T) {
 	f.Intercept = nil
 	f.pass(11 * time.Second)
 	f.expectOutcome(old, false)
+	for _, want := range []bool{true, false} {
+		if got := f.Owner(f.id).Snapshot().TransactionLoss; got != want {
+			t.Errorf("the alert's metric is %v, want it set for an hour", got)
+		}
+		f.pass(time.Hour)
+	}
 
 	// The entry is still corrupt after a restart, but it must not abort later transactions.
 	p = f.NewKafkaTransactionalProducer("billing")
