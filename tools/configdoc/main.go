@@ -47,7 +47,8 @@ The YAML file can use nested keys, dotted keys or both:
 ` + "`pulsemq config print`" + ` shows the effective value and the source of every setting.
 
 If a setting is invalid, the broker exits with code 2. An unknown ` + "`PULSEMQ_`" + ` environment variable is also an error,
-except for those that container platforms set for a service named pulsemq, such as ` + "`PULSEMQ_SERVICE_HOST`" + `.
+except for ` + "`PULSEMQ_BIN`" + `, which the SDKs' test helpers read, and those that container platforms set for a service named
+pulsemq, such as ` + "`PULSEMQ_SERVICE_HOST`" + `.
 
 ## Values
 

@@ -19,6 +19,9 @@ var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_|$)|_PORT_[0-9]+_(TC
 // as PULSEMQ_ADMIN_PORT for a service named pulsemq-admin.
 var serviceLinkValue = regexp.MustCompile(`^(tcp|udp)://`)
 
+// binaryVariable tells the SDKs' test helpers where the broker is. Developers export it in their shells.
+const binaryVariable = "PULSEMQ_BIN"
+
 // readEnviron turns the variables with our prefix into settings, sorted by name. An unknown
 // variable keeps its own name, so that core.ParseConfig rejects it and suggests the nearest key.
 func readEnviron(environ []string) []core.Setting {
@@ -29,7 +32,7 @@ func readEnviron(environ []string) []core.Setting {
 	var settings []core.Setting
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, core.EnvPrefix) || serviceLink.MatchString(name) ||
+		if !strings.HasPrefix(name, core.EnvPrefix) || name == binaryVariable || serviceLink.MatchString(name) ||
 			strings.HasSuffix(name, "_PORT") && serviceLinkValue.MatchString(value) {
 			continue
 		}

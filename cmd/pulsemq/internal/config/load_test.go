@@ -111,6 +111,12 @@ func TestServiceLinksAreNotSettings(t *testing.T) {
 	}
 }
 
+func TestTheBrokersPathIsNotASetting(t *testing.T) {
+	if settings := readEnviron([]string{"PULSEMQ_BIN=/usr/bin/pulsemq"}); len(settings) != 0 {
+		t.Errorf("got %v", settings)
+	}
+}
+
 func TestYAML(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", ""},
