@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -31,6 +30,7 @@ var (
 // allowTransaction checks that transactions are available, and that the client has a permission on
 // a valid transactional ID.
 func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
+	disabled := s.reactor.CheckTransactionsEnabled()
 	switch problem := core.TransactionalIDProblem(id, core.TransactionalIDBytesMax); {
 	case problem != "":
 		return &proto.Error{Code: proto.CodeInvalidRequest, Text: problem}
@@ -38,11 +38,8 @@ func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf(
 			"transactional ID %s starts with ~, which is reserved for PulseMQ's SDKs: choose another transactional.id",
 			core.Quote(id))
-	case s.reactor.View().Level() < core.LevelTransactions:
-		if s.reactor.Stale() { // the level may have been finalized since
-			return errNoTransactionsYet
-		}
-		return netio.ErrTransactionsNotFinalized
+	case disabled != nil:
+		return disabled
 	case s.conn.AllowTransaction(id, right) != nil:
 		return errTransactionNotAllowed
 	}

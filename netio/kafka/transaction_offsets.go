@@ -18,13 +18,17 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 	response := &kmsg.TxnOffsetCommitResponse{}
 	_, right := s.memberRights(m.Group)
 	for _, t := range m.Topics {
-		topic := authorizedTopic{err: denied}
+		var topic authorizedTopic
 		if denied == nil {
 			topic = s.topic(t.Topic, right)
 		}
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
+			if denied != nil {
+				results[i].ErrorCode = transactionCodeOf(denied, x)
+				continue
+			}
 			w.addCommit(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition,
 				Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}, &results[i].ErrorCode)
 		}

@@ -238,6 +238,22 @@ func TestTransactionsNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
+// A node that has lost contact with its cluster may have missed the end of the upgrade.
+func TestAnOutdatedFeatureLevelIsARetriableError(t *testing.T) {
+	b := newTransactionBench(t)
+	b.view.level = core.LevelTransactions - 1
+	b.views.SetStale("it cannot reach a controller")
+	if got := codeOfRequest(b, produceIn("a", 9, transactionalBatch(t, "v", testProducer, true))); got != codeNotLeader {
+		t.Errorf("Produce: got error %d, want NOT_LEADER_OR_FOLLOWER", got)
+	}
+	for _, a := range []api{apiInitProducerID, apiAddPartitionsToTxn, apiAddOffsetsToTxn, apiTxnOffsetCommit, apiEndTxn} {
+		m := transactionalRequest(a, 3)
+		if got := codeOfRequest(b, m); got != codeNotCoordinator {
+			t.Errorf("%T: got error %d, want NOT_COORDINATOR", m, got)
+		}
+	}
+}
+
 func TestPartitionsAreAddedAllOrNone(t *testing.T) {
 	b := newTransactionBench(t)
 	m := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "a",

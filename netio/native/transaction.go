@@ -136,8 +136,8 @@ func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
 
 // transactionalID returns the ID for a name that this connection's principal has chosen.
 func (s *session) transactionalID(name string) (string, *proto.Error) {
-	if s.reactor.View().Level() < core.LevelTransactions {
-		return "", netio.ErrTransactionsNotFinalized
+	if e := s.reactor.CheckTransactionsEnabled(); e != nil {
+		return "", e
 	}
 	if problem := core.TransactionalIDProblem(name, core.TransactionNameBytesMax); problem != "" {
 		return "", proto.CodeInvalidName.Errorf("%s", problem)

@@ -117,6 +117,22 @@ func TestInvalidTransactionRequestsReachNoShard(t *testing.T) {
 	}
 }
 
+// A node that has lost contact with its cluster may have missed the end of the upgrade. After an error
+// that is not retriable, an SDK would report that the outcome of its commit is unknown.
+func TestAnOutdatedFeatureLevelIsARetriableError(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	b.view.level = core.LevelTransactions - 1
+	b.views.SetStale("it cannot reach a controller")
+	s, c := b.connect()
+	ref := testTransaction()
+	for _, m := range []proto.Message{&proto.InitTransactionRequest{Name: "name"},
+		transactionalProduce(t, ref), transactionalCommit(ref, false),
+		transactionalSettle(ref, proto.SettlementAck),
+		&proto.EndTransactionRequest{Transaction: *ref, Commit: true}} {
+		wantError(t, b.ask(s, c, 2, m), 2, proto.CodeNotLeader)
+	}
+}
+
 func TestOnlyInitCreatesTheTransactionsTopic(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.shards[0].keep = true
