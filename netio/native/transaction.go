@@ -91,6 +91,11 @@ func (s *session) parseTransaction(m proto.Message) (*mail.TransactionCommand, *
 	switch m := m.(type) {
 	case *proto.InitTransactionRequest:
 		id, e := s.transactionalID(m.Name)
+		// An ID takes space in its coordinator and can evict other IDs, so only a principal that can
+		// take part in a transaction gets one.
+		if e == nil && !s.conn.Permissions().OnAnyTopic().Has(proto.RightConsume) {
+			e = s.conn.AllowAnyTopic(proto.RightProduce)
+		}
 		return &mail.TransactionCommand{Op: mail.TransactionInit, ID: id, Native: true, NewEpoch: true,
 			Timeout: time.Duration(m.TimeoutMs) * time.Millisecond,
 			Client:  strings.TrimSpace(s.clientName + " " + s.conn.Remote())}, e

@@ -26,6 +26,13 @@ func TestTransactionBelongsToItsPrincipal(t *testing.T) {
 		}
 		return all
 	}
+	initialize := &proto.InitTransactionRequest{Name: "name"}
+	if text, code := s.ask(s.user("observer", "operate on cluster"), initialize); code != proto.CodeNotAllowed {
+		t.Errorf("a user who can neither produce nor consume asked for a transactional ID: %v %s", code, text)
+	}
+	if text, code := s.ask(s.user("worker", "consume on topic:t"), initialize); denied(code) {
+		t.Errorf("a worker asked for a transactional ID: %v %s", code, text)
+	}
 	err := as("app").Transact(s.ctx, func(tx *pulsemq.Tx) error {
 		for range 2 { // the second message makes the SDK write the first
 			check(tx.Send(&pulsemq.Message{Topic: "t", Value: make([]byte, 200_000)}))
