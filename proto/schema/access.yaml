@@ -36,7 +36,7 @@ access:
   - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
-  - {command: INIT_TRANSACTION, login: true, doc: 'Only the caller can use the ID. Topics and groups need their usual permissions.'}
+  - {command: INIT_TRANSACTION, login: true, doc: 'It needs `produce` or `consume` on at least one topic. Only the caller can use the ID. Topics and groups need their usual permissions.'}
   - {command: END_TRANSACTION, login: true}
   - {command: DESCRIBE_TRANSACTIONS, login: true, doc: 'Shows only the transactional IDs that the caller may `see`.'}
   - {command: ABORT_TRANSACTION, login: true, doc: 'It needs `manage` on the transactional ID.'}
