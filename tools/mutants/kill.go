@@ -8,26 +8,43 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/tools/overlay"
 )
 
-// testTimeout is how long one test may take: most end in a second.
-const testTimeout = "5m"
+// killer runs the tests of mutants.
+type killer struct {
+	source   overlay.Source
+	packages map[string][]string // the directories that have a test of each name
+	dir      string              // for temporary files
+	shared   *build              // has the mutants that are in switched
+	switched map[string]bool
+	passed   map[string]error // each test's result with every rule in
+}
 
 // kill runs the tests of each mutant with its rule in the source and with the rule taken out.
-func kill(ctx context.Context, root string, mutants []mutant, out io.Writer) error {
-	packages, err := testPackages(root)
-	if err != nil {
+func kill(ctx context.Context, root string, mutants []mutant, out io.Writer) (err error) {
+	k := &killer{passed: map[string]error{}}
+	if k.packages, err = testPackages(root); err != nil {
+		return err
+	}
+	if k.source, err = overlay.Read(root); err != nil {
+		return err
+	}
+	if k.dir, err = os.MkdirTemp("", "pulsemq-mutants-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(k.dir)
+	var combined overlay.Source
+	combined, k.switched = combine(k.source, mutants)
+	if k.shared, err = newBuild(k.dir, combined); err != nil {
 		return err
 	}
 	var bad []string
-	passed := map[string]error{} // with every rule in
 	for _, m := range mutants {
-		err := killOne(ctx, root, &m, packages, passed)
+		err := k.killOne(ctx, &m)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -47,30 +64,30 @@ func kill(ctx context.Context, root string, mutants []mutant, out io.Writer) err
 	return nil
 }
 
-func killOne(ctx context.Context, root string, m *mutant, packages map[string][]string,
-	passed map[string]error) error {
-	folder, err := os.MkdirTemp("", "pulsemq-mutant-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(folder)
-	laid, err := overlay.Write(root, folder, m.edits())
-	if err != nil {
-		return err
+func (k *killer) killOne(ctx context.Context, m *mutant) error {
+	mutated := k.shared
+	if !k.switched[m.Name] {
+		changed, err := k.source.Apply(m.edits())
+		if err != nil {
+			return err
+		}
+		if mutated, err = newBuild(k.dir, changed); err != nil {
+			return err
+		}
+		defer os.RemoveAll(mutated.dir)
 	}
 	for _, test := range m.Tests {
-		in := packages[test]
+		in := k.packages[test]
 		if len(in) != 1 {
 			return fmt.Errorf("%s must be the test of one package, and is in %q", test, in)
 		}
-		if _, known := passed[test]; !known {
-			passed[test] = runTest(ctx, root, in[0], test)
+		if _, known := k.passed[test]; !known {
+			k.passed[test] = k.shared.run(ctx, in[0], test, "")
 		}
-		if err := passed[test]; err != nil {
+		if err := k.passed[test]; err != nil {
 			return fmt.Errorf("%s fails with every rule in: %w", test, err)
 		}
-		err := runTest(ctx, root, in[0], test, "-overlay", laid)
-		switch {
+		switch err := mutated.run(ctx, in[0], test, m.Name); {
 		case err == nil:
 			return fmt.Errorf("%s passes without the rule, so that a test is missing: %s", test,
 				m.Rule)
@@ -79,28 +96,6 @@ func killOne(ctx context.Context, root string, m *mutant, packages map[string][]
 		}
 	}
 	return nil
-}
-
-// errFailed is a test that failed by itself, or was ended by a broken invariant.
-var errFailed = errors.New("the test failed")
-
-func runTest(ctx context.Context, root, folder, test string, flags ...string) error {
-	arguments := append([]string{"test", "-count=1", "-vet=off", "-timeout", testTimeout, "-run",
-		"^" + test + "$"}, flags...)
-	command := exec.CommandContext(ctx, "go", append(arguments, ".")...)
-	command.Dir = folder
-	command.Env = append(command.Environ(), "PULSEMQ_MUTANTS=1") // random tests try for longer
-	said, err := command.CombinedOutput()
-	switch {
-	case bytes.Contains(said, []byte("no tests to run")):
-		return fmt.Errorf("%s was not run", test)
-	case err == nil:
-		return nil
-	case bytes.Contains(said, []byte("\npanic: test timed out")) ||
-		!bytes.Contains(said, []byte("\nFAIL\t")) || bytes.Contains(said, []byte("[build failed]")):
-		return fmt.Errorf("%s came to no end of its own: %w\n%s", test, err, said)
-	}
-	return fmt.Errorf("%w: %s", errFailed, said)
 }
 
 // testPackages are the folders that have a test of each name.

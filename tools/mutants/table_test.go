@@ -51,7 +51,7 @@ func TestRunKillsAndReportsSurvivors(t *testing.T) {
 	root := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":            "module box\n\ngo 1.24\n",
-		"moved/sum.go":      "package moved\n\nfunc Sum(a, b int) int { return a + b }\n\nfunc Half(a int) int { return a / 2 }\n",
+		"moved/sum.go":      "package moved\n\nconst zero = 0\n\nfunc Sum(a, b int) int { return a + b + zero }\n\nfunc Half(a int) int { return a / 2 }\n",
 		"moved/sum_test.go": "package moved\n\nimport \"testing\"\n\nfunc TestSum(t *testing.T) {\n\tif Sum(1, 2) != 3 {\n\t\tt.Error(\"wrong\")\n\t}\n}\n",
 	} {
 		name = filepath.Join(root, name)
@@ -68,16 +68,17 @@ func TestRunKillsAndReportsSurvivors(t *testing.T) {
 		{Name: "held", Find: "a + b", Put: "a - b", Tests: tests},
 		{Name: "missed", Find: "a / 2", Put: "a / 3", Tests: tests},
 		{Name: "gone", Find: "a * 2", Put: "a * 3", Tests: tests},
-		{Name: "wild", Find: "a + b", Put: "a + c", Tests: tests},
+		{Name: "constant", Find: "zero = 0", Put: "zero = 1", Tests: tests},
+		{Name: "wild", Find: "zero = 0", Put: "zero = c", Tests: tests},
 		{Name: "nameless", Find: "a + b", Put: "a - b", Tests: []string{"TestMissing"}},
 	}, &said)
 	if err == nil || !strings.Contains(err.Error(),
-		"4 of 5 mutants are not as the table says: missed, gone, wild, nameless") {
+		"4 of 6 mutants are not as the table says: missed, gone, wild, nameless") {
 		t.Errorf("got %v", err)
 	}
-	for _, want := range []string{"killed  held by TestSum\n",
+	for _, want := range []string{"killed  held by TestSum\n", "killed  constant by TestSum\n",
 		"missed: TestSum passes without the rule", "gone: the text stands 0 times",
-		"wild: TestSum came to no end of its own", "nameless: TestMissing must be"} {
+		"wild: the build failed", "nameless: TestMissing must be"} {
 		if !strings.Contains(said.String(), want) {
 			t.Errorf("it said\n%s\nwant %s", said.String(), want)
 		}

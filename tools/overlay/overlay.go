@@ -124,8 +124,14 @@ func Write(root, folder string, edits []Edit) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return changed.Write(folder)
+}
+
+// Write writes the files into a directory, and returns the name of the file that the go command's
+// -overlay flag takes.
+func (source Source) Write(folder string) (string, error) {
 	replace := map[string]string{}
-	for name, text := range changed {
+	for name, text := range source {
 		to := filepath.Join(folder, fmt.Sprintf("%d.go", len(replace)))
 		if err := os.WriteFile(to, text, 0o600); err != nil {
 			return "", err
