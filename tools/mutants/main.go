@@ -1,9 +1,10 @@
 // Mutants checks that the broker's safety rules are tested. The rules cover recovery,
-// acknowledgments, replication, queues and transactions. Each mutant removes one rule from the source
-// for one build, and the tests that it lists must then fail.
+// acknowledgments, replication, queues and transactions. Each mutant removes one rule, and the tests
+// that it lists must then fail. The source files stay unchanged.
 //
 //	go run ./tools/mutants -list            print each rule and its tests
 //	go run ./tools/mutants -run generation  run the mutants whose names match
+//	go run ./tools/mutants -transactions    run the mutants of transactions
 //	make mutants                            run all mutants
 //
 // A mutant finds its rule by source text and its tests by name, so both can move to another file or
@@ -38,8 +39,11 @@ type mutant struct {
 // allMutants returns the mutants of every area.
 func allMutants() []mutant {
 	return slices.Concat(acknowledgement, recovery, consensus, links, replication, replicatedLog,
-		failover, queues, accidents, transactionCoordinator, transactionPartition, transactionOffsets)
+		failover, queues, accidents, transactions)
 }
+
+var transactions = slices.Concat(transactionCoordinator, transactionPartition, transactionOffsets,
+	transactionCorruption)
 
 // edits returns all the changes that remove the rule.
 func (m *mutant) edits() []overlay.Edit {
@@ -61,6 +65,8 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		"print each rule and its tests, and run nothing")
 	pattern := flags.String("run", "",
 		"run only the mutants whose names match this regular expression")
+	onlyTransactions := flags.Bool("transactions", false,
+		"run only the mutants of transactions")
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil
@@ -71,7 +77,11 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(allMutants(), func(m mutant) bool { return !match.MatchString(m.Name) })
+	chosen := allMutants()
+	if *onlyTransactions {
+		chosen = slices.Clone(transactions)
+	}
+	chosen = slices.DeleteFunc(chosen, func(m mutant) bool { return !match.MatchString(m.Name) })
 	if len(chosen) == 0 {
 		return fmt.Errorf("no mutant matches %q; -list prints them", *pattern)
 	}

@@ -5,34 +5,6 @@ import "github.com/pulsemq/pulsemq/tools/overlay"
 // recovery are the rules of how a log comes back after a stop, a crash or a power cut.
 var recovery = []mutant{
 	{
-		Name:  "lost-marker-is-not-a-commit",
-		Rule:  "A batch whose marker may be lost is reported as corrupt.",
-		Find:  "if len(o.search.unknown) > 0 {",
-		Put:   "if false {",
-		Tests: []string{"TestALostMarkerNeverReadsAsACommit"},
-	},
-	{
-		Name:  "search-notices-a-trim",
-		Rule:  "A read fails if its markers may have been trimmed while it searched for them.",
-		Find:  "case r.Offset < l.start: // the markers",
-		Put:   "case false: // the markers",
-		Tests: []string{"TestATrimDuringTheSearchDoesNotExposeAbortedRecords"},
-	},
-	{
-		Name:  "compaction-keeps-abort-markers",
-		Rule:  "Compaction keeps the markers that abort a run, for copies in progress.",
-		Find:  "return h.Index != lastMarker && format.CountAborted(h.Kind, payload) == 0",
-		Put:   "return h.Index != lastMarker",
-		Tests: []string{"TestACopyGetsTheMarkerOfABatchThatCompactionHasDropped"},
-	},
-	{
-		Name:  "compaction-waits-for-outcomes",
-		Rule:  "Compaction ends before a batch whose marker it cannot see.",
-		Find:  "case old.Overlaps(o.stable, t.CompleteFrom):",
-		Put:   "case false:",
-		Tests: []string{"TestCompactionWaitsForAMarkerThatItCannotSee"},
-	},
-	{
 		Name:  "durable-point-damage-is-not-cut",
 		Rule:  "At or below the durable point what is missing or bad is damage: never cut, never used again.",
 		Find:  "if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {",

@@ -10,13 +10,6 @@ var replication = []mutant{
 		Tests: []string{"TestEveryState"},
 	},
 	{
-		Name:  "follower-fsyncs-markers",
-		Rule:  "A follower fsyncs a transaction marker at once, whatever the topic's durability.",
-		Find:  "	case format.FrameMembership, format.FrameMarker:\n",
-		Put:   "	case format.FrameMembership:\n",
-		Tests: []string{"TestFollowerFsyncsAMarkerAtEveryDurability"},
-	},
-	{
 		Name:  "discard-uncommitted-only",
 		Rule:  "A leader discards an entry only if no majority of the base can hold it.",
 		Find:  "	return 2*holders <= all\n",

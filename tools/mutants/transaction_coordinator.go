@@ -61,8 +61,8 @@ var transactionCoordinator = []mutant{
 	{
 		Name:  "markers-follow-committed-decision",
 		Rule:  "The coordinator sends markers only after its decision is committed.",
-		Find:  "c.await(t)",
-		Put:   "t.Committed()",
+		Find:  "t.countMarkers() c.await(t)",
+		Put:   "t.countMarkers()\nt.Committed()",
 		Tests: []string{"TestNothingIsSentBeforeTheLogIsCommitted"},
 	},
 	{

@@ -125,4 +125,11 @@ var transactionPartition = []mutant{
 		Put:   "if false {",
 		Tests: []string{"TestAMarkerTakesEffectAndWakesReadersOnceItIsCommitted"},
 	},
+	{
+		Name:  "follower-fsyncs-markers",
+		Rule:  "A follower fsyncs a transaction marker at once, whatever the topic's durability.",
+		Find:  "	case format.FrameMembership, format.FrameMarker:\n",
+		Put:   "	case format.FrameMembership:\n",
+		Tests: []string{"TestFollowerFsyncsAMarkerAtEveryDurability"},
+	},
 }
