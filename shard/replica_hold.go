@@ -92,7 +92,7 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||
 		q.Kind == mail.RequestGroup && r.serving.kind == kindGroups &&
-			r.serving.coordinator().FetchesUnknownGroup(q) ||
+			r.serving.coordinator().NeedsConfirmation(q) ||
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 

@@ -27,7 +27,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	QUEUE_REPORT         as SET_OFFSET
 //	QUEUE_PERMITS        as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
-//	GET_STABLE_OFFSET    as GET_OFFSET
+//	GET_STABLE_OFFSET    as SET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
 //	LIST_LAGGING         request u64
 //	SCRUB_REPLICA        request u64 | body
@@ -50,7 +50,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, m.Records)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
-	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits:
+	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
+		MessageGetStableOffset:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -61,7 +62,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
 		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
-	case MessageFindGroup, MessageGetOffset, MessageGetStableOffset:
+	case MessageFindGroup, MessageGetOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
@@ -112,7 +113,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		if len(r.rest) > 0 {
 			m.Body = r.rest
 		}
-	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits:
+	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
+		MessageGetStableOffset:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageListLagging:
@@ -121,7 +123,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.epochAfterGroup()
 	case MessageDeleteOffsets:
 		m.Owner, m.Epoch = int64(r.u64()), r.epochAfterGroup()
-	case MessageFindGroup, MessageGetOffset, MessageGetStableOffset, MessageAppendInternal:
+	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset:

@@ -185,6 +185,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		}
 		return full
 	}
+	e.noteNativeMember()
 	c.Changed(e)
 	c.reply(r, e, &proto.JoinGroupResponse{MemberEpoch: member.Epoch, GroupEpoch: e.Epoch,
 		Assignment: assignment(e.Group, member)}, nil)
@@ -231,6 +232,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		old.end()
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
+	e.noteNativeMember() // it may have joined before transactions were in use
 	if c.canScanTopics() {
 		c.setSizeLimit(e)
 		c.scanBudget -= e.Refresh(command.View, m.Now)

@@ -50,6 +50,9 @@ func (cs *Cursors) GetOffset(r *mail.Message) {
 		cs.delayGetOffset(*r)
 		return
 	}
+	if cs.claimForFetch(r) {
+		return
+	}
 	s, _ := cs.Table.Get(r.Group)
 	cs.Groups.AnswerRPC(r.From, r.RequestID,
 		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})

@@ -3,6 +3,7 @@ package group_test
 import (
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -58,4 +59,15 @@ func TestADeposedLeaderReportsNoOffsetToKafkaClients(t *testing.T) {
 	n.Depose(n.topic, 0)
 	n.Until("the response", func() bool { return response != nil })
 	expect(t, "the response's code", response.Code, proto.CodeNotLeader)
+}
+
+// A deposed coordinator would claim the partition under the previous owner's epoch.
+func TestADeposedCoordinatorServesNoStableFetch(t *testing.T) {
+	n := newClusteredNativeNode(t)
+	fetch := n.start(n.request("", &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true,
+		Offsets: []mail.GroupOffset{{Topic: n.topic, Offset: -1}}}))
+	groups := n.View.TopicByName(core.GroupsTopic)
+	n.Depose(groups, core.PartitionNumber(proto.PartitionForKey([]byte("g"), uint32(len(groups.Partitions)))))
+	n.Until("the response", func() bool { return fetch() != nil })
+	shardtest.WantCode(t, fetch().Err, proto.CodeNotLeader)
 }

@@ -48,6 +48,7 @@
 // wait until the group has no staged offset in the partition (staged_offset.go). The previous owner
 // must not stage an offset afterward. For a native client, the owner epoch prevents that. For a
 // Kafka client, the coordinator checks the member again after staging (kafka_transaction.go).
+// If a Kafka client follows a native one, its fetch raises the owner epoch (mixed_group.go).
 //
 // # Epochs
 //

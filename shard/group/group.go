@@ -38,6 +38,12 @@ type Group struct {
 	classic       *classic
 	shareSettings mail.ShareSettings // for a queue group
 
+	// fetchesClaim is set for a stream group that has had a native member, once transactions are in
+	// use. Fetches of stable offsets then claim their partitions (mixed_group.go).
+	fetchesClaim bool
+	// hadNativeMember is set even if transactions are not in use. It is not stored.
+	hadNativeMember bool
+
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 

@@ -232,13 +232,16 @@ func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
 }
 
 // holder returns the member that holds a partition, or nil.
-func (g *Group) holder(id topicPartition) *Member {
+func (g *Group) holder(id topicPartition) *Member { return g.partition(id).Holder }
+
+// partition returns a partition's assignment, which is zero if the group does not read it.
+func (g *Group) partition(id topicPartition) Partition {
 	for _, t := range g.Topics {
 		if t.ID == id.topic && id.number >= 0 && int(id.number) < len(t.Partitions) {
-			return t.Partitions[id.number].Holder
+			return t.Partitions[id.number]
 		}
 	}
-	return nil
+	return Partition{}
 }
 
 func partitionNumbers(t proto.AssignedTopic) []int32 {

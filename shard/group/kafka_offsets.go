@@ -42,6 +42,11 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
 		if e == nil {
 			c.reply(r, nil, b, nil)
+		} else if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
+			if e.Dirty {
+				c.Changed(e)
+			}
+			c.reply(r, e, call, nil) // an epoch may be used only once it is durable
 		} else {
 			call.proceed()
 		}
@@ -80,16 +85,17 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	return nil
 }
 
-// FetchesUnknownGroup reports whether a request fetches the offsets of a group that this coordinator
-// does not know. The response to such a request is that there are none.
-func (c *Coordinator) FetchesUnknownGroup(r *mail.Request) bool {
+// NeedsConfirmation reports whether a request is a fetch of offsets that a deposed coordinator could
+// get wrong. It could report no offsets for a group that it does not know, or claim a partition
+// under an old epoch (mixed_group.go).
+func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	command := r.Body.(*mail.GroupCommand).Kafka
 	if command == nil {
 		return false
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
-		c.ByName[command.Group] == nil
+		(c.ByName[command.Group] == nil || b.Stable && c.shard().transactionsInUse())
 }
 
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
@@ -163,6 +169,7 @@ type offsetsCall struct {
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
 
+	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
 	state       *groupState          // for writes
 	transaction *transactionalCommit // nil except for TxnOffsetCommit
 	unstable    bool                 // a partition's wait for a stable offset has timed out
@@ -251,7 +258,9 @@ func (c *offsetsCall) advance() {
 			o.Code = proto.CodeTransactionBusy
 			continue
 		case b.Stable && m.transactionsEnabled():
-			message.Kind = mail.MessageGetStableOffset
+			if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
+				message.Owner = c.claimEpochs[c.next]
+			}
 		}
 		c.send(o, &message)
 	}

@@ -23,9 +23,17 @@ import (
 // (kafka_share.go).
 const recordVersion = 1
 
+// flagFetchesClaim is the bit of the kind byte that stores Group.fetchesClaim. It needs
+// core.LevelTransactions.
+const flagFetchesClaim = 0x80
+
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
-	b = append(b, recordVersion, byte(g.Kind))
+	kind := byte(g.Kind)
+	if g.fetchesClaim {
+		kind |= flagFetchesClaim
+	}
+	b = append(b, recordVersion, kind)
 	for _, n := range []int64{g.LastEpoch, g.Epoch, g.EmptySince} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -102,8 +110,9 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		return nil, fmt.Errorf("stored group %s has format version %d, but this build reads version %d",
 			core.Quote(name), version, recordVersion)
 	}
-	g := &Group{Name: name, Kind: Kind(r.byte()), SizeMax: core.GroupRecordBytesMax,
-		AssignmentsMax: core.GroupAssignmentsMax}
+	kind := r.byte()
+	g := &Group{Name: name, Kind: Kind(kind &^ flagFetchesClaim), fetchesClaim: kind&flagFetchesClaim != 0,
+		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}

@@ -56,7 +56,7 @@ var failover = []mutant{
 	{
 		Name:  "failover-no-offsets-is-confirmed",
 		Rule:  "A deposed coordinator does not tell a Kafka client that a group has no offsets.",
-		Find:  "r.serving.coordinator().FetchesUnknownGroup(q) ||",
+		Find:  "r.serving.coordinator().NeedsConfirmation(q) ||",
 		Put:   "false ||",
 		Tests: []string{"TestDeposedCoordinatorDoesNotDenyOffsets"},
 	},

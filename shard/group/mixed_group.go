@@ -1,0 +1,89 @@
+package group
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group/cursor"
+)
+
+// A native client claims a partition before it reads, which fences the previous owner. Kafka's
+// protocol has no such request. So in a group that has had native members, a fetch of stable offsets
+// claims the partition for its current holder. Otherwise a stalled native member could commit a
+// transaction after its Kafka successor had read the old offset.
+
+// transactionsInUse reports whether any client has ever initialized a transactional producer.
+func (m *Shard) transactionsInUse() bool {
+	view := m.Ports.View()
+	return view != nil && view.TopicByName(core.TransactionsTopic) != nil
+}
+
+// noteNativeMember records that the group has a native member.
+func (e *groupState) noteNativeMember() {
+	e.hadNativeMember = e.Kind == Stream
+	e.updateFetchesClaim()
+}
+
+// updateFetchesClaim sets fetchesClaim if it is needed. The caller must store the changed group.
+func (e *groupState) updateFetchesClaim() {
+	if e.hadNativeMember && !e.fetchesClaim && e.coordinator.shard().transactionsInUse() {
+		e.fetchesClaim, e.Dirty = true, true
+	}
+}
+
+// claimEpochs returns the owner epoch under which a fetch claims each of its partitions, or 0 for a
+// partition that no member reads. It returns nil if the fetch claims nothing.
+func (e *groupState) claimEpochs(b *mail.GroupOffsets) []int64 {
+	if !b.Stable || b.Op != mail.OffsetsFetch || len(e.Members) == 0 {
+		return nil
+	}
+	if e.updateFetchesClaim(); !e.fetchesClaim {
+		return nil
+	}
+	epochs := make([]int64, len(b.Offsets))
+	subscribed, known := e.subscribed()
+	for i, o := range b.Offsets {
+		if p := e.partition(topicPartition{o.Topic.ID, int32(o.Number)}); p.Holder != nil {
+			epochs[i] = p.Epoch
+		} else if e.classic != nil && (subscribed[o.Topic.Name] || !known) {
+			epochs[i] = e.Epoch // all native members left before the last rebalance
+		}
+	}
+	return epochs
+}
+
+// claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
+// It returns false if there is no owner to fence. The group must have no staged offset, because a
+// new owner epoch would discard it.
+func (cs *Cursors) claimForFetch(r *mail.Message) bool {
+	if known, _ := cs.Table.Get(r.Group); r.Owner <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
+		return false
+	}
+	w := &fetchClaim{cursors: cs, fetch: *r}
+	w.Entry = cursor.Entry{Kind: cursor.Own, Group: r.Group, Epoch: r.Owner}
+	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
+	switch {
+	case cs.checkRoom(w.Growth) != nil: // the group has no owner here, and no room for one
+		return false
+	case cs.Writes >= CursorWritesMax || cs.Groups.claims.Len() >= claimsMax:
+		w.Failed(nil, ErrOverloadedCursor)
+	default:
+		cs.Write(&w.CursorWrite)
+	}
+	return true
+}
+
+// fetchClaim is a claim that a fetch of stable offsets waits for.
+type fetchClaim struct {
+	CursorWrite
+	cursors *Cursors
+	fetch   mail.Message
+}
+
+// Written continues the fetch.
+func (w *fetchClaim) Written(*CursorWrite, cursor.Outcome) { w.cursors.GetOffset(&w.fetch) }
+
+// Failed fails the fetch.
+func (w *fetchClaim) Failed(_ *CursorWrite, err *proto.Error) {
+	w.cursors.Groups.AnswerRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
+}
