@@ -47,6 +47,25 @@ type topicPartition struct {
 // kafkaEpoch maps an epoch to a positive int32.
 func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 
+// newestEpoch returns the member epoch that a Kafka client is told. Once transactions are enabled,
+// it rises with each assignment, as in Kafka. A transactional commit then shows which of the member's
+// assignments it was made under.
+func (e *groupState) newestEpoch(m *Member) int64 {
+	if e.Kind == Stream && e.coordinator.shard().transactionsEnabled() {
+		return m.Version
+	}
+	return m.Epoch
+}
+
+// resolveEpoch maps a Kafka client's member epoch back to the group's counter. It returns false
+// unless the epoch is from the current membership. An older epoch is valid, because the client may
+// not have received the newest one yet.
+func (e *groupState) resolveEpoch(m *Member, sent int32) (int64, bool) {
+	newest := e.newestEpoch(m)
+	epoch := newest - (int64(kafkaEpoch(newest))-int64(sent)+math.MaxInt32)%math.MaxInt32
+	return epoch, sent > 0 && epoch >= m.Epoch
+}
+
 // heartbeatConsumer handles ConsumerGroupHeartbeat.
 func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHeartbeatRequest,
 	kind Kind, command *mail.GroupCommand) *proto.Error {
@@ -109,9 +128,11 @@ func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 		e.Leave(m, b.MemberEpoch == staticLeaveEpoch, c.stampMillis(), now)
 		return &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
 			MemberEpoch: b.MemberEpoch}
-	case b.MemberEpoch != kafkaEpoch(m.Epoch):
-		return consumerError(kafkaFencedMemberEpoch,
-			"the member epoch does not match the coordinator's")
+	default:
+		if _, ok := e.resolveEpoch(m, b.MemberEpoch); !ok {
+			return consumerError(kafkaFencedMemberEpoch,
+				"the member epoch does not match the coordinator's")
+		}
 	}
 	// Fields that have not changed are left out; after an error a client sends them all.
 	if b.RebalanceTimeoutMillis > 0 || b.SubscribedTopicNames != nil ||
@@ -173,36 +194,36 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 }
 
 // reconcile frees the partitions that a member released, and sends its assignment if it is new.
-func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
+func (e *groupState) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	now int64) *kmsg.ConsumerGroupHeartbeatResponse {
 	state, listed := m.consumer, b.Topics != nil || b.MemberEpoch == joinEpoch
 	if listed {
 		state.owned = make(map[topicPartition]bool)
 		for _, t := range b.Topics {
 			for _, number := range t.Partitions {
-				if id := (topicPartition{t.TopicID, number}); g.holder(id) == m {
+				if id := (topicPartition{t.TopicID, number}); e.holder(id) == m {
 					state.owned[id] = true
 				}
 			}
 		}
 	}
 	applied := m.Version
-	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(g, func(p *Partition) bool {
+	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(e.Group, func(p *Partition) bool {
 		return p.Holder == m && p.Target != m
 	})) {
 		applied = -1
 	}
-	g.Heartbeat(m, applied, now)
+	e.Heartbeat(m, applied, now)
 	response := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
-		MemberEpoch: kafkaEpoch(m.Epoch), HeartbeatIntervalMillis: heartbeatIntervalMillis}
-	if !g.Stable() {
+		MemberEpoch: kafkaEpoch(e.newestEpoch(m)), HeartbeatIntervalMillis: heartbeatIntervalMillis}
+	if !e.Stable() {
 		response.HeartbeatIntervalMillis = rebalanceHeartbeatIntervalMillis
 	}
 	if !listed && state.sent == m.Version {
 		return response
 	}
 	assigned := &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-	for _, t := range assignment(g, m).Topics {
+	for _, t := range assignment(e.Group, m).Topics {
 		numbers := partitionNumbers(t)
 		assigned.Topics = append(assigned.Topics,
 			kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -47,7 +48,33 @@ func TestConsumerProtocolBesideANativeMember(t *testing.T) {
 		expect(t, "refused", o.RejectCode == staleMemberEpoch,
 			int32(i) != kept[0] && int32(i) != kept[1])
 	}
-	expect(t, "another epoch", n.consume("a", "", a.MemberEpoch+1).ErrorCode, fencedMemberEpoch)
+	newest := n.consume("a", "", a.MemberEpoch).MemberEpoch
+	expect(t, "another epoch", n.consume("a", "", newest+1).ErrorCode, fencedMemberEpoch)
+}
+
+// beforeTransactions is the view of a broker whose upgrade is not finalized.
+type beforeTransactions struct{ core.View }
+
+func (beforeTransactions) Level() core.Level { return core.LevelTransactions - 1 }
+
+func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
+	n := newKafkaNode(t, 1)
+	view := n.View
+	n.View = beforeTransactions{view}
+	n.consume("a", "", 0)
+	first := n.consume("b", "", 0).MemberEpoch
+	n.consume("a", "", -1)
+	expect(t, "the epoch before the upgrade", n.consume("b", "", first).MemberEpoch, first)
+	expect(t, "a later epoch", n.consume("b", "", first+1).ErrorCode, fencedMemberEpoch)
+
+	n.View = view
+	newest := n.consume("b", "", first).MemberEpoch
+	expect(t, "the epoch has risen", newest > first, true)
+	for epoch := first - 1; epoch <= newest+1; epoch++ {
+		valid := first <= epoch && epoch <= newest
+		expect(t, "a heartbeat is accepted", n.consume("b", "", epoch).ErrorCode == 0, valid)
+		expect(t, "a commit is accepted", n.offsets(mail.OffsetsCommit, "b", epoch, 0)[0].RejectCode == 0, valid)
+	}
 }
 
 // A partition may be assigned to a member and revoked again between two of its heartbeats. The

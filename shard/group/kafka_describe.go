@@ -114,7 +114,7 @@ func (c *Coordinator) describeConsumer(r *mail.Request, name string, kind Kind) 
 	}
 	for _, m := range e.Members {
 		g.Members = append(g.Members, kmsg.ConsumerGroupDescribeResponseGroupMember{
-			MemberID: m.ID, InstanceID: nullable(m.Instance), MemberEpoch: kafkaEpoch(m.Epoch),
+			MemberID: m.ID, InstanceID: nullable(m.Instance), MemberEpoch: kafkaEpoch(e.newestEpoch(m)),
 			ClientID: m.Client, ClientHost: kafkaHost(m.Host), MemberType: 1,
 			SubscribedTopics: m.Names, SubscribedTopicRegex: new(m.Pattern),
 			Assignment: where(func(p *Partition) bool {

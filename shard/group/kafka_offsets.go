@@ -112,6 +112,7 @@ func (e *groupState) commitEpoch() int64 {
 // checkCommit refuses the offsets that their sender may not commit.
 func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	var m *Member
+	var epoch int64 // the epoch that a member sent, under the consumer protocol
 	code, stale := kafkaNone, kafkaStaleMemberEpoch
 	if b.Transaction != nil {
 		stale = kafkaIllegalGeneration // producers do not know the other code
@@ -126,24 +127,39 @@ func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 			code = kafkaRebalanceInProgress
 		}
 	default:
-		m, code = e.kafkaMember(b.Member, b.Instance)
-		if code == kafkaNone && b.Generation != kafkaEpoch(m.Epoch) {
-			code = stale
+		if m, code = e.kafkaMember(b.Member, b.Instance); code == kafkaNone {
+			var ok bool
+			if epoch, ok = e.resolveEpoch(m, b.Generation); !ok {
+				code = stale
+			}
 		}
 	}
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
 		o.RejectCode = cmp.Or(o.RejectCode, code)
-		// Kafka lets a member commit offsets for another member's partition. Refuse that if the
-		// holder is a native client, because the commit's new epoch would fence it. Also refuse it
-		// in a transaction, because the holder may already have read the old offset. The member's
-		// epoch does not show this, since it stays the same when a partition is reassigned.
-		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
-		if code == kafkaNone && holder != nil && holder != m &&
-			(holder.consumer == nil || m != nil && b.Transaction != nil) {
+		p := e.partition(topicPartition{o.Topic.ID, int32(o.Number)})
+		switch {
+		case code != kafkaNone:
+		case p.Holder != nil && p.Holder != m && p.Holder.consumer == nil:
+			// Kafka lets a member commit offsets for another member's partition. Refuse that if the
+			// holder is a native client, because the commit's new epoch would fence it.
+			o.RejectCode = stale
+		case b.Transaction != nil && epoch != 0 && p.movedSince(m, epoch):
 			o.RejectCode = stale
 		}
 	}
+}
+
+// movedSince reports whether another member may have read the partition's offset since m was told
+// the given epoch. Both members could then commit results for the same records.
+func (p *Partition) movedSince(m *Member, epoch int64) bool {
+	switch p.Holder {
+	case m:
+		return p.Epoch > epoch // m may have lost the partition and got it back
+	case nil:
+		return m.Version > epoch
+	}
+	return true
 }
 
 // checkDelete rejects the offsets of subscribed topics. It returns false if the subscriptions are

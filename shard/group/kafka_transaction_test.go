@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -213,7 +214,7 @@ func TestKafkaMemberIsCheckedAgainByAConfirmedCoordinator(t *testing.T) {
 	expect(t, "the former member's commit", commit().Offsets[0].RejectCode, unknownMember)
 }
 
-// Under the consumer protocol, a member keeps its epoch when it loses a partition. If its offset
+// Under the consumer protocol, a member's epoch stays valid when it loses a partition. If its offset
 // were accepted, both members would commit their results for the same records.
 func TestKafkaMemberCannotStageAnOffsetForAReassignedPartition(t *testing.T) {
 	n := newSplitNode(t)
@@ -242,6 +243,37 @@ func TestKafkaMemberCannotStageAnOffsetForAReassignedPartition(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Another member may have processed the same records while it had the partition.
+func TestKafkaMemberCannotStageAnOffsetFromAnEarlierAssignment(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	old := n.consume("a", "", 0).MemberEpoch
+	n.consume("b", "", 0)
+	kept := n.consume("a", "", old).Assignment.Topics[0].Partitions
+	n.consume("a", "", old, kept...)
+	n.consume("b", "", -1)
+	newest := n.consume("a", "", old).MemberEpoch
+	shardtest.PowerLoss(n.Node)
+	p := n.NewKafkaTransactionalProducer("p")
+	rejected := func(epoch, partition int32) bool {
+		b := n.txnOffsets(p, "a", epoch, 5)
+		b.Offsets[0].Number = core.PartitionNumber(partition)
+		o := later[mail.GroupOffsets](n, "", b)().Offsets[0]
+		expect(t, "the offset's code", o.Code, proto.CodeNone)
+		return o.RejectCode == illegalGeneration
+	}
+	for partition := range int32(4) {
+		expect(t, "rejected with the old epoch", rejected(old, partition), !slices.Contains(kept, partition))
+		expect(t, "rejected with the newest epoch", rejected(newest, partition), false)
+	}
+
+	n.Create("other", 1)
+	unsubscribed := later[kmsg.ConsumerGroupHeartbeatResponse](n, "", &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "g", MemberID: "a", MemberEpoch: newest, SubscribedTopicNames: []string{"other"},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}})().MemberEpoch
+	expect(t, "rejected for a partition that nobody has", rejected(newest, 0), true)
+	expect(t, "rejected there with the newest epoch", rejected(unsubscribed, 0), false)
 }
 
 func TestKafkaTransactionCannotFenceANativeMember(t *testing.T) {

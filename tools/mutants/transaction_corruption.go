@@ -22,7 +22,7 @@ var transactionCorruption = []mutant{
 		Rule:  "Replay continues no run across missing entries, which may have held its marker.",
 		Find:  "in != nil && in.ID.Index >= s.afterGap",
 		Put:   "in != nil",
-		Tests: []string{"TestNoLostEntryExposesUncommittedBatches", "TestAnOpenRunKeepsItsIDAfterCompactedRunsOfTheSameEpoch"},
+		Tests: []string{"TestNoLostEntryExposesUncommittedBatches"},
 	},
 	{
 		Name:  "run-in-doubt-stays-open",

@@ -78,9 +78,16 @@ var transactionOffsets = []mutant{
 	{
 		Name:  "member-must-keep-partition",
 		Rule:  "Under Kafka's consumer protocol, a member cannot stage an offset for a partition that another member now has.",
-		Find:  "(holder.consumer == nil || m != nil && b.Transaction != nil)",
-		Put:   "holder.consumer == nil",
+		Find:  "return m.Version > epoch } return true",
+		Put:   "return m.Version > epoch\n}\nreturn false",
 		Tests: []string{"TestKafkaMemberCannotStageAnOffsetForAReassignedPartition"},
+	},
+	{
+		Name:  "member-epoch-covers-assignment",
+		Rule:  "A member cannot stage an offset under an epoch from before it last got the partition.",
+		Find:  "return p.Epoch > epoch",
+		Put:   "return false",
+		Tests: []string{"TestKafkaMemberCannotStageAnOffsetFromAnEarlierAssignment"},
 	},
 	{
 		Name:  "member-check-confirms-leadership",
