@@ -117,12 +117,22 @@ func TestStagedOffsetIDsAreNotReusedAfterAPowerLoss(t *testing.T) {
 		return false
 	}
 	n.Held = true
+	// The next leader epoch starts with an entry of its own. Losing one more entry here gives both
+	// offsets the same index.
+	n.cursor(mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: 1})()
 	expect(t, "the response before the fsync", n.stage(5, "")(), nil)
 	shardtest.PowerLoss(n.Node)
 	n.Held = false
 	expect(t, "intents after the power loss", n.intents(), 0)
 	expect(t, "staging another offset", n.stage(9, "")().Err, nil)
 	expect(t, "different intent IDs", len(joined), 2)
+	indexes := map[core.Index]bool{}
+	for id := range joined {
+		indexes[id.Index] = true
+	}
+	if !shardtest.Clustered() {
+		expect(t, "different indexes", len(indexes), 1)
+	}
 }
 
 func TestRetriedStagingAddsNoIntent(t *testing.T) {
