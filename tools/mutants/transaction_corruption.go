@@ -27,9 +27,16 @@ var transactionCorruption = []mutant{
 	{
 		Name:  "run-in-doubt-stays-open",
 		Rule:  "Replay never assumes that a run was committed if its abort marker may be lost.",
-		Find:  "if e = e.Next(); !in.inDoubt() {",
-		Put:   "if e = e.Next(); true {",
+		Find:  "in.ID.Index < s.afterGap && !in.inDoubt()",
+		Put:   "in.ID.Index < s.afterGap",
 		Tests: []string{"TestReplayEndsRunsBelowTheStableOffset"},
+	},
+	{
+		Name:  "stable-offset-alone-commits-no-run",
+		Rule:  "Replay assumes that compaction dropped a run's commit marker only if a gap follows the run.",
+		Find:  "in.ID.Index < s.afterGap && !in.inDoubt()",
+		Put:   "!in.inDoubt()",
+		Tests: []string{"TestAnIntactReplicaDoesNotCommitARunThatItsLeaderLost"},
 	},
 	{
 		Name:  "incomplete-coordinator-retires-producers",
