@@ -42,6 +42,11 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
 		if e == nil {
 			c.reply(r, nil, b, nil)
+		} else if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
+			if e.Dirty {
+				c.Changed(e)
+			}
+			c.reply(r, e, call, nil) // an epoch may be used only once it is durable
 		} else {
 			call.proceed()
 		}
@@ -80,16 +85,17 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	return nil
 }
 
-// FetchesUnknownGroup reports whether a request fetches the offsets of a group that this coordinator
-// does not know. The response to such a request is that there are none.
-func (c *Coordinator) FetchesUnknownGroup(r *mail.Request) bool {
+// NeedsConfirmation reports whether a request is a fetch of offsets that a deposed coordinator could
+// get wrong. It could report no offsets for a group that it does not know, or claim a partition
+// under an old epoch (mixed_group.go).
+func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	command := r.Body.(*mail.GroupCommand).Kafka
 	if command == nil {
 		return false
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
-		c.ByName[command.Group] == nil
+		(c.ByName[command.Group] == nil || b.Stable && c.shard().transactionsInUse())
 }
 
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
@@ -106,6 +112,7 @@ func (e *groupState) commitEpoch() int64 {
 // checkCommit refuses the offsets that their sender may not commit.
 func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	var m *Member
+	var epoch int64 // the epoch that a member sent, under the consumer protocol
 	code, stale := kafkaNone, kafkaStaleMemberEpoch
 	if b.Transaction != nil {
 		stale = kafkaIllegalGeneration // producers do not know the other code
@@ -120,24 +127,39 @@ func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 			code = kafkaRebalanceInProgress
 		}
 	default:
-		m, code = e.kafkaMember(b.Member, b.Instance)
-		if code == kafkaNone && b.Generation != kafkaEpoch(m.Epoch) {
-			code = stale
+		if m, code = e.kafkaMember(b.Member, b.Instance); code == kafkaNone {
+			var ok bool
+			if epoch, ok = e.resolveEpoch(m, b.Generation); !ok {
+				code = stale
+			}
 		}
 	}
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
 		o.RejectCode = cmp.Or(o.RejectCode, code)
-		// Kafka lets a member commit offsets for another member's partition. Refuse that if the
-		// holder is a native client, because the commit's new epoch would fence it. Also refuse it
-		// in a transaction, because the holder may already have read the old offset. The member's
-		// epoch does not show this, since it stays the same when a partition is reassigned.
-		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
-		if code == kafkaNone && holder != nil && holder != m &&
-			(holder.consumer == nil || m != nil && b.Transaction != nil) {
+		p := e.partition(topicPartition{o.Topic.ID, int32(o.Number)})
+		switch {
+		case code != kafkaNone:
+		case p.Holder != nil && p.Holder != m && p.Holder.consumer == nil:
+			// Kafka lets a member commit offsets for another member's partition. Refuse that if the
+			// holder is a native client, because the commit's new epoch would fence it.
+			o.RejectCode = stale
+		case b.Transaction != nil && epoch != 0 && p.movedSince(m, epoch):
 			o.RejectCode = stale
 		}
 	}
+}
+
+// movedSince reports whether another member may have read the partition's offset since m was told
+// the given epoch. Both members could then commit results for the same records.
+func (p *Partition) movedSince(m *Member, epoch int64) bool {
+	switch p.Holder {
+	case m:
+		return p.Epoch > epoch // m may have lost the partition and got it back
+	case nil:
+		return m.Version > epoch
+	}
+	return true
 }
 
 // checkDelete rejects the offsets of subscribed topics. It returns false if the subscriptions are
@@ -163,6 +185,7 @@ type offsetsCall struct {
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
 
+	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
 	state       *groupState          // for writes
 	transaction *transactionalCommit // nil except for TxnOffsetCommit
 	unstable    bool                 // a partition's wait for a stable offset has timed out
@@ -251,7 +274,9 @@ func (c *offsetsCall) advance() {
 			o.Code = proto.CodeTransactionBusy
 			continue
 		case b.Stable && m.transactionsEnabled():
-			message.Kind = mail.MessageGetStableOffset
+			if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
+				message.Owner = c.claimEpochs[c.next]
+			}
 		}
 		c.send(o, &message)
 	}

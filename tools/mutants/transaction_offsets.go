@@ -78,9 +78,16 @@ var transactionOffsets = []mutant{
 	{
 		Name:  "member-must-keep-partition",
 		Rule:  "Under Kafka's consumer protocol, a member cannot stage an offset for a partition that another member now has.",
-		Find:  "(holder.consumer == nil || m != nil && b.Transaction != nil)",
-		Put:   "holder.consumer == nil",
+		Find:  "return m.Version > epoch } return true",
+		Put:   "return m.Version > epoch\n}\nreturn false",
 		Tests: []string{"TestKafkaMemberCannotStageAnOffsetForAReassignedPartition"},
+	},
+	{
+		Name:  "member-epoch-covers-assignment",
+		Rule:  "A member cannot stage an offset under an epoch from before it last got the partition.",
+		Find:  "return p.Epoch > epoch",
+		Put:   "return false",
+		Tests: []string{"TestKafkaMemberCannotStageAnOffsetFromAnEarlierAssignment"},
 	},
 	{
 		Name:  "member-check-confirms-leadership",
@@ -116,6 +123,34 @@ var transactionOffsets = []mutant{
 		Find:  "if e.Kind == cursor.Own && cs.hasStagedOffset(c.Group) {",
 		Put:   "if false {",
 		Tests: []string{"TestTakeoverWaitsForStagedOffsets"},
+	},
+	{
+		Name:  "kafka-successor-fences-native-member",
+		Rule:  "A Kafka member's fetch of stable offsets fences the partition's previous native owner.",
+		Find:  "if cs.claimForFetch(r) {",
+		Put:   "if false {",
+		Tests: []string{"TestKafkaSuccessorFencesANativeMember"},
+	},
+	{
+		Name:  "group-remembers-native-members",
+		Rule:  "A new coordinator knows that a group has had native members.",
+		Find:  "kind |= flagFetchesClaim",
+		Put:   "",
+		Tests: []string{"TestKafkaSuccessorFencesANativeMember"},
+	},
+	{
+		Name:  "fetch-claims-after-staged-offsets",
+		Rule:  "A fetch claims a partition only while no offset is staged there.",
+		Find:  "if r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {",
+		Put:   "if cs.claimForFetch(r) {\nreturn\n}\nif r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {",
+		Tests: []string{"TestKafkaSuccessorClaimsAfterTheStagedOffsetHasEnded"},
+	},
+	{
+		Name:  "stable-fetch-confirms-coordinator",
+		Rule:  "A group coordinator serves a fetch of stable offsets only after a quorum has confirmed it.",
+		Find:  "|| b.Stable && c.shard().transactionsInUse()",
+		Put:   "",
+		Tests: []string{"TestADeposedCoordinatorServesNoStableFetch"},
 	},
 	{
 		Name: "held-job-is-exclusive",
