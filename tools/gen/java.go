@@ -268,7 +268,8 @@ func (j *javaFile) structure(l layout) {
 }
 
 // optionalFields writes a constructor without the tagged fields and a with-method for each of them.
-// Code that uses these still compiles when the schema gains a tagged field.
+// Code that uses these still compiles when the schema gains a tagged field. It also writes a
+// constructor for each shorter list of tagged fields, which was once the canonical one.
 func (j *javaFile) optionalFields(l layout, params []string) {
 	if len(l.Tagged) == 0 {
 		return
@@ -277,14 +278,21 @@ func (j *javaFile) optionalFields(l layout, params []string) {
 	for _, param := range params {
 		names = append(names, strings.Fields(param)[1])
 	}
-	name, first, arguments := typeName(l.Name), len(l.Fields), slices.Clone(names)
-	for i, f := range l.Tagged {
-		arguments[first+i] = javaZero(f.typ)
+	name, first := typeName(l.Name), len(l.Fields)
+	for kept := range l.Tagged {
+		arguments := slices.Clone(names)
+		for i, f := range l.Tagged[kept:] {
+			arguments[first+kept+i] = javaZero(f.typ)
+		}
+		if kept == 0 {
+			j.p("  /** Omits the tagged fields. */")
+		} else {
+			j.p("  /** Omits the tagged fields after {@code %s}. */", names[first+kept-1])
+		}
+		given := strings.Join(slices.Concat(params[:first+kept], params[first+len(l.Tagged):]), ",")
+		j.p("  public %s(%s) {", name, strings.ReplaceAll(given, "\n", "\n  "))
+		j.p("    this(%s);\n  }\n", strings.Join(arguments, ", "))
 	}
-	required := strings.Join(slices.Concat(params[:first], params[first+len(l.Tagged):]), ",")
-	j.p("  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */")
-	j.p("  public %s(%s) {", name, strings.ReplaceAll(required, "\n", "\n  "))
-	j.p("    this(%s);\n  }\n", strings.Join(arguments, ", "))
 	for i, f := range l.Tagged {
 		j.p("  /** Returns a copy with this tagged field set. */")
 		j.p("  public %s with%s(%s) {", name, pascal(f.Name), strings.TrimSpace(params[first+i]))

@@ -26,11 +26,61 @@ public record AccessChange(
     long keepOldMs,
     AccessQuota quota,
     AccessVerifier verifier) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AccessChange(
       int op,
       String principal) {
     this(op, principal, null, "", null, 0, null, null);
+  }
+
+  /** Omits the tagged fields after {@code grant}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant) {
+    this(op, principal, grant, "", null, 0, null, null);
+  }
+
+  /** Omits the tagged fields after {@code role}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant,
+      String role) {
+    this(op, principal, grant, role, null, 0, null, null);
+  }
+
+  /** Omits the tagged fields after {@code secret}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant,
+      String role,
+      AccessSecret secret) {
+    this(op, principal, grant, role, secret, 0, null, null);
+  }
+
+  /** Omits the tagged fields after {@code keepOldMs}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant,
+      String role,
+      AccessSecret secret,
+      long keepOldMs) {
+    this(op, principal, grant, role, secret, keepOldMs, null, null);
+  }
+
+  /** Omits the tagged fields after {@code quota}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant,
+      String role,
+      AccessSecret secret,
+      long keepOldMs,
+      AccessQuota quota) {
+    this(op, principal, grant, role, secret, keepOldMs, quota, null);
   }
 
   /** Returns a copy with this tagged field set. */

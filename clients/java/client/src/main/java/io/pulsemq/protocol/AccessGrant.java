@@ -22,13 +22,23 @@ public record AccessGrant(
     boolean prefix,
     String grantedBy,
     long grantedMs) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AccessGrant(
       int right,
       int resource,
       String name,
       boolean prefix) {
     this(right, resource, name, prefix, "", 0);
+  }
+
+  /** Omits the tagged fields after {@code grantedBy}. */
+  public AccessGrant(
+      int right,
+      int resource,
+      String name,
+      boolean prefix,
+      String grantedBy) {
+    this(right, resource, name, prefix, grantedBy, 0);
   }
 
   /** Returns a copy with this tagged field set. */

@@ -27,12 +27,31 @@ public record AccessQuota(
     long topics,
     long partitions,
     long groups) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AccessQuota(
       long produceBytes,
       long fetchBytes,
       long connections) {
     this(produceBytes, fetchBytes, connections, 0, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code topics}. */
+  public AccessQuota(
+      long produceBytes,
+      long fetchBytes,
+      long connections,
+      long topics) {
+    this(produceBytes, fetchBytes, connections, topics, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code partitions}. */
+  public AccessQuota(
+      long produceBytes,
+      long fetchBytes,
+      long connections,
+      long topics,
+      long partitions) {
+    this(produceBytes, fetchBytes, connections, topics, partitions, 0);
   }
 
   /** Returns a copy with this tagged field set. */

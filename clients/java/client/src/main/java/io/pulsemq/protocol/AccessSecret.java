@@ -26,12 +26,31 @@ public record AccessSecret(
     long createdMs,
     long expiresMs,
     List<AccessVerifier> verifiers) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AccessSecret(
       ByteBuffer salt,
       ByteBuffer storedKey,
       ByteBuffer serverKey) {
     this(salt, storedKey, serverKey, 0, 0, List.of());
+  }
+
+  /** Omits the tagged fields after {@code createdMs}. */
+  public AccessSecret(
+      ByteBuffer salt,
+      ByteBuffer storedKey,
+      ByteBuffer serverKey,
+      long createdMs) {
+    this(salt, storedKey, serverKey, createdMs, 0, List.of());
+  }
+
+  /** Omits the tagged fields after {@code expiresMs}. */
+  public AccessSecret(
+      ByteBuffer salt,
+      ByteBuffer storedKey,
+      ByteBuffer serverKey,
+      long createdMs,
+      long expiresMs) {
+    this(salt, storedKey, serverKey, createdMs, expiresMs, List.of());
   }
 
   /** Returns a copy with this tagged field set. */

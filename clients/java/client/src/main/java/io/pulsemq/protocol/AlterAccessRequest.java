@@ -19,7 +19,7 @@ public record AlterAccessRequest(
     List<AccessChange> changes,
     long timeoutMs,
     long metadataEpoch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AlterAccessRequest(
       List<AccessChange> changes,
       long timeoutMs) {

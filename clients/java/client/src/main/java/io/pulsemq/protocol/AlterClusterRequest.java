@@ -34,7 +34,7 @@ public record AlterClusterRequest(
     boolean validateOnly,
     long timeoutMs,
     long metadataEpoch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AlterClusterRequest(
       int action,
       long nodeId,

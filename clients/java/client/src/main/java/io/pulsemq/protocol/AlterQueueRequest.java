@@ -26,7 +26,7 @@ public record AlterQueueRequest(
     boolean validateOnly,
     long timeoutMs,
     long metadataEpoch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AlterQueueRequest(
       String group,
       List<TopicConfig> set,

@@ -32,7 +32,7 @@ public record AlterTopicRequest(
     long timeoutMs,
     long partitions,
     long metadataEpoch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AlterTopicRequest(
       String name,
       UUID topicId,
@@ -41,6 +41,18 @@ public record AlterTopicRequest(
       boolean validateOnly,
       long timeoutMs) {
     this(name, topicId, set, unset, validateOnly, timeoutMs, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code partitions}. */
+  public AlterTopicRequest(
+      String name,
+      UUID topicId,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs,
+      long partitions) {
+    this(name, topicId, set, unset, validateOnly, timeoutMs, partitions, 0);
   }
 
   /** Returns a copy with this tagged field set. */

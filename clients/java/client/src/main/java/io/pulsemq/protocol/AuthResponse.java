@@ -24,11 +24,28 @@ public record AuthResponse(
     String principal,
     long lifetimeMs,
     String brokerVersion) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public AuthResponse(
       boolean done,
       ByteBuffer data) {
     this(done, data, "", 0, "");
+  }
+
+  /** Omits the tagged fields after {@code principal}. */
+  public AuthResponse(
+      boolean done,
+      ByteBuffer data,
+      String principal) {
+    this(done, data, principal, 0, "");
+  }
+
+  /** Omits the tagged fields after {@code lifetimeMs}. */
+  public AuthResponse(
+      boolean done,
+      ByteBuffer data,
+      String principal,
+      long lifetimeMs) {
+    this(done, data, principal, lifetimeMs, "");
   }
 
   /** Returns a copy with this tagged field set. */

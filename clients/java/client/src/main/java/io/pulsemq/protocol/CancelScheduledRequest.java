@@ -22,7 +22,7 @@ public record CancelScheduledRequest(
     List<ScheduledMatch> matches,
     long timeoutMs,
     boolean all) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public CancelScheduledRequest(
       UUID topicId,
       List<ScheduledMatch> matches,

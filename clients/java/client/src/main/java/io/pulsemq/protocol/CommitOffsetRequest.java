@@ -21,7 +21,7 @@ public record CommitOffsetRequest(
     boolean seek,
     List<CommitOffsetItem> items,
     TransactionRef transaction) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public CommitOffsetRequest(
       String group,
       boolean seek,

@@ -21,7 +21,7 @@ public record DeleteTopicRequest(
     UUID topicId,
     long timeoutMs,
     long metadataEpoch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public DeleteTopicRequest(
       String name,
       UUID topicId,

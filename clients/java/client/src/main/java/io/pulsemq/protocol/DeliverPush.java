@@ -30,7 +30,7 @@ public record DeliverPush(
     long logStartOffset,
     Failure error,
     ByteBuffer batches) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public DeliverPush(
       UUID topicId,
       long partition,

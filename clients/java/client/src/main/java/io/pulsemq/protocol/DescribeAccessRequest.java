@@ -15,7 +15,7 @@ import io.pulsemq.wire.Writer;
 public record DescribeAccessRequest(
     String after,
     boolean withVerifiers) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public DescribeAccessRequest(
       String after) {
     this(after, false);

@@ -23,12 +23,21 @@ public record DescribeQueueRequest(
     List<TopicPartition> items,
     long retryingMax,
     long retryingFrom) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public DescribeQueueRequest(
       String group,
       boolean all,
       List<TopicPartition> items) {
     this(group, all, items, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code retryingMax}. */
+  public DescribeQueueRequest(
+      String group,
+      boolean all,
+      List<TopicPartition> items,
+      long retryingMax) {
+    this(group, all, items, retryingMax, 0);
   }
 
   /** Returns a copy with this tagged field set. */

@@ -35,7 +35,7 @@ public record DescribeScheduledResponse(
     List<RecurringSchedule> schedules,
     ScheduledTransit inTransit,
     ScheduledNulls nulls) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public DescribeScheduledResponse(
       long waiting,
       long waitingBytes,
@@ -45,6 +45,19 @@ public record DescribeScheduledResponse(
       ByteBuffer cursor,
       List<RecurringSchedule> schedules) {
     this(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, null, null);
+  }
+
+  /** Omits the tagged fields after {@code inTransit}. */
+  public DescribeScheduledResponse(
+      long waiting,
+      long waitingBytes,
+      long cancelsPending,
+      long nextDueMs,
+      List<ScheduledMessage> messages,
+      ByteBuffer cursor,
+      List<RecurringSchedule> schedules,
+      ScheduledTransit inTransit) {
+    this(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, null);
   }
 
   /** Returns a copy with this tagged field set. */

@@ -29,11 +29,74 @@ public record Failure(
     DamagedRange damage,
     long limit,
     VersionRange versions) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public Failure(
       int code,
       String text) {
     this(code, text, 0, null, null, null, null, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code waitMs}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs) {
+    this(code, text, waitMs, null, null, null, null, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code leader}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader) {
+    this(code, text, waitMs, leader, null, null, null, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code truncation}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation) {
+    this(code, text, waitMs, leader, truncation, null, null, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code offsets}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation,
+      OffsetRange offsets) {
+    this(code, text, waitMs, leader, truncation, offsets, null, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code damage}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation,
+      OffsetRange offsets,
+      DamagedRange damage) {
+    this(code, text, waitMs, leader, truncation, offsets, damage, 0, null);
+  }
+
+  /** Omits the tagged fields after {@code limit}. */
+  public Failure(
+      int code,
+      String text,
+      long waitMs,
+      LeaderHint leader,
+      Truncation truncation,
+      OffsetRange offsets,
+      DamagedRange damage,
+      long limit) {
+    this(code, text, waitMs, leader, truncation, offsets, damage, limit, null);
   }
 
   /** Returns a copy with this tagged field set. */

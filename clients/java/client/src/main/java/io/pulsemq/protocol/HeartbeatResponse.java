@@ -14,7 +14,7 @@ import io.pulsemq.wire.Writer;
 public record HeartbeatResponse(
     long groupEpoch,
     GroupAssignment assignment) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public HeartbeatResponse(
       long groupEpoch) {
     this(groupEpoch, null);

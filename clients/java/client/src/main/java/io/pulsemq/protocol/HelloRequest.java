@@ -21,7 +21,7 @@ public record HelloRequest(
     String clientName,
     String clientVersion,
     List<CommandRange> commands) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public HelloRequest(
       long magic,
       String clientName,

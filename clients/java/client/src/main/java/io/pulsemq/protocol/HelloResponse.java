@@ -42,7 +42,7 @@ public record HelloResponse(
     long windowRequests,
     List<String> mechanisms,
     String principal) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public HelloResponse(
       long magic,
       String clusterId,
@@ -55,6 +55,22 @@ public record HelloResponse(
       long windowBytes,
       long windowRequests) {
     this(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, List.of(), "");
+  }
+
+  /** Omits the tagged fields after {@code mechanisms}. */
+  public HelloResponse(
+      long magic,
+      String clusterId,
+      long nodeId,
+      String brokerVersion,
+      List<CommandRange> commands,
+      List<String> features,
+      Limits limits,
+      long keepaliveMs,
+      long windowBytes,
+      long windowRequests,
+      List<String> mechanisms) {
+    this(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, "");
   }
 
   /** Returns a copy with this tagged field set. */

@@ -44,7 +44,7 @@ public record LeaseRequest(
     boolean close,
     long workers,
     boolean release) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public LeaseRequest(
       long subscription,
       String group,
@@ -55,6 +55,20 @@ public record LeaseRequest(
       long ackTimeoutMs,
       boolean close) {
     this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, 0, false);
+  }
+
+  /** Omits the tagged fields after {@code workers}. */
+  public LeaseRequest(
+      long subscription,
+      String group,
+      String memberId,
+      List<LeasePartition> add,
+      List<TopicPartition> remove,
+      long creditRecords,
+      long ackTimeoutMs,
+      boolean close,
+      long workers) {
+    this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers, false);
   }
 
   /** Returns a copy with this tagged field set. */

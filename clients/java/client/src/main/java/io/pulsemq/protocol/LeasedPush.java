@@ -28,7 +28,7 @@ public record LeasedPush(
     List<LeasedRange> leases,
     Failure error,
     ByteBuffer batches) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public LeasedPush(
       UUID topicId,
       long partition,

@@ -19,7 +19,7 @@ public record LeasedRange(
     long nextOffset,
     long attempt,
     boolean last) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public LeasedRange(
       long baseOffset,
       long nextOffset,

@@ -23,7 +23,7 @@ public record ListOffsetsResult(
     long timestampMs,
     int leaderEpoch,
     long actualHighWatermark) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public ListOffsetsResult(
       Failure error,
       long offset,

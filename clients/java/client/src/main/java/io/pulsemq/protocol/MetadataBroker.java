@@ -18,7 +18,7 @@ public record MetadataBroker(
     String host,
     int port,
     String rack) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public MetadataBroker(
       long nodeId,
       String host,

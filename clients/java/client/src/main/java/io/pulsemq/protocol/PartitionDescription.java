@@ -34,7 +34,7 @@ public record PartitionDescription(
     long sizeBytes,
     PartitionStorage storage,
     long actualHighWatermark) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public PartitionDescription(
       Failure error,
       long leader,
@@ -45,6 +45,20 @@ public record PartitionDescription(
       long logEndOffset,
       long sizeBytes) {
     this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null, 0);
+  }
+
+  /** Omits the tagged fields after {@code storage}. */
+  public PartitionDescription(
+      Failure error,
+      long leader,
+      int leaderEpoch,
+      List<Long> replicas,
+      long logStartOffset,
+      long highWatermark,
+      long logEndOffset,
+      long sizeBytes,
+      PartitionStorage storage) {
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage, 0);
   }
 
   /** Returns a copy with this tagged field set. */

@@ -26,7 +26,7 @@ public record PartitionStorage(
     long damagesTotal,
     List<StoredDamage> damages,
     List<FollowerScrub> followers) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public PartitionStorage(
       long verifiedMs,
       boolean verifying,

@@ -30,7 +30,7 @@ public record ProduceRequest(
     long timeoutMs,
     TransactionRef transaction,
     ByteBuffer batch) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public ProduceRequest(
       UUID topicId,
       long partition,

@@ -26,7 +26,7 @@ public record ProduceResponse(
     int durability,
     boolean duplicate,
     DroppedRecords dropped) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public ProduceResponse(
       long baseOffset,
       long appendTimeMs,

@@ -57,7 +57,7 @@ public record QueuePartition(
     int hold,
     long keyWaiting,
     List<QueueBlocker> retrying) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public QueuePartition(
       UUID topicId,
       long partition,
@@ -74,6 +74,69 @@ public record QueuePartition(
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
     this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of());
+  }
+
+  /** Omits the tagged fields after {@code deadPlaces}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of());
+  }
+
+  /** Omits the tagged fields after {@code hold}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces,
+      int hold) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of());
+  }
+
+  /** Omits the tagged fields after {@code keyWaiting}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces,
+      int hold,
+      long keyWaiting) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of());
   }
 
   /** Returns a copy with this tagged field set. */

@@ -25,7 +25,7 @@ public record SettleRequest(
     long partition,
     List<SettledRange> ranges,
     TransactionRef transaction) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public SettleRequest(
       String group,
       String memberId,

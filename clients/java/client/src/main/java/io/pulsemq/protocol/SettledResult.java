@@ -18,7 +18,7 @@ public record SettledResult(
     Failure error,
     long settled,
     long dead) {
-  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  /** Omits the tagged fields. */
   public SettledResult(
       Failure error,
       long settled) {
