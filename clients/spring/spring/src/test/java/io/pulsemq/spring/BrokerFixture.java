@@ -37,7 +37,7 @@ abstract class BrokerFixture {
   static final TestBroker BROKER = TestBroker.start();
 
   final String topic = UUID.randomUUID().toString();
-  final MqClient client = MqClient.builder(BROKER.address()).connectTimeout(PATIENCE).connect();
+  final MqClient client = MqClient.builder(address()).connectTimeout(PATIENCE).connect();
   final MqMessageConverter converter = new JsonMqMessageConverter(JsonMapper.shared());
   final MqTemplate template = new MqTemplate(client.newProducer().build(), converter);
   final MqListenerContainerFactory factory = new MqListenerContainerFactory(client, converter);
@@ -49,6 +49,11 @@ abstract class BrokerFixture {
 
   @EnableMq
   static class Enabled {}
+
+  /** Returns the address of the tests' broker. It is called before a subclass is initialized. */
+  String address() {
+    return BROKER.address();
+  }
 
   @BeforeEach
   void createTopics() {

@@ -81,6 +81,28 @@ class TransactionTest extends BrokerFixture {
   }
 
   @Test
+  void jobCanBeRejectedOnlyAfterItsTransaction() {
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", queue = true)
+          void on(String text, Acknowledgment ack) {
+            try {
+              client.transact(
+                  tx -> {
+                    ack.acknowledgeIn(tx);
+                    ack.reject("too early");
+                  });
+            } catch (IllegalStateException e) {
+              ack.reject("after the abort");
+              seen.add(e.getMessage());
+            }
+          }
+        });
+    assertThat(take(1).get(0)).asString().contains("an open transaction has acknowledged");
+    assertThat(deadLetter().text()).isEqualTo("a");
+  }
+
+  @Test
   void batchesTakeEffectOnce() {
     listen(
         new Object() {

@@ -160,8 +160,10 @@ final class Dispatcher {
 
     @Override
     public void acknowledge() {
+      requireNoOpenTransaction();
       deliveries.stream().filter(OpenDelivery::claim).forEach(OpenDelivery::acknowledge);
-      if (properties.ackMode == AckMode.MANUAL_IMMEDIATE) {
+      // Syncing a job acks it, which would be wrong if its transaction did not commit.
+      if (properties.ackMode == AckMode.MANUAL_IMMEDIATE && !any(Transaction.State.UNKNOWN)) {
         deliveries.forEach(OpenDelivery::sync);
       }
     }
@@ -174,6 +176,18 @@ final class Dispatcher {
       // If one ack fails, the abort must also apply to the messages after it.
       deliveries.forEach(delivery -> delivery.setTransaction(tx));
       deliveries.forEach(delivery -> delivery.acknowledgeIn(tx));
+    }
+
+    private boolean any(Transaction.State state) {
+      return transacted && deliveries.stream().anyMatch(delivery -> delivery.is(state));
+    }
+
+    /** The client would drop a second outcome, and the listener would never know. */
+    private void requireNoOpenTransaction() {
+      Assert.state(
+          caller == null || !any(Transaction.State.OPEN),
+          "an open transaction has acknowledged the message: to choose another outcome, abort the"
+              + " transaction by throwing an exception, and call this method afterward");
     }
 
     void resolveUnknownOutcome() {
@@ -208,6 +222,7 @@ final class Dispatcher {
 
     @Override
     public void snooze(Duration delay) {
+      requireNoOpenTransaction();
       deliveries.forEach(delivery -> delivery.snooze(delay));
     }
 
@@ -215,6 +230,7 @@ final class Dispatcher {
       Assert.state(
           endpoint.queue() || caller == Thread.currentThread(),
           "in a consumer group, nack and reject must be called within the listener");
+      requireNoOpenTransaction();
       for (OpenDelivery delivery : deliveries) {
         if (delivery.claim()) {
           counter.increment();

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 abstract class OpenDelivery implements Delivery {
   private final AtomicBoolean decided = new AtomicBoolean();
 
-  /** The last transaction that acknowledged it. Only an aborted one is ever replaced. */
+  /** The last transaction that acknowledged the message. It is replaced only if it aborted. */
   private volatile @Nullable Transaction transaction;
 
   /** Whether it has no outcome yet, and is still this container's to process. */
@@ -22,7 +22,7 @@ abstract class OpenDelivery implements Delivery {
     return isOpen() && decided.compareAndSet(false, true);
   }
 
-  /** Returns whether a transaction has acknowledged it and is now in this state. */
+  /** Returns whether a transaction has acknowledged the message and is now in this state. */
   final boolean is(Transaction.State state) {
     Transaction tx = transaction;
     return tx != null && tx.state() == state;
@@ -38,7 +38,7 @@ abstract class OpenDelivery implements Delivery {
 
   abstract void acknowledgeIn(Transaction tx);
 
-  /** After an unknown outcome, has it redelivered unless its transaction did commit. */
+  /** Redelivers the message after an unknown outcome, unless its transaction did commit. */
   abstract void redeliverUnlessCommitted();
 
   /** Waits until the broker has the acknowledgement. */
