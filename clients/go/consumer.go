@@ -173,8 +173,8 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 	return nil
 }
 
-// ends returns where ConsumerStopAtEnd stops in each partition. A partition that begins among the
-// messages that wait for an open transaction has nothing to read, so it ends where it begins.
+// ends returns where ConsumerStopAtEnd stops in each partition. If an open transaction blocks a
+// partition before its start offset, there is nothing to read, so it ends at the start offset.
 func (k *Consumer) ends(ctx context.Context, topic string, numbers []uint32, begin []int64) ([]int64, error) {
 	end, err := k.offsets(ctx, topic, numbers, StartLatest())
 	var actual []int64

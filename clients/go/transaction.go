@@ -59,6 +59,7 @@ type Tx struct {
 	flushed    bool              // some batches have been written and are no longer in memory
 	jobs       []*QueueMessage
 	offsets    []*txOffset
+	consumers  []*GroupConsumer // passed to AckRecord, even if the record was rejected
 }
 
 // Transact runs f once, and commits the messages that it sends and the jobs and records that it
@@ -100,11 +101,12 @@ func (tx *Tx) Ack(job *QueueMessage) error {
 
 // AckRecord commits the offset after a record if the transaction commits, which also covers the
 // earlier records of its partition. g must be the consumer that delivered the record. Call AckRecord
-// before anything that can fail, because an abort rewinds only the partitions that it was given.
+// before anything that can fail, because an abort rewinds only the consumers that it was given.
 //
 // Process each partition in order, with one transaction at a time. After an abort, the consumer
-// returns to its committed offset at the next poll. Until then you may retry the record, but later
-// ones are rejected. If you poll again before you call AckRecord, turn off [GroupAutoCommit].
+// returns to its committed offsets at the next poll, so discard the records that you still have.
+// Before that poll you may retry the record, but later ones are rejected. If you poll again before
+// you call AckRecord, turn off [GroupAutoCommit].
 func (tx *Tx) AckRecord(g *GroupConsumer, r *Record) error {
 	return tx.acknowledge(func() error { return g.ackIn(tx, r) })
 }
@@ -162,6 +164,11 @@ func (tx *Tx) finish(returned error) error {
 	for _, o := range tx.offsets {
 		o.transactionEnded(err == nil, unknown)
 	}
+	if err != nil && !unknown {
+		for _, g := range tx.consumers {
+			g.rewindUnprocessed()
+		}
+	}
 	return err
 }
 
@@ -182,9 +189,9 @@ func (tx *Tx) commit() (unknown bool, err error) {
 		return false, nil
 	}
 	unknown, err = tx.writeAndCommit()
-	// The broker may have retired the name, for example because a connection was lost. If everything
-	// is still in memory, a new name can repeat the writes. Jobs rule that out, because the abort has
-	// ended their leases.
+	// The broker may have ended the transaction, for example because a connection was lost. If all
+	// messages are still in memory, write them again under a new name. That does not work with jobs,
+	// because the abort has ended their leases.
 	if !unknown && nameRetired(err) && !tx.flushed && len(tx.jobs) == 0 {
 		tx.abort()
 		tx.dropName()

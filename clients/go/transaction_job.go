@@ -15,6 +15,9 @@ import (
 // errJobInTransaction rejects an outcome for a job that an open transaction has acknowledged.
 var errJobInTransaction = fmt.Errorf("%w: an open transaction has acknowledged it", ErrSettled)
 
+// errOtherClient rejects a job or consumer whose client may be connected to another cluster.
+var errOtherClient = ErrInvalidRequest.Errorf("the consumer belongs to another client; start the transaction with that client")
+
 // ackIn reserves the job for a transaction. Its lease is still renewed until the transaction ends.
 func (m *QueueMessage) ackIn(tx *Tx) error {
 	if m.consumer == nil {
@@ -32,6 +35,9 @@ func (m *QueueMessage) ackIn(tx *Tx) error {
 	}
 	m.tx = tx
 	tx.jobs = append(tx.jobs, m)
+	if m.consumer.client != tx.client {
+		return errOtherClient
+	}
 	return m.lost
 }
 

@@ -28,7 +28,7 @@ const (
 type txName struct {
 	ref     proto.TransactionRef
 	timeout time.Duration
-	conn    *conn.Conn // the broker retires the name when this connection closes
+	conn    *conn.Conn // the name becomes invalid when this connection closes
 	used    time.Time
 }
 
@@ -63,7 +63,7 @@ func (p *txNames) take(ctx context.Context, c *Client, timeout time.Duration) (*
 	return n, nil
 }
 
-// reuse removes a usable name from the pool, or returns nil. It discards the retired ones it meets.
+// reuse removes a usable name from the pool, or returns nil. It also removes invalid names.
 func (p *txNames) reuse(timeout time.Duration) *txName {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,7 +95,7 @@ func (p *txNames) give(n *txName) {
 // initialize gets the name's first producer ID.
 func (n *txName) initialize(ctx context.Context, c *Client) error {
 	err := c.txRetry(ctx, proto.TransactionsTopic, c.config.requestTimeout, func() (err error) {
-		// After a lost response, the closed connection has retired the name.
+		// Each attempt needs a new name, because a lost connection invalidates the previous one.
 		n.ref.Name = newMemberID()
 		if n.conn, err = c.txCoordinator(ctx, n.ref.Name); err != nil {
 			return err
@@ -144,7 +144,8 @@ func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err
 		answer, err := conn.Call[proto.EndTransactionResponse](ctx, live, request)
 		if err == nil {
 			n.ref.ProducerID, n.ref.ProducerEpoch = answer.ProducerID, answer.ProducerEpoch
-			if sent == 1 { // otherwise keep the old connection, whose loss has retired the name
+			// A retry keeps the old connection, so that the pool drops the name if that one has closed.
+			if sent == 1 {
 				n.conn = live
 			}
 		}

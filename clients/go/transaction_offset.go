@@ -3,15 +3,16 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This file commits a GroupConsumer's offsets in transactions. From a transaction's ack until its
-// commit, or else until the rewind that follows, the consumer commits nothing for the partition on
-// its own.
+// This file commits a GroupConsumer's offsets in transactions. Once a transaction has acknowledged a
+// record, the consumer stops committing that partition itself. It resumes after the transaction has
+// committed, or after it has rewound the partition.
 
 // groupAcks is the state of the transactions that acknowledge a partition's records. The consumer's
 // lock guards it, and its zero value means that there were none.
@@ -21,7 +22,8 @@ type groupAcks struct {
 
 	// rewind is set if a transaction did not commit. The next poll returns to the resume offset.
 	rewind bool
-	// failed is that transaction's last record. Later ones cannot be acknowledged before it is.
+	// failed is the offset of that transaction's last record, or -1 if it had none here. Later
+	// records are rejected until this one is acknowledged again.
 	failed int64
 	// unknown is the offset that this transaction may have committed, which only the broker can tell.
 	// It is 0 if the outcome is known.
@@ -53,6 +55,12 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.alive()
+	if !slices.Contains(tx.consumers, g) {
+		tx.consumers = append(tx.consumers, g)
+	}
+	if g.client != tx.client {
+		return errOtherClient
+	}
 	key := partKey{r.Topic, r.Partition}
 	p := g.owned[key]
 	if p == nil {
@@ -93,6 +101,23 @@ func (g *GroupConsumer) needRewind(p *groupPart, offset int64) {
 	}
 	p.acks.rewind, g.rewinding = true, true
 	g.event()
+}
+
+// rewindUnprocessed makes the next poll rewind every partition that has unprocessed records. An
+// aborted transaction's function may have failed before it acknowledged them. A partition with an
+// open transaction is left to that transaction.
+func (g *GroupConsumer) rewindUnprocessed() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for key, p := range g.owned {
+		done := p.resume()
+		if g.config.commit > 0 {
+			done = max(done, p.processed)
+		}
+		if !p.acks.blocked() && max(p.processed, g.atHand.handed[key].offset) > done {
+			g.needRewind(p, -1) // no record has failed, so any of them can be acknowledged
+		}
+	}
 }
 
 // stage writes the offset. It takes effect when the transaction commits.
@@ -210,7 +235,7 @@ func (g *GroupConsumer) learnOutcome(ctx context.Context, t taking) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p := g.owned[t.key]; p != nil && p.owner == t.owner {
-		// If the transaction did commit, that includes a record at which a loop has exited.
+		// If the transaction did commit, skip its records, even one at which a loop has exited.
 		p.acks.acked = max(p.acks.acked, min(found.Committed, p.acks.unknown))
 		p.committed, p.acks.unknown = max(p.committed, found.Committed), 0
 	}

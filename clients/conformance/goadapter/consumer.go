@@ -122,6 +122,7 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 		"session_timeout": pulsemq.GroupSessionTimeout(f.Duration("session_timeout")),
 		"poll_interval":   pulsemq.GroupMaxPollInterval(f.Duration("poll_interval")),
 		"commit_interval": pulsemq.GroupAutoCommit(f.Duration("commit_interval")),
+		"auto_commit":     pulsemq.GroupAutoCommit(0),
 	})
 	member, err := c.NewGroupConsumer(f["group"], append(options,
 		pulsemq.GroupOnAssigned(count(&g.assigned)), pulsemq.GroupOnRevoked(count(&g.revoked)),

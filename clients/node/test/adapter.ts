@@ -18,6 +18,7 @@ type Fields = pulsemq.ConnectOptions &
     reuse?: 'true';
     callbacks?: 'throw';
     decode?: 'json';
+    autoCommit?: 'false';
     replyTo?: string;
     limit: number;
     at: pulsemq.Start;
@@ -162,6 +163,7 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
   };
   const sdk = client.groupConsumer(f.group, f.topic, {
     ...f,
+    ...(f.autoCommit && { commitInterval: false }),
     onAssigned: ({ length }) => {
       counted((assigned += length));
     },

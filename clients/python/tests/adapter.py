@@ -298,6 +298,8 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
             await objects[name].sdk.begin()
         case "group":
             throws, decodes = f.pop("callbacks", False), f.pop("decode", False)
+            if f.pop("auto_commit", None) == "false":
+                f["commit_interval"] = None
 
             def count(event: str, places: list[tuple[str, int]]) -> None:
                 told[event] += len(places)

@@ -40,6 +40,7 @@ internal static class ConsumerVerbs
             SessionTimeout = made.Time("session_timeout") ?? Defaults.SessionTimeout,
             PollInterval = made.Time("poll_interval") ?? Defaults.PollInterval,
             CommitInterval = made.Time("commit_interval") ?? Defaults.CommitInterval,
+            AutoMark = made["auto_commit"] != "false",
             OnAssigned = (_, partitions) => Counted(assigned += partitions.Count),
             OnRevoked = (_, partitions) => Counted(revoked += partitions.Count),
             OnLost = (_, partitions) => Counted(lost += partitions.Count),

@@ -23,7 +23,10 @@ export interface StagedOffset {
 /** The state of the transactions that acknowledge a partition's records. A seek replaces it. */
 export class Acks {
   open: StagedOffset | undefined;
-  /** The last record of a transaction that did not commit, until the partition is rewound. */
+  /**
+   * The last record of a transaction that did not commit, or -1 if it had none here. It is cleared
+   * when the partition is rewound.
+   */
   failed: bigint | undefined;
   /** The offset that this transaction may have committed, until the broker has been asked. */
   unknown: bigint | undefined;

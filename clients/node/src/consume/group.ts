@@ -11,7 +11,7 @@ import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { Condition, ignore, limited, race, retry } from '../waiting.js';
-import { awaitedRetry, type RecordOwner, type StagedOffset } from './acks.js';
+import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { at, Partition } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
@@ -144,6 +144,11 @@ export class GroupConsumer extends Reading {
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
   }
 
+  /** @internal */
+  belongsTo(cluster: Cluster): boolean {
+    return this.cluster === cluster;
+  }
+
   /** @internal Makes a transaction commit the offset after a record, or throws. */
   claim(record: ConsumerRecord, tx: object): StagedOffset {
     const { topic, partition, offset } = record;
@@ -170,6 +175,20 @@ export class GroupConsumer extends Reading {
     acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
     return acks.open;
+  }
+
+  /**
+   * @internal Makes the next poll rewind every partition that has unprocessed records. An aborted
+   * transaction's function may have failed before it acknowledged them. A partition with an open
+   * transaction is left to that transaction.
+   */
+  rewindUnprocessed(): void {
+    for (const p of this.all()) {
+      const done = this.options.commitInterval ? p.processed.offset : resumeOffset(p);
+      // No record has failed, so any of them can be acknowledged.
+      if (p.located && !p.acks.blocked && p.position.offset > done) this.needRewind(p, -1n);
+    }
+    if (this.rewinding.size) this.fetcher.arrived.notify();
   }
 
   private needRewind(p: Partition, offset: bigint): void {

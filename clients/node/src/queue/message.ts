@@ -156,10 +156,14 @@ export class QueueMessage {
     return true;
   }
 
-  /** @internal Notes that its transaction is sending the ack, and returns where to send it. */
-  hold(): Settler {
-    this.#holding = true;
+  /** @internal */
+  get settler(): Settler {
     return this.#source.settler;
+  }
+
+  /** @internal Notes that its transaction is sending the ack. */
+  hold(): void {
+    this.#holding = true;
   }
 
   /** @internal Settles the job after a commit. After any other outcome it is unsettled again. */

@@ -28,7 +28,7 @@ export class Settler {
   private waiting: Range[] = [];
 
   constructor(
-    private readonly cluster: Cluster,
+    readonly cluster: Cluster,
     readonly who: Place & { group: string; memberId: string },
     private readonly idle: Condition,
   ) {}

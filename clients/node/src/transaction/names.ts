@@ -39,7 +39,7 @@ export class Name {
     private readonly cluster: Cluster,
     public ref: TransactionRef,
     readonly timeoutMs: number,
-    private live: Connection, // the broker retires the name when this connection closes
+    private live: Connection, // the name becomes invalid when this connection closes
   ) {}
 
   get reusable(): boolean {
@@ -55,7 +55,8 @@ export class Name {
       signal.throwIfAborted();
       sent++;
       this.ref = { name, ...(await live.ask(calls.endTransaction, request)) };
-      if (sent === 1) this.live = live; // otherwise a lost connection may have retired the name
+      // A retry keeps the old connection, so that the pool drops the name if that one has closed.
+      if (sent === 1) this.live = live;
       this.usedAt = performance.now();
     };
     try {

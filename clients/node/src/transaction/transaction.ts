@@ -31,6 +31,8 @@ import { type Destination, Writer } from './writer.js';
 const batchBytesMax = 256 << 10;
 const batchRecordsMax = 8192;
 const bufferBytesMax = 4 << 20;
+const otherClient =
+  'the consumer belongs to another client; start the transaction with that client';
 
 /** These mean that the broker has ended the transaction on its own. */
 const retired = new Set<Code>([
@@ -71,6 +73,7 @@ export class Transaction {
   private readonly sticky = new Map<string, number>(); // by topic, for messages without a key
   private readonly jobs: QueueMessage[] = [];
   private readonly offsets = new Set<StagedOffset>();
+  private readonly consumers = new Set<GroupConsumer>(); // passed to ack, even if that failed
   private readonly observers: Observer[] = [];
 
   /** @internal */
@@ -118,7 +121,7 @@ export class Transaction {
 
   /**
    * Acknowledges a job if the transaction commits. Call it before anything that can fail, because
-   * an abort redelivers only what was passed to `ack`.
+   * an abort retries only the jobs that were passed to `ack`.
    *
    * After an abort, the job is unsettled, and `handle` or a loop nacks it instead of acking it.
    */
@@ -128,7 +131,7 @@ export class Transaction {
    * returned the record. Call it before anything that can fail.
    *
    * Process each partition in order, with one transaction at a time. After an abort, the consumer
-   * returns to its committed offset when you ask for the next message.
+   * returns to its committed offsets when you ask for the next message.
    */
   ack(record: ConsumerRecord, consumer: GroupConsumer): Promise<void>;
   ack(item: QueueMessage | ConsumerRecord, consumer?: GroupConsumer): Promise<void> {
@@ -136,8 +139,11 @@ export class Transaction {
       // Even a transaction that has failed takes the item, so that the abort redelivers it.
       if (item instanceof QueueMessage) {
         if (item.reserve(this)) this.jobs.push(item);
+        if (item.settler.cluster !== this.cluster) throw new TypeError(otherClient);
         if (item.lost) throw new PulseError('LEASE_LOST', "the job's lease was lost");
       } else if (consumer instanceof GroupConsumer) {
+        this.consumers.add(consumer);
+        if (!consumer.belongsTo(this.cluster)) throw new TypeError(otherClient);
         this.offsets.add(consumer.claim(item, this));
       } else {
         throw new TypeError('ack takes a job, or a record and the group consumer that returned it');
@@ -272,8 +278,8 @@ export class Transaction {
         this.report(error);
         throw error;
       }
-      // If everything is still in memory, a new name can repeat the writes. Jobs rule that out,
-      // because the abort ends their leases.
+      // If all messages are still in memory, write them again under a new name. That does not work
+      // with jobs, because the abort ends their leases.
       const repeatable = mayRepeat && !this.failure && !this.flushed && !this.jobs.length;
       if (!repeatable || !retired.has(error.code)) throw await this.abort(e);
       await this.dropName();
@@ -306,6 +312,8 @@ export class Transaction {
   private report(error: PulseError | undefined): void {
     for (const job of this.jobs) job.transactionEnded(error);
     for (const staged of this.offsets) staged.owner.ended(staged, error);
+    if (error?.code === 'TRANSACTION_ABORTED')
+      for (const consumer of this.consumers) consumer.rewindUnprocessed();
     for (const { outcome, first, count, result } of this.writer?.stored ?? [])
       outcome.set(first, count, result);
     for (const { callback, delivery } of this.observers) {

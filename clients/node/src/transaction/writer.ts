@@ -71,10 +71,10 @@ export class Writer {
   async hold(jobs: QueueMessage[]): Promise<void> {
     const bySettler = new Map<Settler, SettledRange[]>();
     for (const job of jobs.toSorted((a, b) => Number(a.record.offset - b.record.offset))) {
-      const settler = job.hold();
+      job.hold();
+      const { attempt, record, settler } = job;
       const ranges = bySettler.get(settler) ?? [];
       bySettler.set(settler, ranges);
-      const { attempt, record } = job;
       const last = ranges.at(-1);
       if (last?.nextOffset === record.offset && last.attempt === attempt) {
         last.nextOffset++;

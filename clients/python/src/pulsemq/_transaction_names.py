@@ -50,7 +50,7 @@ class Name:
     cluster: Cluster
     ref: TransactionRef
     timeout_ms: int
-    live: Connection  # the broker retires the name when this connection closes
+    live: Connection  # the name becomes invalid when this connection closes
     used: float = 0
     in_doubt: bool = False  # a commit was sent, and its outcome is not known
 
@@ -73,7 +73,8 @@ class Name:
             raise
         self.ref = TransactionRef(self.ref.name, answer.producer_id, answer.producer_epoch)
         self.in_doubt = False
-        if sent == 1:  # otherwise keep the old connection, whose loss has retired the name
+        # A retry keeps the old connection, so that the pool drops the name if that one has closed.
+        if sent == 1:
             self.live = live
 
     async def abort(self) -> None:

@@ -1,7 +1,8 @@
 """A consumer group's offsets in a transaction.
 
-From a transaction's ack until its commit, or else until the rewind that follows, the consumer
-commits nothing for the partition on its own. See docs/protocol/behaviour.md.
+Once a transaction has acked a record, the consumer stops committing that partition itself. It
+resumes after the transaction has committed, or after it has rewound the partition. See
+docs/protocol/behaviour.md.
 """
 
 from __future__ import annotations
@@ -98,6 +99,19 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     if record.offset >= acks.open.offset:
         acks.open.offset = record.offset + 1
         acks.open.epoch = p.position_epoch if p.position == record.offset + 1 else -1
+
+
+def rewind_unprocessed(consumer: GroupConsumer) -> None:
+    """Make the next poll rewind every partition that has unprocessed records.
+
+    An aborted transaction's block may have failed before it acked them. A partition with an open
+    transaction is left to that transaction.
+    """
+    for p in consumer._partitions.values():
+        done = p.processed if consumer._commit_interval else p.resume_offset()
+        if p.located and not p.acks.blocked and p.position > done:
+            _fail(p, -1)  # no record has failed, so any of them can be acked
+            consumer._rewind_soon()
 
 
 def _awaits_retry(p: Partition) -> bool:

@@ -18,7 +18,7 @@ from pulsemq._partitioner import partition_for
 from pulsemq._sender import Batch
 from pulsemq._tasks import log, shared, spawn
 from pulsemq._transaction_names import Name, Names
-from pulsemq._transaction_offsets import StagedOffset, stage
+from pulsemq._transaction_offsets import StagedOffset, rewind_unprocessed, stage
 from pulsemq._transaction_writes import (
     BATCH_BYTES_MAX,
     BATCH_RECORDS_MAX,
@@ -76,6 +76,7 @@ class Transaction:
         self._flushed = False  # some batches are written and no longer in memory
         self._jobs: list[QueueMessage] = []
         self._offsets: set[StagedOffset] = set()
+        self._consumers: set[GroupConsumer] = set()  # passed to ack, even if that failed
 
     async def __aenter__(self) -> Self:
         if self._entered:
@@ -131,13 +132,13 @@ class Transaction:
     def ack(self, item: QueueMessage | Record, consumer: GroupConsumer | None = None, /) -> None:
         """Ack a job, or a record and the consumer that delivered it, if the transaction commits.
 
-        Call this first, because an abort redelivers only what was passed to ack.
+        Call this first, because an abort affects only the jobs and consumers passed to ack.
 
         After an abort, a job is unsettled again. A loop or handler then nacks it instead of acking
         it, unless you settle it or pass it to another transaction.
 
         For a record, the transaction commits the offset after it, which also covers the earlier
-        records of its partition. After an abort, the next poll returns to the committed offset.
+        records of its partition. After an abort, the next poll returns to the committed offsets.
         """
         self._ack(item, consumer)
 
@@ -149,6 +150,7 @@ class Transaction:
                 self._reserve(item)
             elif isinstance(item, Record) and isinstance(consumer, GroupConsumer):
                 self._require_own(consumer._cluster)
+                self._consumers.add(consumer)
                 stage(self._offsets, consumer, item)
             else:
                 raise TypeError("ack takes a job, or a record and the GroupConsumer it came from")
@@ -156,7 +158,9 @@ class Transaction:
 
     def _require_own(self, cluster: Cluster) -> None:
         if cluster is not self._cluster:
-            raise ValueError("the consumer belongs to another client; use that client instead")
+            raise ValueError(
+                "the consumer belongs to another client; start the transaction with that client"
+            )
 
     def _reserve(self, job: QueueMessage) -> None:
         if job._transaction is not self:
@@ -298,8 +302,8 @@ class Transaction:
         try:
             await (await self._write(last=True)).commit()
         except Refused as e:
-            # If everything is still in memory, a new name can repeat the writes. Jobs rule that
-            # out, because the abort has ended their leases.
+            # If all messages are still in memory, write them again under a new name. That does not
+            # work with jobs, because the abort has ended their leases.
             in_doubt = self._name and self._name.in_doubt
             if e.code not in _RETIRED or in_doubt or self._flushed or self._jobs:
                 raise
@@ -341,6 +345,9 @@ class Transaction:
             job._end_transaction(failure)
         for offset in self._offsets:
             offset.end(failure is None, self._unknown)
+        if failure is not None and not self._unknown:
+            for consumer in self._consumers:
+                rewind_unprocessed(consumer)
 
 
 def _size(key: bytes | None, value: bytes | None, headers: Sequence[Header]) -> int:

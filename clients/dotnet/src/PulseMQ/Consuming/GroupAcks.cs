@@ -67,14 +67,16 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
     }
 
     /// <summary>
-    /// Makes the next poll rewind those of the partitions that have unprocessed records. An aborted
-    /// transaction's function may have failed before it acknowledged them.
+    /// Makes the next poll rewind every partition that has unprocessed records. An aborted
+    /// transaction's function may have failed before it acknowledged them. A partition with an open
+    /// transaction is left to that transaction.
     /// </summary>
-    public void RewindUnprocessed(IEnumerable<OwnedPartition> partitions)
+    public void RewindUnprocessed()
     {
-        foreach (var owned in partitions)
+        foreach (var owned in offsets.Owned.Values)
         {
-            if (owned.Aborted is null && owned.Processed.Offset < owned.Given.Offset)
+            if (owned is { Aborted: null, Staged: null, Lost: false }
+                && owned.Processed.Offset < owned.Given.Offset)
             {
                 // No record has failed, so any of them can still be acknowledged.
                 NeedRewind(owned, long.MinValue);

@@ -27,9 +27,9 @@ public interface IMqTransaction
 
     /// <summary>
     /// Commits the offset after a message if the transaction commits. Pass the consumer that
-    /// returned the message. After an abort, its next poll returns to the committed offset, in
-    /// every partition of the last poll. Process each partition in order, with one transaction at a
-    /// time.
+    /// returned the message. After an abort, its next poll returns to the committed offsets, so
+    /// discard the messages that you still have. Process each partition in order, with one
+    /// transaction at a time.
     /// </summary>
     void Ack(IGroupConsumer consumer, ConsumerRecord record);
 }

@@ -10,7 +10,7 @@ internal sealed class Transaction(
 {
     private readonly TransactionWrites writes = new(cluster);
 
-    // Of every consumer that was passed to Ack, even if its record was rejected.
+    // One for each consumer that was passed to Ack, even if its record was rejected.
     private readonly HashSet<Handout> handouts = [];
 
     private TransactionName? name;
@@ -218,7 +218,7 @@ internal sealed class Transaction(
         writes.Offsets.ForEach(each => each.Acks.Ended(each, error is null, unknown));
         foreach (var handout in error is null || unknown ? [] : handouts)
         {
-            handout.Acks.RewindUnprocessed(handout.AtHand);
+            handout.Acks.RewindUnprocessed();
         }
 
         return error;
@@ -232,8 +232,8 @@ internal sealed class Transaction(
         }
         catch (MqException e) when (IsRetired(e) && !flushed && writes.Jobs.Count == 0)
         {
-            // Everything is still in memory, so a new name can repeat the writes. Jobs rule that
-            // out, because the abort has ended their leases.
+            // All messages are still in memory, so write them again under a new name. That does not
+            // work with jobs, because the abort has ended their leases.
             await DropName(abort: true);
             await WriteAndCommit();
         }

@@ -17,7 +17,7 @@ internal sealed class TransactionName(
     public uint TimeoutMs => timeoutMs;
     public TransactionRef Reference { get; private set; } = reference;
 
-    /// <summary>The broker retires a name when its connection closes.</summary>
+    /// <summary>A name becomes invalid when its connection closes.</summary>
     public bool IsUsable => connection.IsOpen && !usableUntil.Passed;
 
     public static Task<TransactionName> Create(
@@ -29,7 +29,7 @@ internal sealed class TransactionName(
 
         async Task<TransactionName> Attempt()
         {
-            // After a lost response, the closed connection has retired the previous name.
+            // Each attempt needs a new name, because a lost connection invalidates the last one.
             name = Guid.NewGuid().ToString("N");
             var coordinator = await Connect(cluster, name);
             if (coordinator.Hello.Commands.All(c => c.Command != InitTransactionRequest.Command))
@@ -112,7 +112,7 @@ internal sealed class TransactionName(
             // The caller may already have reported an abort.
             cancel.ThrowIfCancellationRequested();
 
-            // After a retry, keep the first connection: its loss has retired the name.
+            // A retry keeps the first connection, so that the pool drops the name if it has closed.
             connection = ++sent == 1 ? coordinator : connection;
             return await coordinator.Call<EndTransactionResponse>(request.Write);
         }

@@ -127,7 +127,8 @@ impl Fields {
             consumer: self.consumer(),
             member: self.member(),
             poll_interval: self.time("poll_interval").unwrap_or(usual.poll_interval),
-            commit_interval: self.time("commit_interval").or(usual.commit_interval),
+            commit_interval: (self.time("commit_interval").or(usual.commit_interval))
+                .filter(|_| self.text("auto_commit") != "false"),
             on_rebalance: Some(on_rebalance),
         }
     }

@@ -65,8 +65,8 @@ impl Drop for Records {
 
 pub(super) struct Group {
     pub name: String,
-    reader: Reader,
-    options: GroupOptions,
+    pub reader: Reader,
+    pub options: GroupOptions,
     rebalances: Rebalances,
     moving: tokio::sync::Mutex<()>, // an assignment, or the end
 }

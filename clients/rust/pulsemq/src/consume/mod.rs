@@ -12,4 +12,4 @@ mod transaction;
 pub use consumer::Consumer;
 pub use group::{GroupConsumer, Records};
 pub use reader::Reader;
-pub use transaction::StagedOffset;
+pub use transaction::{AckedConsumer, StagedOffset};

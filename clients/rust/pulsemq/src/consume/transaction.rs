@@ -1,7 +1,7 @@
 //! Committing a group's offsets in a transaction.
 //!
-//! From a transaction's ack until its commit, or else until the rewind that follows, the consumer
-//! commits nothing else for the partition.
+//! Once a transaction has acknowledged a record, the consumer stops committing that partition
+//! itself. It resumes after the transaction has committed, or after it has rewound the partition.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ pub struct Acks {
     pub floor: i64,
     /// The ID of the open transaction.
     pub open: Option<u64>,
-    /// The last record of a transaction that did not commit. The next poll rewinds.
+    /// The last record of a transaction that did not commit, or -1 if it had none here. The next
+    /// poll rewinds.
     failed: Option<i64>,
     /// The offset of a transaction that may have committed, which only the broker knows.
     pub in_doubt: Option<i64>,
@@ -67,7 +68,39 @@ pub struct StagedOffset {
     next: Position,
 }
 
+/// A consumer that was passed to a transaction, even if its record was rejected.
+pub struct AckedConsumer(Arc<Group>);
+
+impl AckedConsumer {
+    /// Makes the next poll rewind every partition that has unprocessed records. An aborted
+    /// transaction's closure may have failed before it acknowledged them. A partition with an open
+    /// transaction is left to that transaction.
+    pub fn rewind_unprocessed(self) {
+        let auto_commit = self.0.options.commit_interval.is_some();
+        self.0.state().update(|state| {
+            for p in state.partitions.values_mut() {
+                let done = if auto_commit { p.processed.offset } else { p.resume_offset() };
+                if !p.acks.block_commits() && p.position.offset > done {
+                    p.fail_at(-1); // no record has failed, so any of them can be acknowledged
+                    state.rewinding = true;
+                }
+            }
+        });
+    }
+}
+
 impl GroupConsumer {
+    pub(crate) fn cluster(&self) -> &Arc<Cluster> {
+        &self.group.reader.0.cluster
+    }
+
+    /// Adds the consumer to those that a transaction rewinds if it aborts.
+    pub(crate) fn add_to(&self, consumers: &mut Vec<AckedConsumer>) {
+        if !consumers.iter().any(|each| Arc::ptr_eq(&each.0, &self.group)) {
+            consumers.push(AckedConsumer(self.group.clone()));
+        }
+    }
+
     /// Adds the offset after a record to a transaction's offsets.
     pub(crate) fn stage(
         &self,

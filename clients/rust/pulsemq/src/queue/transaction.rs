@@ -41,6 +41,10 @@ pub struct ReservedJob {
 }
 
 impl QueueMessage {
+    pub(crate) fn cluster(&self) -> &Arc<Cluster> {
+        &self.queue.cluster
+    }
+
     /// Adds the job to a transaction's jobs. Its lease is renewed until the transaction ends.
     pub(crate) fn reserve(&self, transaction: u64, jobs: &mut Vec<ReservedJob>) -> Result<()> {
         let (lost, reservation) = (self.is_lost(), self.reservation.get_or_init(Arc::default));

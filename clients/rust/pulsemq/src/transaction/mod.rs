@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use crate::consume::StagedOffset;
+use crate::consume::{AckedConsumer, StagedOffset};
+use crate::error::require;
 use crate::net::Cluster;
 use crate::queue::{ReservedJob, hold_jobs};
 use crate::waiting::{millis, random};
@@ -48,6 +49,7 @@ pub struct Transaction {
     messages: Messages,
     jobs: Vec<ReservedJob>,
     offsets: Vec<StagedOffset>,
+    consumers: Vec<AckedConsumer>,
 }
 
 impl Transaction {
@@ -73,18 +75,20 @@ impl Transaction {
     /// it to retry it, settle it yourself, or pass it to another transaction.
     pub fn ack(&mut self, job: &QueueMessage) -> Result<()> {
         let reserved = job.reserve(self.id, &mut self.jobs);
-        self.check(reserved)
+        self.check(reserved.and(self.require_own(job.cluster())))
     }
 
     /// Commits the offset after a record if the transaction commits. This also covers the earlier
     /// records of its partition. `consumer` must be the one that delivered the record.
     ///
     /// Call it before anything that can fail, and process each partition in order, one transaction
-    /// at a time. After an abort, the consumer's next `recv` returns to the committed offset. Until
-    /// then you may retry the record, or `seek` past it. If you call `recv` again before this
-    /// method, set `commit_interval` to `None`.
+    /// at a time. After an abort, the consumer's next `recv` returns to the committed offsets, so
+    /// discard the records that you still have. Before that call you may retry the record, or `seek`
+    /// past it. If you call `recv` again before this method, set `commit_interval` to `None`.
     pub fn ack_record(&mut self, consumer: &GroupConsumer, record: &Record) -> Result<()> {
-        let staged = consumer.stage(self.id, record, &mut self.offsets);
+        consumer.add_to(&mut self.consumers);
+        let own = self.require_own(consumer.cluster());
+        let staged = own.and_then(|()| consumer.stage(self.id, record, &mut self.offsets));
         self.check(staged)
     }
 
@@ -103,7 +107,13 @@ impl Transaction {
             messages: Messages::default(),
             jobs: Vec::new(),
             offsets: Vec::new(),
+            consumers: Vec::new(),
         }
+    }
+
+    fn require_own(&self, cluster: &Arc<Cluster>) -> Result<()> {
+        let text = "the consumer belongs to another client; start the transaction with that client";
+        require(Arc::ptr_eq(cluster, &self.cluster), text)
     }
 
     /// Remembers the first failure and returns it.
@@ -148,8 +158,8 @@ impl Transaction {
         let empty = self.messages.is_empty() && self.jobs.is_empty() && self.offsets.is_empty();
         if result.is_ok() && !empty {
             result = self.write_and_commit().await;
-            // A new name can repeat the writes if they are all still in memory. Jobs rule that out,
-            // because the abort has ended their leases.
+            // If all messages are still in memory, write them again under a new name. That does not
+            // work with jobs, because the abort has ended their leases.
             let repeatable = !self.messages.flushed && self.jobs.is_empty() && !self.in_doubt();
             if repeatable && result.as_ref().is_err_and(|e| RETIRED.contains(&e.code())) {
                 self.abort().await;
@@ -192,6 +202,10 @@ impl Transaction {
         self.messages.report(result);
         self.jobs.drain(..).for_each(|job| job.end(result));
         self.offsets.drain(..).for_each(|offset| offset.end(result.is_ok(), in_doubt));
+        let consumers = self.consumers.drain(..);
+        if result.is_err() && !in_doubt {
+            consumers.for_each(AckedConsumer::rewind_unprocessed);
+        }
     }
 }
 

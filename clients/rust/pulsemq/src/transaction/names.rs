@@ -34,7 +34,7 @@ pub struct Names {
 struct Registration {
     reference: TransactionRef,
     timeout_ms: u32,
-    /// The broker retires the name when this connection closes.
+    /// The name becomes invalid when this connection closes.
     live: Arc<Connection>,
     used: Instant,
 }
@@ -120,7 +120,7 @@ impl Name {
         })?;
         self.registration.reference.producer_id = next.producer_id;
         self.registration.reference.producer_epoch = next.producer_epoch;
-        // After a retry, keep the old connection, because its loss has retired the name.
+        // A retry keeps the old connection, so that the pool drops the name if that one has closed.
         if first {
             self.registration.live = live;
         }

@@ -38,8 +38,8 @@ public class Transaction {
   private final TransactionNames names;
   private final Duration timeout;
   private final TransactionBatches batches;
-  private final TransactionJobs jobs = new TransactionJobs();
-  private final TransactionOffsets offsets = new TransactionOffsets();
+  private final TransactionJobs jobs;
+  private final TransactionOffsets offsets;
 
   /** Null until the first write. */
   private TransactionNames.@Nullable Name name;
@@ -77,6 +77,8 @@ public class Transaction {
     this.names = names;
     this.timeout = timeout;
     batches = new TransactionBatches(cluster);
+    jobs = new TransactionJobs(cluster);
+    offsets = new TransactionOffsets(cluster);
   }
 
   /**
@@ -114,9 +116,9 @@ public class Transaction {
    * messages of its partition. Call this before anything that can fail.
    *
    * <p>Process each partition in order, with one transaction at a time. After an abort, the next
-   * poll returns to the committed offset, in every partition of the last poll. Until then you can
-   * retry the message, or skip it with {@link GroupConsumer#markProcessed}. If you poll again
-   * before you call this method, turn off {@link GroupConsumer.Builder#autoMark}.
+   * poll returns to the committed offsets, so discard the messages that you still have. Before that
+   * poll you can retry the message, or skip it with {@link GroupConsumer#markProcessed}. If you
+   * poll again before you call this method, turn off {@link GroupConsumer.Builder#autoMark}.
    *
    * @param consumer the consumer that returned the message
    */
@@ -132,7 +134,7 @@ public class Transaction {
     return state;
   }
 
-  /** Runs the step even after a failure, because an abort redelivers only what was acknowledged. */
+  /** Runs the step even after a failure, because acks tell an abort which messages to redeliver. */
   private synchronized void perform(Runnable step) {
     if (state != State.OPEN) {
       throw new IllegalStateException("the transaction has ended: use it only inside its function");
@@ -209,8 +211,8 @@ public class Transaction {
     try {
       writeAndCommit();
     } catch (MqException e) {
-      // If everything is still in memory, a new name can repeat the writes. Jobs rule that out,
-      // because the abort has ended their leases.
+      // If all messages are still in memory, write them again under a new name. That does not work
+      // with jobs, because the abort has ended their leases.
       if (!RETIRED.contains(e.code()) || flushed || !jobs.isEmpty()) {
         throw e;
       }

@@ -121,4 +121,18 @@ class TransactionTest {
       missing.remove(next(consumer).toString());
     }
   }
+
+  @Test
+  void abortDoesNotRepeatAMarkedMessageOfAnotherPartition() {
+    client.admin().createTopic(topic, 2);
+    GroupConsumer consumer = client.newGroupConsumer(topic).topics(topic).autoMark(false).build();
+    client.transact(tx -> tx.send(ProducerRecord.of(topic, "marked").withPartition(0)));
+    ConsumerRecord marked = next(consumer);
+    client.transact(tx -> tx.send(ProducerRecord.of(topic, "aborted").withPartition(1)));
+    abort(consumer, next(consumer));
+    consumer.markProcessed(marked);
+    client.transact(tx -> tx.send(ProducerRecord.of(topic, "new").withPartition(0)));
+    assertThat(List.of(next(consumer).text(), next(consumer).text()))
+        .containsExactlyInAnyOrder("aborted", "new");
+  }
 }

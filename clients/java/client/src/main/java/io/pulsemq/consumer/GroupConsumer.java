@@ -28,7 +28,7 @@ import java.util.Set;
  * unassigned partition does nothing, because a rebalance can move a partition at any time.
  */
 public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
-  private final Cluster cluster;
+  final Cluster cluster;
   private final Settings settings;
   final Fetcher fetcher;
   final GroupOffsets offsets;

@@ -80,19 +80,21 @@ final class Handout {
   }
 
   /**
-   * Makes the next poll rewind every partition of the last poll that has unprocessed records. An
-   * aborted transaction's function may have failed before it acknowledged them.
+   * Makes the next poll rewind every partition that has unprocessed records. An aborted
+   * transaction's function may have failed before it acknowledged them. A partition with an open
+   * transaction is left to that transaction.
    */
-  void rewindLastPoll() {
+  void rewindUnprocessed() {
     synchronized (fetcher) {
-      for (GroupOffsets.Progress progress : atHand) {
+      for (GroupOffsets.Progress progress : offsets.owned().values()) {
         boolean sought = progress.acks.began < 0;
         boolean unprocessed = progress.processed.offset() < progress.given.offset();
-        if (unprocessed && !sought && !progress.acks.rewind) {
+        if (unprocessed && !sought && !progress.acks.blocked()) {
           progress.needRewind(-1); // No record has failed, so any of them can be acknowledged.
           rewinding = true;
         }
       }
+      fetcher.notifyAll();
     }
   }
 
@@ -204,7 +206,14 @@ final class Handout {
         progress.processed = Place.after(record);
       }
       PartitionAcks acks = progress.acks;
-      if (acks.rewind && acks.open == null && !acks.unknown && record.offset() >= acks.first) {
+      if (!acks.rewind || acks.open != null || acks.unknown) {
+        return;
+      }
+      if (acks.failed < 0) {
+        // The abort happened in another partition. The rewind need not repeat this record.
+        acks.acked = Math.max(acks.acked, record.offset() + 1);
+        acks.first = acks.acked;
+      } else if (record.offset() >= acks.first) {
         // The application skips a record whose transaction was aborted.
         acks.acked = record.offset() + 1;
         rewind(progress);

@@ -26,7 +26,10 @@ final class PartitionAcks {
   /** Whether a transaction did not commit, so that the next poll must go back. */
   boolean rewind;
 
-  /** That transaction's last record. Later records cannot be acknowledged before it is. */
+  /**
+   * The offset of that transaction's last record, or -1 if it had none here. Later records are
+   * rejected until this one is acknowledged again.
+   */
   long failed;
 
   /** Whether that transaction may have committed, which only the broker can tell. */

@@ -2,6 +2,7 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.TransactionWrite;
@@ -22,6 +23,7 @@ import java.util.Set;
  * io.pulsemq.Transaction#ack(GroupConsumer, ConsumerRecord)}.
  */
 public final class TransactionOffsets {
+  private final Cluster cluster;
   private final List<Claim> claims = new ArrayList<>();
 
   /** Every consumer that was passed to {@link #add}, even if its record was rejected. */
@@ -31,7 +33,9 @@ public final class TransactionOffsets {
       GroupConsumer consumer, GroupOffsets.Progress progress, PartitionAcks acks) {}
 
   /** Creates an empty set of offsets. */
-  public TransactionOffsets() {}
+  public TransactionOffsets(Cluster cluster) {
+    this.cluster = cluster;
+  }
 
   /** Returns whether there are no offsets. */
   public boolean isEmpty() {
@@ -42,6 +46,7 @@ public final class TransactionOffsets {
   public void add(GroupConsumer consumer, ConsumerRecord record) {
     synchronized (consumer.fetcher) {
       consumers.add(consumer);
+      Require.sameClient(cluster, consumer.cluster);
       consumer.handout.touch();
       GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
       if (progress == null || progress.lost) {
@@ -138,7 +143,7 @@ public final class TransactionOffsets {
       }
     }
     if (!committed && !unknown) {
-      consumers.forEach(consumer -> consumer.handout.rewindLastPoll());
+      consumers.forEach(consumer -> consumer.handout.rewindUnprocessed());
     }
   }
 }

@@ -173,7 +173,7 @@ public final class Cluster {
     return retry(() -> coordinator(group), deadline, () -> callCoordinator(group, call));
   }
 
-  /** The same for a partition that can change between attempts. */
+  /** Retries a request whose partition can change between attempts. */
   public <T> T retry(
       Supplier<Partition> partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
     Backoff backoff = Backoff.retry();

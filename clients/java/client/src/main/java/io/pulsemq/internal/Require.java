@@ -33,6 +33,14 @@ public final class Require {
     return within(name, value, Duration.ofMillis(1), Duration.ofDays(24));
   }
 
+  /** Throws unless a consumer belongs to the client that runs the transaction. */
+  public static void sameClient(Cluster ofTransaction, Cluster ofConsumer) {
+    if (ofTransaction != ofConsumer) {
+      throw new IllegalArgumentException(
+          "the consumer belongs to another client: start the transaction with that client");
+    }
+  }
+
   /** Throws the error of an answer's item, if it has one. */
   public static void success(Failure error) {
     if (error.code() != Code.NONE.number) {

@@ -95,7 +95,7 @@ public final class TransactionNames {
     private int producerEpoch;
     private Deadline idleUntil = Deadline.never();
 
-    /** The broker retires the name when this connection closes. */
+    /** The name becomes invalid when this connection closes. */
     private @Nullable Connection connection;
 
     /** How many attempts to end the current transaction may have reached a broker. */
@@ -119,7 +119,7 @@ public final class TransactionNames {
     }
 
     private CompletableFuture<InitTransactionResponse> requestProducerId(Deadline deadline) {
-      // After a lost response, the closed connection has retired the previous name.
+      // Each attempt needs a new name, because a lost connection invalidates the previous one.
       text = UUID.randomUUID().toString().replace("-", "");
       connection = deadline.await(connect());
       if (connection.hello().commands().stream()
@@ -180,7 +180,7 @@ public final class TransactionNames {
           deadline,
           () -> {
             Connection current = deadline.await(connect());
-            // After a retry, keep the first connection, whose loss has retired the name.
+            // A retry keeps the first connection, so that the pool drops the name if it has closed.
             if (sent++ == 0) {
               connection = current;
             }

@@ -1,6 +1,7 @@
 package io.pulsemq.queue;
 
 import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.TransactionWrite;
 import io.pulsemq.protocol.Command;
@@ -21,10 +22,13 @@ import org.jspecify.annotations.Nullable;
  * io.pulsemq.Transaction#ack(QueueMessage)}.
  */
 public final class TransactionJobs {
+  private final Cluster cluster;
   private final Map<Settler, List<QueueMessage>> jobs = new HashMap<>();
 
   /** Creates an empty set of jobs. */
-  public TransactionJobs() {}
+  public TransactionJobs(Cluster cluster) {
+    this.cluster = cluster;
+  }
 
   /** Returns whether there are no jobs. */
   public boolean isEmpty() {
@@ -36,6 +40,7 @@ public final class TransactionJobs {
     if (job.inbox.reserve(job, this)) {
       jobs.computeIfAbsent(job.settler, key -> new ArrayList<>()).add(job);
     }
+    Require.sameClient(cluster, job.settler.context.cluster());
   }
 
   /** Returns the requests that make the broker hold the jobs until the transaction ends. */

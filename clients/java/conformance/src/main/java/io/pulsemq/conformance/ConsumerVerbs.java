@@ -68,6 +68,7 @@ final class ConsumerVerbs {
             .newGroupConsumer(options.text("group"))
             .topics(options.text("topic"))
             .instanceId(options.text("instance"))
+            .autoMark(!options.text("auto_commit").equals("false"))
             .listener(counts);
     options.position("start").ifPresent(builder::start);
     options.duration("session_timeout").ifPresent(builder::sessionTimeout);

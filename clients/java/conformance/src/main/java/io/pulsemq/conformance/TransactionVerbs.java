@@ -66,7 +66,7 @@ final class TransactionVerbs implements Adapter.Verbs {
     try {
       call.run();
       return "accepted=true";
-    } catch (MqException | IllegalStateException e) {
+    } catch (MqException | IllegalStateException | IllegalArgumentException e) {
       return "accepted=false";
     }
   }
