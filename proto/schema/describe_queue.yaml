@@ -27,7 +27,7 @@ structs:
       - {name: error, type: error, doc: 'The error, or code NONE on success.'}
       - {name: low_offset, type: i64, doc: 'All records below this offset are settled. This offset stops at a dead record, even though the group keeps processing later records.'}
       - {name: high_offset, type: i64, doc: 'No record at or above this offset has been leased yet.'}
-      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read. It excludes a final gap that transactions have left, unless the group has passed it.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read. If transactions have left an offset gap at the end of the partition, it excludes that gap, unless the group has already passed the gap.'}
       - {name: available, type: u64, doc: 'Records that can be leased now.'}
       - {name: leased, type: u64, doc: 'Records that are currently leased.'}
       - {name: delayed, type: u64, doc: 'Records waiting for a retry delay.'}

@@ -36,4 +36,4 @@ structs:
       - {name: committed_ms, type: i64, doc: 'The commit time in Unix milliseconds, or -1 if there is no commit.'}
       - {name: owner_epoch, type: i64, doc: 'The highest owner epoch so far, or -1 if there is none.'}
       - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record, or -1 on error.'}
-      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read, or -1 on error. It excludes a final gap that transactions have left, so a group that has read everything has no lag. A committed offset inside that gap or an open transaction is returned here too.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read, or -1 on error. If transactions have left an offset gap at the end of the partition, it excludes that gap, so a group that has read everything has no lag. If the committed offset is inside that gap or inside an open transaction, this field equals the committed offset.'}

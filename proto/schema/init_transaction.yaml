@@ -10,8 +10,9 @@ doc: |-
   see is `~PRINCIPAL/NAME`.
 
   A transaction starts with its first PRODUCE, COMMIT_OFFSET or SETTLE that has the `transaction` field, and ends with
-  END_TRANSACTION. When the connection that last sent one of these two commands for the name closes, the coordinator
-  aborts the open transaction and retires the epoch. The client then needs a new name.
+  END_TRANSACTION. The coordinator tracks the connection that last sent INIT_TRANSACTION or END_TRANSACTION for the
+  name. When that connection closes, the coordinator aborts the open transaction and retires the epoch. The client then
+  needs a new name.
 request:
   doc: Names the transactional ID.
   fields:
