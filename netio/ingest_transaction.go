@@ -23,7 +23,7 @@ var (
 	errTransactionsNotFinalized = proto.CodeUnsupportedVersion.Errorf(
 		"transactions need feature %v: run pulsectl upgrade finalize first", core.LevelTransactions)
 	errTransactionsLevelStale = &proto.Error{Code: proto.CodeNotLeader,
-		Text: "this node cannot tell whether transactions are enabled, because its metadata may be out of date; try again"}
+		Text: "this node cannot determine whether transactions are enabled, because its metadata may be out of date; try again"}
 )
 
 // CheckTransactionsEnabled returns an error below core.LevelTransactions. The error is retriable if

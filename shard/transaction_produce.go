@@ -106,7 +106,7 @@ func (p *appender) validateTransactional(r *mail.Request, t *mail.Transaction,
 		return invalid.Errorf("transactions need feature %v: run pulsectl upgrade finalize first",
 			core.LevelTransactions)
 	case !b.id.Transactional() || t.Producer != core.Producer{ID: b.id, Epoch: b.epoch}:
-		return invalid.Errorf("the batch has producer ID %d and epoch %d, which are not those of a transaction or differ from the request's (%d and %d): use the ones that the coordinator returned",
+		return invalid.Errorf("the batch has producer ID %d and epoch %d, which either are not those of a transaction, or differ from the request's (%d and %d): use the ones that the coordinator returned",
 			b.id, b.epoch, t.Producer.ID, t.Producer.Epoch)
 	case p.kind == kindSchedule:
 		return errScheduledInTransaction

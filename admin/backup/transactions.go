@@ -16,7 +16,7 @@ func awaitTransactions(p *pulsemq.PartitionDescription, timeout time.Duration,
 	deadline := time.Now().Add(timeout)
 	for stable := p.HighWatermark; stable < p.ActualHighWatermark; {
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the transaction that starts at offset %d is still open after %v; find it with pulsectl transaction list, and wait for it or abort it, or raise --timeout",
+			return fmt.Errorf("the transaction that starts at offset %d is still open after %v: wait for it to end, raise --timeout, or find it with pulsectl transaction list and abort it",
 				stable, timeout)
 		}
 		time.Sleep(pollTime)

@@ -19,7 +19,7 @@ type Transaction struct {
 	ProducerEpoch  int16   `json:"producer_epoch"`
 	TimeoutSeconds float64 `json:"timeout_seconds"`
 	AgeSeconds     float64 `json:"age_seconds" doc:"The age of the oldest open or unfinished transaction, or 0 if there is none."`
-	BlockedRecords int64   `json:"blocked_records" doc:"The sum over the partitions, or -1 if one of them is unavailable or you may not see its topic."`
+	BlockedRecords int64   `json:"blocked_records" doc:"The total number of blocked records in the partitions, or -1 if a partition is unavailable or you lack permission to see its topic."`
 
 	PartitionCount int                    `json:"partition_count" doc:"The number of partitions in which a transaction is open or unfinished."`
 	Partitions     []TransactionPartition `json:"partitions" doc:"Those partitions, except in topics that you may not see."`
@@ -42,7 +42,7 @@ func ListTransactions(ctx context.Context, a *pulsemq.Admin, all bool,
 	topic string) (list []pulsemq.Transaction, err error) {
 	if topic != "" {
 		if all {
-			return nil, Inputf("all and topic cannot be combined, because a finished transaction has no topics")
+			return nil, Inputf("the options all and topic cannot be combined, because a finished transaction has no topics")
 		}
 		if _, err := a.DescribeTopic(ctx, topic); err != nil { // an empty list would hide a misspelled name
 			return nil, err

@@ -50,7 +50,7 @@ func GrantProblem(g *Grant) string {
 		return core.GroupNameProblem(g.Name)
 	case g.Resource == proto.ResourceTransaction && g.Right == proto.RightProduce &&
 		proto.IsSDKTransactionalID(g.Name):
-		return "transactional IDs that start with ~ belong to SDK clients, which need no grant to use their own and cannot use another principal's"
+		return "transactional IDs that start with ~ belong to SDK clients; a principal needs no grant to use its own IDs, and can never use another principal's"
 	case g.Resource == proto.ResourceTransaction:
 		return core.TransactionalIDProblem(g.Name, core.TransactionalIDBytesMax)
 	}

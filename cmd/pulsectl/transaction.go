@@ -33,7 +33,7 @@ in a shell.`,
 
 const blockedHelp = `BLOCKED counts the records that consumers cannot read until the transaction ends, including
 those of other producers. It is "unknown" (-1 in JSON) if a partition is unavailable or you
-may not see its topic.`
+lack permission to see its topic.`
 
 func newTransactionList(s *session) *cobra.Command {
 	var all bool
@@ -46,10 +46,11 @@ func newTransactionList(s *session) *cobra.Command {
 aborting until all of its partitions have stored the outcome.
 
 With --topic, it shows only the transactions that involve the topic. In each partition,
-consumers wait for the one with the lowest first offset, which describe shows.
+consumers wait for the transaction with the lowest first offset. Use describe to see
+each transaction's offsets.
 
-If a coordinator is down, its transactions are missing. The command then shows the others,
-and fails. The missing transactions keep blocking consumers until the coordinator is back.
+If a coordinator is down, the command lists only the other coordinators' transactions and exits
+with an error. The missing transactions keep blocking consumers until the coordinator is back.
 
 ` + blockedHelp,
 		Example: "  pulsectl transaction list\n  pulsectl transaction list --topic orders\n  pulsectl transaction list --all -o json",
@@ -87,7 +88,7 @@ func newTransactionDescribe(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "describe ID",
 		Short:   "Show a transaction and the partitions that it blocks",
-		Long:    "Shows a transactional ID's current or last transaction, and its unfinished partitions.\n\n" + blockedHelp,
+		Long:    "Shows a transactional ID's current or last transaction, and the partitions in which it is\nopen or unfinished.\n\n" + blockedHelp,
 		Example: "  pulsectl transaction describe billing-1",
 		Args:    oneArgument("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {

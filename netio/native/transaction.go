@@ -124,7 +124,7 @@ func (s *session) parseDescribeTransactions(
 		return nil, proto.CodeInvalidRequest.Errorf("invalid partition %d: must be 0 to %d", m.Partition,
 			core.TransactionsPartitions-1)
 	case len(m.After) > transactionalIDBytesMax:
-		return nil, proto.CodeInvalidRequest.Errorf("after is %d bytes: use the last ID of the previous page",
+		return nil, proto.CodeInvalidRequest.Errorf("the after field is too long (%d bytes): use the last ID of the previous page",
 			len(m.After))
 	}
 	return &mail.TransactionCommand{Op: mail.TransactionList, ID: m.After, OpenOnly: m.OpenOnly,

@@ -31,10 +31,10 @@
 //	journal-id    [header 4096][token 8|stopped 1|path of the data directory][crc]
 //
 // A data frame with transactional batches has the flag FrameTransactional. A transaction marker is a
-// frame without offsets. It lists the intents that it ends, and a range for each run of batches among
-// them. A segment's index repeats the ranges of its abort markers, and the last stable offset. If the
-// segment has lost entries, the index also has the offsets whose outcome is therefore unknown. An
-// index with none of these omits the markers part.
+// frame without offsets. It lists the intents that it ends, and the offset range of each intent that
+// is a run of batches. A segment's index stores a copy of the ranges in its abort markers, and the
+// last stable offset. If the segment has lost entries, the index also has the offsets whose outcome
+// is therefore unknown. An index with none of these omits the markers part.
 //
 //	marker  [version 1|commit 1|stable 8|gap start 8|intents 4|ranges 4][intent 26]...[range 24]...
 //	markers [stable 8|unknown first 8|unknown next 8][range 24]...

@@ -98,7 +98,7 @@ func (q *queueGroup) planHold(b *mail.Settle) (retried []*cursor.Entry, ops []wi
 			missing[i], r.BaseOffset, r.NextOffset, r.Attempt)
 	}
 	if len(ops) > holdRunsMax {
-		return nil, nil, proto.CodeInvalidRequest.Errorf("the jobs form %d runs of adjacent offsets with the same priority, and a request in a transaction can ack at most %d: ack fewer jobs at a time",
+		return nil, nil, proto.CodeInvalidRequest.Errorf("the jobs form %d ranges of consecutive offsets with the same priority, and a request in a transaction can ack at most %d: ack fewer jobs at a time",
 			len(ops), holdRunsMax)
 	}
 	return retried, ops, nil

@@ -37,8 +37,8 @@
 // join is rejected, the partition aborts the intent itself.
 //
 // The commit or abort is one entry in the coordinator's log, the decision. The coordinator then
-// sends each partition a marker, which names the intents that it ends. So a marker that arrives late
-// or twice cannot end a later transaction.
+// sends each partition a marker, which names the intents that it ends. A marker that arrives late or
+// twice therefore cannot end a later transaction.
 //
 // # No transaction can hang
 //
@@ -63,10 +63,10 @@
 //
 // # Reading
 //
-// A partition's stable offset is the first offset of its oldest run without a committed marker.
-// Consumers stop there, so a long transaction also delays later plain messages in its partitions.
-// The broker filters out aborted batches, so consumers need no support for transactions. Only
-// Kafka's read_uncommitted consumers read further, and see aborted records.
+// A partition's stable offset is the first offset of the oldest run whose marker is not yet
+// committed. Consumers stop there, so a long transaction also delays later plain messages in its
+// partitions. The broker filters out aborted batches, so consumers need no support for transactions.
+// Only Kafka's read_uncommitted consumers read further, and see aborted records.
 //
 // # Lost history
 //
@@ -74,6 +74,7 @@
 // coordinator then aborts its open transactions and retires all its producer IDs. A transaction that
 // was in flight can end up partly committed.
 //
-// If corruption has destroyed one of a coordinator's frames, it answers no request and waits for a
-// healthy replica to take over. If there is none, it acts as it does after an abandon.
+// If corruption has destroyed one of a coordinator's frames, the coordinator stops answering requests
+// and waits for a healthy replica to take over. If there is none, it recovers in the same way as
+// after pulsectl cluster abandon.
 package transaction

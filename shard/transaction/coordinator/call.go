@@ -125,7 +125,7 @@ func (k *call) finish() bool {
 	return !k.timedOut
 }
 
-// Expire responds with a timeout. A change that the call has already made stays.
+// Expire responds with a timeout. It does not undo changes that the call has already made.
 func (k *call) Expire() {
 	c := k.coordinator
 	k.timedOut = true
@@ -143,7 +143,7 @@ func (k *call) park(id *identity) {
 	k.parkedOn, id.parked = id, append(id.parked, k)
 }
 
-// wake has some of an ID's parked calls evaluated again at the end of the turn.
+// wake schedules some of an ID's parked calls to be evaluated again at the end of the turn.
 func (c *Coordinator) wake(id *identity, due func(*call) bool) {
 	id.parked = slices.DeleteFunc(id.parked, func(k *call) bool {
 		if !due(k) {

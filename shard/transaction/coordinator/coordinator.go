@@ -21,7 +21,7 @@ type Coordinator struct {
 	started   binding // what every binding is until its first change
 
 	// frames holds the entries that are applied but not yet appended. There is one frame, unless a
-	// turn changes very much.
+	// turn makes many changes.
 	frames    [][]byte
 	mayCut    bool       // the last entry completes a change, so the next may start a new frame
 	mustWrite bool       // frames has more than finish entries

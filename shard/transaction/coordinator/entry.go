@@ -52,8 +52,8 @@ const (
 	entryRetire
 )
 
-// The sizes of entries, and of what an ID and a transaction take in a snapshot besides their text,
-// partitions and intents.
+// The sizes of entries, and the fixed sizes of an ID and a transaction in a snapshot, which exclude
+// their strings, partitions and intents.
 const (
 	entryHeaderBytes = 9
 	addEntryBytes    = entryHeaderBytes + 8

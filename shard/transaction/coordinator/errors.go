@@ -31,7 +31,7 @@ func errNotHolder(name string, id *identity, p core.Producer) *proto.Error {
 }
 
 func errFenced(id *identity, p core.Producer) *proto.Error {
-	why := "its epoch has passed"
+	why := "its epoch is out of date"
 	switch {
 	case id.producer.ID == 0:
 		why = "the coordinator's log has lost history, so all producers must start again"
@@ -50,9 +50,9 @@ func errForgotten(name string, p core.Producer) *proto.Error {
 		p.ID, core.Quote(name))
 }
 
-// errStale returns the error for ending a transaction that the producer can no longer end, and that
-// is not known to be committed. An SDK learns whether it is certain that nothing was committed. The
-// ID may be nil.
+// errStale returns the error for a producer that is too late to end its transaction, when the
+// transaction is not known to be committed. For an SDK, the error says whether the transaction
+// definitely aborted or its outcome is unknown. The ID may be nil.
 func (k *call) errStale(id *identity) *proto.Error {
 	p := k.Producer
 	switch {

@@ -136,7 +136,7 @@ func (c *Coordinator) makeRoomForID(name, client string) bool {
 	return c.evictUntil(func() bool { return c.idMemory <= target }, c.spared(), nil)
 }
 
-// spared returns the first class that is not evicted to stay within the memory limit. A burst of new
+// spared returns the first class that is exempt from evictions for the memory limit. A burst of new
 // IDs must not make long-lived Kafka producers fail, so their IDs stay unless they are the majority.
 func (c *Coordinator) spared() useClass {
 	if c.byUse[reusedByKafka].Len() <= len(c.sorted)/2 {
@@ -164,7 +164,8 @@ func (c *Coordinator) evict(id *identity) {
 	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
 }
 
-// hasForgotten reports whether this coordinator allocated a producer ID that no transactional ID has now.
+// hasForgotten reports whether this coordinator allocated a producer ID that no longer belongs to any
+// transactional ID.
 func (c *Coordinator) hasForgotten(p core.ProducerID) bool {
 	return p.Transactional() && p.Coordinator() == c.partition.Number &&
 		p < core.TransactionalProducer(c.partition.Number, c.counter) && c.byProducer[p] == nil

@@ -47,7 +47,7 @@ func (r *rpcResponse) Committed() {
 	c.shard.AnswerRPC(r.to.from, r.to.id, r.answer)
 }
 
-// Failed has the sender repeat its request, which the next coordinator then gets.
+// Failed makes the sender repeat its request, so that the next coordinator receives it.
 func (r *rpcResponse) Failed(*proto.Error) {
 	r.answer = mail.Message{Code: proto.CodeNotLeader}
 	r.Committed()

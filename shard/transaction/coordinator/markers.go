@@ -63,7 +63,7 @@ type markerRequest struct {
 	failed  bool
 }
 
-// countMarkers records which partitions must acknowledge how many markers of a decided transaction.
+// countMarkers records how many of a decided transaction's markers each partition must acknowledge.
 func (t *transaction) countMarkers() {
 	t.markers = make(map[core.PartitionID]int)
 	for i := range t.intents {

@@ -8,7 +8,8 @@ import (
 )
 
 // session holds the IDs that an SDK last used on one connection. When the connection closes, their
-// transactions are aborted, so that a killed worker blocks no consumer until its timeout.
+// transactions are aborted, so that a killed worker does not block consumers until its transaction
+// times out.
 //
 // It is a port.Subscription, which is how a connection reports its end. A connection has at most one
 // for each coordinator, and only while it has IDs there.
@@ -18,10 +19,10 @@ type session struct {
 	ids         list.List // of *identity
 }
 
-// ID tells the session from those of the shard's other coordinators.
+// ID distinguishes the session from those of the shard's other coordinators.
 func (s *session) ID() uint64 { return uint64(s.coordinator.partition.ID) }
 
-// joinSession hands an ID to the connection of a request.
+// joinSession assigns an ID to the session of a request's connection.
 func (c *Coordinator) joinSession(id *identity, r *mail.Request) {
 	connection := c.shard.Connection(r)
 	if id.session != nil && id.session.connection == connection {

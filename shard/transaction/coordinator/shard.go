@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Shard is what the coordinators on one shard share. Its zero value is ready once Shard is set.
+// Shard is the state shared by the coordinators on one shard. Its zero value is ready once Shard is
+// set.
 type Shard struct {
 	*port.Shard
 

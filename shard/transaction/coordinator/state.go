@@ -194,7 +194,7 @@ func (id *identity) transactions(yield func(*transaction) bool) {
 // idle reports whether the ID has no open or unfinished transaction.
 func (id *identity) idle() bool { return id.open == nil && len(id.unfinished) == 0 }
 
-// recognizes reports whether a producer ID is, or recently was, this ID's.
+// recognizes reports whether a producer ID belongs, or recently belonged, to this ID.
 func (id *identity) recognizes(p core.ProducerID) bool {
 	return p.Transactional() && (p == id.producer.ID || p == id.previous.ID || p == id.last.of.ID)
 }

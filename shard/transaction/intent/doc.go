@@ -14,23 +14,26 @@
 //
 // # Markers
 //
-// A marker is written even if it ends nothing, because its commit proves that this node was still
-// the leader, and that no other leader has the intent. An intent accepts no more batches once its
-// marker is appended. Readers, staged offsets and held jobs see the outcome once it is committed.
+// A marker is written even if it ends no intents. Committing it proves that this node was still the
+// leader, and that no other leader has the intent. An intent accepts no more batches once its
+// marker is appended. Readers, staged offsets and held jobs see the outcome once the marker is
+// committed.
 //
 // Every replica fsyncs a marker before it acknowledges it. On a replicated topic that does not use
-// fsync, a marker without intents follows the turn's transactional writes, and makes them durable on
-// a quorum.
+// fsync, the leader appends a marker without intents after each turn's transactional writes, which
+// makes those writes durable on a quorum.
 //
 // # Lost log entries
 //
 // If the log has lost entries, an intent that seems open may have lost its marker. Registering it
 // again could commit it with a later transaction. Such an intent is in doubt: it accepts no batches,
-// and its join only asks for the outcome. It is aborted if the coordinator no longer knows it.
+// and its join only asks for the outcome. It is aborted if the coordinator no longer knows the
+// outcome.
 //
 // The missing entries may also have ended one run and started the producer's next. Replay therefore
-// continues no run across them. It starts a new one, whose ID is wrong if the batches did belong to
-// an earlier run. So a marker also lists the offsets of its runs, and ends everything within them.
+// always starts a new run after missing entries. If the batches did belong to the earlier run, the
+// new run has the wrong ID. To handle this, a marker also lists the offset ranges of its runs, and
+// ends every piece of a run within them.
 //
 // A leader that has lost entries writes no markers while a healthy replica may still take over.
 package intent

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// joining is what only the leader knows about an open intent.
+// joining is the state of an open intent's join. Only the leader has it.
 //
 // Invariant: until the intent is closed, its join is queued, in flight, or waiting for the timer.
 type joining struct {
@@ -69,7 +69,7 @@ func (s *State) Join(id core.IntentID, transactionalID string, w port.CommitWait
 	}
 }
 
-// wait adds a waiter, and starts a join if no granted or pending one covers it.
+// wait adds a waiter, and starts a join unless a granted or pending join already covers the write.
 func (in *intent) wait(transactionalID string, owner port.CommitWaiter) *waiter {
 	if in.transactionalID == "" && transactionalID != "" {
 		in.transactionalID, in.granted = transactionalID, false
@@ -235,7 +235,7 @@ func (in *intent) abort(result mail.JoinResult) {
 	in.end(false, result.Err())
 }
 
-// end writes the intent's marker without waiting for the coordinator's.
+// end writes the intent's marker without waiting for the coordinator to send one.
 func (in *intent) end(commit bool, why *proto.Error) {
 	s := in.state
 	in.close(why)

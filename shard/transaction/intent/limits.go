@@ -52,7 +52,7 @@ var (
 	errTooManyIntents = overloaded(core.IntentsPerPartitionMax,
 		"the partition has reached its limit of %d open transactions, staged offsets and sets of held jobs")
 	errTooManyWaiters = overloaded(waitersMax,
-		"the partition has reached its limit of %d transactional writes that wait for the disk or for their coordinators")
+		"the partition has reached its limit of %d transactional writes that are waiting for the disk or for their coordinators")
 
 	errInDoubt = &proto.Error{Code: proto.CodeTransactionAborted,
 		Text: "the partition lost part of its log during this transaction: abort the transaction and start a new one"}

@@ -70,7 +70,7 @@ func (s *State) scheduleFlush() {
 	}
 }
 
-// flush appends the delayed markers, and the one that the turn's writes wait for.
+// flush appends the delayed markers, and the marker that this turn's writes are waiting for.
 func (s *State) flush() {
 	for s.unwritten.Len() > 0 && s.append(*s.unwritten.Front()) == nil {
 		s.unwritten.Pop()

@@ -65,7 +65,7 @@ func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
 	return nil
 }
 
-// endRunsWithin ends the parts of a run that replay has given other IDs.
+// endRunsWithin ends the pieces of a split run, to which replay has assigned different IDs.
 func (s *State) endRunsWithin(r format.AbortedRange, commit bool) {
 	for e := s.runs.Back(); e != nil && e.Value.(*intent).first >= r.First; {
 		in := e.Value.(*intent)

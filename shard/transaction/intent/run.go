@@ -30,8 +30,8 @@ func (t *logTail) skip(base, next core.Offset) {
 	t.trackedEnd = next
 }
 
-// CheckRun returns an error if the transaction's open run, if it has one, accepts no batches from
-// the request.
+// CheckRun returns an error if the transaction has an open run that cannot accept the request's
+// batches.
 func (s *State) CheckRun(t *mail.Transaction) *proto.Error {
 	in := s.byProducer[t.Producer]
 	switch {

@@ -46,7 +46,7 @@ type joinRequest struct {
 }
 
 // coordinatorOf returns an intent's coordinator. A made-up producer ID may name one that does not
-// exist. Its join then goes to another, which does not know the ID and rejects it.
+// exist. Its join then goes to another coordinator, which does not know the ID and rejects it.
 func (m *Shard) coordinatorOf(in *intent) *coordinator {
 	return &m.coordinators[in.ID.Producer.ID.Coordinator()%core.TransactionsPartitions]
 }

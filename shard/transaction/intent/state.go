@@ -187,7 +187,8 @@ func (s *State) ReadLimit() core.Offset {
 	return s.oldestRun()
 }
 
-// GapStart returns where the offsets without committed records that end at stable begin.
+// GapStart returns the start of the gap that ends at stable. A gap is a range of offsets without
+// committed records.
 func (s *State) GapStart(stable core.Offset) core.Offset {
 	if stable != s.stable {
 		return stable
