@@ -271,8 +271,8 @@ type QueuePartition struct {
 	LowOffset int64
 	// No record at or above this offset has been leased yet.
 	HighOffset int64
-	// The offset after the last record that consumers can read. It excludes a final gap that transactions have left,
-	// unless the group has passed it.
+	// The offset after the last record that consumers can read. If transactions have left an offset gap at the end
+	// of the partition, it excludes that gap, unless the group has already passed the gap.
 	HighWatermark int64
 	// Records that can be leased now.
 	Available uint64

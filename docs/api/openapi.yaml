@@ -2895,7 +2895,7 @@ components:
           format: double
           type: number
         blocked_records:
-          description: The sum over the partitions, or -1 if one of them is unavailable or you may not see its topic.
+          description: The total number of blocked records in the partitions, or -1 if a partition is unavailable or you lack permission to see its topic.
           format: int64
           type: integer
         client:

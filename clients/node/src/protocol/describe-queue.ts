@@ -135,8 +135,9 @@ export interface QueuePartition {
   /** No record at or above this offset has been leased yet. */
   highOffset: bigint;
   /**
-   * The offset after the last record that consumers can read. It excludes a final gap that
-   * transactions have left, unless the group has passed it.
+   * The offset after the last record that consumers can read. If transactions have left an
+   * offset gap at the end of the partition, it excludes that gap, unless the group has already
+   * passed the gap.
    */
   highWatermark: bigint;
   /** Records that can be leased now. */

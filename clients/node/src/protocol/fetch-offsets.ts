@@ -112,9 +112,10 @@ export interface FetchOffsetsResult {
   /** Offset of the oldest retained record, or -1 on error. */
   logStartOffset: bigint;
   /**
-   * The offset after the last record that consumers can read, or -1 on error. It excludes a
-   * final gap that transactions have left, so a group that has read everything has no lag. A
-   * committed offset inside that gap or an open transaction is returned here too.
+   * The offset after the last record that consumers can read, or -1 on error. If transactions
+   * have left an offset gap at the end of the partition, it excludes that gap, so a group that
+   * has read everything has no lag. If the committed offset is inside that gap or inside an open
+   * transaction, this field equals the committed offset.
    */
   highWatermark: bigint;
 }

@@ -26,8 +26,9 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required long HighOffset { get; init; }
 
     /// <summary>
-    /// The offset after the last record that consumers can read. It excludes a final gap that
-    /// transactions have left, unless the group has passed it.
+    /// The offset after the last record that consumers can read. If transactions have left an
+    /// offset gap at the end of the partition, it excludes that gap, unless the group has already
+    /// passed the gap.
     /// </summary>
     public required long HighWatermark { get; init; }
 

@@ -173,8 +173,9 @@ class QueuePartition(Structure):
     low_offset: All records below this offset are settled. This offset stops at a dead
         record, even though the group keeps processing later records.
     high_offset: No record at or above this offset has been leased yet.
-    high_watermark: The offset after the last record that consumers can read. It
-        excludes a final gap that transactions have left, unless the group has passed it.
+    high_watermark: The offset after the last record that consumers can read. If
+        transactions have left an offset gap at the end of the partition, it excludes that
+        gap, unless the group has already passed the gap.
     available: Records that can be leased now.
     leased: Records that are currently leased.
     delayed: Records waiting for a retry delay.

@@ -145,8 +145,9 @@ pub struct QueuePartition {
     pub low_offset: i64,
     /// No record at or above this offset has been leased yet.
     pub high_offset: i64,
-    /// The offset after the last record that consumers can read. It excludes a final gap that
-    /// transactions have left, unless the group has passed it.
+    /// The offset after the last record that consumers can read. If transactions have left an
+    /// offset gap at the end of the partition, it excludes that gap, unless the group has already
+    /// passed the gap.
     pub high_watermark: i64,
     /// Records that can be leased now.
     pub available: u64,

@@ -129,9 +129,10 @@ pub struct FetchOffsetsResult {
     pub owner_epoch: i64,
     /// Offset of the oldest retained record, or -1 on error.
     pub log_start_offset: i64,
-    /// The offset after the last record that consumers can read, or -1 on error. It excludes a
-    /// final gap that transactions have left, so a group that has read everything has no lag. A
-    /// committed offset inside that gap or an open transaction is returned here too.
+    /// The offset after the last record that consumers can read, or -1 on error. If transactions
+    /// have left an offset gap at the end of the partition, it excludes that gap, so a group that
+    /// has read everything has no lag. If the committed offset is inside that gap or inside an
+    /// open transaction, this field equals the committed offset.
     pub high_watermark: i64,
 }
 

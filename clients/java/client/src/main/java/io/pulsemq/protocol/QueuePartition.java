@@ -16,8 +16,9 @@ import java.util.UUID;
  * @param lowOffset All records below this offset are settled. This offset stops at a dead
  *     record, even though the group keeps processing later records.
  * @param highOffset No record at or above this offset has been leased yet.
- * @param highWatermark The offset after the last record that consumers can read. It excludes
- *     a final gap that transactions have left, unless the group has passed it.
+ * @param highWatermark The offset after the last record that consumers can read. If
+ *     transactions have left an offset gap at the end of the partition, it excludes that gap,
+ *     unless the group has already passed the gap.
  * @param available Records that can be leased now.
  * @param leased Records that are currently leased.
  * @param delayed Records waiting for a retry delay.
