@@ -28,6 +28,8 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
       - if: matrix.target == 'kafka'
         run: sudo apt-get -qq install postgresql
+      - if: matrix.target == 'kafka-suites'
+        run: sudo apt-get -qq install rapidjson-dev
       - if: matrix.target == 'sdk-installs'
         run: sudo apt-get -qq install --no-install-recommends doxygen
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
