@@ -183,6 +183,7 @@ OUT  ?= bench/results
 
 # RUNS is the number of benchmark repetitions, or of simulated seeds.
 bench bench-peers bench-kafka: RUNS ?= 5
+bench-transactions: RUNS ?= 9
 sim: RUNS ?= 200
 sim: NODES ?= 1
 
@@ -205,6 +206,12 @@ bench-kafka: build ## Compare PulseMQ with Kafka, using Kafka's own load generat
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
 	@cd "$(ROOT)" && bin/peers kafka -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
+
+.PHONY: bench-transactions
+bench-transactions: build ## Compare transactions with plain sends and with Kafka: make bench-transactions RUNS=9 DIR=/mnt/nvme
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
+	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
+	@cd "$(ROOT)" && bin/peers transactions -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
 
 .PHONY: sim
 sim: ## Run the deterministic simulator: make sim NODES=3 SEED=7 RUNS=1

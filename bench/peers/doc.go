@@ -12,6 +12,7 @@
 //	ceiling.go      baselines: the raw disk and a no-op server
 //	kafka.go        `peers kafka`: both brokers under the same Kafka clients
 //	kafka_rate.go   `peers kafka-rate`: both brokers at fixed rates, through franz-go
+//	transactions.go `peers transactions`: the latency of small transactions on both brokers
 //	server.go       starts a process and waits until it is ready
 //	standing.go     a contestant's results; floor.go checks them, and table.go prints them
 //

@@ -32,7 +32,7 @@ type kafkaOptions struct {
 	idleTime               time.Duration
 }
 
-// addFlags declares the flags that `peers kafka` and `peers kafka-rate` share.
+// addFlags declares the flags that all commands with Kafka's clients share.
 func (o *kafkaOptions) addFlags(flags *flag.FlagSet) {
 	flags.StringVar(&o.programs, "programs", "bin", "`directory` with pulsemq")
 	flags.StringVar(&o.dir, "dir", ".", "`directory` on the disk to measure")

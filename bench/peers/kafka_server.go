@@ -31,7 +31,7 @@ func startForKafka(ctx context.Context, programs, dir string, more ...string) (*
 		append([]string{"--data-dir", dir, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 			"--set", "kafka.port=" + ports[0]}, more...)...)
 	if err == nil {
-		s.address = "127.0.0.1:" + ports[0]
+		s.address, s.native = "127.0.0.1:"+ports[0], s.address
 	}
 	return s, err
 }

@@ -29,6 +29,9 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == "kafka-rate" {
 		exit(runKafkaRate(ctx, os.Args[2:], os.Stdout, os.Stderr))
 	}
+	if len(os.Args) > 1 && os.Args[1] == "transactions" {
+		exit(runTransactions(ctx, os.Args[2:], os.Stdout, os.Stderr))
+	}
 	exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -25,6 +25,7 @@ const (
 // or Kafka's or Iggy's equivalent.
 type server struct {
 	address string
+	native  string // PulseMQ's own port, if address is its Kafka port
 	command *exec.Cmd
 	log     []string      // the last lines; read only after exited is closed
 	exited  chan struct{} // closed when the process has ended
