@@ -27,9 +27,12 @@ type Options struct {
 	// ScheduleMemoryBytes limits the memory for sorting scheduled messages, and the memory for
 	// reading them. 0 means a quarter of MemoryBytes.
 	ScheduleMemoryBytes int64
-	// IDLoan reports to the node's memory pool how much memory message IDs use. The only limit on
-	// that memory is MemoryBytes.
+	// IDLoan reports to the node's memory pool how much memory message IDs and transactional IDs use.
+	// It limits neither: MemoryBytes and TransactionalIDMemoryBytes do.
 	IDLoan core.Loan
+	// TransactionalIDMemoryBytes limits the memory for transactional IDs on a node that leads all
+	// coordinators. Each coordinator gets an equal part. 0 means no limit.
+	TransactionalIDMemoryBytes int
 	// DecompressBudget limits the memory for decompression. Only workers may use it. It may be nil.
 	DecompressBudget *core.DecompressBudget
 
@@ -48,6 +51,8 @@ type Options struct {
 	TransactionTimeoutMax time.Duration
 	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.
 	AbortedRangesMax int
+	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
+	TransactionEpochMax int16
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 

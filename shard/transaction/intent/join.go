@@ -2,7 +2,6 @@ package intent
 
 import (
 	"container/list"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -18,6 +17,7 @@ import (
 type joining struct {
 	fresh     bool       // this leader appended the intent
 	since     int64      // monotonic; when this leader appended it or started serving
+	grantedAt int64      // monotonic; when the coordinator last granted its join, or 0
 	lastIndex core.Index // of the last batch that this leader appended to it
 
 	// transactionalID is the ID that requests for this intent have named, or "" before the first.
@@ -159,11 +159,21 @@ func (in *intent) ask() {
 		// intent's ID could then be reused, so no coordinator may learn it yet.
 		in.askAfter(joinInterval)
 		s.Commits.Wait(term.Index, port.CommitDurable, termWaiter{in})
-	case in.inDoubt() && s.Shard.Now-in.since < int64(handoverWaitMax) && s.hasHealthyReplica():
+	case in.inDoubt() && s.Shard.Now-in.since < int64(port.HandoverWaitMax) && s.HasHealthyReplica():
 		in.askAfter(joinBackoff) // the leadership may move to a replica that has the marker
 	default:
 		s.shared.enqueue(in)
 	}
+}
+
+// OverdueNanos returns the longest time for which an open intent has been waiting for its coordinator
+// to grant its join. While the coordinator is down, the transaction can neither end nor time out.
+func (s *State) OverdueNanos() (longest int64) {
+	for e := s.open.Front(); e != nil && s.serving; e = e.Next() {
+		in := e.Value.(*intent)
+		longest = max(longest, s.Shard.Now-max(in.since, in.grantedAt)-int64(joinInterval))
+	}
+	return longest
 }
 
 // termWaiter sends an intent's join once the first entry of its term is durable.
@@ -171,12 +181,6 @@ type termWaiter struct{ intent *intent }
 
 func (w termWaiter) Committed()          { w.intent.ask() }
 func (w termWaiter) Failed(*proto.Error) {}
-
-// hasHealthyReplica reports whether this log is corrupt, and another voter's may not be.
-func (s *State) hasHealthyReplica() bool {
-	return len(s.Replica.CorruptRanges()) > 0 &&
-		slices.ContainsFunc(s.Topic.Partitions[s.Number].Voters, s.Replica.IntactOn)
-}
 
 func (in *intent) join() mail.Join {
 	j := mail.Join{Intent: in.ID, Partition: in.state.ID, Kind: in.Kind, Number: in.Number,
@@ -192,7 +196,7 @@ func (in *intent) joined(result mail.JoinResult) {
 	s := in.state
 	switch result {
 	case mail.JoinGranted:
-		in.granted = true
+		in.granted, in.grantedAt = true, s.Shard.Now
 		in.askAfter(joinInterval)
 		in.release()
 	case mail.JoinCommitted, mail.JoinAborted:
@@ -207,6 +211,9 @@ func (in *intent) joined(result mail.JoinResult) {
 		in.ask()
 		in.failWaiters(result.Err())
 	case mail.JoinFenced, mail.JoinRejected, mail.JoinTooLarge:
+		if in.inDoubt() && in.mergeIntoEarlierRun() {
+			return
+		}
 		s.shared.Counts.JoinsRejected++
 		in.abort(result)
 	default:
