@@ -151,25 +151,24 @@ func (o *oldRead) stopAtUnknown(until core.Offset) error {
 }
 
 // transactionalEnd returns the end of the result's last transactional batch that ends at or below an
-// offset, or 0 if there is none.
+// offset, or 0 if there is none. It starts with the last slice, which usually has that batch.
 func (r *Read) transactionalEnd(limit core.Offset) (end core.Offset) {
-	for batch := range r.batches() {
-		if !aborted.Transactional(batch) {
-			continue
+	for i := len(r.Slices) - 1; i >= 0 && end == 0; i-- {
+		for batch := range batchesIn(r.Slices[i : i+1]) {
+			if next := core.Offset(batch.NextOffset()); next <= limit && aborted.Transactional(batch) {
+				end = next
+			}
 		}
-		next := core.Offset(batch.NextOffset())
-		if next > limit {
-			break
-		}
-		end = next
 	}
 	return end
 }
 
 // batches iterates over the result. The batches were validated when they were stored.
-func (r *Read) batches() iter.Seq[proto.Batch] {
+func (r *Read) batches() iter.Seq[proto.Batch] { return batchesIn(r.Slices) }
+
+func batchesIn(runs [][]byte) iter.Seq[proto.Batch] {
 	return func(yield func(proto.Batch) bool) {
-		for _, rest := range r.Slices {
+		for _, rest := range runs {
 			for len(rest) > 0 {
 				n := format.BatchLength(rest)
 				if !yield(rest[:n]) {

@@ -280,30 +280,52 @@ func TestNoSegmentExceedsTheLimitOfAbortedRanges(t *testing.T) {
 	x.checkRangeLimit("compacted")
 }
 
+// BenchmarkReadCommitted reads 100 transactions of 10 batches each. The plain case reads the same
+// log without a filter. In the evicted case, the records are older than the table of aborted ranges.
 func BenchmarkReadCommitted(b *testing.B) {
-	for _, name := range []string{"plain", "committed", "evicted"} {
-		b.Run(name, func(b *testing.B) {
-			x := newTransactionLog(b, 1, nil)
-			for range 100 {
-				for range 10 {
-					x.send(producerID(1), 1, 100, "a", "b", "c", "d", "e", "f", "g", "h")
-				}
-				x.end(producerID(1), true)
+	for _, source := range []string{"cache", "disk"} {
+		for _, name := range []string{"plain", "committed", "evicted", "one-abort"} {
+			b.Run(source+"/"+name, func(b *testing.B) { benchmarkRead(b, name, source == "disk") })
+		}
+	}
+}
+
+func benchmarkRead(b *testing.B, name string, fromDisk bool) {
+	x := newTransactionLog(b, 1, nil)
+	for i := range 100 {
+		for range 10 {
+			x.send(producerID(1), 1, 100, "a", "b", "c", "d", "e", "f", "g", "h")
+		}
+		x.end(producerID(1), name != "one-abort" || i != 50)
+	}
+	r := &rigRead{Read: Read{Log: x.log, Limit: x.log.end, BytesMax: 1 << 20}}
+	if r.Owner = r; name != "plain" {
+		r.Aborted = x.table
+	}
+	if name == "evicted" {
+		x.transact(1, "a", false)
+		x.evict()
+	}
+	// Thousands of later aborts would have pushed these records into a segment.
+	x.sync()
+	x.store.logs.requestFlush(x.log, x.log.index)
+	x.settle()
+	if fromDisk {
+		x.store.EvictCache()
+	}
+	if _, cached := x.log.cached(0); cached == fromDisk {
+		b.Fatalf("the records are cached: %t", cached)
+	}
+	for b.Loop() {
+		for r.Offset = 0; r.Offset < r.Limit; {
+			if r.done = x.store.Read(&r.Read); !r.done {
+				x.until("the read", func() bool { return r.done })
 			}
-			limit := x.log.end
-			if x.transact(1, "a", false); name == "evicted" {
-				x.evict()
+			if r.Err != nil || r.Bytes < proto.BatchHeaderBytes {
+				b.Fatalf("the read returned %d bytes: %v", r.Bytes, r.Err)
 			}
-			r := &Read{Log: x.log, Limit: limit, BytesMax: 1 << 20}
-			if name != "plain" {
-				r.Aborted = x.table
-			}
-			for b.Loop() {
-				if !x.store.Read(r) || r.Bytes < proto.BatchHeaderBytes {
-					b.Fatal("the read did not finish from memory")
-				}
-				r.Release()
-			}
-		})
+			r.Offset = r.Next // before Release clears it
+			r.Release()
+		}
 	}
 }
