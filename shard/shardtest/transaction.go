@@ -66,7 +66,11 @@ func (p *TransactionalProducer) CommandRequest(c mail.TransactionCommand) mail.R
 // responses to other requests remain for Node.Answers.
 func (p *TransactionalProducer) Command(c mail.TransactionCommand) *proto.Error {
 	p.node.T.Helper()
-	a := p.node.await(p.CommandRequest(c))
+	return p.TakeResult(p.node.await(p.CommandRequest(c)))
+}
+
+// TakeResult returns the error in the response to a command, and takes over any new epoch.
+func (p *TransactionalProducer) TakeResult(a mail.Answer) *proto.Error {
 	if a.Err != nil {
 		return a.Err
 	}
