@@ -112,6 +112,12 @@ func TestInvalidTransactionalBatchesAreRejected(t *testing.T) {
 			t.Errorf("%s: got error %d and %d stored batches, want error %d and none", name, got, len(b.seen), c.want)
 		}
 	}
+	unacknowledged := produceIn("a", 9, good)
+	unacknowledged.Acks = 0
+	b.receive(request(1, unacknowledged))
+	if b.run(); len(b.seen) > 0 {
+		t.Error("a transactional batch with acks=0 was stored")
+	}
 }
 
 // Releases 0.1 and 0.2 stored any producer ID that a client made up.
@@ -234,6 +240,22 @@ func TestTransactionsNeedTheirFeatureLevel(t *testing.T) {
 		transactionalRequest(apiEndTxn, 0)} {
 		if got := codeOfRequest(b, m); got != codeUnsupportedVersion || len(b.seen) > 0 {
 			t.Errorf("%T: got error %d and %d shard requests, want UNSUPPORTED_VERSION and none", m, got, len(b.seen))
+		}
+	}
+}
+
+// A node that has lost contact with its cluster may have missed the end of the upgrade.
+func TestAnOutdatedFeatureLevelIsARetriableError(t *testing.T) {
+	b := newTransactionBench(t)
+	b.view.level = core.LevelTransactions - 1
+	b.views.SetStale("it cannot reach a controller")
+	if got := codeOfRequest(b, produceIn("a", 9, transactionalBatch(t, "v", testProducer, true))); got != codeNotLeader {
+		t.Errorf("Produce: got error %d, want NOT_LEADER_OR_FOLLOWER", got)
+	}
+	for _, a := range []api{apiInitProducerID, apiAddPartitionsToTxn, apiAddOffsetsToTxn, apiTxnOffsetCommit, apiEndTxn} {
+		m := transactionalRequest(a, 3)
+		if got := codeOfRequest(b, m); got != codeNotCoordinator {
+			t.Errorf("%T: got error %d, want NOT_COORDINATOR", m, got)
 		}
 	}
 }

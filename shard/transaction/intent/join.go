@@ -159,7 +159,7 @@ func (in *intent) ask() {
 		// intent's ID could then be reused, so no coordinator may learn it yet.
 		in.askAfter(joinInterval)
 		s.Commits.Wait(term.Index, port.CommitDurable, termWaiter{in})
-	case in.inDoubt() && s.Shard.Now-in.since < int64(port.HandoverWaitMax) && s.HasHealthyReplica():
+	case in.inDoubt() && s.mayHandOver():
 		in.askAfter(joinBackoff) // the leadership may move to a replica that has the marker
 	default:
 		s.shared.enqueue(in)
@@ -227,6 +227,7 @@ func (in *intent) abort(result mail.JoinResult) {
 	if s.shared.Counts.SelfAborts++; in.inDoubt() {
 		s.shared.Counts.AbortsInDoubt++
 		s.Shard.Stats.Corrupt++
+		s.Shard.ReportTransactionLoss()
 		s.Shard.Ports.Log.Error("a partition lost the outcome of a transaction and has aborted its part; committed messages, offsets or job acknowledgments may be missing",
 			"topic", s.Topic.Name, "partition", int(s.Number), "producer", int64(in.ID.Producer.ID),
 			"first_offset", int64(in.first))

@@ -6,8 +6,9 @@ import asyncio
 import random
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import wraps
 from time import time_ns
-from typing import Self, Unpack, overload
+from typing import ParamSpec, Self, TypeVar, Unpack, overload
 
 from pulsemq import _attributes, _headers
 from pulsemq._arguments import to_bytes, to_int
@@ -18,7 +19,7 @@ from pulsemq._partitioner import partition_for
 from pulsemq._sender import Batch
 from pulsemq._tasks import log, shared, spawn
 from pulsemq._transaction_names import Name, Names
-from pulsemq._transaction_offsets import StagedOffset, stage
+from pulsemq._transaction_offsets import StagedOffset, rewind_unprocessed, stage
 from pulsemq._transaction_writes import (
     BATCH_BYTES_MAX,
     BATCH_RECORDS_MAX,
@@ -32,6 +33,9 @@ from pulsemq.group import GroupConsumer
 from pulsemq.options import Attributes
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 _BUFFER_BYTES_MAX = 4 << 20
 _TIMEOUT_MS_MAX = 2**32 - 1
@@ -49,7 +53,8 @@ class Transaction:
     """Messages and acks that take effect together. Use it as `async with client.transaction()`.
 
     The transaction commits when the block ends, and aborts if the block raises an exception. A
-    failed send or ack also aborts it, even if you catch the error.
+    failed send or ack also aborts it, even if you catch the error. So does a send that you forget
+    to await.
 
     Raises:
         TransactionAborted: Nothing took effect. The exception's cause says why.
@@ -74,8 +79,22 @@ class Transaction:
         self._sticky: dict[str, int] = {}  # by topic, the partition for messages without a key
         self._buffered = 0  # bytes
         self._flushed = False  # some batches are written and no longer in memory
+        self._unstarted = 0  # calls to send whose coroutine has not started
+        self.send = self._counted(self.send)  # type: ignore[method-assign]
         self._jobs: list[QueueMessage] = []
         self._offsets: set[StagedOffset] = set()
+        self._consumers: set[GroupConsumer] = set()  # passed to ack, even if that failed
+
+    def _counted(self, send: Callable[P, T]) -> Callable[P, T]:
+        """Count the calls to send. A coroutine that is never awaited cannot count itself."""
+
+        @wraps(send)
+        def call(*arguments: P.args, **keywords: P.kwargs) -> T:
+            coroutine = send(*arguments, **keywords)
+            self._unstarted += 1
+            return coroutine
+
+        return call
 
     async def __aenter__(self) -> Self:
         if self._entered:
@@ -87,6 +106,8 @@ class Transaction:
         self._open = False
         own = raised is not None and not (raised is self._error and isinstance(raised, Error))
         self._fail(raised)
+        if self._unstarted > 0:  # a commit would ack the input without its result
+            self._fail(RuntimeError("tx.send was not awaited; await it inside the with block"))
         try:
             if self._error is None:
                 async with self._lock:
@@ -131,13 +152,13 @@ class Transaction:
     def ack(self, item: QueueMessage | Record, consumer: GroupConsumer | None = None, /) -> None:
         """Ack a job, or a record and the consumer that delivered it, if the transaction commits.
 
-        Call this first, because an abort redelivers only what was passed to ack.
+        Call this first, because an abort affects only the jobs and consumers passed to ack.
 
         After an abort, a job is unsettled again. A loop or handler then nacks it instead of acking
         it, unless you settle it or pass it to another transaction.
 
         For a record, the transaction commits the offset after it, which also covers the earlier
-        records of its partition. After an abort, the next poll returns to the committed offset.
+        records of its partition. After an abort, the next poll returns to the committed offsets.
         """
         self._ack(item, consumer)
 
@@ -149,6 +170,7 @@ class Transaction:
                 self._reserve(item)
             elif isinstance(item, Record) and isinstance(consumer, GroupConsumer):
                 self._require_own(consumer._cluster)
+                self._consumers.add(consumer)
                 stage(self._offsets, consumer, item)
             else:
                 raise TypeError("ack takes a job, or a record and the GroupConsumer it came from")
@@ -156,7 +178,9 @@ class Transaction:
 
     def _require_own(self, cluster: Cluster) -> None:
         if cluster is not self._cluster:
-            raise ValueError("the consumer belongs to another client; use that client instead")
+            raise ValueError(
+                "the consumer belongs to another client; start the transaction with that client"
+            )
 
     def _reserve(self, job: QueueMessage) -> None:
         if job._transaction is not self:
@@ -188,6 +212,7 @@ class Transaction:
         Messages are buffered until the block ends or a batch reaches 256 KiB. A message cannot have
         delay or deliver_at. It can have an id only if the topic's dedup.window.ms is 0.
         """
+        self._unstarted -= 1
         with self._call():
             key = None if key is None else to_bytes("key", key)
             value = None if value is None else to_bytes("value", value)
@@ -298,8 +323,8 @@ class Transaction:
         try:
             await (await self._write(last=True)).commit()
         except Refused as e:
-            # If everything is still in memory, a new name can repeat the writes. Jobs rule that
-            # out, because the abort has ended their leases.
+            # If all messages are still in memory, write them again under a new name. That does not
+            # work with jobs, because the abort has ended their leases.
             in_doubt = self._name and self._name.in_doubt
             if e.code not in _RETIRED or in_doubt or self._flushed or self._jobs:
                 raise
@@ -341,6 +366,9 @@ class Transaction:
             job._end_transaction(failure)
         for offset in self._offsets:
             offset.end(failure is None, self._unknown)
+        if failure is not None and not self._unknown:
+            for consumer in self._consumers:
+                rewind_unprocessed(consumer)
 
 
 def _size(key: bytes | None, value: bytes | None, headers: Sequence[Header]) -> int:
