@@ -65,7 +65,6 @@ func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
 	first := n.consume("b", "", 0).MemberEpoch
 	n.consume("a", "", -1)
 	expect(t, "the epoch before the upgrade", n.consume("b", "", first).MemberEpoch, first)
-	expect(t, "a later epoch", n.consume("b", "", first+1).ErrorCode, fencedMemberEpoch)
 
 	n.View = view
 	newest := n.consume("b", "", first).MemberEpoch
@@ -75,6 +74,11 @@ func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
 		expect(t, "a heartbeat is accepted", n.consume("b", "", epoch).ErrorCode == 0, valid)
 		expect(t, "a commit is accepted", n.offsets(mail.OffsetsCommit, "b", epoch, 0)[0].RejectCode == 0, valid)
 	}
+
+	n.View = beforeTransactions{view} // a new coordinator that has not heard of the upgrade yet
+	expect(t, "a heartbeat there", n.consume("b", "", newest).ErrorCode, 0)
+	expect(t, "a commit there", n.offsets(mail.OffsetsCommit, "b", newest, 0)[0].RejectCode, 0)
+	expect(t, "a later epoch there", n.consume("b", "", newest+1).ErrorCode, fencedMemberEpoch)
 }
 
 // A partition may be assigned to a member and revoked again between two of its heartbeats. The
