@@ -17,6 +17,7 @@ const (
 	corruptLog         = "a log is damaged below its durable point"
 	corruptSegment     = "a sealed segment is damaged"
 	abortedInDoubt     = "a partition lost the outcome of a transaction and has aborted its part; committed messages, offsets or job acknowledgments may be missing"
+	fencedByCorruption = "a transaction coordinator lost part of its log and has fenced its producers; recent transactions may be partly committed"
 	abortedByLostState = "aborted a transaction because its coordinator's log lost history; it may be partly committed"
 )
 
@@ -59,6 +60,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.counts.transactions[eventCorruptionFound] = 1
 	case r.Message == abortedInDoubt:
 		l.world.counts.transactions[eventAbortInDoubt]++
+	case r.Message == fencedByCorruption:
+		l.world.counts.transactions[eventCoordinatorLoss]++
 	case r.Message == abortedByLostState:
 		l.world.counts.transactions[eventLostHistoryAbort]++
 	case r.Message == uncleanElection:

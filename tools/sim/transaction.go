@@ -33,10 +33,11 @@ type transactionRun struct {
 	queueReader   *queueReader                   // nil if the run has none
 	lastError     string                         // for the report of a run that is stuck
 	running       int                            // instances that have not stopped
-	// lostEntry is set once the only copy of a marker or a coordinator's entry is corrupt. Committed records may then be
-	// unreadable, but aborted ones must stay hidden.
+	// lostEntry is set once the only copy of a marker or a coordinator's entry is corrupt. Committed
+	// records may then be unreadable, but aborted ones must stay hidden.
 	lostEntry    bool
-	stateDeleted bool // the corrupt log has lost its state files too
+	corruptDir   string // of the corrupt log
+	stateDeleted bool   // the corrupt log has lost its state files too
 }
 
 // transactionPlan is what a transaction run chooses before the nodes start.

@@ -191,7 +191,7 @@ func (i *instance) adopt(id int64, epoch int16) {
 	}
 	if _, known := i.issuedAt[p.ID]; !known {
 		i.issuedAt[p.ID] = i.clock.monotonic
-		if i.producer.ID != 0 && i.retiredUntil == 0 {
+		if i.producer.ID != 0 && !i.mayBeRetired(i.producer.ID) {
 			i.count(eventEpochsExhausted)
 		}
 	}
@@ -332,7 +332,7 @@ func (i *instance) requestCommit(t *transaction) {
 // ended records the outcome that the coordinator has reported.
 func (i *instance) ended(t *transaction, committed bool) {
 	i.notef("%s: %v is committed: %v", i.name, t.result, committed)
-	if i.inTransaction = false; !committed {
+	if i.inTransaction, t.endedAt = false, i.clock.monotonic; !committed {
 		i.count(eventAbort)
 		i.aborted = t.result
 		t.setAborted()

@@ -13,8 +13,10 @@ import (
 // auditTransactions runs after healing. After a failure, the remaining steps do nothing.
 func (r *transactionRun) auditTransactions() {
 	if r.lostEntry {
-		r.readWhatIsLeft()
-		return
+		if r.readWhatIsLeft(); !r.nothingLost() {
+			return
+		}
+		r.count(eventAuditAfterCorruption)
 	}
 	r.await(clusterHealTime, func() string {
 		for _, a := range r.applications {
@@ -44,6 +46,9 @@ func (r *transactionRun) auditTransactions() {
 	}
 	for i, o := range r.outputs {
 		o.auditOtherReaders(logs[i])
+	}
+	if r.reportedLoss() && r.incident != forcedRecovery {
+		r.fail("false alarm: a broker warns of a partly applied transaction, although nothing was lost")
 	}
 	if r.chance(8) {
 		r.shutDown()
@@ -188,7 +193,7 @@ func (a *application) auditInputs(logs [2]*finalLog) {
 			continue
 		}
 		consumed := a.consumedInputs(h)
-		if len(a.results) > 0 && a.results[0].uncertain {
+		if slices.ContainsFunc(a.results, func(r *result) bool { return r.uncertain }) {
 			continue
 		}
 		var certain, possible [inputsPerPartition][]int
@@ -343,4 +348,27 @@ func (r *transactionRun) readWhatIsLeft() {
 		}
 	}
 	r.until(r.clock.monotonic+1e9, nil)
+}
+
+// nothingLost reports whether the broker claims to have survived the corruption: it has logged no
+// loss, and it serves all records. Every guarantee must then still hold.
+func (r *transactionRun) nothingLost() bool {
+	if n := r.nodes[0]; r.reportedLoss() || n.refused == n.life {
+		return false
+	}
+	for _, o := range r.outputs {
+		reader := o.newReader()
+		corrupt := func() bool { return o.lastError != nil && o.lastError.Code == proto.CodeCorruptRecord }
+		r.await(clusterHealTime, func() string {
+			if reader.atEnd || corrupt() {
+				return ""
+			}
+			reader.fetch()
+			return fmt.Sprintf("%v is read up to %d; last error: %v", o.history, reader.next, o.lastError)
+		})
+		if corrupt() {
+			return false
+		}
+	}
+	return true
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -241,6 +242,14 @@ func firstItemError(m proto.Message) *proto.Error {
 	return nil
 }
 
+// groupOf returns the group that a request is about, or "".
+func groupOf(request proto.Message) string {
+	if group := reflect.ValueOf(request).Elem().FieldByName("Group"); group.IsValid() {
+		return group.String()
+	}
+	return ""
+}
+
 // nativeVerdict fails the run on an error that a correct client must never get.
 func (k *caller) nativeVerdict(request proto.Message, e *proto.Error) verdict {
 	if e == nil {
@@ -253,7 +262,9 @@ func (k *caller) nativeVerdict(request proto.Message, e *proto.Error) verdict {
 		proto.CodeStaleEpoch, proto.CodeLeaseLost:
 		return refused
 	case proto.CodeGroupNotEmpty, proto.CodeUnknownGroup:
-		if !slices.ContainsFunc(k.applications, func(a *application) bool { return a.change == groupDeleted }) {
+		if !slices.ContainsFunc(k.applications, func(a *application) bool {
+			return a.change == groupDeleted && a.group == groupOf(request)
+		}) {
 			k.fail("%v gets %v", request.Command(), e)
 		}
 		return refused
@@ -349,15 +360,23 @@ func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 		}
 		return transient
 	case kafkaInvalidProducerIDMapping:
-		if k.epochMax == 0 && k.retiredUntil == 0 {
+		if k.epochMax == 0 && k.retiredUntil == 0 && !k.reportedLoss() {
 			k.fail("a Kafka client gets %s, although no producer ID was replaced", k.lastError)
+		}
+	case kafkaCorrupt:
+		if !k.plan.flips && !k.plan.diskFaults {
+			k.fail("a Kafka client gets %s, although no disk has failed", k.lastError)
+		}
+	case kafkaUnknownProducer:
+		if request.Key() != kmsg.Produce.Int16() {
+			k.fail("a Kafka client gets an unexpected error from %s", k.lastError)
 		}
 	case kafkaUnknownTopic, kafkaNotLeader, kafkaTimedOut, kafkaCoordinatorLoading, kafkaNoCoordinator,
 		kafkaNotCoordinator, kafkaNotEnoughReplicas, kafkaUnstableOffset:
 		return transient
-	case kafkaOffsetOutOfRange, kafkaCorrupt, kafkaIllegalGeneration, kafkaUnknownMember, kafkaRebalancing,
+	case kafkaOffsetOutOfRange, kafkaIllegalGeneration, kafkaUnknownMember, kafkaRebalancing,
 		kafkaOutOfOrder, kafkaInvalidProducerEpoch, kafkaInvalidTransactionState, kafkaFencedInstance,
-		kafkaProducerFenced, kafkaTransactionAbortable, kafkaUnknownProducer:
+		kafkaProducerFenced, kafkaTransactionAbortable:
 	default:
 		k.fail("a Kafka client gets an unexpected error from %s", k.lastError)
 	}

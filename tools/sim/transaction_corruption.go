@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"math"
 	"path"
 	"slices"
 	"strings"
@@ -119,10 +118,7 @@ func (r *transactionRun) corruptFrame(t corruptionTarget) {
 		r.count(t.event)
 		r.plan.flips, r.lostEntry = true, r.world.cluster == nil
 		r.losses++
-		r.stateDeleted = withState
-		if r.lostEntry && t.kind == format.FrameState {
-			r.retiredUntil = math.MaxInt64 // the coordinator fences its producers whenever it notices
-		}
+		r.corruptDir, r.stateDeleted = t.dir, withState
 	})
 }
 
@@ -171,4 +167,16 @@ func (r *transactionRun) findFrames(t corruptionTarget) (places []framePlace) {
 		}
 	}
 	return slices.DeleteFunc(places[:max(0, len(places)-2)], func(p framePlace) bool { return p.kind != t.kind })
+}
+
+// reportedLoss reports whether a broker has warned that a transaction may be partly applied.
+func (r *transactionRun) reportedLoss() bool {
+	c := &r.counts.transactions
+	return c[eventAbortInDoubt]+c[eventCoordinatorLoss]+c[eventLostHistoryAbort] > 0
+}
+
+// mayBeRetired reports whether a coordinator may have retired a producer ID, after a forced recovery or
+// because it lost an entry.
+func (r *transactionRun) mayBeRetired(id core.ProducerID) bool {
+	return r.issuedAt[id] < r.retiredUntil || r.counts.transactions[eventCoordinatorLoss] > 0
 }

@@ -1,12 +1,10 @@
 package main
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // incident is a severe fault. A run has at most one, because two could exceed a cluster's fault
@@ -45,7 +43,7 @@ func (w *world) chooseIncident() incident {
 // deleted by then, so the node needs a copy.
 func (r *transactionRun) wipeReplica() {
 	n, o := pick(r.world, r.nodes...), pick(r.world, r.outputs[:]...)
-	dir := format.PartitionDir(o.topic.id, core.PartitionNumber(o.number))
+	dir := o.dir()
 	n.kill()
 	r.withoutDiskFaults(n, func() {
 		if n.files.Rename(dir, strings.ReplaceAll(dir, "/", "-")) == nil { // the node may have no replica
@@ -139,14 +137,16 @@ func (r *transactionRun) abandonAndRetire(lost, survivors []*node) {
 }
 
 // abandonWithLoss lets some nodes commit transactions without the others, and then destroys them.
-// Any earlier transaction may now be partly applied, but only if its client asked to commit it. New
-// applications then use the same transactional IDs, and must pass every check.
+// A recent transaction may now be partly applied, but only if its client asked to commit it. Older
+// transactions must pass every check, and so must new applications with the same transactional IDs.
 func (r *transactionRun) abandonWithLoss() {
 	r.losesHistory = true
 	r.admin = r.newClient("admin")
 	r.once(atRest, func() {})
 	r.await(clusterHealTime, r.changed)
 	r.await(clusterHealTime, r.settled)
+	safeUntil := r.clock.monotonic
+	r.until(safeUntil+500e6, nil) // so that every replica gets the markers
 	lost, survivors := r.chooseLost()
 	if r.failed != nil {
 		return
@@ -166,13 +166,17 @@ func (r *transactionRun) abandonWithLoss() {
 		a.watcher.disconnect()
 	}
 	for _, result := range r.results {
+		if result.endedBy(safeUntil) {
+			continue
+		}
 		result.uncertain, result.seen = true, false
 		for _, t := range result.attempts {
 			t.knownCommitted, t.knownAborted = false, false
 		}
 	}
 	for _, o := range r.outputs {
-		o.stored, o.storedEnd = map[int64]*resultBatch{}, 0
+		maps.DeleteFunc(o.stored, func(_ int64, b *resultBatch) bool { return b.result.uncertain })
+		o.storedEnd = 0
 	}
 	r.abandonAndRetire(lost, survivors)
 	for _, a := range running {

@@ -231,7 +231,7 @@ func (k *kafkaInstance) resume(t *transaction, times int) {
 	k.connections[k.coordinator()].abandon()
 	k.callKafka(k.coordinator(), k.endRequest(4, true), false, func(m kmsg.Response, v verdict) {
 		switch {
-		case v != succeeded && k.issuedAt[k.producer.ID] < k.retiredUntil:
+		case v != succeeded && k.mayBeRetired(k.producer.ID):
 			k.stop()
 		case v != succeeded:
 			k.fail("resume: %s gets Kafka error %d for the commit of %v", k.name, kafkaCodeOf(m), t.result)

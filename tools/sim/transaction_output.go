@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // output is what clients have learned about a partition that results are written to. All consumers
@@ -37,7 +39,7 @@ func (o *output) sawCommitted(position int64, b proto.Batch) []record {
 		passed = b.NextOffset()
 	}
 	for offset := position; offset < passed; offset++ {
-		if o.hidden[offset] = true; o.visible[offset] != nil && !o.run.mayHideCommitted() {
+		if o.hidden[offset] = true; o.visible[offset] != nil && !o.mayHideCommitted() {
 			o.fail("consumers disagree: one skips %v at %d", o.visible[offset].result, offset)
 		}
 	}
@@ -83,11 +85,14 @@ func (o *output) sawResult(b *resultBatch, offset int64) {
 	b.result.seen, b.offset, o.visible[offset] = true, offset, b
 }
 
-// mayHideCommitted reports whether the only copy of a marker is corrupt, and the broker has warned
+// mayHideCommitted reports whether the only copy of one of its markers is corrupt, and the broker has warned
 // that it aborted a transaction whose outcome it no longer knows.
-func (r *transactionRun) mayHideCommitted() bool {
-	return r.lostEntry && r.counts.transactions[eventAbortInDoubt] > 0
+func (o *output) mayHideCommitted() bool {
+	r := o.run
+	return r.lostEntry && r.corruptDir == o.dir() && r.counts.transactions[eventAbortInDoubt] > 0
 }
+
+func (o *output) dir() string { return format.PartitionDir(o.topic.id, core.PartitionNumber(o.number)) }
 
 // sawJobs checks a batch that a queue worker got. The records that are not leased must not be
 // aborted either.
@@ -118,7 +123,7 @@ func (o *output) sawUncommitted(position int64, b proto.Batch) {
 		if o.topic.compacted {
 			want = o.visible[offset]
 		}
-		if o.topic.compacted && o.run.mayHideCommitted() {
+		if o.topic.compacted && o.mayHideCommitted() {
 			want = nil
 		}
 		if want != nil && (want != own || offset != b.BaseOffset()) {

@@ -45,6 +45,7 @@ type transaction struct {
 	*result
 	offsets      []int64 // where each batch was acknowledged, or -1
 	afterHealing bool
+	endedAt      int64 // when its client learned the outcome, or 0
 
 	commitRequested, knownCommitted, knownAborted bool
 }
@@ -94,6 +95,11 @@ func (r *result) mayBeCommitted() bool {
 // committed reports whether any client has learned that the result is committed.
 func (r *result) committed() bool {
 	return r.seen || slices.ContainsFunc(r.attempts, func(t *transaction) bool { return t.knownCommitted })
+}
+
+// endedBy reports whether the client had learned the outcome of every attempt by a time.
+func (r *result) endedBy(at int64) bool {
+	return !slices.ContainsFunc(r.attempts, func(t *transaction) bool { return t.endedAt == 0 || t.endedAt > at })
 }
 
 // setAborted runs when a client or an operator learns of an abort.
