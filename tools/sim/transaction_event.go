@@ -78,7 +78,7 @@ var transactionEventNames = [transactionEvents]string{
 	eventCorruptMarker:        "markers corrupted",
 	eventCorruptDecision:      "coordinator entries corrupted",
 	eventCorruptionFound:      "runs in which a node found corruption",
-	eventAbortInDoubt:         "aborts for a lost marker",
+	eventAbortInDoubt:         "aborts for a lost outcome",
 	eventCoordinatorLoss:      "coordinators that lost an entry",
 	eventAuditAfterCorruption: "full audits after the only copy was corrupted",
 	eventEpochsExhausted:      "producer IDs out of epochs",
