@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -55,12 +57,13 @@ func (l *Log) AppliedIndex() core.Index {
 	return l.replica.applied
 }
 
-// AppliedOffset returns the offset after the entry at AppliedIndex.
-func (l *Log) AppliedOffset() core.Offset {
-	if l.replica == nil {
-		return l.durable
+// TransactionsAppliedBelow returns an offset below which every transactional batch is applied. It is
+// math.MaxInt64 if they all are.
+func (l *Log) TransactionsAppliedBelow() core.Offset {
+	if r := l.applier; r.unapplied.hasTransactional() {
+		return max(r.appliedOffset, r.unapplied.transactionalFrom)
 	}
-	return l.replica.appliedOffset
+	return math.MaxInt64
 }
 
 // AwaitsMarkerSync reports whether a replicated log has a transaction marker that is not durable
@@ -131,6 +134,14 @@ type unappliedFrames struct {
 	excerptAt        int // start of the excerpt of the frame at head
 	uncommittedBytes int64
 	lastMarker       core.Index // of the newest transaction marker, or of the last frame left by a truncation
+
+	lastTransactional core.Index  // like lastMarker, for frames with transactional batches
+	transactionalFrom core.Offset // no unapplied transactional batch starts below it
+}
+
+// hasTransactional reports whether a frame with a transactional batch may be unapplied.
+func (u *unappliedFrames) hasTransactional() bool {
+	return u.head < len(u.frames) && u.frames[u.head].Index <= u.lastTransactional
 }
 
 type unappliedFrame struct {
@@ -149,6 +160,12 @@ func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
 
 // pushExcerpt adds a frame whose excerpt is already known.
 func (u *unappliedFrames) pushExcerpt(h format.FrameHeader, excerpt []byte) {
+	if h.Flags&format.FrameTransactional != 0 {
+		if !u.hasTransactional() {
+			u.transactionalFrom = h.BaseOffset
+		}
+		u.lastTransactional = h.Index
+	}
 	u.frames = append(u.frames, unappliedFrame{h, len(excerpt)})
 	u.excerpts = append(u.excerpts, excerpt...)
 	u.uncommittedBytes += int64(h.Bytes)
@@ -199,6 +216,9 @@ func (r *logApplier) truncate(next core.Index) {
 		u.frames = u.frames[:n]
 	}
 	u.lastMarker = min(u.lastMarker, next-1)
+	if u.lastTransactional >= next {
+		u.lastTransactional, u.transactionalFrom = next-1, 0
+	}
 	if r.commit >= next {
 		u.committed = len(u.frames)
 		r.commit, r.commitOffset = r.lastBefore(next)

@@ -158,7 +158,7 @@ func (r *localReplica) Advanced(log *segment.Log) {
 		r.scheduleAdvance()
 	}
 	if p := r.followerReads; p != nil && p.Transactions != nil {
-		p.Advanced(log) // its readers wait for the applied offset
+		p.Advanced(log) // its readers wait for batches and markers to be applied
 	}
 }
 

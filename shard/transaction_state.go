@@ -138,8 +138,9 @@ func (p *partition) describeProducers(r *mail.Request) {
 }
 
 // followerTransactions is the port.TransactionView of a follower's readers. It uses the committed
-// state, and stops at the applied offset, because the high watermark can pass a transactional batch
-// that the state does not include yet.
+// state, and stops before an unapplied transactional batch, because the high watermark can pass a
+// batch that the state does not include yet. It does not stop before plain batches: entries are
+// applied only once they are fsynced, and a topic with durability none may never fsync them.
 type followerTransactions struct {
 	applied *partitionState
 	none    aborted.Table // used until a transaction is applied
@@ -155,7 +156,7 @@ func (r *localReplica) limitFollowerReads() {
 }
 
 func (f *followerTransactions) ReadLimit() core.Offset {
-	limit := f.applied.Log.AppliedOffset()
+	limit := f.applied.Log.TransactionsAppliedBelow()
 	if state := f.applied.intents; state != nil {
 		return min(limit, state.ReadLimit())
 	}

@@ -4,11 +4,14 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func TestFollowerReadsStopAtTheAppliedOffsetAndAtOpenRuns(t *testing.T) {
+func TestFollowerReadsStopOnlyAtUnappliedOrOpenTransactions(t *testing.T) {
 	n := shardtest.New(t, 1)
 	if !shardtest.Clustered() {
 		t.Skip("only a cluster has followers")
@@ -34,7 +37,19 @@ func TestFollowerReadsStopAtTheAppliedOffsetAndAtOpenRuns(t *testing.T) {
 		t.Error("the follower does not hide the aborted batch")
 	}
 	shardtest.ProduceN(n, id, 1, 1, 10)
-	expect("while a batch is not applied", 3, 4)
+	expect("while a plain batch is not applied", 4, 4)
+
+	// The batch bypasses the leader's state, which would have it fsynced and applied at once.
+	parts := n.Owner(id).Parts(id)
+	_, err := parts.Append(n.Batch(shardtest.BatchSpec{Records: 1, Value: 10}), port.AppendOptions{Heap: true,
+		Append: func(batch proto.Batch, e *segment.Entry) (core.Offset, error) {
+			e.Flags, e.Level = format.FrameTransactional, core.DurabilityBatch
+			return parts.Replica.Append(batch, e)
+		}})
+	if n.RunUntilIdle(); err != nil {
+		t.Fatal(err)
+	}
+	expect("while a transactional batch is not applied", 4, 5)
 }
 
 func TestAReplicaCountsAMarkerOnlyOnceItIsFsynced(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 // committed markers.
 type TransactionView interface {
 	// ReadLimit returns the first offset of the oldest run whose marker is not committed, or
-	// math.MaxInt64 if there is none. On a follower, it is also at most the applied offset.
+	// math.MaxInt64 if there is none. A follower counts a batch that it has not applied as open.
 	ReadLimit() core.Offset
 	// GapStart returns where the offsets without committed records that end at stable begin, or
 	// stable if there is no such gap.
