@@ -23,7 +23,7 @@ func (m *Machine) transactionsEnabled() bool {
 
 func newIntents(s *partitionState) port.Part {
 	s.intents = s.machine.intents.New(&s.Partition, s)
-	s.intents.Doubt(s.corruptUntil)
+	s.intents.DoubtAfterCorruption(s.corruptUntil)
 	s.producers.intents = s.intents
 	return s.intents
 }
@@ -89,7 +89,7 @@ func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 		}
 	}
 	if s.intents != nil {
-		s.intents.Doubt(s.corruptUntil)
+		s.intents.DoubtAfterCorruption(s.corruptUntil)
 	}
 	skipped := s.SkippedCorruptEntries()
 	if c != nil && (skipped || c.Incomplete()) || s.intents != nil && (skipped || s.intents.LostOutcome()) {

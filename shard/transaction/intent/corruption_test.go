@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // restartWithCorrupt corrupts the entry of the fixture's partition that contains the given bytes.
@@ -45,6 +46,32 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.pass(5 * time.Minute)
 	f.answerJoins(mail.JoinRejected)
 	f.expectStable(3)
+}
+
+// A replica that forgot its loss would count as healthy. As the leader, it would then abort an intent
+// that the other replicas have committed.
+func TestAStateFileRemembersThatAMarkerMayBeLost(t *testing.T) {
+	f := setUp(t)
+	p := f.producer(1)
+	f.produce(p, 0)
+	f.end(p, true)
+	f.plain()
+	f.automatic = false
+	f.restartWithCorrupt(f.lastIntent(p).Append(nil))
+	lostAfterRestart := func() bool {
+		s := newState(new(recorder))
+		if err := s.Restore(f.partition().Transactions.(*intent.State).AppendState(nil)); err != nil {
+			t.Fatal(err)
+		}
+		return s.LostOutcome()
+	}
+	if !lostAfterRestart() {
+		t.Fatal("the stored state does not show that the open intent may have lost its marker")
+	}
+	f.answerJoins(mail.JoinCommitted)
+	if lostAfterRestart() {
+		t.Fatal("the stored state still reports a loss after the intent has ended")
+	}
 }
 
 // The leader's marker would not list the lost batch, which the other replicas still have.

@@ -89,9 +89,10 @@ func (s *State) endDecidedRuns() {
 	}
 }
 
-// LostOutcome reports whether this replica has lost the marker of a run that was decided.
+// LostOutcome reports whether this replica may have lost the marker of an open intent. The answer
+// survives a restart, even if recovery then starts after the corrupt entry.
 func (s *State) LostOutcome() bool {
-	return s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
+	return s.doubtsAfterCorruption() || s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
 }
 
 // mergeIntoEarlierRun repairs a run that a gap in the log has split in two, and reports whether it
