@@ -19,7 +19,7 @@ from pulsemq._partitioner import partition_for
 from pulsemq._sender import Batch
 from pulsemq._tasks import log, shared, spawn
 from pulsemq._transaction_names import Name, Names
-from pulsemq._transaction_offsets import StagedOffset, stage
+from pulsemq._transaction_offsets import StagedOffset, rewind_unprocessed, stage
 from pulsemq._transaction_writes import (
     BATCH_BYTES_MAX,
     BATCH_RECORDS_MAX,
@@ -83,6 +83,7 @@ class Transaction:
         self.send = self._counted(self.send)  # type: ignore[method-assign]
         self._jobs: list[QueueMessage] = []
         self._offsets: set[StagedOffset] = set()
+        self._consumers: set[GroupConsumer] = set()  # passed to ack, even if that failed
 
     def _counted(self, send: Callable[P, T]) -> Callable[P, T]:
         """Count the calls to send. A coroutine that is never awaited cannot count itself."""
@@ -151,13 +152,13 @@ class Transaction:
     def ack(self, item: QueueMessage | Record, consumer: GroupConsumer | None = None, /) -> None:
         """Ack a job, or a record and the consumer that delivered it, if the transaction commits.
 
-        Call this first, because an abort redelivers only what was passed to ack.
+        Call this first, because an abort affects only the jobs and consumers passed to ack.
 
         After an abort, a job is unsettled again. A loop or handler then nacks it instead of acking
         it, unless you settle it or pass it to another transaction.
 
         For a record, the transaction commits the offset after it, which also covers the earlier
-        records of its partition. After an abort, the next poll returns to the committed offset.
+        records of its partition. After an abort, the next poll returns to the committed offsets.
         """
         self._ack(item, consumer)
 
@@ -169,6 +170,7 @@ class Transaction:
                 self._reserve(item)
             elif isinstance(item, Record) and isinstance(consumer, GroupConsumer):
                 self._require_own(consumer._cluster)
+                self._consumers.add(consumer)
                 stage(self._offsets, consumer, item)
             else:
                 raise TypeError("ack takes a job, or a record and the GroupConsumer it came from")
@@ -176,7 +178,9 @@ class Transaction:
 
     def _require_own(self, cluster: Cluster) -> None:
         if cluster is not self._cluster:
-            raise ValueError("the consumer belongs to another client; use that client instead")
+            raise ValueError(
+                "the consumer belongs to another client; start the transaction with that client"
+            )
 
     def _reserve(self, job: QueueMessage) -> None:
         if job._transaction is not self:
@@ -319,8 +323,8 @@ class Transaction:
         try:
             await (await self._write(last=True)).commit()
         except Refused as e:
-            # If everything is still in memory, a new name can repeat the writes. Jobs rule that
-            # out, because the abort has ended their leases.
+            # If all messages are still in memory, write them again under a new name. That does not
+            # work with jobs, because the abort has ended their leases.
             in_doubt = self._name and self._name.in_doubt
             if e.code not in _RETIRED or in_doubt or self._flushed or self._jobs:
                 raise
@@ -362,6 +366,9 @@ class Transaction:
             job._end_transaction(failure)
         for offset in self._offsets:
             offset.end(failure is None, self._unknown)
+        if failure is not None and not self._unknown:
+            for consumer in self._consumers:
+                rewind_unprocessed(consumer)
 
 
 def _size(key: bytes | None, value: bytes | None, headers: Sequence[Header]) -> int:
