@@ -55,6 +55,24 @@ func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
 	}
 }
 
+func TestReplicaWithoutFsyncIsSuspectIfItsDirectoryIsRemovedAfterACrash(t *testing.T) {
+	r := newReplica(t, func(o *rigOptions) {
+		o.log.Durability, o.store.BootID = core.DurabilityBatch, "first"
+	})
+	r.lead(1)
+	r.write(1, 10)
+	r.write(2, core.DirectWriteBytesMin) // the second bypasses the journal, because the segment exists by then
+	r.write(1, 10)
+	r.kill(1)
+	if err := removeDir(r.fs, r.log.id.dir()); err != nil {
+		t.Fatal(err)
+	}
+	r.reopen()
+	if r.settle(); r.log.EndOffset() != 2 || !r.log.Suspect() {
+		t.Fatalf("the log ends at %d; suspect: %t", r.log.EndOffset(), r.log.Suspect())
+	}
+}
+
 func TestSuspectUntilTrusted(t *testing.T) {
 	r := newReplica(t, func(o *rigOptions) {
 		o.log.Durability, o.store.BootID = core.DurabilityBatch, "first"

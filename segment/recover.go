@@ -76,6 +76,7 @@ type recovery struct {
 	durableNextIndex core.Index      // the index that durableNext refers to
 	generation       core.Generation // the highest generation in any mark
 	unusable         []*format.State // states that point past the log's data
+	dirMissing       bool            // the log's directory was removed, or not created yet
 
 	frames        []recoveredFrame
 	holes         []format.Hole
@@ -104,7 +105,7 @@ func (r *recovery) listSegments() error {
 	dir := l.id.dir()
 	entries, err := s.ports.FS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		entries = nil
+		entries, r.dirMissing = nil, true
 	} else if err != nil {
 		return err
 	}

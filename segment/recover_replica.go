@@ -129,6 +129,10 @@ func (r *recovery) finishReplica() error {
 	held := s.replay.held[l.id.Partition]
 	boot := bootNumber(s.options.BootID)
 	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
+	// A gap before the journal's last frame is normally a write that was still in flight. But if the
+	// log's directory was removed after a crash, the missing entries may have been acknowledged.
+	gap := len(r.frames) > 0 && r.frames[len(r.frames)-1].Index > l.index
+	cacheLost = cacheLost || r.dirMissing && gap
 	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Corruptions > 0 || len(l.corruptRanges) > 0 ||
 		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
 		l.replica.suspect = true
