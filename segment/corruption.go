@@ -109,9 +109,14 @@ var errEntriesLost = errors.New("log entries are missing, which may include a tr
 // over and repairs it.
 func (s *Store) RecordLostState(l *Log) {
 	if l.replica != nil && !l.options.OnlyReplica {
+		l.stateLost = true
 		s.recordCorruption(l, CorruptRange{Start: l.start, Next: l.start, Cause: errStateLost}, msgCorruptLog)
 	}
 }
+
+// HasLostState reports whether RecordLostState has marked the log, and no copy has replaced it since.
+// The mark is not stored, so the owner must record it again after a restart.
+func (l *Log) HasLostState() bool { return l.stateLost }
 
 var errStateLost = errors.New("the state of its groups or transactions could not be fully recovered")
 

@@ -88,6 +88,7 @@ type Log struct {
 	epochs              format.EpochTable
 	corruptRanges       []CorruptRange
 	harmlessCorruptions []harmlessCorruption // file corruption that lost no records
+	stateLost           bool                 // see RecordLostState
 
 	// These fields track the start of a new term:
 	//

@@ -72,6 +72,20 @@ func TestTruncatingALogWithoutRecordsKeepsItMarkedForRepair(t *testing.T) {
 	}
 }
 
+func TestACopyRepairsLostState(t *testing.T) {
+	leader, r := newReplica(t, smallSegments), newReplica(t, smallSegments)
+	leader.lead(1)
+	leader.write(2, 10)
+	r.catchUp(leader)
+	leader.commitAll()
+	if r.store.RecordLostState(r.log); !r.log.HasLostState() {
+		t.Fatal("the log is not marked")
+	}
+	if r.mustCopy(leader); r.log.HasLostState() || len(r.log.CorruptRanges()) > 0 {
+		t.Fatalf("the log is still marked after the copy, with the corrupt ranges %+v", r.log.CorruptRanges())
+	}
+}
+
 func TestStateAndLogStartWaitForTheCommit(t *testing.T) {
 	r := newReplica(t, smallSegments)
 	r.lead(1)

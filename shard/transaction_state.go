@@ -23,7 +23,7 @@ func (m *Machine) transactionsEnabled() bool {
 
 func newIntents(s *partitionState) port.Part {
 	s.intents = s.machine.intents.New(&s.Partition, s)
-	s.intents.DoubtAfterCorruption(s.corruptUntil)
+	s.intents.Doubt(s.corruptUntil)
 	s.producers.intents = s.intents
 	return s.intents
 }
@@ -60,8 +60,11 @@ func (s *partitionState) TransactionsActivated() {
 	}
 }
 
-// SkippedCorruptEntries reports whether the state was recovered from a log with corrupt entries.
-func (s *partitionState) SkippedCorruptEntries() bool { return s.corruptUntil != 0 }
+// MayLackEntries reports whether the last recovery skipped corrupt entries, or the replica still waits
+// for its repair after an earlier loss.
+func (s *partitionState) MayLackEntries() bool {
+	return s.corruptUntil != 0 || s.Log != nil && s.Log.HasLostState()
+}
 
 // replayGap is called before a frame is replayed if the entries before it are missing.
 func (s *partitionState) replayGap(h *format.FrameHeader) {
@@ -89,10 +92,10 @@ func (s *partitionState) noteRecoveredCorruption(log *segment.Log) {
 		}
 	}
 	if s.intents != nil {
-		s.intents.DoubtAfterCorruption(s.corruptUntil)
+		s.intents.Doubt(s.corruptUntil)
 	}
-	skipped := s.SkippedCorruptEntries()
-	if c != nil && (skipped || c.Incomplete()) || s.intents != nil && (skipped || s.intents.LostOutcome()) {
+	skipped := s.corruptUntil != 0
+	if c != nil && (skipped || c.Incomplete()) || s.intents != nil && (skipped || s.intents.Incomplete()) {
 		s.machine.Store.RecordLostState(log)
 	}
 }

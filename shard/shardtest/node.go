@@ -28,12 +28,16 @@ type Node struct {
 	Faults   *MessageFaults // nil: messages between shards arrive, once and in order
 	// Intercept, if set, sees each message between shards, and returns true to consume it.
 	Intercept func(*mail.Message) bool
-	ids       byte
-	requests  uint64
-	Held      bool // disk operations do not complete
-	Defaults  core.TopicConfig
-	Store     segment.Options
-	null      *NullDiskNode // set if the disk stores nothing
+	// PlannedReplica, if set, is a node to which every partition is being copied at startup. The
+	// partitions are then recovered as if another replica could repair them.
+	PlannedReplica core.NodeID
+
+	ids      byte
+	requests uint64
+	Held     bool // disk operations do not complete
+	Defaults core.TopicConfig
+	Store    segment.Options
+	null     *NullDiskNode // set if the disk stores nothing
 }
 
 // Config is the default topic configuration.
@@ -109,7 +113,13 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		n.T.Fatal(err)
 	}
 	for _, m := range n.Machines {
-		m.Open(m.Placements(home.Metadata().State()), func(err error) { n.T.Fatal(err) })
+		placements := m.Placements(home.Metadata().State())
+		for i := range placements {
+			if n.PlannedReplica != 0 {
+				placements[i].Target = []core.NodeID{nodeID, n.PlannedReplica}
+			}
+		}
+		m.Open(placements, func(err error) { n.T.Fatal(err) })
 	}
 	for _, m := range n.Machines {
 		err := m.Serve(func(id core.PartitionID) bool {

@@ -60,6 +60,13 @@ var transactionCorruption = []mutant{
 		Tests: []string{"TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers"},
 	},
 	{
+		Name:  "lost-state-outlasts-restarts",
+		Rule:  "A replica with incomplete transaction state stays marked for repair after any number of restarts.",
+		Find:  " || s.Log != nil && s.Log.HasLostState()",
+		Put:   "",
+		Tests: []string{"TestAReplicaRemembersALostEntryAcrossRestarts"},
+	},
+	{
 		Name:  "lost-marker-is-not-a-commit",
 		Rule:  "A batch whose marker may be lost is reported as corrupt.",
 		Find:  "if len(o.search.unknown) > 0 {",

@@ -1,14 +1,16 @@
 package intent_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
-	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // restartWithCorrupt corrupts the entry of the fixture's partition that contains the given bytes.
@@ -48,30 +50,103 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.expectStable(3)
 }
 
-// A replica that forgot its loss would count as healthy. As the leader, it would then abort an intent
-// that the other replicas have committed.
-func TestAStateFileRemembersThatAMarkerMayBeLost(t *testing.T) {
+// writeEveryKindOfEntry commits a transaction that has a batch, a staged offset and a held job. It returns
+// the indexes of its log entries.
+func (f *fixture) writeEveryKindOfEntry() map[string]core.Index {
+	f.Intercept = nil
+	p := f.NewTransactionalProducer("billing")
+	p.Produce(f.id, 1)
+	p.Commit()
+	f.Own(f.id, "readers", 1)
+	w := f.Worker(f.id, 1)
+	w.Lease(0)
+	w.Credit(1)
+	log, entries := f.partition().Log, map[string]core.Index{}
+	p.Produce(f.id, 2)
+	entries["batch"] = log.LastIndex()
+	f.MustCursor(f.id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: 1,
+		Transaction: p.Current()})
+	entries["offset"] = log.LastIndex()
+	hold := w.Request(mail.RequestSettle)
+	hold.Body = &mail.Settle{Group: "g", Member: w.Name, Transaction: p.Current(),
+		Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
+	f.expect(f.Ask(hold), proto.CodeNone)
+	entries["hold"] = log.LastIndex()
+	p.Commit()
+	entries["marker"] = log.LastIndex()
+	w.RunUntilIdle()
+	f.plain()
+	return entries
+}
+
+func (f *fixture) expectMarkedForRepair(when string, want bool) {
+	f.t.Helper()
+	// The mark has no offsets. A read of a lost batch adds a range that has them.
+	got := f.partition().Replica.CorruptRanges()
+	if slices.ContainsFunc(got, func(r segment.CorruptRange) bool { return r.Start == r.Next }) != want {
+		f.t.Fatalf("%s, the corrupt ranges are %+v; want the replica marked for repair: %t", when, got, want)
+	}
+}
+
+// A replica that forgot its loss would count as healthy, and could lead although its state differs from
+// that of the other replicas.
+func TestAReplicaRemembersALostEntryAcrossRestarts(t *testing.T) {
+	for _, kind := range []string{"batch", "offset", "hold", "marker"} {
+		t.Run(kind, func(t *testing.T) {
+			f := setUp(t)
+			if !shardtest.Clustered() {
+				t.Skip("only a cluster has other replicas")
+			}
+			entry := f.writeEveryKindOfEntry()[kind]
+			f.PlannedReplica = 2
+			f.loseEntries(entry, entry+1)
+			for range 2 {
+				f.restart(true)
+				f.expectMarkedForRepair("after a restart from a newer state file", true)
+			}
+
+			// Without another replica there is nothing to wait for, so the loss is forgotten.
+			f.PlannedReplica = 0
+			f.restart(true)
+			f.expectMarkedForRepair("as the only replica", false)
+			p := f.NewTransactionalProducer("billing")
+			p.Produce(f.id, 1)
+			p.Commit()
+			f.expectStable(f.partition().HighWatermark())
+			f.PlannedReplica = 2
+			f.restart(true)
+			f.expectMarkedForRepair("after a state file of the only replica", false)
+		})
+	}
+}
+
+func TestALeaderWritesNoMarkerAfterALossThatItsStateFileRecords(t *testing.T) {
 	f := setUp(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has other voters")
+	}
+	f.decide(mail.Decision{})
 	p := f.producer(1)
 	f.produce(p, 0)
-	f.end(p, true)
+	entry := f.partition().Log.LastIndex()
 	f.plain()
-	f.automatic = false
-	f.restartWithCorrupt(f.lastIntent(p).Append(nil))
-	lostAfterRestart := func() bool {
-		s := newState(new(recorder))
-		if err := s.Restore(f.partition().Transactions.(*intent.State).AppendState(nil)); err != nil {
-			t.Fatal(err)
-		}
-		return s.LostOutcome()
+	f.PlannedReplica = 2
+	f.loseEntries(entry, entry+1)
+	f.restart(true)
+	f.expectMarkerOnlyAfterHandoverWait(p)
+}
+
+func TestAPartitionWithoutTransactionsStoresNoLoss(t *testing.T) {
+	f := setUp(t)
+	f.plain()
+	entry := f.partition().Log.LastIndex()
+	f.plain()
+	if shardtest.Clustered() {
+		f.PlannedReplica = 2
 	}
-	if !lostAfterRestart() {
-		t.Fatal("the stored state does not show that the open intent may have lost its marker")
-	}
-	f.answerJoins(mail.JoinCommitted)
-	if lostAfterRestart() {
-		t.Fatal("the stored state still reports a loss after the intent has ended")
-	}
+	f.loseEntries(entry, entry+1)
+	f.restart(true)
+	f.expectMarkedForRepair("after a restart from a newer state file", false)
 }
 
 // The leader's marker would not list the lost batch, which the other replicas still have.
@@ -85,12 +160,18 @@ func TestALeaderThatLostARunWritesNoMarkerWhileAHealthyReplicaMayTakeOver(t *tes
 	entry := f.partition().Log.LastIndex()
 	f.plain()
 	f.loseEntries(entry, entry+1)
+	f.expectMarkerOnlyAfterHandoverWait(p)
+}
+
+// expectMarkerOnlyAfterHandoverWait adds a second voter, and asks for a producer's abort marker.
+func (f *fixture) expectMarkerOnlyAfterHandoverWait(p core.Producer) {
+	f.t.Helper()
 	placement := &f.partition().Topic.Partitions[0]
 	placement.Voters = append(placement.Voters[:1:1], 2) // a node that never reports
 	before := f.partition().Log.LastIndex()
 	request := f.sendDecision(f.decision(p, false))
 	if f.pass(time.Minute); f.partition().Log.LastIndex() != before {
-		t.Fatal("the marker was written without waiting for the other voter")
+		f.t.Fatal("the marker was written without waiting for the other voter")
 	}
 	f.pass(5 * time.Minute)
 	f.expectMarker(request, proto.CodeNone)

@@ -35,5 +35,6 @@
 // new run has the wrong ID. To handle this, a marker also lists the offset ranges of its runs, and
 // ends every piece of a run within them.
 //
-// A leader that has lost entries writes no markers while a healthy replica may still take over.
+// A leader that has lost entries writes no markers while a healthy replica may still take over. A
+// replica's state files record such a loss until a copy from another replica has repaired it.
 package intent

@@ -100,7 +100,7 @@ func (s *State) awaitQuorumSync(w *waiter) bool {
 func (s *State) append(m *marker) error {
 	// A marker's ranges and stable offset would ignore the batches that this leader has lost. Healthy
 	// replicas still have those batches, and rely on the marker to hide them.
-	if s.host.SkippedCorruptEntries() && s.mayHandOver() {
+	if s.host.MayLackEntries() && s.mayHandOver() {
 		return errAwaitingHandover
 	}
 	ended := s.openAmong(m.Intents)

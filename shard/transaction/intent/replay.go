@@ -89,10 +89,10 @@ func (s *State) endDecidedRuns() {
 	}
 }
 
-// LostOutcome reports whether this replica may have lost the marker of an open intent. The answer
-// survives a restart, even if recovery then starts after the corrupt entry.
-func (s *State) LostOutcome() bool {
-	return s.doubtsAfterCorruption() || s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
+// Incomplete reports whether a recovered state needs a repair: its state file says that entries were
+// lost, or the marker of a run that was decided is missing.
+func (s *State) Incomplete() bool {
+	return s.incomplete || s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
 }
 
 // mergeIntoEarlierRun repairs a run that a gap in the log has split in two, and reports whether it

@@ -18,9 +18,9 @@ const (
 	stateHeaderBytes  = 54
 	storedIntentBytes = core.IntentIDBytes + 33
 
-	flagActive  = 1
-	flagEvicted = 2
-	flagCorrupt = 4
+	flagActive     = 1 // the log has had a transactional batch or a marker
+	flagEvicted    = 2 // the partition has forgotten a transactional producer's sequence
+	flagIncomplete = 4 // the state may lack the effect of lost entries, so the replica needs a repair
 )
 
 // AppendState appends the state, or nothing if no transaction has used the partition.
@@ -35,8 +35,8 @@ func (s *State) AppendState(b []byte) []byte {
 	if s.evicted {
 		flags |= flagEvicted
 	}
-	if s.doubtsAfterCorruption() {
-		flags |= flagCorrupt
+	if s.host.MayLackEntries() {
+		flags |= flagIncomplete
 	}
 	be := binary.BigEndian
 	b = be.AppendUint64(append(b, stateVersion, flags), uint64(s.doubtfulUntil))
@@ -53,12 +53,13 @@ func (s *State) AppendState(b []byte) []byte {
 
 // Restore loads the output of AppendState.
 func (s *State) Restore(state []byte) error {
-	if len(state) < stateHeaderBytes || state[0] != stateVersion || state[1] > flagActive|flagEvicted|flagCorrupt {
+	if len(state) < stateHeaderBytes || state[0] != stateVersion || state[1] > flagActive|flagEvicted|flagIncomplete {
 		return fmt.Errorf("transaction state of %d bytes: unsupported format; this build reads version %d",
 			len(state), stateVersion)
 	}
 	be := binary.BigEndian
-	s.active, s.evicted, s.corrupt = state[1]&flagActive != 0, state[1]&flagEvicted != 0, state[1]&flagCorrupt != 0
+	s.active, s.evicted = state[1]&flagActive != 0, state[1]&flagEvicted != 0
+	s.incomplete = state[1]&flagIncomplete != 0
 	s.doubtfulUntil, s.afterGap = core.Index(be.Uint64(state[2:])), core.Index(be.Uint64(state[10:]))
 	b := parseOffsets(state[18:], &s.stable, &s.gapStart, &s.tail.committedEnd, &s.tail.trackedEnd)
 	count := be.Uint32(b)

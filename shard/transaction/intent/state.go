@@ -17,8 +17,8 @@ type Host interface {
 	IntentHolder() port.IntentHolder
 	// TransactionsActivated is called at the partition's first transactional batch or marker.
 	TransactionsActivated()
-	// SkippedCorruptEntries reports whether the state was recovered from a log with corrupt entries.
-	SkippedCorruptEntries() bool
+	// MayLackEntries reports whether the state may lack the effect of entries that this replica has lost.
+	MayLackEntries() bool
 }
 
 // State is the port.Part for a partition's transactions. It implements port.Intents and
@@ -34,7 +34,7 @@ type State struct {
 
 	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
-	corrupt       bool       // the doubt comes from this replica's own corruption, so other replicas may know better
+	incomplete    bool       // the stored state that was restored may lack the effect of lost entries
 	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
 	afterGap      core.Index // the entry after the last gap in the log; no batch extends an earlier run
 
@@ -157,19 +157,6 @@ func (s *State) Open(i port.Intent) {
 // Doubt puts the intents that start at or before an index in doubt, because the log may have lost
 // their markers.
 func (s *State) Doubt(until core.Index) { s.doubtfulUntil = max(s.doubtfulUntil, until) }
-
-// DoubtAfterCorruption is like Doubt, for a replica whose recovery has skipped corrupt entries. An
-// index of 0 means that it skipped none.
-func (s *State) DoubtAfterCorruption(until core.Index) {
-	s.Doubt(until)
-	s.corrupt = s.corrupt || until != 0
-}
-
-// doubtsAfterCorruption reports whether an open intent's marker may have been in a corrupt entry.
-func (s *State) doubtsAfterCorruption() bool {
-	oldest := s.open.Front()
-	return s.corrupt && oldest != nil && oldest.Value.(*intent).inDoubt()
-}
 
 // Restored puts all open intents in doubt, because the log may have lost committed entries.
 func (s *State) Restored(int64) {

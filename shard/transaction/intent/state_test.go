@@ -20,7 +20,7 @@ type recorder struct{ calls []string }
 
 func (r *recorder) IntentHolder() port.IntentHolder { return r }
 func (r *recorder) TransactionsActivated()          {}
-func (r *recorder) SkippedCorruptEntries() bool     { return false }
+func (r *recorder) MayLackEntries() bool            { return false }
 func (r *recorder) Committed()                      { r.calls = append(r.calls, "joined") }
 func (r *recorder) Failed(err *proto.Error)         { r.calls = append(r.calls, "failed") }
 
