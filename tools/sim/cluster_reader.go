@@ -13,6 +13,7 @@ type reader struct {
 	anyReplica bool  // it reads from followers too
 	replica    *node // if set, it reads only from this node
 	atEnd      bool
+	tailing    bool // follow has been called
 	take       func(proto.Batch)
 }
 
@@ -24,7 +25,7 @@ func (k *client) reader(h *history) *reader {
 
 // follow tails the partition with FETCH or SUBSCRIBE until the finale. It must reach the end.
 func (r *reader) follow() {
-	r.readers = append(r.readers, r)
+	r.readers, r.tailing = append(r.readers, r), true
 	r.anyReplica = r.chance(3)
 	read := pick(r.world, r.fetch, r.subscribe)
 	r.every(pick[int64](r.world, 20e6, 200e6), func() bool {
@@ -132,6 +133,11 @@ func (r *reader) refused(p *peer, e *proto.Error) {
 		r.missed(h, "a consumer", e)
 	case e.Offsets != nil && r.next < e.Offsets.Earliest:
 		h.starts(e.Offsets.Earliest)
+		if r.transactions != nil && r.tailing && r.start > 0 && r.next == r.start {
+			// Retention has passed it twice in a row. With the short segments of a transaction run, that
+			// could happen before every poll.
+			r.after(1e6, r.fetch)
+		}
 		r.start, r.next, r.epoch = e.Offsets.Earliest, e.Offsets.Earliest, -1
 	case h.strict():
 		h.fail("%v sends a consumer back that has read up to %d in epoch %d: %v", p.node, r.next,

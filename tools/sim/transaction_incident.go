@@ -117,7 +117,7 @@ func (r *transactionRun) stopApplications() (running []*application) {
 		if !a.finished {
 			a.finished, running = true, append(running, a)
 		}
-		for _, w := range a.mishaps.held {
+		for _, w := range slices.Clone(a.mishaps.held) { // a reset causes a retry, which may change the list
 			w.reset()
 		}
 		for _, i := range a.instances {

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -70,10 +72,10 @@ func (a *application) changeGroup(then func()) {
 		}
 	}
 	if a.change == groupDeleted { // a late request would rightly create the group again
-		for _, w := range a.mishaps.held {
+		a.mishaps.lateRequest = [roles]float64{}
+		for _, w := range slices.Clone(a.mishaps.held) { // a reset causes a retry, which may change the list
 			w.reset()
 		}
-		a.mishaps.lateRequest = [roles]float64{}
 	}
 	k := a.newOperator()
 	a.fenceAndChange(k, func() {
