@@ -62,6 +62,16 @@ func (l *Log) writtenEnd(g *segment) int64 {
 	return g.position
 }
 
+// writtenOffset returns the first offset that has not been written to a segment yet.
+func (l *Log) writtenOffset() core.Offset {
+	for i := range l.chunks.len() {
+		if c := l.chunks.at(i); c.state < chunkWritten {
+			return c.base
+		}
+	}
+	return l.end
+}
+
 // active returns the segment that is written to, or nil.
 func (l *Log) active() *segment {
 	if n := len(l.segments); n > 0 {

@@ -36,6 +36,7 @@ type timeLookup struct {
 	owner    LookupOwner
 	through  core.Index         // segments up to this index have been searched
 	last     core.SegmentNumber // the last segment searched, which may have grown since
+	written  core.Offset        // where the log's written data ended when that segment was searched
 	chunk    core.Index         // chunks up to this index have been searched
 	pinned   *segment
 	fullScan bool // for Max: the indexed record is gone, so scan everything
@@ -87,10 +88,14 @@ func (u *timeLookup) step() {
 		u.stepMax()
 		return
 	}
+	written := l.writtenOffset()
 	for _, g := range l.segments {
 		// Segment numbers do not give the order: a compacted segment has a higher number than
 		// those after it.
 		seen := u.through > 0 && (g.lastIndex <= u.through || g.header.Segment == u.last)
+		if g.header.Segment == u.last && u.written < min(written, g.next, u.query.Limit) {
+			seen = false // a chunk has moved from memory to the segment since it was searched
+		}
 		if seen || g.empty() || g.next <= u.query.First || g.maxTime() < u.query.Timestamp {
 			continue
 		}
@@ -98,7 +103,7 @@ func (u *timeLookup) step() {
 			u.load(g)
 			return
 		}
-		u.through, u.last = g.lastIndex, g.header.Segment
+		u.through, u.last, u.written = g.lastIndex, g.header.Segment, written
 		entry, ok := g.index.FindTime(u.query.Timestamp)
 		if !ok || entry.Position >= l.writtenEnd(g) {
 			continue
