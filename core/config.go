@@ -24,6 +24,7 @@ type Config struct {
 	Cluster      ClusterConfig
 	Topics       TopicsConfig
 	Retention    RetentionConfig
+	Remote       RemoteConfig
 	Producer     ProducerConfig
 	Consumer     ConsumerConfig
 	Offsets      OffsetsConfig
@@ -289,6 +290,10 @@ func (c *Config) resolve(m Machine) {
 	if c.Storage.TailCache == 0 {
 		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
 	}
+	if c.Remote.Memory == 0 {
+		c.Remote.Memory = max(c.Memory.Limit/remoteMemoryShare/MiB*MiB,
+			RemoteMemoryPerShardMin*Size(c.Broker.Shards))
+	}
 	if c.Producer.PartitionMax == 0 {
 		c.Producer.PartitionMax = max(partitionMaxMin,
 			c.Memory.Limit/partitionMaxShare/Size(c.Broker.Shards)/MiB*MiB)
@@ -359,5 +364,6 @@ func (c *Config) TopicDefaults() TopicConfig {
 		CompressionValidate: c.Topics.ValidateCompressed,
 		Queue:               queueDefaults(),
 		Message:             messageDefaults(),
+		Remote:              c.Remote.Topics,
 	}
 }

@@ -417,7 +417,7 @@ var keys = append([]Key{
 	{"metrics.per-topic", "true", Domain{Kind: KindBool},
 		"Include per-topic series in `/metrics`.",
 		func(c *Config) any { return &c.Metrics.PerTopic }},
-}, securityKeys...)
+}, slices.Concat(remoteKeys, securityKeys)...)
 
 // Keys returns the declarations in the order in which they are listed.
 func Keys() []Key { return slices.Clone(keys) }

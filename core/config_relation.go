@@ -124,7 +124,7 @@ var relations = append([]Relation{
 			return fmt.Sprintf("must hold at least %d files of storage.journal-file-size (%v each): raise it to %v, or lower the file size",
 				journalFilesMin, c.Storage.JournalFileSize, least)
 		}},
-}, securityRelations...)
+}, slices.Concat(remoteRelations, securityRelations)...)
 
 // Relations returns the declarations in the order in which they are listed.
 func Relations() []Relation { return slices.Clone(relations) }

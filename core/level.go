@@ -30,6 +30,13 @@ const (
 	// LevelTransactions adds transactions: their coordinators' topic, markers and stored state.
 	LevelTransactions
 
+	// LevelTiering adds tiered storage: its topic settings, manifests and the bucket's state in the
+	// metadata.
+	LevelTiering
+
+	// LevelMirroring adds topics that are copied from another cluster with their offsets.
+	LevelMirroring
+
 	levelNext
 )
 
@@ -44,6 +51,8 @@ var levels = [...]struct{ brings, since string }{
 	LevelWindows:      {"more compact queue state, persistent circuit breakers", "0.2"},
 	LevelSafeguards:   {"safeguards against lost messages and jobs, more topic settings", "0.3"},
 	LevelTransactions: {"transactions", "0.3"},
+	LevelTiering:      {"tiered storage", "0.3"},
+	LevelMirroring:    {"mirroring", "0.3"},
 }
 
 // This fails to compile if the newest level has no description.

@@ -29,6 +29,8 @@ type TopicConfig struct {
 	Overload            Overload
 	Queue               QueueConfig
 	Message             MessageConfig
+	Remote              TopicRemoteConfig
+	Mirror              bool // only a mirror may write to the topic
 }
 
 // CleanupPolicy selects how old records are removed from a topic.
@@ -181,6 +183,21 @@ var topicKeys = []TopicKey{
 	{"dedup.window.ms", "", Domain{Kind: KindDuration, Max: int64(30 * Day), Millis: true},
 		"How long the topic remembers a stored message's ID and drops new messages with the same ID. 0 turns deduplication off.",
 		func(c *TopicConfig) any { return &c.Message.DedupWindow }},
+	{"remote.storage.enable", "remote.storage.enable", Domain{Kind: KindBool},
+		"Upload the topic to the bucket (remote.url), so that it can keep more than fits on the local disk and can be restored after a disaster. Turning this off stops the uploads and loses no messages.",
+		func(c *TopicConfig) any { return &c.Remote.Enabled }},
+	{"local.retention.ms", "local.retention.ms", localRetentionTimeDomain,
+		"How long a tiered topic keeps messages on the local disk. A message stays there at least until it has been uploaded. Compacted topics keep all their messages on the local disk.",
+		func(c *TopicConfig) any { return &c.Remote.LocalRetentionTime }},
+	{"local.retention.bytes", "local.retention.bytes", localRetentionBytesDomain,
+		"How many bytes each partition of a tiered topic keeps on the local disk. Beyond that, the oldest segments that have been uploaded are deleted from the disk.",
+		func(c *TopicConfig) any { return &c.Remote.LocalRetentionBytes }},
+	{"remote.restore.point.ms", "remote.restore.point.ms", restorePointDomain,
+		"How often each partition of a tiered topic uploads a restore point, if it has changed. A restore from the bucket loses what happened after the last restore point.",
+		func(c *TopicConfig) any { return &c.Remote.RestorePointTime }},
+	{"mirror", "", Domain{Kind: KindBool},
+		"Make the topic a copy of a topic in another cluster. Only `pulsectl mirror` can write to it, until `pulsectl mirror promote` turns this setting off.",
+		func(c *TopicConfig) any { return &c.Mirror }},
 }
 
 func compactionTimeDomain(least time.Duration) Domain {

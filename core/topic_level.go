@@ -14,6 +14,13 @@ var topicKeyLevels = map[string]Level{
 	"delete.retention.ms":          LevelSafeguards,
 	"retention.unfinished":         LevelSafeguards,
 	"queue.backoff.jitter.percent": LevelSafeguards,
+
+	"remote.storage.enable":   LevelTiering,
+	"local.retention.ms":      LevelTiering,
+	"local.retention.bytes":   LevelTiering,
+	"remote.restore.point.ms": LevelTiering,
+
+	"mirror": LevelMirroring,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

@@ -53,6 +53,8 @@ type Options struct {
 	AbortedRangesMax int
 	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
 	TransactionEpochMax int16
+	// Remote configures tiered storage.
+	Remote RemoteOptions
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 
@@ -125,6 +127,7 @@ func (o Options) withDefaults() Options {
 	if o.FetchWaitMax == 0 {
 		o.FetchWaitMax = fetchWaitDefault
 	}
+	o.Remote = o.Remote.withDefaults()
 	return o
 }
 
@@ -132,6 +135,13 @@ func (o Options) withDefaults() Options {
 type Ports struct {
 	Clock   core.Clock
 	Workers core.Workers
+	// Bucket is nil on a cluster node without remote.url.
+	Bucket core.Bucket
+	// UploadSlabs and ColdSlabs are the memory for uploads, and for records read from the bucket. Each
+	// has half of Options.Remote.MemoryBytes.
+	UploadSlabs, ColdSlabs core.SlabSource
+	// Nonce returns 64 random bits, for keys in the bucket and for jitter.
+	Nonce func() uint64
 	// Slabs is the shard's own payload memory, such as for coalesced responses.
 	Slabs core.SlabSource
 	Out   Out

@@ -56,6 +56,10 @@ type Node struct {
 
 	connected bool // with other nodes
 
+	// prepareArena is called with each arena that a shard creates after startup. It is nil outside
+	// simulations.
+	prepareArena func(memory)
+
 	topicIDs func() core.TopicID
 	// parallelFor is nil if startup is single-threaded.
 	parallelFor core.ParallelFor

@@ -48,6 +48,8 @@ type Options struct {
 	BootID string
 	// Stop aborts startup when it is closed. It may be nil.
 	Stop <-chan struct{}
+	// Bucket is nil if the node has no bucket for tiered topics.
+	Bucket core.BucketDriver
 	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
 }

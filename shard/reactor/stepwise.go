@@ -90,7 +90,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{n, o.NoPoison, o.Inline}
 	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
-	n.adjust = o.Adjust
+	n.adjust, n.prepareArena = o.Adjust, s.poison
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}
@@ -207,7 +207,10 @@ func (s *Stepwise) CurrentHistory() *core.History {
 func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
 
 // JobsInFlight returns how many of a shard's jobs have not been handed back to it.
-func (s *Stepwise) JobsInFlight(shard int) int { return s.loops[shard].workers.inFlight }
+func (s *Stepwise) JobsInFlight(shard int) int {
+	w := s.loops[shard].workers
+	return w.inFlight - w.requests
+}
 
 // RunJob runs the oldest submitted job, and reports whether there was one.
 func (s *Stepwise) RunJob() bool {

@@ -116,12 +116,15 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
 	}
-	m := shard.New(store, ports, n.machineOptions(id))
 	loop := &Loop{
-		id: id, machine: m, driver: driver, disk: disk, waker: n.wakers[id], workers: workers,
+		id: id, driver: driver, disk: disk, waker: n.wakers[id], workers: workers,
 		memory: []*arena.Local{memory, reads}, clock: n.options.Clock,
 		links: links, messages: in, out: out,
 	}
+	options := n.machineOptions(id)
+	n.connectBucket(loop, &ports, options.Remote.MemoryBytes)
+	m := shard.New(store, ports, options)
+	loop.machine = m
 	loop.owner.Lock()
 	if loop.spin = n.options.Spin; loop.spin != SpinNever {
 		loop.spinner.Limit = spinLong
@@ -177,7 +180,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
-		DirectoryID:           n.dataDir.DirectoryID,
+		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
+			int64(core.RemoteMemoryPerShardMin))},
+		DirectoryID: n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
 			ReplicasDefault: uint16(c.Replication.Factor),

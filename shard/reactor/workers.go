@@ -79,6 +79,7 @@ type Workers struct {
 	waker core.Waker
 
 	inFlight int // shard's thread only: submitted and not handed back
+	requests int // how many of those are requests to the bucket
 
 	mu       sync.Mutex
 	finished []core.Job
@@ -90,7 +91,7 @@ func (p *Pool) Workers(waker core.Waker) *Workers { return &Workers{pool: p, wak
 
 // Submit queues the job, or returns false if the queue or the shard's share of it is full.
 func (w *Workers) Submit(job core.Job) bool {
-	if w.inFlight >= jobsPerShardMax {
+	if w.inFlight-w.requests >= jobsPerShardMax {
 		return false
 	}
 	queue := w.pool.queue
@@ -123,6 +124,11 @@ func (w *Workers) reap(each func(core.Job)) int {
 	w.finished = w.spare[:0]
 	w.mu.Unlock()
 	w.inFlight -= len(jobs)
+	for _, job := range jobs {
+		if _, ok := job.(finishedRequest); ok {
+			w.requests--
+		}
+	}
 	for i, job := range jobs {
 		jobs[i] = nil
 		each(job)

@@ -22,6 +22,7 @@ type Node struct {
 	Machines []*shard.Machine
 	Disks    []*Disk
 	Workers  []*Workers
+	Bucket   Bucket
 	Outs     []*Out
 	View     core.View
 	incoming [][]mail.Message
@@ -103,6 +104,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			View:     func() core.View { return n.View },
 			TopicIDs: n.random,
 		}
+		n.addBucket(&ports, &o, workers)
 		if clustered {
 			n.addCluster(&ports, &o, members)
 		}
@@ -172,6 +174,7 @@ func (n *Node) Owner(id core.PartitionID) *shard.Machine {
 // Turn runs one turn of every machine, and reports whether any made progress.
 func (n *Node) Turn() bool {
 	moved := n.Faults.deliver(n)
+	moved = n.Bucket.turn() || moved
 	for i, m := range n.Machines {
 		messages := n.incoming[i]
 		n.incoming[i] = nil

@@ -33,6 +33,8 @@ var folderRules = []folderRule{
 		"segment/format", "segment/lookup", "segment/replay", "segment/scrub",
 		"segment/transfer", "segment/bulk", "segment/aborted"}, nil},
 	{"segment/aborted", []string{"core", "proto", "segment/format"}, nil},
+	{"segment/bucket", []string{"core", "segment/bucket/..."}, nil},
+	{"segment/bucket/s3", []string{"core"}, []string{"github.com/minio/minio-go/v7"}},
 	{"segment/bulk", []string{"core"}, nil},
 	{"segment/compact", []string{"core", "proto", "segment/aborted", "segment/format"}, nil},
 	{"segment/datafolder", []string{"core", "proto", "segment/format", "segment/replay"}, nil},
