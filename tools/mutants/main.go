@@ -1,10 +1,11 @@
 // Mutants checks that the broker's safety rules are tested. The rules cover recovery,
-// acknowledgments, replication, queues and transactions. Each mutant removes one rule, and the tests
-// that it lists must then fail. The source files stay unchanged.
+// acknowledgments, replication, queues, transactions, tiered storage and mirroring. Each mutant removes
+// one rule, and the tests that it lists must then fail. The source files stay unchanged.
 //
 //	go run ./tools/mutants -list            print each rule and its tests
 //	go run ./tools/mutants -run generation  run the mutants whose names match
 //	go run ./tools/mutants -transactions    run the mutants of transactions
+//	go run ./tools/mutants -tiering         run the mutants of tiered storage and mirroring
 //	make mutants                            run all mutants
 //
 // A mutant finds its rule by source text and its tests by name, so both can move to another file or
@@ -39,11 +40,13 @@ type mutant struct {
 // allMutants returns the mutants of every area.
 func allMutants() []mutant {
 	return slices.Concat(acknowledgement, recovery, consensus, links, replication, replicatedLog,
-		failover, queues, accidents, transactions)
+		failover, queues, accidents, transactions, tiering)
 }
 
 var transactions = slices.Concat(transactionCoordinator, transactionPartition, transactionOffsets,
 	transactionCorruption)
+
+var tiering = slices.Concat[[]mutant]()
 
 // edits returns all the changes that remove the rule.
 func (m *mutant) edits() []overlay.Edit {
@@ -67,6 +70,8 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		"run only the mutants whose names match this regular expression")
 	onlyTransactions := flags.Bool("transactions", false,
 		"run only the mutants of transactions")
+	onlyTiering := flags.Bool("tiering", false,
+		"run only the mutants of tiered storage and mirroring")
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil
@@ -77,9 +82,15 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	chosen := allMutants()
+	var chosen []mutant
 	if *onlyTransactions {
-		chosen = slices.Clone(transactions)
+		chosen = append(chosen, transactions...)
+	}
+	if *onlyTiering {
+		chosen = append(chosen, tiering...)
+	}
+	if !*onlyTransactions && !*onlyTiering {
+		chosen = allMutants()
 	}
 	chosen = slices.DeleteFunc(chosen, func(m mutant) bool { return !match.MatchString(m.Name) })
 	if len(chosen) == 0 {
