@@ -67,7 +67,7 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})
 		}
 		level = core.DurabilitySync
-	case format.FrameMembership, format.FrameMarker:
+	case format.FrameMembership, format.FrameMarker, format.FrameManifest:
 		level = core.DurabilitySync
 	}
 	if h.Kind != format.FrameData {

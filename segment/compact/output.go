@@ -123,7 +123,7 @@ func obsolete(h *format.FrameHeader, payload []byte, lastMarker core.Index) bool
 	if h.Kind == format.FrameMarker {
 		return h.Index != lastMarker && format.CountAborted(h.Kind, payload) == 0
 	}
-	return h.Kind == format.FrameState || h.Kind == format.FrameControl
+	return h.Kind == format.FrameState || h.Kind == format.FrameControl || h.Kind == format.FrameManifest
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {

@@ -41,6 +41,9 @@
 //	intent  [producer ID 8|epoch 2|term 4|index 8|position 4]
 //	range   [producer ID 8|first offset 8|next offset 8]
 //
+// A manifest frame takes no offsets either. It lists all of a tiered partition's objects in the
+// bucket, and replaces the previous list. Package object draws its payload and the bucket's formats.
+//
 // The header of a segment written by compaction records the range of indexes that it covers.
 // compact.Pass describes how it replaces the older segments.
 package format

@@ -40,8 +40,11 @@ const (
 	// FrameMarker ends a transaction's work in a partition, and takes no offsets. See Marker. It
 	// needs core.LevelTransactions.
 	FrameMarker FrameKind = 17
+	// FrameManifest replaces the list of a tiered partition's objects in the bucket, and takes no
+	// offsets. Its payload is an object.Manifest. It needs core.LevelTiering.
+	FrameManifest FrameKind = 18
 
-	// 16, 18 and 19 are reserved for scheduled data, tiered ranges and encryption.
+	// 16 and 19 are reserved for scheduled data and encryption.
 )
 
 // String returns the kind's name as the dump tool prints it.
@@ -65,6 +68,8 @@ func (k FrameKind) String() string {
 		return "checkpoint"
 	case FrameMarker:
 		return "marker"
+	case FrameManifest:
+		return "manifest"
 	}
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
@@ -187,7 +192,7 @@ func ParseFrameHeader(b []byte) (FrameHeader, error) {
 	}
 	h = DecodeFrameHeader(b)
 	if b[4] != frameVersion || h.Flags&^FrameTransactional != 0 ||
-		(h.Kind < FrameData || h.Kind > FrameCheckpoint) && h.Kind != FrameMarker {
+		(h.Kind < FrameData || h.Kind > FrameCheckpoint) && h.Kind != FrameMarker && h.Kind != FrameManifest {
 		return h, ErrFrameUnknown
 	}
 	return h, nil

@@ -109,7 +109,7 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 		})
 		x.LastEntry = position
 	}
-	if h.Kind == FrameState || h.Kind == FrameMarker {
+	if h.Kind == FrameState || h.Kind == FrameMarker || h.Kind == FrameManifest {
 		before := x.Framed
 		if before == 0 {
 			before = position

@@ -128,8 +128,8 @@ var transactionPartition = []mutant{
 	{
 		Name:  "follower-fsyncs-markers",
 		Rule:  "A follower fsyncs a transaction marker at once, whatever the topic's durability.",
-		Find:  "	case format.FrameMembership, format.FrameMarker:\n",
-		Put:   "	case format.FrameMembership:\n",
+		Find:  "	case format.FrameMembership, format.FrameMarker, format.FrameManifest:\n",
+		Put:   "	case format.FrameMembership, format.FrameManifest:\n",
 		Tests: []string{"TestFollowerFsyncsAMarkerAtEveryDurability"},
 	},
 }
