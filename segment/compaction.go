@@ -55,7 +55,7 @@ func (c *compactor) tick(visits int) {
 			c.next = 0
 		}
 		l := c.logs.active[c.next]
-		if l.state != logServing || c.mono < l.compaction.at {
+		if l.state != logServing || c.mono < l.compaction.at || l.compaction.held {
 			continue
 		}
 		if c.full && c.reclaim(l) || !c.full && l.options.Compact && c.maybeCompact(l) {
