@@ -21,6 +21,8 @@ const (
 	CommandListOffsets          Command = 14
 	CommandDeleteRecords        Command = 15
 	CommandVerifyTopic          Command = 16
+	CommandDescribeRemote       Command = 17
+	CommandAlterRemote          Command = 18
 	CommandJoinGroup            Command = 20
 	CommandHeartbeat            Command = 21
 	CommandLeaveGroup           Command = 22
@@ -72,6 +74,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandListOffsets, Name: "LIST_OFFSETS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDeleteRecords, Name: "DELETE_RECORDS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandVerifyTopic, Name: "VERIFY_TOPIC", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeRemote, Name: "DESCRIBE_REMOTE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAlterRemote, Name: "ALTER_REMOTE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandJoinGroup, Name: "JOIN_GROUP", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandHeartbeat, Name: "HEARTBEAT", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandLeaveGroup, Name: "LEAVE_GROUP", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -140,6 +144,10 @@ func commandName(c Command) string {
 		return "DELETE_RECORDS"
 	case CommandVerifyTopic:
 		return "VERIFY_TOPIC"
+	case CommandDescribeRemote:
+		return "DESCRIBE_REMOTE"
+	case CommandAlterRemote:
+		return "ALTER_REMOTE"
 	case CommandJoinGroup:
 		return "JOIN_GROUP"
 	case CommandHeartbeat:
@@ -239,6 +247,10 @@ func NewRequest(c Command) Message {
 		return new(DeleteRecordsRequest)
 	case CommandVerifyTopic:
 		return new(VerifyTopicRequest)
+	case CommandDescribeRemote:
+		return new(DescribeRemoteRequest)
+	case CommandAlterRemote:
+		return new(AlterRemoteRequest)
 	case CommandJoinGroup:
 		return new(JoinGroupRequest)
 	case CommandHeartbeat:
@@ -332,6 +344,10 @@ func NewResponse(c Command) Message {
 		return new(DeleteRecordsResponse)
 	case CommandVerifyTopic:
 		return new(VerifyTopicResponse)
+	case CommandDescribeRemote:
+		return new(DescribeRemoteResponse)
+	case CommandAlterRemote:
+		return new(AlterRemoteResponse)
 	case CommandJoinGroup:
 		return new(JoinGroupResponse)
 	case CommandHeartbeat:

@@ -14,6 +14,8 @@ var needs = [128]Need{
 	CommandDeleteRecords:        {Listed: true, Topic: RightManage},
 	CommandVerifyTopic:          {Listed: true, Topic: RightManage},
 	CommandDescribeTopic:        {Listed: true, Topic: RightSee},
+	CommandDescribeRemote:       {Listed: true, Topic: RightSee},
+	CommandAlterRemote:          {Listed: true, Topic: RightManage},
 	CommandListOffsets:          {Listed: true, Topic: RightSee},
 	CommandInitProducer:         {Listed: true},
 	CommandProduce:              {Listed: true, Topic: RightProduce},

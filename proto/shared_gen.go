@@ -746,3 +746,203 @@ func (m *TransactionRef) decode(r *reader) {
 	m.ProducerEpoch = int16(r.u16("transaction_ref.producer_epoch"))
 	r.skipTags("transaction_ref")
 }
+
+// RemoteTopic is a topic with the partitions that this broker leads.
+type RemoteTopic struct {
+	// The topic name.
+	Name string
+	// The value of remote.storage.enable. A schedule topic has the value of its target.
+	Enabled bool
+	// Number of partitions, including those that other brokers lead.
+	PartitionCount uint32
+	// The partitions that this broker leads, in ascending order.
+	Partitions []RemotePartition
+}
+
+// size is the number of bytes that append writes.
+func (m *RemoteTopic) size() int {
+	n := 6 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Name))
+	n += sizeUvarint(uint64(len(m.Partitions)))
+	for i := range m.Partitions {
+		n += m.Partitions[i].size()
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *RemoteTopic) append(b []byte) []byte {
+	b = appendBytes(b, m.Name)
+	b = appendBool(b, m.Enabled)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.PartitionCount))
+	b = binary.AppendUvarint(b, uint64(len(m.Partitions)))
+	for i := range m.Partitions {
+		b = m.Partitions[i].append(b)
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *RemoteTopic) decode(r *reader) {
+	m.Name = r.string("remote_topic.name")
+	m.Enabled = r.bool("remote_topic.enabled")
+	m.PartitionCount = r.u32("remote_topic.partition_count")
+	m.Partitions = grow(m.Partitions, r.count("remote_topic.partitions", 131))
+	for i := range m.Partitions {
+		m.Partitions[i].decode(r)
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("remote_topic")
+}
+
+// RemotePartition is a partition's tiered storage, as known to its leader.
+type RemotePartition struct {
+	// The partition number.
+	Partition uint32
+	// The error, or code NONE on success. On error, the fields below are zero.
+	Error Error
+	// The leader epoch.
+	LeaderEpoch int32
+	// The cluster's use of the bucket: unused, active or fenced.
+	Mode string
+	// True if the mode is active and the leader can see the bucket.
+	BucketUsable bool
+	// True if the partition is to be uploaded.
+	Uploading bool
+	// Offset of the oldest retained record.
+	LogStartOffset int64
+	// Offset of the oldest record on the leader's disk.
+	LocalStartOffset int64
+	// The offset after the last record in the uploaded objects, or -1 if nothing was uploaded. The restore point may
+	// hold later records.
+	RemoteEndOffset int64
+	// The offset that the next appended record will get.
+	LogEndOffset int64
+	// The size on the leader's disk.
+	LocalBytes uint64
+	// The size of the objects in the bucket.
+	RemoteBytes uint64
+	// The size that retention.bytes applies to. Records that are in both places count once.
+	TotalBytes uint64
+	// The position in the log that a restore point must reach to cover all changes so far.
+	Index uint64
+	// The position that this leader's newest restore point has reached, or 0 if it has uploaded none.
+	RestorePointIndex uint64
+	// The time of that restore point in Unix milliseconds, or -1.
+	RestorePointMs int64
+	// The value of remote.restore.point.ms.
+	RestorePointIntervalMs int64
+	// Age of the oldest change that no restore point covers, or 0 if there is none.
+	UnprotectedMs int64
+	// The transactional ID whose open transaction delays the next restore point. Empty if there is none, or if the
+	// caller may not `see` it.
+	BlockingTransaction string
+	// The key of the foreign restore point that has fenced the partition, or empty.
+	FencedBy string
+	// True while a requested verification is pending or running.
+	Verifying bool
+	// When this leader last compared all objects with the bucket, in Unix milliseconds, or -1.
+	VerifiedMs int64
+	// Why the last verification could not finish, or empty.
+	VerifyError string
+	// Number of objects that the last verification did not find.
+	MissingObjects uint32
+	// The key of the first missing object, or empty.
+	MissingKey string
+	// The error of the partition's last request to the bucket, or empty if that request succeeded.
+	LastError string
+	// Key prefixes of other clusters that the partition still reads from after a restore.
+	Inherited []string
+}
+
+// size is the number of bytes that append writes.
+func (m *RemotePartition) size() int {
+	n := 120 // fixed fields and the count of tags
+	n += m.Error.size()
+	n += sizeBytes(len(m.Mode))
+	n += sizeBytes(len(m.BlockingTransaction))
+	n += sizeBytes(len(m.FencedBy))
+	n += sizeBytes(len(m.VerifyError))
+	n += sizeBytes(len(m.MissingKey))
+	n += sizeBytes(len(m.LastError))
+	n += sizeUvarint(uint64(len(m.Inherited)))
+	for i := range m.Inherited {
+		n += sizeBytes(len(m.Inherited[i]))
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *RemotePartition) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
+	b = m.Error.append(b)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.LeaderEpoch))
+	b = appendBytes(b, m.Mode)
+	b = appendBool(b, m.BucketUsable)
+	b = appendBool(b, m.Uploading)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.LocalStartOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RemoteEndOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.LogEndOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.LocalBytes))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RemoteBytes))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.TotalBytes))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Index))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RestorePointIndex))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RestorePointMs))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.RestorePointIntervalMs))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.UnprotectedMs))
+	b = appendBytes(b, m.BlockingTransaction)
+	b = appendBytes(b, m.FencedBy)
+	b = appendBool(b, m.Verifying)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.VerifiedMs))
+	b = appendBytes(b, m.VerifyError)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.MissingObjects))
+	b = appendBytes(b, m.MissingKey)
+	b = appendBytes(b, m.LastError)
+	b = binary.AppendUvarint(b, uint64(len(m.Inherited)))
+	for i := range m.Inherited {
+		b = appendBytes(b, m.Inherited[i])
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *RemotePartition) decode(r *reader) {
+	m.Partition = r.u32("remote_partition.partition")
+	m.Error.decode(r)
+	m.LeaderEpoch = int32(r.u32("remote_partition.leader_epoch"))
+	m.Mode = r.string("remote_partition.mode")
+	m.BucketUsable = r.bool("remote_partition.bucket_usable")
+	m.Uploading = r.bool("remote_partition.uploading")
+	m.LogStartOffset = int64(r.u64("remote_partition.log_start_offset"))
+	m.LocalStartOffset = int64(r.u64("remote_partition.local_start_offset"))
+	m.RemoteEndOffset = int64(r.u64("remote_partition.remote_end_offset"))
+	m.LogEndOffset = int64(r.u64("remote_partition.log_end_offset"))
+	m.LocalBytes = r.u64("remote_partition.local_bytes")
+	m.RemoteBytes = r.u64("remote_partition.remote_bytes")
+	m.TotalBytes = r.u64("remote_partition.total_bytes")
+	m.Index = r.u64("remote_partition.index")
+	m.RestorePointIndex = r.u64("remote_partition.restore_point_index")
+	m.RestorePointMs = int64(r.u64("remote_partition.restore_point_ms"))
+	m.RestorePointIntervalMs = int64(r.u64("remote_partition.restore_point_interval_ms"))
+	m.UnprotectedMs = int64(r.u64("remote_partition.unprotected_ms"))
+	m.BlockingTransaction = r.string("remote_partition.blocking_transaction")
+	m.FencedBy = r.string("remote_partition.fenced_by")
+	m.Verifying = r.bool("remote_partition.verifying")
+	m.VerifiedMs = int64(r.u64("remote_partition.verified_ms"))
+	m.VerifyError = r.string("remote_partition.verify_error")
+	m.MissingObjects = r.u32("remote_partition.missing_objects")
+	m.MissingKey = r.string("remote_partition.missing_key")
+	m.LastError = r.string("remote_partition.last_error")
+	m.Inherited = grow(m.Inherited, r.count("remote_partition.inherited", 1))
+	for i := range m.Inherited {
+		m.Inherited[i] = r.string("remote_partition.inherited")
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("remote_partition")
+}

@@ -32,6 +32,8 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestProducers:
 		p.describeProducers(r)
 		return nil
+	case mail.RequestRemote:
+		return p.describeRemote(r)
 	case mail.RequestTrim:
 		if p.kind == kindData {
 			return p.trim(r)

@@ -31,6 +31,10 @@ func (s *session) handle(p []byte) {
 		s.describeTopic(h.RequestID, p)
 	case proto.CommandVerifyTopic:
 		s.verifyTopic(h.RequestID, p)
+	case proto.CommandDescribeRemote:
+		s.describeRemote(h.RequestID, p)
+	case proto.CommandAlterRemote:
+		s.alterRemote(h.RequestID, p)
 	case proto.CommandDescribeBroker:
 		s.callOperator(h.RequestID, &proto.DescribeBrokerRequest{}, p)
 	case proto.CommandCloseConnection:

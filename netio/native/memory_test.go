@@ -25,6 +25,8 @@ var worstCases = []proto.Message{
 	&proto.DeleteRecordsRequest{TopicID: topicA},
 	&proto.VerifyTopicRequest{Name: "alpha"},
 	&proto.DescribeTopicRequest{Name: "alpha"},
+	&proto.DescribeRemoteRequest{Topic: "alpha"},
+	&proto.AlterRemoteRequest{Topic: "alpha"},
 	&proto.ListOffsetsRequest{},
 	&proto.InitProducerRequest{},
 	&proto.ProduceRequest{TopicID: topicA},

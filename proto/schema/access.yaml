@@ -14,6 +14,8 @@ access:
   - {command: DELETE_RECORDS, topic: manage}
   - {command: VERIFY_TOPIC, topic: manage}
   - {command: DESCRIBE_TOPIC, topic: see}
+  - {command: DESCRIBE_REMOTE, topic: see, doc: 'Without a topic, it lists only the topics that the caller may `see`.'}
+  - {command: ALTER_REMOTE, topic: manage, doc: 'To resume, or without a topic, it needs `manage` on the cluster instead.'}
   - {command: LIST_OFFSETS, topic: see}
   - {command: INIT_PRODUCER, login: true, doc: 'The request names no topic, so the permission is checked on PRODUCE.'}
   - {command: PRODUCE, topic: produce}

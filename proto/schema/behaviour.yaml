@@ -9,6 +9,7 @@ brokers:
   - {broker: 'the transaction''s [coordinator](#names)', commands: [INIT_TRANSACTION, END_TRANSACTION, DESCRIBE_TRANSACTIONS, ABORT_TRANSACTION]}
   - {broker: every coordinator (merge the responses), commands: [LIST_GROUPS]}
   - {broker: any broker (partitions that it does not lead get NOT_LEADER), commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
+  - {broker: every broker (merge the responses), commands: [DESCRIBE_REMOTE, ALTER_REMOTE]}
   - {broker: any broker, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
   - {broker: any broker (each has its own view of the cluster), commands: [DESCRIBE_CLUSTER, DESCRIBE_REPLICAS, ALTER_CLUSTER]}
   - {broker: the leader of the schedule topic's partition, commands: [CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, ALTER_SCHEDULE]}

@@ -109,3 +109,40 @@ structs:
       - {name: name, type: string, doc: 'The name from INIT_TRANSACTION.'}
       - {name: producer_id, type: i64, doc: 'The producer ID from INIT_TRANSACTION or the last END_TRANSACTION.'}
       - {name: producer_epoch, type: i16, doc: 'The epoch from the same response.'}
+  - name: remote_topic
+    doc: A topic with the partitions that this broker leads.
+    fields:
+      - {name: name, type: string, doc: 'The topic name.'}
+      - {name: enabled, type: bool, doc: 'The value of remote.storage.enable. A schedule topic has the value of its target.'}
+      - {name: partition_count, type: u32, doc: 'Number of partitions, including those that other brokers lead.'}
+      - {name: partitions, type: '[]remote_partition', doc: 'The partitions that this broker leads, in ascending order.'}
+  - name: remote_partition
+    doc: A partition's tiered storage, as known to its leader.
+    fields:
+      - {name: partition, type: u32, doc: 'The partition number.'}
+      - {name: error, type: error, doc: 'The error, or code NONE on success. On error, the fields below are zero.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch.'}
+      - {name: mode, type: string, doc: 'The cluster''s use of the bucket: unused, active or fenced.'}
+      - {name: bucket_usable, type: bool, doc: 'True if the mode is active and the leader can see the bucket.'}
+      - {name: uploading, type: bool, doc: 'True if the partition is to be uploaded.'}
+      - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
+      - {name: local_start_offset, type: i64, doc: 'Offset of the oldest record on the leader''s disk.'}
+      - {name: remote_end_offset, type: i64, doc: 'The offset after the last record in the uploaded objects, or -1 if nothing was uploaded. The restore point may hold later records.'}
+      - {name: log_end_offset, type: i64, doc: 'The offset that the next appended record will get.'}
+      - {name: local_bytes, type: u64, doc: 'The size on the leader''s disk.'}
+      - {name: remote_bytes, type: u64, doc: 'The size of the objects in the bucket.'}
+      - {name: total_bytes, type: u64, doc: 'The size that retention.bytes applies to. Records that are in both places count once.'}
+      - {name: index, type: u64, doc: 'The position in the log that a restore point must reach to cover all changes so far.'}
+      - {name: restore_point_index, type: u64, doc: 'The position that this leader''s newest restore point has reached, or 0 if it has uploaded none.'}
+      - {name: restore_point_ms, type: i64, doc: 'The time of that restore point in Unix milliseconds, or -1.'}
+      - {name: restore_point_interval_ms, type: i64, doc: 'The value of remote.restore.point.ms.'}
+      - {name: unprotected_ms, type: i64, doc: 'Age of the oldest change that no restore point covers, or 0 if there is none.'}
+      - {name: blocking_transaction, type: string, doc: 'The transactional ID whose open transaction delays the next restore point. Empty if there is none, or if the caller may not `see` it.'}
+      - {name: fenced_by, type: string, doc: 'The key of the foreign restore point that has fenced the partition, or empty.'}
+      - {name: verifying, type: bool, doc: 'True while a requested verification is pending or running.'}
+      - {name: verified_ms, type: i64, doc: 'When this leader last compared all objects with the bucket, in Unix milliseconds, or -1.'}
+      - {name: verify_error, type: string, doc: 'Why the last verification could not finish, or empty.'}
+      - {name: missing_objects, type: u32, doc: 'Number of objects that the last verification did not find.'}
+      - {name: missing_key, type: string, doc: 'The key of the first missing object, or empty.'}
+      - {name: last_error, type: string, doc: 'The error of the partition''s last request to the bucket, or empty if that request succeeded.'}
+      - {name: inherited, type: '[]string', doc: 'Key prefixes of other clusters that the partition still reads from after a restore.'}

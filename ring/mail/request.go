@@ -92,6 +92,9 @@ const (
 	// RequestProducers asks for a partition's producers. It is answered by AnswerAdmin with a
 	// []ProducerState.
 	RequestProducers
+	// RequestRemote asks for a partition's tiered storage. If Body is a proto.RemoteAction, the
+	// leader first starts that operation. It is answered by AnswerAdmin with a *proto.RemotePartition.
+	RequestRemote
 	// RequestReturn gives batches back.
 	RequestReturn
 	// RequestDisconnect drops Conn's waiting requests and subscriptions, and releases its leases.

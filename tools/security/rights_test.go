@@ -27,6 +27,8 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 		&proto.DeleteRecordsRequest{TopicID: id, LeaderEpoch: -1},
 		&proto.VerifyTopicRequest{TopicID: id},
 		&proto.DescribeTopicRequest{Name: name},
+		&proto.DescribeRemoteRequest{Topic: name},
+		&proto.AlterRemoteRequest{Topic: name},
 		&proto.CancelScheduledRequest{TopicID: id},
 		&proto.DescribeScheduledRequest{TopicID: id},
 		&proto.AlterScheduleRequest{TopicID: id, Remove: true},

@@ -565,3 +565,170 @@ export function writeTransactionRef(w: Writer, m: TransactionRef): void {
   w.i16(m.producerEpoch);
   w.noTags();
 }
+
+/** A topic with the partitions that this broker leads. */
+export interface RemoteTopic {
+  /** The topic name. */
+  name: string;
+  /** The value of remote.storage.enable. A schedule topic has the value of its target. */
+  enabled: boolean;
+  /** Number of partitions, including those that other brokers lead. */
+  partitionCount: number;
+  /** The partitions that this broker leads, in ascending order. */
+  partitions: RemotePartition[];
+}
+
+export function readRemoteTopic(r: Reader): RemoteTopic {
+  const m: RemoteTopic = {
+    name: r.string('remote_topic.name'),
+    enabled: r.bool('remote_topic.enabled'),
+    partitionCount: r.u32('remote_topic.partition_count'),
+    partitions: r.list('remote_topic.partitions', 131, () => readRemotePartition(r)),
+  };
+  r.skipTags('remote_topic');
+  return m;
+}
+
+export function writeRemoteTopic(w: Writer, m: RemoteTopic): void {
+  w.string(m.name);
+  w.bool(m.enabled);
+  w.u32(m.partitionCount);
+  w.list(m.partitions, (x) => {
+    writeRemotePartition(w, x);
+  });
+  w.noTags();
+}
+
+/** A partition's tiered storage, as known to its leader. */
+export interface RemotePartition {
+  /** The partition number. */
+  partition: number;
+  /** The error, or code NONE on success. On error, the fields below are zero. */
+  error: Failure;
+  /** The leader epoch. */
+  leaderEpoch: number;
+  /** The cluster's use of the bucket: unused, active or fenced. */
+  mode: string;
+  /** True if the mode is active and the leader can see the bucket. */
+  bucketUsable: boolean;
+  /** True if the partition is to be uploaded. */
+  uploading: boolean;
+  /** Offset of the oldest retained record. */
+  logStartOffset: bigint;
+  /** Offset of the oldest record on the leader's disk. */
+  localStartOffset: bigint;
+  /**
+   * The offset after the last record in the uploaded objects, or -1 if nothing was uploaded. The
+   * restore point may hold later records.
+   */
+  remoteEndOffset: bigint;
+  /** The offset that the next appended record will get. */
+  logEndOffset: bigint;
+  /** The size on the leader's disk. */
+  localBytes: bigint;
+  /** The size of the objects in the bucket. */
+  remoteBytes: bigint;
+  /** The size that retention.bytes applies to. Records that are in both places count once. */
+  totalBytes: bigint;
+  /** The position in the log that a restore point must reach to cover all changes so far. */
+  index: bigint;
+  /**
+   * The position that this leader's newest restore point has reached, or 0 if it has uploaded
+   * none.
+   */
+  restorePointIndex: bigint;
+  /** The time of that restore point in Unix milliseconds, or -1. */
+  restorePointMs: bigint;
+  /** The value of remote.restore.point.ms. */
+  restorePointIntervalMs: bigint;
+  /** Age of the oldest change that no restore point covers, or 0 if there is none. */
+  unprotectedMs: bigint;
+  /**
+   * The transactional ID whose open transaction delays the next restore point. Empty if there is
+   * none, or if the caller may not `see` it.
+   */
+  blockingTransaction: string;
+  /** The key of the foreign restore point that has fenced the partition, or empty. */
+  fencedBy: string;
+  /** True while a requested verification is pending or running. */
+  verifying: boolean;
+  /** When this leader last compared all objects with the bucket, in Unix milliseconds, or -1. */
+  verifiedMs: bigint;
+  /** Why the last verification could not finish, or empty. */
+  verifyError: string;
+  /** Number of objects that the last verification did not find. */
+  missingObjects: number;
+  /** The key of the first missing object, or empty. */
+  missingKey: string;
+  /** The error of the partition's last request to the bucket, or empty if that request succeeded. */
+  lastError: string;
+  /** Key prefixes of other clusters that the partition still reads from after a restore. */
+  inherited: string[];
+}
+
+export function readRemotePartition(r: Reader): RemotePartition {
+  const m: RemotePartition = {
+    partition: r.u32('remote_partition.partition'),
+    error: readFailure(r),
+    leaderEpoch: r.i32('remote_partition.leader_epoch'),
+    mode: r.string('remote_partition.mode'),
+    bucketUsable: r.bool('remote_partition.bucket_usable'),
+    uploading: r.bool('remote_partition.uploading'),
+    logStartOffset: r.i64('remote_partition.log_start_offset'),
+    localStartOffset: r.i64('remote_partition.local_start_offset'),
+    remoteEndOffset: r.i64('remote_partition.remote_end_offset'),
+    logEndOffset: r.i64('remote_partition.log_end_offset'),
+    localBytes: r.u64('remote_partition.local_bytes'),
+    remoteBytes: r.u64('remote_partition.remote_bytes'),
+    totalBytes: r.u64('remote_partition.total_bytes'),
+    index: r.u64('remote_partition.index'),
+    restorePointIndex: r.u64('remote_partition.restore_point_index'),
+    restorePointMs: r.i64('remote_partition.restore_point_ms'),
+    restorePointIntervalMs: r.i64('remote_partition.restore_point_interval_ms'),
+    unprotectedMs: r.i64('remote_partition.unprotected_ms'),
+    blockingTransaction: r.string('remote_partition.blocking_transaction'),
+    fencedBy: r.string('remote_partition.fenced_by'),
+    verifying: r.bool('remote_partition.verifying'),
+    verifiedMs: r.i64('remote_partition.verified_ms'),
+    verifyError: r.string('remote_partition.verify_error'),
+    missingObjects: r.u32('remote_partition.missing_objects'),
+    missingKey: r.string('remote_partition.missing_key'),
+    lastError: r.string('remote_partition.last_error'),
+    inherited: r.list('remote_partition.inherited', 1, () => r.string('remote_partition.inherited')),
+  };
+  r.skipTags('remote_partition');
+  return m;
+}
+
+export function writeRemotePartition(w: Writer, m: RemotePartition): void {
+  w.u32(m.partition);
+  writeFailure(w, m.error);
+  w.i32(m.leaderEpoch);
+  w.string(m.mode);
+  w.bool(m.bucketUsable);
+  w.bool(m.uploading);
+  w.i64(m.logStartOffset);
+  w.i64(m.localStartOffset);
+  w.i64(m.remoteEndOffset);
+  w.i64(m.logEndOffset);
+  w.u64(m.localBytes);
+  w.u64(m.remoteBytes);
+  w.u64(m.totalBytes);
+  w.u64(m.index);
+  w.u64(m.restorePointIndex);
+  w.i64(m.restorePointMs);
+  w.i64(m.restorePointIntervalMs);
+  w.i64(m.unprotectedMs);
+  w.string(m.blockingTransaction);
+  w.string(m.fencedBy);
+  w.bool(m.verifying);
+  w.i64(m.verifiedMs);
+  w.string(m.verifyError);
+  w.u32(m.missingObjects);
+  w.string(m.missingKey);
+  w.string(m.lastError);
+  w.list(m.inherited, (x) => {
+    w.string(x);
+  });
+  w.noTags();
+}

@@ -3,6 +3,7 @@ import { readAbortTransactionRequest, readAbortTransactionResponse, writeAbortTr
 import { readAlterAccessRequest, readAlterAccessResponse, writeAlterAccessRequest, writeAlterAccessResponse } from './alter-access.js';
 import { readAlterClusterRequest, readAlterClusterResponse, writeAlterClusterRequest, writeAlterClusterResponse } from './alter-cluster.js';
 import { readAlterQueueRequest, readAlterQueueResponse, writeAlterQueueRequest, writeAlterQueueResponse } from './alter-queue.js';
+import { readAlterRemoteRequest, readAlterRemoteResponse, writeAlterRemoteRequest, writeAlterRemoteResponse } from './alter-remote.js';
 import { readAlterScheduleRequest, readAlterScheduleResponse, writeAlterScheduleRequest, writeAlterScheduleResponse } from './alter-schedule.js';
 import { readAlterTopicRequest, readAlterTopicResponse, writeAlterTopicRequest, writeAlterTopicResponse } from './alter-topic.js';
 import { readAuthRequest, readAuthResponse, writeAuthRequest, writeAuthResponse } from './auth.js';
@@ -21,6 +22,7 @@ import { readDescribeClusterRequest, readDescribeClusterResponse, writeDescribeC
 import { readDescribeGroupRequest, readDescribeGroupResponse, writeDescribeGroupRequest, writeDescribeGroupResponse } from './describe-group.js';
 import { readDescribeQueueRequest, readDescribeQueueResponse, writeDescribeQueueRequest, writeDescribeQueueResponse } from './describe-queue.js';
 import { readDescribeQueueConfigRequest, readDescribeQueueConfigResponse, writeDescribeQueueConfigRequest, writeDescribeQueueConfigResponse } from './describe-queue-config.js';
+import { readDescribeRemoteRequest, readDescribeRemoteResponse, writeDescribeRemoteRequest, writeDescribeRemoteResponse } from './describe-remote.js';
 import { readDescribeReplicasRequest, readDescribeReplicasResponse, writeDescribeReplicasRequest, writeDescribeReplicasResponse } from './describe-replicas.js';
 import { readDescribeScheduledRequest, readDescribeScheduledResponse, writeDescribeScheduledRequest, writeDescribeScheduledResponse } from './describe-scheduled.js';
 import { readDescribeTopicRequest, readDescribeTopicResponse, writeDescribeTopicRequest, writeDescribeTopicResponse } from './describe-topic.js';
@@ -66,6 +68,8 @@ export const commands = {
   LIST_OFFSETS: { number: 14, versionMin: 1, versionMax: 1, served: true },
   DELETE_RECORDS: { number: 15, versionMin: 1, versionMax: 1, served: true },
   VERIFY_TOPIC: { number: 16, versionMin: 1, versionMax: 1, served: true },
+  DESCRIBE_REMOTE: { number: 17, versionMin: 1, versionMax: 1, served: true },
+  ALTER_REMOTE: { number: 18, versionMin: 1, versionMax: 1, served: true },
   JOIN_GROUP: { number: 20, versionMin: 1, versionMax: 1, served: true },
   HEARTBEAT: { number: 21, versionMin: 1, versionMax: 1, served: true },
   LEAVE_GROUP: { number: 22, versionMin: 1, versionMax: 1, served: true },
@@ -293,6 +297,10 @@ export const messages = {
   delete_records_response: { read: readDeleteRecordsResponse, write: writeDeleteRecordsResponse },
   verify_topic_request: { read: readVerifyTopicRequest, write: writeVerifyTopicRequest },
   verify_topic_response: { read: readVerifyTopicResponse, write: writeVerifyTopicResponse },
+  describe_remote_request: { read: readDescribeRemoteRequest, write: writeDescribeRemoteRequest },
+  describe_remote_response: { read: readDescribeRemoteResponse, write: writeDescribeRemoteResponse },
+  alter_remote_request: { read: readAlterRemoteRequest, write: writeAlterRemoteRequest },
+  alter_remote_response: { read: readAlterRemoteResponse, write: writeAlterRemoteResponse },
   join_group_request: { read: readJoinGroupRequest, write: writeJoinGroupRequest },
   join_group_response: { read: readJoinGroupResponse, write: writeJoinGroupResponse },
   heartbeat_request: { read: readHeartbeatRequest, write: writeHeartbeatRequest },
@@ -370,6 +378,8 @@ export const calls = {
   listOffsets: { command: 14, version: 1, write: writeListOffsetsRequest, read: readListOffsetsResponse },
   deleteRecords: { command: 15, version: 1, write: writeDeleteRecordsRequest, read: readDeleteRecordsResponse },
   verifyTopic: { command: 16, version: 1, write: writeVerifyTopicRequest, read: readVerifyTopicResponse },
+  describeRemote: { command: 17, version: 1, write: writeDescribeRemoteRequest, read: readDescribeRemoteResponse },
+  alterRemote: { command: 18, version: 1, write: writeAlterRemoteRequest, read: readAlterRemoteResponse },
   joinGroup: { command: 20, version: 1, write: writeJoinGroupRequest, read: readJoinGroupResponse },
   heartbeat: { command: 21, version: 1, write: writeHeartbeatRequest, read: readHeartbeatResponse },
   leaveGroup: { command: 22, version: 1, write: writeLeaveGroupRequest, read: readLeaveGroupResponse },

@@ -20,6 +20,8 @@ _L11 = Struct(">III")
 _L12 = Struct(">qi")
 _L13 = Struct(">B")
 _L14 = Struct(">qh")
+_L15 = Struct(">i")
+_L16 = Struct(">qqqqQQQQQqqq")
 
 
 class Failure(Message):
@@ -777,4 +779,284 @@ class TransactionRef(Structure):
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.name.encode())
         b += _L14.pack(self.producer_id, self.producer_epoch)
+        b.append(0)
+
+
+class RemoteTopic(Structure):
+    """A topic with the partitions that this broker leads.
+
+    name: The topic name.
+    enabled: The value of remote.storage.enable. A schedule topic has the value of its
+        target.
+    partition_count: Number of partitions, including those that other brokers lead.
+    partitions: The partitions that this broker leads, in ascending order.
+    """
+
+    __slots__ = (
+        "name",
+        "enabled",
+        "partition_count",
+        "partitions",
+    )
+
+    def __init__(
+        self,
+        name: str,
+        enabled: bool,
+        partition_count: int,
+        partitions: list[RemotePartition],
+    ) -> None:
+        self.name = name
+        self.enabled = enabled
+        self.partition_count = partition_count
+        self.partitions = partitions
+
+    @classmethod
+    def read(cls, r: Reader) -> RemoteTopic:
+        name = r.text("remote_topic.name")
+        enabled = r.bool("remote_topic.enabled")
+        partition_count = r.one(_L1, "remote_topic.partition_count")
+        partitions = [RemotePartition.read(r) for _ in range(r.count("remote_topic.partitions", 131))]
+        r.skip_tags("remote_topic")
+        return cls(
+            name,
+            enabled,
+            partition_count,
+            partitions,
+        )
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.name.encode())
+        b.append(self.enabled)
+        b += _L1.pack(self.partition_count)
+        put_uvarint(b, len(self.partitions))
+        for a_partitions in self.partitions:
+            a_partitions.write(b)
+        b.append(0)
+
+
+class RemotePartition(Structure):
+    """A partition's tiered storage, as known to its leader.
+
+    partition: The partition number.
+    error: The error, or code NONE on success. On error, the fields below are zero.
+    leader_epoch: The leader epoch.
+    mode: The cluster's use of the bucket: unused, active or fenced.
+    bucket_usable: True if the mode is active and the leader can see the bucket.
+    uploading: True if the partition is to be uploaded.
+    log_start_offset: Offset of the oldest retained record.
+    local_start_offset: Offset of the oldest record on the leader's disk.
+    remote_end_offset: The offset after the last record in the uploaded objects, or -1
+        if nothing was uploaded. The restore point may hold later records.
+    log_end_offset: The offset that the next appended record will get.
+    local_bytes: The size on the leader's disk.
+    remote_bytes: The size of the objects in the bucket.
+    total_bytes: The size that retention.bytes applies to. Records that are in both
+        places count once.
+    index: The position in the log that a restore point must reach to cover all changes
+        so far.
+    restore_point_index: The position that this leader's newest restore point has
+        reached, or 0 if it has uploaded none.
+    restore_point_ms: The time of that restore point in Unix milliseconds, or -1.
+    restore_point_interval_ms: The value of remote.restore.point.ms.
+    unprotected_ms: Age of the oldest change that no restore point covers, or 0 if there
+        is none.
+    blocking_transaction: The transactional ID whose open transaction delays the next
+        restore point. Empty if there is none, or if the caller may not `see` it.
+    fenced_by: The key of the foreign restore point that has fenced the partition, or
+        empty.
+    verifying: True while a requested verification is pending or running.
+    verified_ms: When this leader last compared all objects with the bucket, in Unix
+        milliseconds, or -1.
+    verify_error: Why the last verification could not finish, or empty.
+    missing_objects: Number of objects that the last verification did not find.
+    missing_key: The key of the first missing object, or empty.
+    last_error: The error of the partition's last request to the bucket, or empty if
+        that request succeeded.
+    inherited: Key prefixes of other clusters that the partition still reads from after
+        a restore.
+    """
+
+    __slots__ = (
+        "partition",
+        "error",
+        "leader_epoch",
+        "mode",
+        "bucket_usable",
+        "uploading",
+        "log_start_offset",
+        "local_start_offset",
+        "remote_end_offset",
+        "log_end_offset",
+        "local_bytes",
+        "remote_bytes",
+        "total_bytes",
+        "index",
+        "restore_point_index",
+        "restore_point_ms",
+        "restore_point_interval_ms",
+        "unprotected_ms",
+        "blocking_transaction",
+        "fenced_by",
+        "verifying",
+        "verified_ms",
+        "verify_error",
+        "missing_objects",
+        "missing_key",
+        "last_error",
+        "inherited",
+    )
+
+    def __init__(
+        self,
+        partition: int,
+        error: Failure,
+        leader_epoch: int,
+        mode: str,
+        bucket_usable: bool,
+        uploading: bool,
+        log_start_offset: int,
+        local_start_offset: int,
+        remote_end_offset: int,
+        log_end_offset: int,
+        local_bytes: int,
+        remote_bytes: int,
+        total_bytes: int,
+        index: int,
+        restore_point_index: int,
+        restore_point_ms: int,
+        restore_point_interval_ms: int,
+        unprotected_ms: int,
+        blocking_transaction: str,
+        fenced_by: str,
+        verifying: bool,
+        verified_ms: int,
+        verify_error: str,
+        missing_objects: int,
+        missing_key: str,
+        last_error: str,
+        inherited: list[str],
+    ) -> None:
+        self.partition = partition
+        self.error = error
+        self.leader_epoch = leader_epoch
+        self.mode = mode
+        self.bucket_usable = bucket_usable
+        self.uploading = uploading
+        self.log_start_offset = log_start_offset
+        self.local_start_offset = local_start_offset
+        self.remote_end_offset = remote_end_offset
+        self.log_end_offset = log_end_offset
+        self.local_bytes = local_bytes
+        self.remote_bytes = remote_bytes
+        self.total_bytes = total_bytes
+        self.index = index
+        self.restore_point_index = restore_point_index
+        self.restore_point_ms = restore_point_ms
+        self.restore_point_interval_ms = restore_point_interval_ms
+        self.unprotected_ms = unprotected_ms
+        self.blocking_transaction = blocking_transaction
+        self.fenced_by = fenced_by
+        self.verifying = verifying
+        self.verified_ms = verified_ms
+        self.verify_error = verify_error
+        self.missing_objects = missing_objects
+        self.missing_key = missing_key
+        self.last_error = last_error
+        self.inherited = inherited
+
+    @classmethod
+    def read(cls, r: Reader) -> RemotePartition:
+        partition = r.one(_L1, "remote_partition.partition")
+        error = Failure.read(r)
+        leader_epoch = r.one(_L15, "remote_partition.leader_epoch")
+        mode = r.text("remote_partition.mode")
+        bucket_usable = r.bool("remote_partition.bucket_usable")
+        uploading = r.bool("remote_partition.uploading")
+        (
+            log_start_offset,
+            local_start_offset,
+            remote_end_offset,
+            log_end_offset,
+            local_bytes,
+            remote_bytes,
+            total_bytes,
+            index,
+            restore_point_index,
+            restore_point_ms,
+            restore_point_interval_ms,
+            unprotected_ms,
+        ) = r.unpack(_L16, "remote_partition.log_start_offset")
+        blocking_transaction = r.text("remote_partition.blocking_transaction")
+        fenced_by = r.text("remote_partition.fenced_by")
+        verifying = r.bool("remote_partition.verifying")
+        verified_ms = r.one(_L8, "remote_partition.verified_ms")
+        verify_error = r.text("remote_partition.verify_error")
+        missing_objects = r.one(_L1, "remote_partition.missing_objects")
+        missing_key = r.text("remote_partition.missing_key")
+        last_error = r.text("remote_partition.last_error")
+        inherited = [r.text("remote_partition.inherited") for _ in range(r.count("remote_partition.inherited", 1))]
+        r.skip_tags("remote_partition")
+        return cls(
+            partition,
+            error,
+            leader_epoch,
+            mode,
+            bucket_usable,
+            uploading,
+            log_start_offset,
+            local_start_offset,
+            remote_end_offset,
+            log_end_offset,
+            local_bytes,
+            remote_bytes,
+            total_bytes,
+            index,
+            restore_point_index,
+            restore_point_ms,
+            restore_point_interval_ms,
+            unprotected_ms,
+            blocking_transaction,
+            fenced_by,
+            verifying,
+            verified_ms,
+            verify_error,
+            missing_objects,
+            missing_key,
+            last_error,
+            inherited,
+        )
+
+    def write(self, b: bytearray) -> None:
+        b += _L1.pack(self.partition)
+        self.error.write(b)
+        b += _L15.pack(self.leader_epoch)
+        put_bytes(b, self.mode.encode())
+        b.append(self.bucket_usable)
+        b.append(self.uploading)
+        b += _L16.pack(
+            self.log_start_offset,
+            self.local_start_offset,
+            self.remote_end_offset,
+            self.log_end_offset,
+            self.local_bytes,
+            self.remote_bytes,
+            self.total_bytes,
+            self.index,
+            self.restore_point_index,
+            self.restore_point_ms,
+            self.restore_point_interval_ms,
+            self.unprotected_ms,
+        )
+        put_bytes(b, self.blocking_transaction.encode())
+        put_bytes(b, self.fenced_by.encode())
+        b.append(self.verifying)
+        b += _L8.pack(self.verified_ms)
+        put_bytes(b, self.verify_error.encode())
+        b += _L1.pack(self.missing_objects)
+        put_bytes(b, self.missing_key.encode())
+        put_bytes(b, self.last_error.encode())
+        put_uvarint(b, len(self.inherited))
+        for a_inherited in self.inherited:
+            put_bytes(b, a_inherited.encode())
         b.append(0)

@@ -5,6 +5,7 @@ from pulsemq._protocol.abort_transaction import AbortTransactionRequest, AbortTr
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
 from pulsemq._protocol.alter_cluster import AlterClusterRequest, AlterClusterResponse
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
+from pulsemq._protocol.alter_remote import AlterRemoteRequest, AlterRemoteResponse
 from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
@@ -23,6 +24,7 @@ from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeC
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
 from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
+from pulsemq._protocol.describe_remote import DescribeRemoteRequest, DescribeRemoteResponse
 from pulsemq._protocol.describe_replicas import DescribeReplicasRequest, DescribeReplicasResponse
 from pulsemq._protocol.describe_scheduled import DescribeScheduledRequest, DescribeScheduledResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
@@ -71,6 +73,8 @@ class Command:
     LIST_OFFSETS = 14
     DELETE_RECORDS = 15
     VERIFY_TOPIC = 16
+    DESCRIBE_REMOTE = 17
+    ALTER_REMOTE = 18
     JOIN_GROUP = 20
     HEARTBEAT = 21
     LEAVE_GROUP = 22
@@ -360,6 +364,8 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (14, 1, 1),
     (15, 1, 1),
     (16, 1, 1),
+    (17, 1, 1),
+    (18, 1, 1),
     (20, 1, 1),
     (21, 1, 1),
     (22, 1, 1),
@@ -427,6 +433,10 @@ MESSAGES: dict[str, type[Message]] = {
     "delete_records_response": DeleteRecordsResponse,
     "verify_topic_request": VerifyTopicRequest,
     "verify_topic_response": VerifyTopicResponse,
+    "describe_remote_request": DescribeRemoteRequest,
+    "describe_remote_response": DescribeRemoteResponse,
+    "alter_remote_request": AlterRemoteRequest,
+    "alter_remote_response": AlterRemoteResponse,
     "join_group_request": JoinGroupRequest,
     "join_group_response": JoinGroupResponse,
     "heartbeat_request": HeartbeatRequest,

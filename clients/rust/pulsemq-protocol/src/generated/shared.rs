@@ -563,3 +563,167 @@ impl Structure for TransactionRef {
         b.put_no_tags();
     }
 }
+
+/// A topic with the partitions that this broker leads.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RemoteTopic {
+    /// The topic name.
+    pub name: String,
+    /// The value of remote.storage.enable. A schedule topic has the value of its target.
+    pub enabled: bool,
+    /// Number of partitions, including those that other brokers lead.
+    pub partition_count: u32,
+    /// The partitions that this broker leads, in ascending order.
+    pub partitions: Vec<RemotePartition>,
+}
+
+impl Structure for RemoteTopic {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            name: r.string("remote_topic.name")?,
+            enabled: r.bool("remote_topic.enabled")?,
+            partition_count: r.u32("remote_topic.partition_count")?,
+            partitions: r.list("remote_topic.partitions", 131, RemotePartition::read)?,
+        };
+        r.skip_tags("remote_topic")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.name.as_bytes());
+        b.put_number(u8::from(self.enabled));
+        b.put_number(self.partition_count);
+        b.put_list(&self.partitions, |b, x| x.write(b));
+        b.put_no_tags();
+    }
+}
+
+/// A partition's tiered storage, as known to its leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RemotePartition {
+    /// The partition number.
+    pub partition: u32,
+    /// The error, or code NONE on success. On error, the fields below are zero.
+    pub error: Failure,
+    /// The leader epoch.
+    pub leader_epoch: i32,
+    /// The cluster's use of the bucket: unused, active or fenced.
+    pub mode: String,
+    /// True if the mode is active and the leader can see the bucket.
+    pub bucket_usable: bool,
+    /// True if the partition is to be uploaded.
+    pub uploading: bool,
+    /// Offset of the oldest retained record.
+    pub log_start_offset: i64,
+    /// Offset of the oldest record on the leader's disk.
+    pub local_start_offset: i64,
+    /// The offset after the last record in the uploaded objects, or -1 if nothing was uploaded.
+    /// The restore point may hold later records.
+    pub remote_end_offset: i64,
+    /// The offset that the next appended record will get.
+    pub log_end_offset: i64,
+    /// The size on the leader's disk.
+    pub local_bytes: u64,
+    /// The size of the objects in the bucket.
+    pub remote_bytes: u64,
+    /// The size that retention.bytes applies to. Records that are in both places count once.
+    pub total_bytes: u64,
+    /// The position in the log that a restore point must reach to cover all changes so far.
+    pub index: u64,
+    /// The position that this leader's newest restore point has reached, or 0 if it has uploaded
+    /// none.
+    pub restore_point_index: u64,
+    /// The time of that restore point in Unix milliseconds, or -1.
+    pub restore_point_ms: i64,
+    /// The value of remote.restore.point.ms.
+    pub restore_point_interval_ms: i64,
+    /// Age of the oldest change that no restore point covers, or 0 if there is none.
+    pub unprotected_ms: i64,
+    /// The transactional ID whose open transaction delays the next restore point. Empty if there
+    /// is none, or if the caller may not `see` it.
+    pub blocking_transaction: String,
+    /// The key of the foreign restore point that has fenced the partition, or empty.
+    pub fenced_by: String,
+    /// True while a requested verification is pending or running.
+    pub verifying: bool,
+    /// When this leader last compared all objects with the bucket, in Unix milliseconds, or -1.
+    pub verified_ms: i64,
+    /// Why the last verification could not finish, or empty.
+    pub verify_error: String,
+    /// Number of objects that the last verification did not find.
+    pub missing_objects: u32,
+    /// The key of the first missing object, or empty.
+    pub missing_key: String,
+    /// The error of the partition's last request to the bucket, or empty if that request
+    /// succeeded.
+    pub last_error: String,
+    /// Key prefixes of other clusters that the partition still reads from after a restore.
+    pub inherited: Vec<String>,
+}
+
+impl Structure for RemotePartition {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            partition: r.u32("remote_partition.partition")?,
+            error: Failure::read(r)?,
+            leader_epoch: r.i32("remote_partition.leader_epoch")?,
+            mode: r.string("remote_partition.mode")?,
+            bucket_usable: r.bool("remote_partition.bucket_usable")?,
+            uploading: r.bool("remote_partition.uploading")?,
+            log_start_offset: r.i64("remote_partition.log_start_offset")?,
+            local_start_offset: r.i64("remote_partition.local_start_offset")?,
+            remote_end_offset: r.i64("remote_partition.remote_end_offset")?,
+            log_end_offset: r.i64("remote_partition.log_end_offset")?,
+            local_bytes: r.u64("remote_partition.local_bytes")?,
+            remote_bytes: r.u64("remote_partition.remote_bytes")?,
+            total_bytes: r.u64("remote_partition.total_bytes")?,
+            index: r.u64("remote_partition.index")?,
+            restore_point_index: r.u64("remote_partition.restore_point_index")?,
+            restore_point_ms: r.i64("remote_partition.restore_point_ms")?,
+            restore_point_interval_ms: r.i64("remote_partition.restore_point_interval_ms")?,
+            unprotected_ms: r.i64("remote_partition.unprotected_ms")?,
+            blocking_transaction: r.string("remote_partition.blocking_transaction")?,
+            fenced_by: r.string("remote_partition.fenced_by")?,
+            verifying: r.bool("remote_partition.verifying")?,
+            verified_ms: r.i64("remote_partition.verified_ms")?,
+            verify_error: r.string("remote_partition.verify_error")?,
+            missing_objects: r.u32("remote_partition.missing_objects")?,
+            missing_key: r.string("remote_partition.missing_key")?,
+            last_error: r.string("remote_partition.last_error")?,
+            inherited: r.list("remote_partition.inherited", 1, |r| r.string("remote_partition.inherited"))?,
+        };
+        r.skip_tags("remote_partition")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.partition);
+        self.error.write(b);
+        b.put_number(self.leader_epoch);
+        b.put_sized(self.mode.as_bytes());
+        b.put_number(u8::from(self.bucket_usable));
+        b.put_number(u8::from(self.uploading));
+        b.put_number(self.log_start_offset);
+        b.put_number(self.local_start_offset);
+        b.put_number(self.remote_end_offset);
+        b.put_number(self.log_end_offset);
+        b.put_number(self.local_bytes);
+        b.put_number(self.remote_bytes);
+        b.put_number(self.total_bytes);
+        b.put_number(self.index);
+        b.put_number(self.restore_point_index);
+        b.put_number(self.restore_point_ms);
+        b.put_number(self.restore_point_interval_ms);
+        b.put_number(self.unprotected_ms);
+        b.put_sized(self.blocking_transaction.as_bytes());
+        b.put_sized(self.fenced_by.as_bytes());
+        b.put_number(u8::from(self.verifying));
+        b.put_number(self.verified_ms);
+        b.put_sized(self.verify_error.as_bytes());
+        b.put_number(self.missing_objects);
+        b.put_sized(self.missing_key.as_bytes());
+        b.put_sized(self.last_error.as_bytes());
+        b.put_list(&self.inherited, |b, x| b.put_sized(x.as_bytes()));
+        b.put_no_tags();
+    }
+}

@@ -20,6 +20,8 @@ public enum Command {
   LIST_OFFSETS(14, 1, 1, true),
   DELETE_RECORDS(15, 1, 1, true),
   VERIFY_TOPIC(16, 1, 1, true),
+  DESCRIBE_REMOTE(17, 1, 1, true),
+  ALTER_REMOTE(18, 1, 1, true),
   JOIN_GROUP(20, 1, 1, true),
   HEARTBEAT(21, 1, 1, true),
   LEAVE_GROUP(22, 1, 1, true),

@@ -1,0 +1,186 @@
+package native
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// describeRemote handles DESCRIBE_REMOTE.
+func (s *session) describeRemote(id uint64, p []byte) {
+	var m proto.DescribeRemoteRequest
+	if err := m.Decode(p); err != nil {
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	parts := &remoteParts{session: s}
+	if e := parts.selectTopics(m.Topic, m.AfterTopic, proto.RightSee); e != nil {
+		s.refuse(id, e)
+		return
+	}
+	parts.start(id)
+}
+
+// alterRemote handles ALTER_REMOTE.
+func (s *session) alterRemote(id uint64, p []byte) {
+	m := &proto.AlterRemoteRequest{}
+	if err := m.Decode(p); err != nil {
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	if m.Action > proto.RemoteActionResume {
+		s.refuse(id, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
+			m.Action))
+		return
+	}
+	resume, right := m.Action == proto.RemoteActionResume, proto.RightManage
+	if resume || m.Topic == "" {
+		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightManage); e != nil {
+			s.refuse(id, e)
+			return
+		}
+		right = proto.RightNone
+	}
+	if resume && m.Topic == "" {
+		s.resumeCluster(id, m)
+		return
+	}
+	parts := &remoteParts{session: s, action: m.Action}
+	if e := parts.selectTopics(m.Topic, m.AfterTopic, right); e != nil {
+		s.refuse(id, e)
+		return
+	}
+	if resume {
+		parts.change = &change{"a topic was told to resume its uploads", []any{"topic", m.Topic}}
+	}
+	parts.start(id)
+}
+
+// resumeCluster sends the request to the metadata service.
+func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) {
+	r := s.reactor
+	if !s.send(r.Shard(core.MetadataPartition), &mail.Request{Kind: mail.RequestAdmin,
+		Version: s.in.header.Version, ID: id, Partition: core.MetadataPartition,
+		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}) {
+		s.refuse(id, netio.ErrOverloaded)
+		return
+	}
+	s.trackChange(id, &change{"the cluster's uploads were resumed", []any{"cluster", "remote"}})
+}
+
+// remoteParts sends one shard request for each selected partition that this node leads.
+type remoteParts struct {
+	session *session
+	action  any     // a proto.RemoteAction, or nil to describe
+	change  *change // nil unless the action is audited
+	all     bool    // the request named no topic
+	led     []ledRemotePartition
+	topics  []proto.RemoteTopic
+	next    string
+}
+
+type ledRemotePartition struct {
+	id    core.PartitionID
+	entry *proto.RemotePartition // in topics
+}
+
+// selectTopics selects the named topic, or else a page of all topics. The caller must have right on
+// each, unless that is proto.RightNone.
+func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto.Error {
+	s := r.session
+	if name != "" {
+		if right != proto.RightNone {
+			if e := s.conn.Allow(proto.ResourceTopic, name, right); e != nil {
+				return e
+			}
+		}
+		topic, e := s.reactor.Topic(name, core.TopicID{})
+		if e == nil {
+			r.add(topic)
+		}
+		return e
+	}
+	r.all = true
+	listed := 0
+	s.reactor.View().TopicsAfter(after, func(t *core.Topic) bool {
+		if right != proto.RightNone && !s.conn.May(proto.ResourceTopic, t.Name, right) {
+			return true
+		}
+		if listed += len(t.Partitions); listed > scatterPartsMax {
+			r.next = r.topics[len(r.topics)-1].Name
+			return false
+		}
+		r.add(t)
+		return true
+	})
+	return nil
+}
+
+func (r *remoteParts) add(t *core.Topic) {
+	reactor := r.session.reactor
+	topic := proto.RemoteTopic{Name: t.Name, Enabled: t.Config.Remote.Enabled,
+		PartitionCount: uint32(len(t.Partitions))}
+	if name, ok := proto.ScheduledFor(t.Name); ok {
+		target := reactor.View().TopicByName(name)
+		topic.Enabled = target != nil && target.Config.Remote.Enabled
+	} else if core.TopicReserved(t.Name) {
+		topic.Enabled = false
+	}
+	for i := range t.Partitions {
+		if t.Partitions[i].Leader == reactor.settings.NodeID {
+			topic.Partitions = append(topic.Partitions, proto.RemotePartition{Partition: uint32(i)})
+		}
+	}
+	for i := range topic.Partitions {
+		entry := &topic.Partitions[i]
+		r.led = append(r.led, ledRemotePartition{t.Partitions[entry.Partition].ID, entry})
+	}
+	r.topics = append(r.topics, topic)
+}
+
+func (r *remoteParts) start(id uint64) {
+	sc := r.session.gather(id, len(r.led), r)
+	if sc == nil {
+		return
+	}
+	// The shards act even if the client disconnects, so the entry is written before they respond.
+	if r.change != nil {
+		r.session.logDone(r.change)
+	}
+	sc.advance()
+}
+
+func (r *remoteParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
+	reactor := r.session.reactor
+	q.Kind, q.Partition, q.LeaderEpoch = mail.RequestRemote, r.led[i].id, -1
+	q.Wait, q.Body = reactor.settings.RequestTimeout, r.action
+	return reactor.Shard(q.Partition), nil
+}
+
+func (r *remoteParts) failed(i int, e *proto.Error) { r.led[i].entry.Error = *e }
+
+func (r *remoteParts) answered(i int, a *mail.Answer) {
+	described, ok := a.Body.(*proto.RemotePartition)
+	core.Assert(ok, "a leader describes its tiered storage")
+	if id := described.BlockingTransaction; id != "" && !r.session.conn.VisibleTransactions()(id) {
+		described.BlockingTransaction = ""
+	}
+	*r.led[i].entry = *described
+}
+
+func (r *remoteParts) finish() proto.Message {
+	if r.all {
+		r.topics = slices.DeleteFunc(r.topics, func(t proto.RemoteTopic) bool {
+			return !t.Enabled && !slices.ContainsFunc(t.Partitions, usesBucket)
+		})
+	}
+	if r.action != nil {
+		return &proto.AlterRemoteResponse{Topics: r.topics, NextTopic: r.next}
+	}
+	return &proto.DescribeRemoteResponse{Topics: r.topics, NextTopic: r.next}
+}
+
+func usesBucket(p proto.RemotePartition) bool { return p.Uploading || p.RemoteBytes > 0 }
