@@ -40,6 +40,7 @@ var folderRules = []folderRule{
 	{"segment/datafolder", []string{"core", "proto", "segment/format", "segment/replay"}, nil},
 	{"segment/format", []string{"core", "proto"}, nil},
 	{"segment/lookup", []string{"core", "proto", "segment/aborted", "segment/format"}, nil},
+	{"segment/object", []string{"core", "proto", "segment/aborted", "segment/format"}, nil},
 	{"segment/replay", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/scrub", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/transfer", []string{"core", "proto", "segment/format"}, nil},

@@ -1,0 +1,92 @@
+package object
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	version = 1
+
+	objectMagic uint32 = 0x504d514f // "PMQO"
+	pageMagic   uint32 = 0x504d5150 // "PMQP"
+
+	identityBytes = 4 + 1 + 8 + 20
+	crcBytes      = 4
+)
+
+var (
+	// ErrCorrupt reports an object, page or manifest that is truncated, malformed or fails its checksum.
+	ErrCorrupt = errors.New("corrupt data in tiered storage")
+	// ErrForeign reports an intact object or page that belongs under another key.
+	ErrForeign = errors.New("the object belongs to another partition or key")
+	// ErrVersion reports data that a newer release has written.
+	ErrVersion = errors.New("the data in tiered storage has an unknown version")
+)
+
+var be = binary.BigEndian
+
+// decoder reads fields in order. Past the end of its input, it sets short and returns zeros.
+type decoder struct {
+	b     []byte
+	short bool
+}
+
+func (d *decoder) bytes(n int) []byte {
+	if n > len(d.b) {
+		d.b, d.short = nil, true
+		return make([]byte, n)
+	}
+	b := d.b[:n]
+	d.b = d.b[n:]
+	return b
+}
+
+func (d *decoder) u8() uint8           { return d.bytes(1)[0] }
+func (d *decoder) u16() int            { return int(be.Uint16(d.bytes(2))) }
+func (d *decoder) u32() uint32         { return be.Uint32(d.bytes(4)) }
+func (d *decoder) u64() uint64         { return be.Uint64(d.bytes(8)) }
+func (d *decoder) i64() int64          { return int64(d.u64()) }
+func (d *decoder) offset() core.Offset { return core.Offset(d.u64()) }
+func (d *decoder) text() string        { return string(d.bytes(int(d.u8()))) }
+
+func (d *decoder) name() Name {
+	return Name{Next: d.offset(), Epoch: core.Term(d.u32()), Nonce: d.u64()}
+}
+
+// finished reports whether the input had exactly the fields that were read.
+func (d *decoder) finished() bool { return !d.short && len(d.b) == 0 }
+
+func appendInt[T ~int64 | ~uint64](b []byte, n T) []byte { return be.AppendUint64(b, uint64(n)) }
+
+func appendText(b []byte, s string) []byte { return append(append(b, byte(len(s))), s...) }
+
+func appendName(b []byte, n Name) []byte {
+	return appendInt(be.AppendUint32(appendInt(b, n.Next), uint32(n.Epoch)), n.Nonce)
+}
+
+func appendIdentity(b []byte, magic uint32, id core.PartitionID, n Name) []byte {
+	return appendName(appendInt(append(be.AppendUint32(b, magic), version), id), n)
+}
+
+// unseal verifies the checksum at the end of b and the identity at its start. It returns a decoder
+// for the bytes between them.
+func unseal(b []byte, magic uint32, id core.PartitionID, want Name) (decoder, error) {
+	end := len(b) - crcBytes
+	if end < identityBytes || be.Uint32(b[end:]) != proto.CRC(b[:end]) {
+		return decoder{}, fmt.Errorf("%w: the checksum is missing or wrong", ErrCorrupt)
+	}
+	d := decoder{b: b[:end]}
+	gotMagic, gotVersion, gotID, got := d.u32(), d.u8(), core.PartitionID(d.u64()), d.name()
+	if gotVersion != version {
+		return d, fmt.Errorf("%w: %d", ErrVersion, gotVersion)
+	}
+	if gotMagic != magic || gotID != id || got != want {
+		return d, fmt.Errorf("%w: it is %v of partition ID %d", ErrForeign, got, gotID)
+	}
+	return d, nil
+}

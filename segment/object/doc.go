@@ -1,0 +1,31 @@
+// Package object defines every byte that a partition stores in the bucket, and the keys. It keeps
+// no state and does no I/O. Its parsers validate their input, which comes from outside the broker.
+//
+//	<cluster ID>/metadata/<metadata epoch>-<token>
+//	<cluster ID>/partitions/<partition ID>/data/<next offset>-<leader epoch>-<nonce>
+//	<cluster ID>/partitions/<partition ID>/point/<leader epoch>-<index>-<nonce>
+//
+// Numbers have 20 decimal digits, so that keys sort by them. Nonces and tokens have 16 hex digits.
+//
+// An object is a 4 KiB header followed by blocks. A block holds whole data frames without padding,
+// and is the unit that readers download and cache. Offsets that no frame of an object covers were
+// corrupt when it was uploaded.
+//
+// The manifest lists a partition's objects, and is stored in the partition's log. To keep it small,
+// a run of entries of one level is uploaded as a page, and replaced by one entry of the next level.
+//
+//	object   [identity|base offset 8|first append time 8|blocks 2][block 28]...[zeros][crc][frames]...
+//	page     [identity|entries 2][entry]...[crc]
+//	manifest [version 1|flags 1|index 8|next offset 8|origins 2][origin]...[entries 2][entry]...
+//
+//	identity [magic 4|version 1|partition ID 8|name]
+//	name     [next offset 8|leader epoch 4|nonce 8]
+//	block    [next offset 8|end position 4|max timestamp 8|last append time 8]
+//	entry    [level 1|cluster|name|base offset 8|size 4|record bytes 8|max timestamp 8|
+//	          first append time 8|last append time 8]
+//	origin   [cluster|next offset 8]
+//	cluster  [length 1|ID]; in an entry, length 0 repeats the previous entry's ID
+//
+// All integers are big-endian. The manifest has no checksum, because a frame or a state file always
+// contains it.
+package object

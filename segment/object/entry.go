@@ -1,0 +1,111 @@
+package object
+
+import (
+	"fmt"
+	"sort"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Entry describes an object, or a page and all the objects below it.
+type Entry struct {
+	// Level is 0 for an object. A page is one level above the entries that it holds.
+	Level uint8
+	// Cluster owns the prefix of the key. After a restore, that may be an earlier cluster.
+	Cluster string
+	Name
+	Base core.Offset
+	// Size is the size of the object or page itself.
+	Size int64
+	// RecordBytes is the size of the frames in all of its objects.
+	RecordBytes int64
+	// MaxTimestamp is the greatest record timestamp in milliseconds, or format.TimestampNone.
+	MaxTimestamp int64
+	// FirstAppendTime and LastAppendTime are those of its frames, in Unix nanoseconds.
+	FirstAppendTime, LastAppendTime int64
+}
+
+// IsPage reports whether the entry describes a page.
+func (e *Entry) IsPage() bool { return e.Level > 0 }
+
+// Key returns the key of the object or page.
+func (e *Entry) Key(id core.PartitionID) string { return DataKey(e.Cluster, id, e.Name) }
+
+// Entries are in offset order, and don't overlap.
+type Entries []Entry
+
+// From returns the entries that end after an offset. Entries below the log start may already have
+// been deleted from the bucket, so anything that walks a manifest or a page starts with this.
+func (s Entries) From(offset core.Offset) Entries {
+	return s[sort.Search(len(s), func(i int) bool { return s[i].Next > offset }):]
+}
+
+// Find returns the entry that has an offset, or nil.
+func (s Entries) Find(offset core.Offset) *Entry {
+	if s = s.From(offset); len(s) == 0 || s[0].Base > offset {
+		return nil
+	}
+	return &s[0]
+}
+
+// FindTime returns the first entry that ends after an offset and has a timestamp at or after t, or
+// nil.
+func (s Entries) FindTime(from core.Offset, t int64) *Entry {
+	s = s.From(from)
+	for i := range s {
+		if s[i].MaxTimestamp >= t {
+			return &s[i]
+		}
+	}
+	return nil
+}
+
+// RecordBytes returns the size of the frames in all of the entries.
+func (s Entries) RecordBytes() (n int64) {
+	for i := range s {
+		n += s[i].RecordBytes
+	}
+	return n
+}
+
+func (s Entries) append(b []byte) []byte {
+	b = be.AppendUint16(b, uint16(len(s)))
+	for i, e := range s {
+		if i > 0 && e.Cluster == s[i-1].Cluster {
+			e.Cluster = ""
+		}
+		b = appendName(appendText(append(b, e.Level), e.Cluster), e.Name)
+		b = be.AppendUint32(appendInt(b, e.Base), uint32(e.Size))
+		b = appendInt(appendInt(b, e.RecordBytes), e.MaxTimestamp)
+		b = appendInt(appendInt(b, e.FirstAppendTime), e.LastAppendTime)
+	}
+	return b
+}
+
+// entries reads a list of entries, which must end the input.
+func (d *decoder) entries() (s Entries, err error) {
+	var last Entry
+	for n := d.u16(); n > 0; n-- {
+		e := Entry{Level: d.u8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.u32()),
+			RecordBytes: d.i64(), MaxTimestamp: d.i64(), FirstAppendTime: d.i64(), LastAppendTime: d.i64()}
+		if e.Cluster == "" {
+			e.Cluster = last.Cluster
+		}
+		if d.short || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
+			e.RecordBytes < 0 || !e.validSize() {
+			return nil, fmt.Errorf("%w: entry %d is invalid", ErrCorrupt, len(s))
+		}
+		s, last = append(s, e), e
+	}
+	if !d.finished() {
+		return nil, fmt.Errorf("%w: the list of entries has the wrong length", ErrCorrupt)
+	}
+	return s, nil
+}
+
+func (e *Entry) validSize() bool {
+	if e.IsPage() {
+		return e.Size > 0 && e.Size <= PageBytesMax
+	}
+	return e.Size > HeaderBytes && e.Size <= HeaderBytes+core.SlabBytesMax
+}

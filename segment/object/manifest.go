@@ -1,0 +1,137 @@
+package object
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const manifestOffloads = 1
+
+// Manifest lists a partition's objects. A manifest that has been shared never changes: Clone it
+// first.
+type Manifest struct {
+	// Offloads is set if replicas may delete their local copy of the uploaded records.
+	Offloads bool
+	// Index and Next are the remote end: the log is uploaded up to and including the frame at Index,
+	// and below the offset Next. No entry ends after Next.
+	Index core.Index
+	Next  core.Offset
+	// Origins says which clusters have uploaded the objects, including those in pages. It is in
+	// offset order.
+	Origins []Origin
+	Entries Entries
+}
+
+// Origin says that a cluster has uploaded the objects from the previous origin up to Next.
+type Origin struct {
+	Cluster string
+	Next    core.Offset
+}
+
+// Paging says how Manifest.Add makes pages.
+type Paging struct {
+	Partition core.PartitionID
+	// Entries is the number of entries in a page, from 2 to PageEntries. 0 means PageEntries.
+	Entries int
+	// Nonce returns a new random number.
+	Nonce func() uint64
+}
+
+// Clone returns a copy that may be changed. The clone of nil is an empty manifest.
+func (m *Manifest) Clone() *Manifest {
+	if m == nil {
+		return &Manifest{}
+	}
+	c := *m
+	c.Origins, c.Entries = slices.Clone(m.Origins), slices.Clone(m.Entries)
+	return &c
+}
+
+// Add appends an object, and moves the remote end to the object's end and the given index. It
+// returns the pages that the object has completed, which must be in the bucket before the manifest
+// is committed. Every page ends with the new object, so it is never below an earlier remote end.
+func (m *Manifest) Add(e Entry, index core.Index, p Paging) (pages []Page) {
+	last := len(m.Entries) - 1
+	core.Assert(last < 0 || e.Base >= m.Entries[last].Next, "objects are added in order")
+	m.Entries, m.Index, m.Next = append(m.Entries, e), index, max(m.Next, e.Next)
+	if n := len(m.Origins); n > 0 && m.Origins[n-1].Cluster == e.Cluster {
+		m.Origins = m.Origins[:n-1]
+	}
+	m.Origins = append(m.Origins, Origin{e.Cluster, e.Next})
+
+	for n := cmp.Or(p.Entries, PageEntries); len(m.Entries) >= n; {
+		at := len(m.Entries) - n
+		run := m.Entries[at:]
+		if slices.ContainsFunc(run, func(e Entry) bool { return e.Level != run[0].Level }) {
+			break
+		}
+		page := newPage(p.Partition, run, p.Nonce())
+		m.Entries, pages = append(m.Entries[:at], page.Entry), append(pages, page)
+	}
+	return pages
+}
+
+// DropBelow removes the entries that end at or below the log start. It doesn't move the remote end.
+func (m *Manifest) DropBelow(start core.Offset) {
+	m.Entries = m.Entries.From(start)
+	m.Origins = slices.DeleteFunc(m.Origins, func(o Origin) bool { return o.Next <= start })
+}
+
+// Unfold replaces the first entry, a page, with the entries that ParsePage has returned for it.
+// Retention can then remove the oldest objects one by one.
+func (m *Manifest) Unfold(page Entries) {
+	core.Assert(page[0].Base == m.Entries[0].Base && page[len(page)-1].Next == m.Entries[0].Next,
+		"only the first entry is unfolded")
+	m.Entries = slices.Concat(page, m.Entries[1:])
+}
+
+// Bytes returns the size of the frames in the entries that end after the log start. An entry that
+// begins before it counts in full. The manifest may be nil.
+func (m *Manifest) Bytes(start core.Offset) int64 {
+	if m == nil {
+		return 0
+	}
+	return m.Entries.From(start).RecordBytes()
+}
+
+// Append appends the manifest's encoding.
+func (m *Manifest) Append(b []byte) []byte {
+	flags := byte(0)
+	if m.Offloads {
+		flags |= manifestOffloads
+	}
+	b = appendInt(appendInt(append(b, version, flags), m.Index), m.Next)
+	b = be.AppendUint16(b, uint16(len(m.Origins)))
+	for _, o := range m.Origins {
+		b = appendInt(appendText(b, o.Cluster), o.Next)
+	}
+	return m.Entries.append(b)
+}
+
+// ParseManifest decodes a manifest. The result doesn't refer to b.
+func ParseManifest(b []byte) (*Manifest, error) {
+	d := decoder{b: b}
+	v, flags := d.u8(), d.u8()
+	if !d.short && (v != version || flags&^manifestOffloads != 0) {
+		return nil, fmt.Errorf("%w: %d, with flags %#x", ErrVersion, v, flags)
+	}
+	m := &Manifest{Offloads: flags != 0, Index: core.Index(d.u64()), Next: d.offset()}
+	for n := d.u16(); n > 0; n-- {
+		o := Origin{Cluster: d.text(), Next: d.offset()}
+		if d.short || !ValidCluster(o.Cluster) {
+			return nil, fmt.Errorf("%w: the manifest has an invalid cluster ID", ErrCorrupt)
+		}
+		m.Origins = append(m.Origins, o)
+	}
+	var err error
+	if m.Entries, err = d.entries(); err != nil {
+		return nil, err
+	}
+	if m.Next < 0 || len(m.Entries.From(m.Next)) > 0 {
+		return nil, fmt.Errorf("%w: the manifest has entries after its end, offset %d", ErrCorrupt, m.Next)
+	}
+	return m, nil
+}

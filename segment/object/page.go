@@ -1,0 +1,58 @@
+package object
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// PageEntries is the number of entries in a page.
+	PageEntries = 64
+	// PageBytesMax is more than the size of any page.
+	PageBytesMax = 16 << 10
+)
+
+// Page is an encoded page and its entry.
+type Page struct {
+	Entry Entry
+	Data  []byte
+}
+
+// newPage encodes entries of one level. The page takes the cluster and epoch of the last one.
+func newPage(id core.PartitionID, s Entries, nonce uint64) Page {
+	e := s[len(s)-1]
+	e.Level, e.Nonce, e.Base = e.Level+1, nonce, s[0].Base
+	e.RecordBytes, e.FirstAppendTime = s.RecordBytes(), s[0].FirstAppendTime
+	for i := range s {
+		e.MaxTimestamp = max(e.MaxTimestamp, s[i].MaxTimestamp)
+		e.LastAppendTime = max(e.LastAppendTime, s[i].LastAppendTime)
+	}
+	b := s.append(appendIdentity(nil, pageMagic, id, e.Name))
+	b = be.AppendUint32(b, proto.CRC(b))
+	e.Size = int64(len(b))
+	return Page{e, b}
+}
+
+// ParsePage decodes a page, and verifies that it is the one that a partition's entry describes. The
+// result doesn't refer to b.
+func ParsePage(b []byte, id core.PartitionID, e *Entry) (Entries, error) {
+	d, err := unseal(b, pageMagic, id, e.Name)
+	if err != nil {
+		return nil, err
+	}
+	s, err := d.entries()
+	if err != nil {
+		return nil, err
+	}
+	matches := len(s) > 0 && s[0].Base == e.Base && s[len(s)-1].Next == e.Next
+	for i := range s {
+		matches = matches && int(s[i].Level)+1 == int(e.Level)
+	}
+	if !matches {
+		return nil, fmt.Errorf("%w: the page doesn't have offsets [%d, %d) at level %d", ErrForeign, e.Base,
+			e.Next, e.Level)
+	}
+	return s, nil
+}
