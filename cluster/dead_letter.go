@@ -42,6 +42,8 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 		return configErr("there is no such topic; create it first (pulsectl topic create %s)", target)
 	case topic.Config.Cleanup.Compacts():
 		return configErr("that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete")
+	case topic.Config.Mirror && !after.Mirror:
+		return configErr("that topic is a read-only mirror of a topic in another cluster; use another topic, or run pulsectl mirror promote first")
 	}
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
 		next := topic.Config.Queue.DeadLetterTopic

@@ -56,6 +56,7 @@ type Ingest struct {
 	begunTick int64 // Reactor.ticks when the batch was listed
 
 	deadLetters deadLetterCheck
+	mirrored    bool // Destination.Mirrored of the current batch
 
 	named       *mail.Transaction // Destination.Transaction of the current batch
 	transaction *mail.Transaction // of the last transactional batch, with its producer
@@ -72,6 +73,7 @@ type Destination struct {
 	AnySequence bool  // an unknown producer may start at any sequence
 	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
 	TrustTime   bool  // with RepairTime: a plausible max timestamp in a compressed batch is not checked
+	Mirrored    bool  // the batch is in its stored form and keeps its offsets
 	Wait        int64 // how long the request may take, in nanoseconds
 
 	// Transaction is nil for a plain batch. Otherwise, the session has authorized its ID and must not
@@ -86,7 +88,7 @@ func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 // Begin starts receiving a batch of size bytes. b holds all input received so far from the batch's
 // first byte on, so it may be shorter or longer than the batch.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
-	in.Corrupt, in.named = false, to.Transaction
+	in.Corrupt, in.named, in.mirrored = false, to.Transaction, to.Mirrored
 	if e := in.checkSize(to.Topic, size); e != nil {
 		return e
 	}
@@ -118,6 +120,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		AnySequence: to.AnySequence,
 		RepairTime:  to.RepairTime,
 		TrustTime:   to.TrustTime,
+		Mirrored:    to.Mirrored,
 		ID:          to.Request,
 		Partition:   to.Partition.ID,
 		LeaderEpoch: to.LeaderEpoch,
@@ -182,7 +185,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		err = b.ValidateCRCParts(in.recordsCRC)
 	}
 	if in.Corrupt = err != nil; !in.Corrupt {
-		err = checkRecords(b, in.request.RepairTime) // the shard checks compressed records
+		err = in.checkRecords(b, in.request.RepairTime) // the shard checks compressed records
 	}
 	if err != nil {
 		in.Drop()
@@ -230,7 +233,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 		in.Corrupt = true
 		return proto.AsError(err)
 	}
-	if err := checkRecords(b, to.RepairTime); err != nil {
+	if err := in.checkRecords(b, to.RepairTime); err != nil {
 		return proto.AsError(err)
 	}
 	c, r := in.conn, in.conn.reactor
@@ -257,6 +260,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.AnySequence = to.AnySequence
 	q.RepairTime = to.RepairTime
 	q.TrustTime = to.TrustTime
+	q.Mirrored = to.Mirrored
 	q.Conn = c.ref
 	q.ID = to.Request
 	q.Partition = to.Partition.ID
@@ -277,7 +281,10 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 
 // checkRecords validates uncompressed records. If repairTime is set, it also corrects the max
 // timestamp in the batch header.
-func checkRecords(b proto.Batch, repairTime bool) error {
+func (in *Ingest) checkRecords(b proto.Batch, repairTime bool) error {
+	if in.mirrored {
+		return b.ValidateMirroredRecords()
+	}
 	if repairTime {
 		return b.RepairRecords()
 	}
@@ -294,6 +301,8 @@ func (in *Ingest) checkHeader(batch []byte, repairTime bool) *proto.Error {
 	var err error
 	if header := batch[:proto.BatchHeaderBytes]; repairTime {
 		err = proto.ValidateRepairableHeader(header, len(batch))
+	} else if in.mirrored {
+		err = proto.ValidateMirroredHeader(header, len(batch))
 	} else {
 		err = proto.ValidateHeader(header, len(batch))
 	}
@@ -324,6 +333,9 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 			size, proto.BatchHeaderBytes)
 	}
 	limit := int(topic.Config.MessageBytesMax)
+	if in.mirrored { // the source may have stored the batch before its limit was lowered
+		limit = core.BatchBytesMax
+	}
 	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size > node &&
 		node < limit {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),

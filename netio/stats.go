@@ -87,7 +87,7 @@ func (s *Stats) Answered(command proto.Command, nanoseconds int64) {
 	switch command {
 	case proto.CommandHeartbeat:
 		return // a heartbeat waits for a new assignment, so its latency is meaningless
-	case proto.CommandProduce:
+	case proto.CommandProduce, proto.CommandMirror:
 		h = s.Produce
 	case proto.CommandFetch:
 		h = s.Fetch

@@ -23,6 +23,7 @@ const (
 	CommandVerifyTopic          Command = 16
 	CommandDescribeRemote       Command = 17
 	CommandAlterRemote          Command = 18
+	CommandMirror               Command = 19
 	CommandJoinGroup            Command = 20
 	CommandHeartbeat            Command = 21
 	CommandLeaveGroup           Command = 22
@@ -76,6 +77,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandVerifyTopic, Name: "VERIFY_TOPIC", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeRemote, Name: "DESCRIBE_REMOTE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterRemote, Name: "ALTER_REMOTE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandMirror, Name: "MIRROR", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandJoinGroup, Name: "JOIN_GROUP", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandHeartbeat, Name: "HEARTBEAT", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandLeaveGroup, Name: "LEAVE_GROUP", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -148,6 +150,8 @@ func commandName(c Command) string {
 		return "DESCRIBE_REMOTE"
 	case CommandAlterRemote:
 		return "ALTER_REMOTE"
+	case CommandMirror:
+		return "MIRROR"
 	case CommandJoinGroup:
 		return "JOIN_GROUP"
 	case CommandHeartbeat:
@@ -251,6 +255,8 @@ func NewRequest(c Command) Message {
 		return new(DescribeRemoteRequest)
 	case CommandAlterRemote:
 		return new(AlterRemoteRequest)
+	case CommandMirror:
+		return new(MirrorRequest)
 	case CommandJoinGroup:
 		return new(JoinGroupRequest)
 	case CommandHeartbeat:
@@ -348,6 +354,8 @@ func NewResponse(c Command) Message {
 		return new(DescribeRemoteResponse)
 	case CommandAlterRemote:
 		return new(AlterRemoteResponse)
+	case CommandMirror:
+		return new(MirrorResponse)
 	case CommandJoinGroup:
 		return new(JoinGroupResponse)
 	case CommandHeartbeat:

@@ -19,6 +19,7 @@ var needs = [128]Need{
 	CommandListOffsets:          {Listed: true, Topic: RightSee},
 	CommandInitProducer:         {Listed: true},
 	CommandProduce:              {Listed: true, Topic: RightProduce},
+	CommandMirror:               {Listed: true, Topic: RightManage},
 	CommandCancelScheduled:      {Listed: true, Topic: RightProduce},
 	CommandDescribeScheduled:    {Listed: true, Topic: RightSee},
 	CommandAlterSchedule:        {Listed: true, Topic: RightManage},

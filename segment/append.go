@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -267,6 +269,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 	c := l.chunks.last()
 	if c != nil && c.frameOpen && (c.frameUsed+len(batch) > c.limit ||
 		c.frameUsed-c.used-format.FrameHeaderBytes+len(batch) > core.GatherFrameBytesMax ||
+		l.end-c.frameBase+core.Offset(e.Span) > math.MaxUint32 || // a mirror's gaps can be this large
 		e.Flags&^c.frameFlags != 0 || e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > holdNanosMax) {
 		s.tails.closeFrame(c)
 	}

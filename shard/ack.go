@@ -22,6 +22,7 @@ type ack struct {
 	reactor   uint8
 	acks      uint8
 	duplicate bool
+	mirrored  bool
 	answered  bool // timed out, but keeps its queue position and memory
 
 	base       core.Offset
@@ -162,6 +163,8 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 		p.HighWatermark(), p.Replica.LogEndOffset()
 	if a.dropped != nil {
 		answer.Body = a.dropped
+	} else if a.mirrored {
+		answer.Body = mail.Mirrored{}
 	}
 	m.Send(a.reactor)
 }

@@ -30,6 +30,7 @@ type inspectJob struct {
 	validate   bool // compression.validate: every record is checked
 	compacted  bool // every record needs a key
 	repair     bool // the header gets the max timestamp of the records
+	mirrored   bool // the records may have gaps between their offsets
 
 	maxTimestamp int64 // of the records, with repair
 	err          error
@@ -68,7 +69,7 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 // reactor has just verified the records and they are still in the CPU cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
-	compacted, batch := config.Cleanup.Compacts(), requestBatch(r)
+	compacted, batch := p.needsKeys(r), requestBatch(r)
 	if batch.Codec() != proto.CodecNone {
 		return compacted || config.CompressionValidate || p.repairsTime(r), nil
 	}
@@ -76,6 +77,12 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 		return false, nil
 	}
 	return false, checkKeys(&p.Shard.Records, batch, core.DecompressedBytesMax)
+}
+
+// needsKeys reports whether every record of a batch must have a key. A mirror is exempt, because its
+// source may have stored records before it became compacted.
+func (p *inspector) needsKeys(r *mail.Request) bool {
+	return p.Topic.Config.Cleanup.Compacts() && !r.Mirrored
 }
 
 // repairsTime reports whether a compressed batch's max timestamp is recomputed from its records.
@@ -155,6 +162,8 @@ func (j *inspectJob) check(bytesMax int) error {
 		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(), bytesMax)
 		if err == nil && j.repair {
 			j.maxTimestamp, err = j.batch.ScanDecompressed(records)
+		} else if err == nil && j.mirrored {
+			err = j.batch.ValidateMirroredDecompressed(records)
 		} else if err == nil {
 			err = j.batch.ValidateDecompressed(records)
 		}
@@ -237,8 +246,8 @@ func (p *inspector) runHeld() {
 		if needed && err == nil {
 			config := &p.Topic.Config
 			in.job.batch, in.job.validate, in.job.compacted = requestBatch(front),
-				config.CompressionValidate, config.Cleanup.Compacts()
-			in.job.repair = p.repairsTime(front)
+				config.CompressionValidate, p.needsKeys(front)
+			in.job.repair, in.job.mirrored = p.repairsTime(front), front.Mirrored
 			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
 				p.awaitingWorker.Push(p)
 			}

@@ -71,6 +71,9 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		p.Advanced(p.Log)
 		return nil
 	}
+	if p.Topic.Config.Mirror { // the sender retries until the topic is promoted
+		return port.MirrorTopic(p.Topic)
+	}
 	w.bytes, w.records = int64(len(batch)), int(b.span)
 	if err := m.Admit(p.acker.pendingBytes, w.bytes); err != nil {
 		return err

@@ -26,6 +26,9 @@ func requestBatch(r *mail.Request) proto.Batch {
 // appendBatch validates the batch against the topic and producer state, and appends it to the log.
 // After an error, the caller still owns the slab.
 func (p *appender) appendBatch(r *mail.Request) *proto.Error {
+	if r.Mirrored || p.Topic.Config.Mirror {
+		return p.appendMirrored(r)
+	}
 	m, batch := p.Shard, requestBatch(r)
 	if err := p.validate(batch); err != nil {
 		return err

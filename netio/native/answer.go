@@ -56,6 +56,11 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	scratch := &s.reactor.encode
 	switch a.Kind {
 	case mail.AnswerProduce:
+		if _, mirrored := a.Body.(mail.Mirrored); mirrored {
+			scratch.mirrorResponse.Duplicate = a.Duplicate
+			s.push(a.ID, &scratch.mirrorResponse)
+			return
+		}
 		m := &scratch.produceResponse
 		*m = proto.ProduceResponse{
 			BaseOffset:     int64(a.Offset),

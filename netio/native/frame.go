@@ -123,7 +123,7 @@ func (s *session) beginFrame() {
 			proto.CodeHandshakeRequired.Errorf("%v came before HELLO; send HELLO first", h.Command))
 		return
 	}
-	if h.Command != proto.CommandProduce && h.PayloadBytes() > core.RequestBytesMax {
+	if !carriesBatch(h.Command) && h.PayloadBytes() > core.RequestBytesMax {
 		s.end(h.RequestID, requestTooLarge(h))
 		return
 	}
@@ -177,7 +177,7 @@ func (s *session) beginFrame() {
 		s.refuse(h.RequestID, errShuttingDown)
 		s.in.skip()
 	case !s.reservePayload(h):
-	case h.Command == proto.CommandProduce:
+	case carriesBatch(h.Command):
 		s.in.phase = phaseProduce
 		if !s.producing {
 			s.producing = true

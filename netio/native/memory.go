@@ -33,7 +33,7 @@ const (
 func (s *session) reservePayload(h *proto.FrameHeader) bool {
 	size := h.PayloadBytes()
 	// Unauthenticated clients have their own small limit, and must not use up the budget.
-	if size <= smallPayloadBytesMax || h.Command == proto.CommandProduce || !s.conn.LoggedIn() ||
+	if size <= smallPayloadBytesMax || carriesBatch(h.Command) || !s.conn.LoggedIn() ||
 		h.Command == proto.CommandAuth && size <= netio.LoginBytesMax {
 		return true
 	}

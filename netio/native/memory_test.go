@@ -30,6 +30,7 @@ var worstCases = []proto.Message{
 	&proto.ListOffsetsRequest{},
 	&proto.InitProducerRequest{},
 	&proto.ProduceRequest{TopicID: topicA},
+	&proto.MirrorRequest{TopicID: topicA},
 	&proto.CancelScheduledRequest{TopicID: topicA},
 	&proto.DescribeScheduledRequest{TopicID: topicA},
 	&proto.AlterScheduleRequest{TopicID: topicA},

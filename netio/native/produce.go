@@ -21,7 +21,7 @@ func (s *session) parseProduce(b []byte) []byte {
 	in := &s.in
 	head := &s.reactor.encode.produceRequest
 	if len(in.body) == 0 && (len(b) >= produceHeadBytesMin || len(b) >= in.left) {
-		n, err := head.DecodeHead(b[:min(len(b), in.left)])
+		n, err := s.decodeHead(head, b[:min(len(b), in.left)])
 		switch {
 		case err == nil:
 			in.left -= n
@@ -43,7 +43,7 @@ func (s *session) parseProduce(b []byte) []byte {
 	if len(in.body) < produceHeadBytesMin && in.left > 0 {
 		return b
 	}
-	used, err := head.DecodeHead(in.body)
+	used, err := s.decodeHead(head, in.body)
 	if err != nil && headShort(err) && in.left > 0 && len(in.body) < produceHeadBytesMax {
 		return b
 	}
@@ -92,6 +92,11 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 	topic, partition, e := s.scope().Partition(head.TopicID, head.Partition)
 	if e != nil {
 		return e
+	}
+	if s.in.header.Command == proto.CommandMirror {
+		if e = s.mirrorDestination(to, topic); e != nil {
+			return e
+		}
 	}
 	if head.Transaction != nil {
 		if head.Acks != proto.AcksDurable {

@@ -25,6 +25,7 @@ type encodeScratch struct {
 	produceRequest  proto.ProduceRequest
 	fetchRequest    proto.FetchRequest
 	produceResponse proto.ProduceResponse
+	mirrorResponse  proto.MirrorResponse
 	fetchResponse   proto.FetchResponse
 	deliverPush     proto.DeliverPush
 	leasedPush      proto.LeasedPush

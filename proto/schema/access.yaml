@@ -19,6 +19,7 @@ access:
   - {command: LIST_OFFSETS, topic: see}
   - {command: INIT_PRODUCER, login: true, doc: 'The request names no topic, so the permission is checked on PRODUCE.'}
   - {command: PRODUCE, topic: produce}
+  - {command: MIRROR, topic: manage, doc: 'It also needs `produce` on the topic.'}
   - {command: CANCEL_SCHEDULED, topic: produce, doc: 'Setting `all` also needs `manage`.'}
   - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Listing the messages themselves (messages_max above 0) needs `consume`.'}
   - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs `produce`.'}

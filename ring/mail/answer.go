@@ -84,7 +84,7 @@ type Answer struct {
 	Err *proto.Error
 	// Batches holds the batches of AnswerFetch and AnswerDeliver; nil when there are none.
 	Batches *Batches
-	// Body is a *proto.XxxResponse. For AnswerProduce, it is a *proto.DroppedRecords or nil.
+	// Body is a *proto.XxxResponse. For AnswerProduce, it is a *proto.DroppedRecords, Mirrored or nil.
 	Body any
 }
 

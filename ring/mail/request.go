@@ -139,6 +139,8 @@ type Request struct {
 	RepairTime bool
 	// RequestProduce, with RepairTime: a max timestamp that is plausible needs no check
 	TrustTime bool
+	// RequestProduce: the batch comes from a MIRROR request, and keeps its offsets
+	Mirrored bool
 	// Gaps is for RequestFetch and RequestFetchSet.
 	Gaps Gaps
 	// Uncommitted is for a Kafka client's fetch, lookup or trim. It extends the request to the high

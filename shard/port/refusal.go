@@ -67,3 +67,10 @@ func StorageError(err error) *proto.Error {
 	return proto.CodeStorageError.Errorf("disk error: %v; nothing was acknowledged, so try again",
 		err)
 }
+
+// MirrorTopic returns the error for an ordinary write to a topic that is a mirror.
+func MirrorTopic(t *core.Topic) *proto.Error {
+	return proto.CodeInvalidRequest.Errorf(
+		"topic %s is a read-only mirror of a topic in another cluster: write to the source, or run pulsectl mirror promote to make this topic writable",
+		t.Name)
+}

@@ -78,6 +78,8 @@ func checkDeliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Erro
 	var alone proto.BatchBuilder
 	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
 	switch {
+	case to.Config.Mirror:
+		err = port.MirrorTopic(to)
 	case size > limit:
 		err = proto.CodeBatchTooLarge.Errorf("the scheduled message is %d bytes; it must not exceed the broker's limit (%d bytes) or the max.message.bytes setting of topic %s (%d bytes)",
 			size, bytesMax, to.Name, int(to.Config.MessageBytesMax))

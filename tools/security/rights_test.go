@@ -35,6 +35,7 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 		&proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{TopicID: id, LeaderEpoch: -1}}},
 		&proto.ProduceRequest{TopicID: id, LeaderEpoch: -1, Acks: proto.AcksDurable,
 			Batch: must(batch.Build())},
+		&proto.MirrorRequest{TopicID: id, Batch: proto.AppendEmptyBatch(nil, 0, 1, -1)},
 		&proto.FetchRequest{TopicID: id, LeaderEpoch: -1, LastEpoch: -1},
 		&proto.SubscribeRequest{
 			Add: []proto.SubscribePartition{{TopicID: id, LeaderEpoch: -1, LastEpoch: -1}}},

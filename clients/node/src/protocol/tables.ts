@@ -42,6 +42,7 @@ import { readLeaveGroupRequest, readLeaveGroupResponse, writeLeaveGroupRequest, 
 import { readListGroupsRequest, readListGroupsResponse, writeListGroupsRequest, writeListGroupsResponse } from './list-groups.js';
 import { readListOffsetsRequest, readListOffsetsResponse, writeListOffsetsRequest, writeListOffsetsResponse } from './list-offsets.js';
 import { readMetadataRequest, readMetadataResponse, writeMetadataRequest, writeMetadataResponse } from './metadata.js';
+import { readMirrorRequest, readMirrorResponse, writeMirrorRequest, writeMirrorResponse } from './mirror.js';
 import { readPingRequest, readPingResponse, writePingRequest, writePingResponse } from './ping.js';
 import { readProduceRequest, readProduceResponse, writeProduceRequest, writeProduceResponse } from './produce.js';
 import { readSettleRequest, readSettleResponse, writeSettleRequest, writeSettleResponse } from './settle.js';
@@ -70,6 +71,7 @@ export const commands = {
   VERIFY_TOPIC: { number: 16, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_REMOTE: { number: 17, versionMin: 1, versionMax: 1, served: true },
   ALTER_REMOTE: { number: 18, versionMin: 1, versionMax: 1, served: true },
+  MIRROR: { number: 19, versionMin: 1, versionMax: 1, served: true },
   JOIN_GROUP: { number: 20, versionMin: 1, versionMax: 1, served: true },
   HEARTBEAT: { number: 21, versionMin: 1, versionMax: 1, served: true },
   LEAVE_GROUP: { number: 22, versionMin: 1, versionMax: 1, served: true },
@@ -301,6 +303,8 @@ export const messages = {
   describe_remote_response: { read: readDescribeRemoteResponse, write: writeDescribeRemoteResponse },
   alter_remote_request: { read: readAlterRemoteRequest, write: writeAlterRemoteRequest },
   alter_remote_response: { read: readAlterRemoteResponse, write: writeAlterRemoteResponse },
+  mirror_request: { read: readMirrorRequest, write: writeMirrorRequest },
+  mirror_response: { read: readMirrorResponse, write: writeMirrorResponse },
   join_group_request: { read: readJoinGroupRequest, write: writeJoinGroupRequest },
   join_group_response: { read: readJoinGroupResponse, write: writeJoinGroupResponse },
   heartbeat_request: { read: readHeartbeatRequest, write: writeHeartbeatRequest },
@@ -380,6 +384,7 @@ export const calls = {
   verifyTopic: { command: 16, version: 1, write: writeVerifyTopicRequest, read: readVerifyTopicResponse },
   describeRemote: { command: 17, version: 1, write: writeDescribeRemoteRequest, read: readDescribeRemoteResponse },
   alterRemote: { command: 18, version: 1, write: writeAlterRemoteRequest, read: readAlterRemoteResponse },
+  mirror: { command: 19, version: 1, write: writeMirrorRequest, read: readMirrorResponse },
   joinGroup: { command: 20, version: 1, write: writeJoinGroupRequest, read: readJoinGroupResponse },
   heartbeat: { command: 21, version: 1, write: writeHeartbeatRequest, read: readHeartbeatResponse },
   leaveGroup: { command: 22, version: 1, write: writeLeaveGroupRequest, read: readLeaveGroupResponse },

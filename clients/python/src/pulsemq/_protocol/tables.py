@@ -44,6 +44,7 @@ from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.list_groups import ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse
+from pulsemq._protocol.mirror import MirrorRequest, MirrorResponse
 from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq._protocol.produce import ProduceRequest, ProduceResponse
 from pulsemq._protocol.settle import SettleRequest, SettleResponse
@@ -75,6 +76,7 @@ class Command:
     VERIFY_TOPIC = 16
     DESCRIBE_REMOTE = 17
     ALTER_REMOTE = 18
+    MIRROR = 19
     JOIN_GROUP = 20
     HEARTBEAT = 21
     LEAVE_GROUP = 22
@@ -366,6 +368,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (16, 1, 1),
     (17, 1, 1),
     (18, 1, 1),
+    (19, 1, 1),
     (20, 1, 1),
     (21, 1, 1),
     (22, 1, 1),
@@ -437,6 +440,8 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_remote_response": DescribeRemoteResponse,
     "alter_remote_request": AlterRemoteRequest,
     "alter_remote_response": AlterRemoteResponse,
+    "mirror_request": MirrorRequest,
+    "mirror_response": MirrorResponse,
     "join_group_request": JoinGroupRequest,
     "join_group_response": JoinGroupResponse,
     "heartbeat_request": HeartbeatRequest,

@@ -22,6 +22,7 @@ public enum Command {
   VERIFY_TOPIC(16, 1, 1, true),
   DESCRIBE_REMOTE(17, 1, 1, true),
   ALTER_REMOTE(18, 1, 1, true),
+  MIRROR(19, 1, 1, true),
   JOIN_GROUP(20, 1, 1, true),
   HEARTBEAT(21, 1, 1, true),
   LEAVE_GROUP(22, 1, 1, true),

@@ -59,6 +59,8 @@ public final class Messages {
           Map.entry("describe_remote_response", new Codec<>(DescribeRemoteResponse::read, DescribeRemoteResponse::write)),
           Map.entry("alter_remote_request", new Codec<>(AlterRemoteRequest::read, AlterRemoteRequest::write)),
           Map.entry("alter_remote_response", new Codec<>(AlterRemoteResponse::read, AlterRemoteResponse::write)),
+          Map.entry("mirror_request", new Codec<>(MirrorRequest::read, MirrorRequest::write)),
+          Map.entry("mirror_response", new Codec<>(MirrorResponse::read, MirrorResponse::write)),
           Map.entry("join_group_request", new Codec<>(JoinGroupRequest::read, JoinGroupRequest::write)),
           Map.entry("join_group_response", new Codec<>(JoinGroupResponse::read, JoinGroupResponse::write)),
           Map.entry("heartbeat_request", new Codec<>(HeartbeatRequest::read, HeartbeatRequest::write)),
