@@ -42,7 +42,7 @@ func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic
 }
 
 func (s *partitionState) reset() {
-	s.parts, s.replayErr, s.AttributesEnd = nil, nil, 0
+	s.parts, s.replayErr, s.AttributesEnd, s.Manifest = nil, nil, 0, nil
 	s.intents, s.Transactions, s.corruptUntil = nil, nil, 0
 	s.producers = producerTable{expiry: int64(s.Shard.Options.ProducerExpiry)}
 	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids, table: new(dedup.Table)}

@@ -8,9 +8,11 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/remote"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
@@ -49,6 +51,7 @@ const (
 	sectionIDs         section = 4
 	sectionSchedule    section = 5
 	sectionIntents     section = 6
+	sectionManifest    section = object.ManifestSection
 )
 
 // sectionTransactions is a transaction coordinator. It is the only part of its partition.
@@ -91,6 +94,8 @@ func init() { // not an initializer, because newQueues refers back to the table
 			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
 			eager: true, storeEmpty: true},
 		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
+		{section: sectionManifest, kinds: kindData | kindSchedule | kindGroups,
+			frame: format.FrameManifest, create: newRemote},
 		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
 			eager: true},
 	}
@@ -104,6 +109,7 @@ func newCursors(s *partitionState) port.Part {
 }
 func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
 func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
+func newRemote(s *partitionState) port.Part    { return &remote.Part{Partition: &s.Partition} }
 
 // The produce path calls these two parts directly, so they are fields.
 func producersOf(s *partitionState) port.Part  { return &s.producers }

@@ -179,6 +179,7 @@ func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(
 func (r *localReplica) Restore(state []byte) error {
 	err := r.applied.Restore(state)
 	r.limitFollowerReads()
+	r.shareManifest()
 	return err
 }
 
@@ -194,6 +195,19 @@ func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) 
 // Replay applies a committed frame.
 func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	r.applied.Replay(h, excerpt)
+	if h.Kind == format.FrameManifest {
+		r.shareManifest()
+	}
+}
+
+// shareManifest passes the committed manifest to the copies that serve reads. They need it as soon as
+// it is applied, because the store may then delete the segments that it covers.
+func (r *localReplica) shareManifest() {
+	for _, p := range [...]*partition{r.serving, r.followerReads} {
+		if p != nil {
+			p.Manifest = r.applied.Manifest
+		}
+	}
 }
 
 // watch adds the replica to those that are checked on every tick. It is removed again once it has

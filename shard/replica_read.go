@@ -38,6 +38,7 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 		from := r.applied
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
 		p.Log, p.Replica, r.followerReads = from.Log, from.Replica, p
+		r.shareManifest()
 		// A follower does not count appended bytes, so every commit wakes the waiting fetches.
 		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes

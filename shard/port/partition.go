@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // Partition is the state shared by all of a partition's components.
@@ -20,6 +21,9 @@ type Partition struct {
 	Confirmations Confirmations
 	// Transactions is nil until a transaction has used the partition.
 	Transactions TransactionView
+	// Manifest lists the partition's objects in the bucket. It is the newest committed one, even on a
+	// serving copy, and nil if the partition has never been tiered. It is replaced, never modified.
+	Manifest *object.Manifest
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing

@@ -1,0 +1,31 @@
+package port
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Tiered reports whether the partition is to be uploaded to the bucket. A schedule topic is uploaded
+// together with its target, and the transaction coordinators never are.
+func (p *Partition) Tiered() bool {
+	view := p.Shard.Ports.View()
+	if view == nil || view.Level() < core.LevelTiering || p.Topic.Name == core.TransactionsTopic {
+		return false
+	}
+	return p.RemoteConfig().Enabled
+}
+
+// RemoteConfig returns the partition's settings for tiered storage. A schedule topic has those of its
+// target.
+func (p *Partition) RemoteConfig() core.TopicRemoteConfig {
+	name, scheduled := proto.ScheduledFor(p.Topic.Name)
+	if !scheduled {
+		return p.Topic.Config.Remote
+	}
+	if view := p.Shard.Ports.View(); view != nil {
+		if target := view.TopicByName(name); target != nil {
+			return target.Config.Remote
+		}
+	}
+	return core.TopicRemoteConfig{}
+}
