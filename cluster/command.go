@@ -48,6 +48,8 @@ const (
 	kindGuarded = 40 // needs LevelSafeguards
 
 	kindQueueAlter = 56 // needs LevelQueues
+
+	kindRemoteSet = 64 // needs LevelTiering
 )
 
 var (
@@ -145,6 +147,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(Guarded)
 	case kindQueueAlter:
 		c = new(QueueAlter)
+	case kindRemoteSet:
+		c = new(RemoteSet)
 	case kindNodeRegister:
 		c = new(NodeRegister)
 	case kindFeatureFinalize, kindFeatureFinalizeLater:

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -23,6 +25,29 @@ func PlanDefaults(defaults core.TopicConfig) *DefaultsSet {
 		if core.TopicKeyLevel(s.Name) <= core.LevelCluster {
 			c.Settings = append(c.Settings, Setting{s.Name, s.Value})
 		}
+	}
+	sortSettings(c.Settings)
+	return c
+}
+
+// PlanMissingDefaults returns the command that adds a node's defaults to the cluster's, or nil if
+// it would add nothing. A default that is already cluster-wide never changes. The defaults for tiered
+// storage are added once the feature level allows them, and only if they aren't the built-in ones.
+func (m *Metadata) PlanMissingDefaults(defaults core.TopicConfig) *DefaultsSet {
+	c := PlanDefaults(defaults)
+	if m.defaults != nil {
+		c.Settings = slices.Clone(m.defaults.settings)
+	}
+	builtIn := builtInDefaults().List(nil)
+	for i, s := range defaults.List(nil) {
+		if core.TopicKeyLevel(s.Name) == core.LevelTiering && m.featureLevel >= core.LevelTiering &&
+			s.Value != builtIn[i].Value &&
+			!slices.ContainsFunc(c.Settings, func(set Setting) bool { return set.Key == s.Name }) {
+			c.Settings = append(c.Settings, Setting{s.Name, s.Value})
+		}
+	}
+	if m.defaults != nil && len(c.Settings) == len(m.defaults.settings) {
+		return nil
 	}
 	sortSettings(c.Settings)
 	return c

@@ -64,6 +64,12 @@
 //	| for each node, in the same order: its core.StartToken
 //	| has guards u8 (, 256 epochs u64: see guard.go)
 //
+// Once a controller has committed a token for the bucket, which needs core.LevelTiering, the version
+// is 5, and these fields follow:
+//
+//	| mode u8 | uploaded epoch u64 | upload time i64 | resumed epoch u64 | restored leader epoch u32
+//	| tokens: count, oldest first: (token u64, epoch u64)...
+//
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).
 //

@@ -17,6 +17,8 @@ type Options struct {
 	ClusterID string
 	// Defaults apply unless a topic overrides them.
 	Defaults core.TopicConfig
+	// NoBucket is true on a cluster node without remote.url.
+	NoBucket bool
 }
 
 // Metadata is the state built by applying commands. It is not safe for concurrent use, but its
@@ -46,6 +48,10 @@ type Metadata struct {
 	balancing    bool
 	guards       *guardTable // nil until the first guarded command
 	footprint    footprint
+	tieredTopics int
+	remote       Remote
+	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
+	restoredEpoch core.LeaderEpoch
 
 	view         *view
 	configErrors core.ConfigErrors
@@ -180,6 +186,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.applyGuarded(c, change)
 	case *QueueAlter:
 		err = m.queueAlter(c)
+	case *RemoteSet:
+		err = m.remoteSet(c)
 	case *NodeRegister:
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:
@@ -265,7 +273,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 		m.setTransition(topic.Partitions[i].ID, nil, nil)
 	}
 	m.partitions -= len(topic.Partitions)
-	if m.footprint.add(topic, -1); topic.Replicas > core.FactorAuto {
+	if m.countTopic(topic, -1); topic.Replicas > core.FactorAuto {
 		m.adjustCoordinatorTopics()
 	}
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
@@ -304,6 +312,9 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	if err := m.deadLetterAllowed(topic.Name, before.Config, topic.Config); err != nil {
 		return err
 	}
+	if err := m.cleanupAllowed(before, topic.Config); err != nil {
+		return err
+	}
 	if count := int(c.Partitions); count > len(before.Partitions) {
 		m.partitionsAdd(&topic, count-len(before.Partitions), c.Leader, c.Placement)
 	}
@@ -318,9 +329,9 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	m.deadLetterMoved(deadLetter, topic.Config.Queue.DeadLetterTopic)
 	if before, ok := m.byID.get(topic.ID); ok {
-		m.footprint.add(before, -1)
+		m.countTopic(before, -1)
 	}
-	m.footprint.add(topic, 1)
+	m.countTopic(topic, 1)
 	m.byName, m.byID = m.byName.with(topic.Name, topic), m.byID.with(topic.ID, topic)
 }
 

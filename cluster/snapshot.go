@@ -16,6 +16,7 @@ const (
 	snapshotVersionCluster    = 2
 	snapshotVersionQueues     = 3
 	snapshotVersionSafeguards = 4
+	snapshotVersionTiering    = 5
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -30,6 +31,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if m.featureLevel >= core.LevelSafeguards {
 		version = snapshotVersionSafeguards
+	}
+	if len(m.remote.Tokens) > 0 || m.restoredEpoch != 0 {
+		version = snapshotVersionTiering
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -60,6 +64,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 			b = m.nodes[i].Token.Append(b)
 		}
 		b = m.appendGuards(b)
+	}
+	if version >= snapshotVersionTiering {
+		b = m.appendRemote(b)
 	}
 	return b
 }
@@ -122,9 +129,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionSafeguards {
+	if r.short || version < snapshotVersion || version > snapshotVersionTiering {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionSafeguards)
+			version, snapshotVersion, snapshotVersionTiering)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -163,6 +170,11 @@ func (m *Metadata) Restore(snapshot []byte) error {
 			}
 		}
 		fresh.restoreGuards(&r)
+	}
+	if version >= snapshotVersionTiering {
+		if err := fresh.restoreRemote(&r); err != nil {
+			return err
+		}
 	}
 	if r.short || len(r.rest) != 0 {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",

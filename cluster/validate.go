@@ -302,6 +302,9 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
 			errs = append(errs, *configErr)
 		}
+		if configErr := m.tieringProblem(before, after); configErr != nil {
+			errs = append(errs, *configErr)
+		}
 	}
 	if after.Cleanup == core.CleanupCompactDelete && m.FeatureLevel() < core.LevelCluster {
 		errs = append(errs, core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),

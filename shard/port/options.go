@@ -140,6 +140,8 @@ type Ports struct {
 	// UploadSlabs and ColdSlabs are the memory for uploads, and for records read from the bucket. Each
 	// has half of Options.Remote.MemoryBytes.
 	UploadSlabs, ColdSlabs core.SlabSource
+	// RemoteStatus is shared by all of the node's shards. If it is nil, the shard has its own.
+	RemoteStatus *SharedRemoteStatus
 	// Nonce returns 64 random bits, for keys in the bucket and for jitter.
 	Nonce func() uint64
 	// Slabs is the shard's own payload memory, such as for coalesced responses.

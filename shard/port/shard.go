@@ -57,6 +57,10 @@ func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
 	if s.Ports.Log == nil {
 		s.Ports.Log = slog.New(slog.DiscardHandler)
 	}
+	if s.Ports.RemoteStatus == nil {
+		s.Ports.RemoteStatus = new(SharedRemoteStatus)
+	}
+	s.Options.Metadata.NoBucket = ports.Bucket == nil
 	s.freeLists = make([]any, pools)
 	s.connections = make(map[connectionKey]*Connection)
 	s.outboxes = make([]outbox, max(1, s.Options.Reactors))

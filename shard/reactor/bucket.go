@@ -16,6 +16,7 @@ func (n *Node) connectBucket(l *Loop, ports *port.Ports, memoryBytes int64) {
 	if n.options.Bucket != nil {
 		ports.Bucket = &bucketPort{driver: n.options.Bucket, workers: l.workers}
 	}
+	ports.RemoteStatus = &n.RemoteStatus
 	ports.UploadSlabs = &lazyArena{node: n, loop: l, bytes: memoryBytes / 2}
 	ports.ColdSlabs = &lazyArena{node: n, loop: l, bytes: memoryBytes / 2}
 	ports.Nonce = func() uint64 {

@@ -20,6 +20,8 @@ type Node struct {
 	// Links is indexed by reactor and shard. The server creates its reactors from it.
 	Links [][]*mail.Link
 	Views *mail.Views
+	// RemoteStatus holds what the node knows about its bucket.
+	RemoteStatus port.SharedRemoteStatus
 	// ClusterID and DirectoryID come from the data directory.
 	ClusterID   string
 	DirectoryID [16]byte

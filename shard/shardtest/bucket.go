@@ -22,6 +22,8 @@ type Bucket struct {
 	Requests [core.BucketDelete + 1]int
 	// Nonces counts the random numbers drawn. Nodes that share a store need different ranges.
 	Nonces uint64
+
+	status *port.SharedRemoteStatus
 }
 
 // turn finishes the requests that are not held, and reports whether there were any.
@@ -48,6 +50,10 @@ func (n *Node) addBucket(ports *port.Ports, o *port.Options, workers *Workers) {
 		n.Bucket.Store = &mem.Store{}
 	}
 	n.Bucket.Pending = nil
+	if o.Shard == 0 {
+		n.Bucket.status = new(port.SharedRemoteStatus)
+	}
+	ports.RemoteStatus = n.Bucket.status
 	half := int(cmp.Or(o.Remote.MemoryBytes, int64(core.RemoteMemoryPerShardMin)) / 2)
 	ports.Bucket = bucketPort{&n.Bucket, workers}
 	ports.UploadSlabs, ports.ColdSlabs = &LimitedSlabs{Max: half}, &LimitedSlabs{Max: half}

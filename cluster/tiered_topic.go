@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const keyTiered = "remote.storage.enable"
+
+// countTopic adds a topic to the totals (sign 1) or subtracts it (sign -1).
+func (m *Metadata) countTopic(topic *core.Topic, sign int) {
+	m.footprint.add(topic, sign)
+	if topic.Config.Remote.Enabled && !core.TopicReserved(topic.Name) {
+		m.tieredTopics += sign
+	}
+}
+
+// tieringProblem checks a planned change of a topic's settings against the rules for tiered topics.
+func (m *Metadata) tieringProblem(before, after core.TopicConfig) *core.ConfigError {
+	if m.featureLevel < core.LevelTiering {
+		return nil
+	}
+	if after.Remote.Enabled && !before.Remote.Enabled && m.options.NoBucket {
+		return &core.ConfigError{Key: keyTiered, Value: "true",
+			Problem: "this node has no bucket: set remote.url to the same place on every node, and restart the nodes"}
+	}
+	return cleanupProblem(before, after)
+}
+
+// cleanupProblem keeps a tiered topic's cleanup policy fixed, because the policy decides whether the
+// topic's records may leave the local disk.
+func cleanupProblem(before, after core.TopicConfig) *core.ConfigError {
+	if !before.Remote.Enabled || before.Cleanup == after.Cleanup {
+		return nil
+	}
+	return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
+		Problem: "the policy of a tiered topic cannot be changed from " + before.Cleanup.String() +
+			": set remote.storage.enable=false first, or create a new topic"}
+}
+
+// cleanupAllowed repeats the check of the cleanup policy when a command is applied, since another
+// command may have tiered the topic in the meantime. It ignores a standalone broker's defaults,
+// which may be different when the log is replayed.
+func (m *Metadata) cleanupAllowed(before *core.Topic, after core.TopicConfig) *proto.Error {
+	if _, own := before.Overrides[keyTiered]; !own && m.defaults == nil {
+		return nil
+	}
+	if problem := cleanupProblem(before.Config, after); problem != nil {
+		return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(before.Name),
+			core.ConfigErrors{*problem}.Error())
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package port
+
+import (
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/cluster"
+)
+
+// The modes of the cluster's bucket.
+const (
+	RemoteUnused = cluster.RemoteUnused
+	RemoteActive = cluster.RemoteActive
+	RemoteFenced = cluster.RemoteFenced
+)
+
+// RemoteStatus is what a node knows about its cluster's bucket. A published status never changes.
+type RemoteStatus struct {
+	// Remote is the replicated state, as far as this node has applied it.
+	cluster.Remote
+	// ClusterID is the first part of the cluster's keys.
+	ClusterID string
+	// Tiering is false as long as the cluster has never had a tiered topic.
+	Tiering bool
+	// Controller is true on the node that uploads the metadata.
+	Controller bool
+	// SeenUntil is the monotonic time at which this node's last sighting of a current snapshot
+	// expires. It is 0 if the last check found none.
+	SeenUntil int64
+	// Problem says why this node's last check of the bucket or upload of the metadata failed. It is
+	// empty if they succeeded.
+	Problem string
+	// Foreign holds the first few keys of snapshots that this cluster did not upload.
+	Foreign []string
+	// Pending is true if the metadata has changes that are not in the bucket yet. PendingSince is
+	// the monotonic time at which this node applied the first of them.
+	Pending      bool
+	PendingSince int64
+}
+
+// Usable reports whether the node may upload, delete and offload at a monotonic time.
+func (s *RemoteStatus) Usable(now int64) bool { return s.Mode == RemoteActive && now < s.SeenUntil }
+
+// SharedRemoteStatus holds a node's newest RemoteStatus. The metadata service publishes it, and any
+// thread may load it.
+type SharedRemoteStatus struct{ newest atomic.Pointer[RemoteStatus] }
+
+var noRemoteStatus RemoteStatus
+
+// Publish replaces the status.
+func (s *SharedRemoteStatus) Publish(status *RemoteStatus) { s.newest.Store(status) }
+
+// Load returns the newest status, and never nil.
+func (s *SharedRemoteStatus) Load() *RemoteStatus {
+	if status := s.newest.Load(); status != nil {
+		return status
+	}
+	return &noRemoteStatus
+}
+
+// RemoteStatus returns what this node knows about the bucket.
+func (s *Shard) RemoteStatus() *RemoteStatus { return s.Ports.RemoteStatus.Load() }
+
+// RemoteMode returns the mode of the cluster's bucket.
+func (s *Shard) RemoteMode() cluster.RemoteMode { return s.RemoteStatus().Mode }
+
+// BucketUsable reports whether the mode is active, and this node has recently seen its cluster's
+// current snapshot in the bucket. Nothing may be uploaded, deleted or offloaded otherwise.
+func (s *Shard) BucketUsable() bool { return s.RemoteStatus().Usable(s.Now) }
