@@ -36,6 +36,9 @@ func drawValue(t *rapid.T, name string, d Domain) string {
 		if d.Noun == deadLetterDomain.Noun {
 			return rapid.SampledFrom([]string{"", "orders.dead"}).Draw(t, name)
 		}
+		if name == "mirror.source.id" {
+			return rapid.SampledFrom([]string{"", strings.Repeat("0f", 16)}).Draw(t, name)
+		}
 		if name == "admin.trace-url" {
 			return "https://traces.example/{trace}"
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -30,7 +31,8 @@ type TopicConfig struct {
 	Queue               QueueConfig
 	Message             MessageConfig
 	Remote              TopicRemoteConfig
-	Mirror              bool // only a mirror may write to the topic
+	Mirror              bool   // only a mirror may write to the topic
+	MirrorSource        string // the ID of the topic that it copies, or ""
 }
 
 // CleanupPolicy selects how old records are removed from a topic.
@@ -91,6 +93,19 @@ func (k TopicKey) Number(c *TopicConfig) (int64, bool) {
 		n /= int64(time.Millisecond)
 	}
 	return n, k.Kind == KindSize || k.Kind == KindDuration
+}
+
+// Nearest fits a number of milliseconds or bytes into the range of the key. As in Kafka, a negative
+// number means no limit.
+func (k TopicKey) Nearest(n int64) string {
+	minimum, limit := k.Min, k.Max
+	if k.Kind == KindDuration {
+		minimum, limit = time.Duration(minimum).Milliseconds(), time.Duration(limit).Milliseconds()
+	}
+	if k.Unlimited && (n < 0 || n > limit) {
+		return wordUnlimited
+	}
+	return strconv.FormatInt(min(max(n, minimum), limit), 10)
 }
 
 // topicKeys declares every topic key, in the order in which they are listed.
@@ -198,6 +213,16 @@ var topicKeys = []TopicKey{
 	{"mirror", "", Domain{Kind: KindBool},
 		"Make the topic a copy of a topic in another cluster. Only `pulsectl mirror` can write to it, until `pulsectl mirror promote` turns this setting off.",
 		func(c *TopicConfig) any { return &c.Mirror }},
+	{"mirror.source.id", "", Domain{Kind: KindText, Noun: "topic ID", Check: mirrorSourceProblem},
+		"The ID of the topic that a mirror copies. `pulsectl mirror` sets it, and stops copying if the source topic is recreated or belongs to the wrong cluster.",
+		func(c *TopicConfig) any { return &c.MirrorSource }},
+}
+
+func mirrorSourceProblem(id string) string {
+	if id != "" && (len(id) != 2*len(TopicID{}) || strings.Trim(id, "0123456789abcdef") != "") {
+		return "must be empty or 32 lowercase hexadecimal digits"
+	}
+	return ""
 }
 
 func compactionTimeDomain(least time.Duration) Domain {

@@ -25,8 +25,9 @@ func TestTopicKeysBindEveryField(t *testing.T) {
 			t.Errorf("%s has no doc", key.Name)
 		}
 	}
-	// The fields of Queue and Message are keys of their own.
-	if fields := reflect.TypeFor[TopicConfig]().NumField() - 2 +
+	// The fields of Queue, Message and Remote are keys of their own.
+	if fields := reflect.TypeFor[TopicConfig]().NumField() - 3 +
+		reflect.TypeFor[TopicRemoteConfig]().NumField() +
 		reflect.TypeFor[MessageConfig]().NumField() +
 		reflect.TypeFor[QueueConfig]().NumField(); len(bound) != fields {
 		t.Errorf("%d fields are bound, TopicConfig has %d", len(bound), fields)

@@ -20,7 +20,8 @@ var topicKeyLevels = map[string]Level{
 	"local.retention.bytes":   LevelTiering,
 	"remote.restore.point.ms": LevelTiering,
 
-	"mirror": LevelMirroring,
+	"mirror":           LevelMirroring,
+	"mirror.source.id": LevelMirroring,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

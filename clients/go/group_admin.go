@@ -300,14 +300,22 @@ func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 // commits are rejected.
 func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[uint32]int64,
 	force bool) error {
+	var commits []commit
+	for number, offset := range offsets {
+		commits = append(commits, commit{key: partKey{topic, number}, offset: offset, epoch: -1})
+	}
+	return a.seek(ctx, group, commits, force)
+}
+
+// seek fences a group, and commits offsets with the new epoch.
+func (a *Admin) seek(ctx context.Context, group string, commits []commit, force bool) error {
 	fence, err := askCoordinator[proto.FenceGroupResponse](ctx, a.client, group,
 		&proto.FenceGroupRequest{Group: group, Force: force})
 	if err != nil {
 		return err
 	}
-	var commits []commit
-	for number, offset := range offsets {
-		commits = append(commits, commit{partKey{topic, number}, fence.Epoch, offset, -1})
+	for i := range commits {
+		commits[i].owner = fence.Epoch
 	}
 	var failed []error
 	for _, o := range a.client.commitOffsets(ctx, group, commits, true) {
@@ -321,10 +329,11 @@ func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[
 
 // commit is an offset to commit for one partition.
 type commit struct {
-	key    partKey
-	owner  int64
-	offset int64
-	epoch  int32
+	key      partKey
+	owner    int64
+	offset   int64
+	epoch    int32
+	metadata string
 }
 
 // committed is the result of a commit.
@@ -411,7 +420,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 				}
 				request.Items = append(request.Items,
 					proto.CommitOffsetItem{TopicID: t.ID, Partition: k.key.number,
-						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch})
+						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch, Metadata: k.metadata})
 			}
 			live, err := c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 			var answer *proto.CommitOffsetResponse

@@ -99,7 +99,7 @@ func (g *GroupConsumer) commitOf(key partKey, offset int64, epoch int32) (commit
 	if p == nil {
 		return commit{}, false
 	}
-	return commit{key, p.owner, offset, epoch}, true
+	return commit{key: key, owner: p.owner, offset: offset, epoch: epoch}, true
 }
 
 // astray returns the error that explains why a partition's records cannot be committed. The caller
@@ -152,7 +152,7 @@ func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
 			p.processed > p.committed && !p.acks.blocked() {
-			commits = append(commits, commit{key, p.owner, p.processed, p.epoch})
+			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch})
 		}
 	}
 	return commits
@@ -250,7 +250,7 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 		g.mu.Unlock()
 		return
 	}
-	c := commit{key, p.owner, about.Next, -1}
+	c := commit{key: key, owner: p.owner, offset: about.Next, epoch: -1}
 	g.mu.Unlock()
 	bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
 	defer cancel()

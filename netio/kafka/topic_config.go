@@ -147,7 +147,7 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 		case !isNative, name == "flush.ms" && n > time.Duration(key.Max).Milliseconds():
 			return "", false, ""
 		}
-		return nearestAllowed(key, n), true, ""
+		return key.Nearest(n), true, ""
 	}
 	switch name {
 	case "cleanup.policy":
@@ -165,19 +165,6 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 		}
 	}
 	return value, true, ""
-}
-
-// nearestAllowed fits a number of milliseconds or bytes into the range of a key. A negative number
-// means no limit.
-func nearestAllowed(key core.TopicKey, n int64) string {
-	minimum, limit := key.Min, key.Max
-	if key.Kind == core.KindDuration {
-		minimum, limit = time.Duration(minimum).Milliseconds(), time.Duration(limit).Milliseconds()
-	}
-	if key.Unlimited && (n < 0 || n > limit) {
-		return unlimited
-	}
-	return strconv.FormatInt(min(max(n, minimum), limit), 10)
 }
 
 // inactiveProblem validates a Kafka setting that has no effect in PulseMQ and whose value is not an
