@@ -109,11 +109,19 @@ func compareTopicIDs(a, b core.TopicID) int { return bytes.Compare(a[:], b[:]) }
 // Epoch rises with every command.
 func (m *Metadata) Epoch() uint64 { return m.epoch }
 
+// ClusterID identifies the cluster.
+func (m *Metadata) ClusterID() string { return m.options.ClusterID }
+
 // FeatureLevel is the finalized feature level.
 func (m *Metadata) FeatureLevel() core.Level { return max(m.featureLevel, core.LevelFirst) }
 
 // Partitions is the number of partitions of all topics.
 func (m *Metadata) Partitions() int { return m.partitions }
+
+// PartitionsDeleted is the number of partition IDs whose state is PartitionDeleted.
+func (m *Metadata) PartitionsDeleted() uint64 {
+	return uint64(m.ids.next%core.PartitionIDStriped-core.PartitionIDFirst) - uint64(m.partitions)
+}
 
 // Unused reports whether there is nothing to lose: no topic, producer or user was ever created, and
 // there are no roles, grants or quotas.

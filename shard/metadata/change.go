@@ -34,6 +34,7 @@ type change struct {
 	followUps []cluster.Command // cluster only: proposed in order after command, before the response
 	guard     *cluster.Guard    // of command; nil if it has none
 	response  any
+	done      func(*proto.Error) // if not nil, gets the outcome of the broker's own change
 	deadline  int64
 	responded bool
 
@@ -134,6 +135,8 @@ func (c *change) succeed() {
 	s := c.service
 	s.shard.Wheel.Disarm(&c.timer)
 	switch {
+	case c.done != nil:
+		c.done(nil)
 	case c.group != nil:
 		c.groupDone(nil)
 	case !c.responded:
@@ -167,6 +170,8 @@ func (c *change) fail(err *proto.Error) {
 	s := c.service
 	s.shard.Wheel.Disarm(&c.timer)
 	switch {
+	case c.done != nil:
+		c.done(err)
 	case c.group != nil:
 		c.groupDone(err)
 	case !c.responded:

@@ -50,6 +50,9 @@ type decider interface {
 	registeredIn(state *cluster.Metadata) bool
 	// mayServe reports whether the node may accept clients.
 	mayServe() bool
+	// leaderTerm returns the term in which the node decides commands and has applied all those of
+	// earlier terms, or 0.
+	leaderTerm() core.Term
 	// quorum returns the controller, the metadata voters and the nodes that are expected to join.
 	quorum() (controller core.NodeID, voters, expected []core.NodeID)
 	// transferLeadership asks a partition's leader to hand over to another voter.

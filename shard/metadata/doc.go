@@ -28,6 +28,12 @@
 // while the node is the Raft leader, reporting readiness, and fetching the metadata from other
 // nodes if the log is corrupt. Start with raft.go.
 //
+// # The bucket
+//
+// Once a topic is tiered, every node checks that it can see its cluster's snapshot in the bucket. The
+// controller also uploads the metadata, fences the cluster if a clone has written there, and removes
+// deleted partitions. That is in the remote*.go files. Start with remote_round.go.
+//
 // # Startup
 //
 // Open replays the log. The shards then open the partitions that State lists, and Boot registers

@@ -31,10 +31,11 @@ func (l localLog) propose(c *change) *proto.Error {
 
 // allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
 // lowering its retention frees space, and revoking a permission or pausing a group must always
-// work.
+// work. Offloading frees space too, and it needs the bucket's mode.
 func allowedOnFullDisk(command cluster.Command) bool {
 	switch command.(type) {
-	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter:
+	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter,
+		*cluster.RemoteSet:
 		return true
 	}
 	return false
@@ -145,5 +146,6 @@ func (localLog) receive(mail.Message)                             {}
 func (localLog) stop()                                            {}
 func (localLog) status() Status                                   { return Status{} }
 func (localLog) registeredIn(*cluster.Metadata) bool              { return true }
+func (localLog) leaderTerm() core.Term                            { return 1 }
 func (localLog) mayServe() bool                                   { return true }
 func (localLog) transferLeadership(core.PartitionID, core.NodeID) {}

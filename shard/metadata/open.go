@@ -21,6 +21,7 @@ import (
 // is for startup only. Afterward, State lists the existing partitions.
 func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) {
 	s := &Service{shard: shard, store: store, host: host}
+	s.remote = remoteControl{service: s, shard: shard}
 	s.resetState()
 	clustered := shard.Options.Cluster != nil
 	mayRecover := clustered && shard.Options.Cluster.MayRecover
@@ -55,6 +56,7 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 		s.decider = s.replayed
 	}
 	s.replayed, s.opened = nil, true
+	s.remote.publish()
 	return s, nil
 }
 

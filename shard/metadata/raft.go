@@ -94,6 +94,13 @@ func (rn *raftNode) quorum() (controller core.NodeID, voters, expected []core.No
 	return rn.group.Status().Leader, rn.group.Members().Voters, rn.expected
 }
 
+func (rn *raftNode) leaderTerm() core.Term {
+	if rn.group == nil || !rn.group.Status().Ready {
+		return 0
+	}
+	return rn.group.Status().Term
+}
+
 // publishMembers publishes the newest state to this node's threads, before the shards have
 // applied it.
 func (rn *raftNode) publishMembers() {

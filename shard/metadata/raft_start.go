@@ -14,6 +14,11 @@ import (
 // ErrHasData ends the startup of a standalone broker that has topics or users and was given seeds.
 var ErrHasData = errors.New("this data directory already has topics, users or grants, so it can bootstrap a cluster but cannot join one")
 
+// errBucketNotShared ends the startup of a standalone broker that would lose its default bucket by
+// becoming a cluster node.
+var errBucketNotShared = errors.New("this broker uses tiered storage, and a cluster has no default bucket: copy the contents of the data directory's " +
+	core.RemoteDir + " directory to a place that every node can reach, and set remote.url to that place; nothing was changed")
+
 // open resumes from the stored state. It runs before partitions are opened.
 func (rn *raftNode) open() error {
 	s := rn.service
@@ -32,6 +37,9 @@ func (rn *raftNode) open() error {
 	case rn.persisted.Snapshot.Index > 0:
 		rn.startGroup(rn.persisted)
 	case options.Cluster.Seeds == 0 && len(s.state.Nodes()) > 0: // it was a standalone broker
+		if s.state.Tiering() && options.Metadata.NoBucket {
+			return errBucketNotShared
+		}
 		rn.bootstrap()
 	case !s.state.Unused():
 		return ErrHasData
@@ -62,10 +70,13 @@ func (rn *raftNode) bootstrap() {
 	if len(state.Nodes()) == 0 { // a new data directory never needs a downgrade
 		level = core.LevelNewest
 	}
-	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
-		cluster.PlanDefaults(options.Metadata.Defaults)} {
+	apply := func(c cluster.Command) {
 		_, err := state.Apply(c)
 		core.Assert(err == nil, "a single node must be able to bootstrap a cluster")
+	}
+	apply(&cluster.FeatureFinalize{Level: level})
+	if c := state.PlanMissingDefaults(options.Metadata.Defaults); c != nil {
+		apply(c)
 	}
 	rn.startAsOnlyVoter(state, 1, 1)
 }

@@ -45,6 +45,8 @@ func (s *Service) handle(r *mail.Request) {
 		err = s.alterQueue(r, body)
 	case *proto.AlterClusterRequest:
 		err = s.alterCluster(r, body)
+	case *proto.AlterRemoteRequest:
+		err = s.remote.alterRemote(r, body)
 	case *access.Alteration:
 		err = s.alterAccess(r, body)
 	case *proto.InitProducerRequest:

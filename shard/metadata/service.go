@@ -40,6 +40,7 @@ type Service struct {
 	builder proto.BatchBuilder
 	ids     producerIDs
 	level   levelFile
+	remote  remoteControl
 	quota   *mail.Quota // of the request that is being handled; nil if it has none
 
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
@@ -84,6 +85,12 @@ func (s *Service) Message(m *mail.Message) { s.decider.receive(*m) }
 // Run does one turn's work. It sends decided changes to the shards, one change at a time.
 func (s *Service) Run() {
 	s.decider.run()
+	s.remote.run() // before any orders, so that new partitions know the bucket's mode
+	s.applyChanges()
+	s.remote.run()
+}
+
+func (s *Service) applyChanges() {
 	for {
 		if s.current != nil && !s.current.advance() {
 			return
@@ -103,8 +110,17 @@ func (s *Service) Busy() bool {
 // Stop fails the requests that wait for a quorum or for producer IDs. Changes that are already in
 // the log finish while the store stops.
 func (s *Service) Stop() {
+	s.remote.abandon(port.ErrShuttingDown)
 	s.decider.stop()
 	s.ids.failWaiting(s.shard, port.ErrShuttingDown)
+}
+
+// controllerTerm returns the term in which this node is the controller, or 0 if it is not.
+func (s *Service) controllerTerm() core.Term {
+	if !s.ready {
+		return 0
+	}
+	return s.decider.leaderTerm()
 }
 
 // publish shows a state to the reactors. The node has to be registered before it is ready.

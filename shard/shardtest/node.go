@@ -49,6 +49,8 @@ var Config = core.TopicConfig{
 	CompactionLagMax: core.DurationUnlimited, TombstoneRetention: core.Day,
 	MessageBytesMax: core.MiB, TimestampAheadMax: time.Hour,
 	Queue: core.QueueConfig{WindowMax: 1000, AckTimeout: 30 * time.Second, DeliveriesMax: 3},
+	Remote: core.TopicRemoteConfig{LocalRetentionTime: 6 * time.Hour, LocalRetentionBytes: core.SizeUnlimited,
+		RestorePointTime: 5 * time.Minute},
 }
 
 // New creates a node on a fresh data directory and boots it.

@@ -69,7 +69,7 @@ var folderRules = []folderRule{
 		"segment/aborted", "segment/format",
 		"cluster", "cluster/replica", "ring/mail"},
 		nil},
-	{"shard/metadata", []string{"core", "proto", "segment", "segment/format", "cluster",
+	{"shard/metadata", []string{"core", "proto", "segment", "segment/format", "segment/object", "cluster",
 		"cluster/access", "cluster/consensus", "cluster/controller", "cluster/replica", "shard/port",
 		"ring/mail"}, nil},
 	{"shard/transaction/intent", []string{"core", "proto", "segment", "segment/aborted",
