@@ -21,15 +21,19 @@ func TestKeysBindEveryField(t *testing.T) {
 		}
 		bound[field] = key.Name
 	}
-	groups := reflect.ValueOf(&c).Elem()
-	for g := range groups.NumField() {
-		for f := range groups.Field(g).NumField() {
-			if _, ok := bound[groups.Field(g).Field(f).Addr().Interface()]; !ok {
-				t.Errorf("no key is bound to Config.%s.%s", groups.Type().Field(g).Name,
-					groups.Field(g).Type().Field(f).Name)
-			}
+	var check func(name string, v reflect.Value)
+	check = func(name string, v reflect.Value) {
+		if _, ok := bound[v.Addr().Interface()]; ok {
+			return
+		} else if v.Kind() != reflect.Struct {
+			t.Errorf("no key is bound to %s", name)
+			return
+		}
+		for i := range v.NumField() {
+			check(name+"."+v.Type().Field(i).Name, v.Field(i))
 		}
 	}
+	check("Config", reflect.ValueOf(&c).Elem())
 }
 
 func TestKeysAreDeclaredWell(t *testing.T) {

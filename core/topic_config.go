@@ -31,6 +31,7 @@ type TopicConfig struct {
 	Queue               QueueConfig
 	Message             MessageConfig
 	Remote              TopicRemoteConfig
+	RemoteCopyDisabled  bool   // Kafka's way to clear Remote.Enabled
 	Mirror              bool   // only a mirror may write to the topic
 	MirrorSource        string // the ID of the topic that it copies, or ""
 }
@@ -201,6 +202,9 @@ var topicKeys = []TopicKey{
 	{"remote.storage.enable", "remote.storage.enable", Domain{Kind: KindBool},
 		"Upload the topic to the bucket (remote.url), so that it can keep more than fits on the local disk and can be restored after a disaster. Turning this off stops the uploads and loses no messages.",
 		func(c *TopicConfig) any { return &c.Remote.Enabled }},
+	{"remote.log.copy.disable", "", Domain{Kind: KindBool},
+		"Kafka's way to stop the uploads. While this is `true`, remote.storage.enable is `false`.",
+		func(c *TopicConfig) any { return &c.RemoteCopyDisabled }},
 	{"local.retention.ms", "local.retention.ms", localRetentionTimeDomain,
 		"How long a tiered topic keeps messages on the local disk. A message stays there at least until it has been uploaded. Compacted topics keep all their messages on the local disk.",
 		func(c *TopicConfig) any { return &c.Remote.LocalRetentionTime }},
@@ -259,6 +263,7 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 		}
 		store(topicKeys[at].field(&config), v)
 	}
+	config.Remote.Enabled = config.Remote.Enabled && !config.RemoteCopyDisabled
 	if config.CompactionLagMax != 0 && config.CompactionLagMax < config.CompactionLagMin {
 		errs = append(errs, ConfigError{Key: "max.compaction.lag.ms",
 			Value: FormatDuration(config.CompactionLagMax),

@@ -16,6 +16,7 @@ var topicKeyLevels = map[string]Level{
 	"queue.backoff.jitter.percent": LevelSafeguards,
 
 	"remote.storage.enable":   LevelTiering,
+	"remote.log.copy.disable": LevelTiering,
 	"local.retention.ms":      LevelTiering,
 	"local.retention.bytes":   LevelTiering,
 	"remote.restore.point.ms": LevelTiering,

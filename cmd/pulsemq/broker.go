@@ -18,6 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio/native"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bucket"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
@@ -31,6 +32,7 @@ type broker struct {
 	memory   memory
 	layout   layout
 	folder   *disk.Dir
+	bucket   *bucket.Driver // nil on a cluster node without remote.url
 	progress *startProgress
 	node     *reactor.Node
 	nodes    *peer.Nodes      // nil without a cluster
@@ -75,6 +77,12 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	defer b.security.close()
+	if store, err := bucket.Open(b.config); err == nil {
+		b.bucket = bucket.NewDriver(store, &b.config.Remote)
+		defer b.bucket.Close()
+	} else if !errors.Is(err, bucket.ErrNotConfigured) {
+		return err
+	}
 	if err := b.start(ctx); err != nil {
 		stopped := errors.Is(err, reactor.ErrStopped)
 		if stopped { // a requested shutdown
@@ -129,13 +137,17 @@ func (b *broker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	node, err := b.startNode(ctx, reactor.Options{
+	options := reactor.Options{
 		Config: b.config, Disks: reactor.NewDirDisks(b.folder, b.log), Clock: b.clock,
 		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool,
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
-	})
+	}
+	if b.bucket != nil {
+		options.Bucket = b.bucket
+	}
+	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err
 	}

@@ -118,8 +118,8 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 			c.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
 		if n, ok := key.Number(&t.Config); ok {
-			if n == math.MaxInt64 && (c.Name == "retention.ms" || c.Name == "retention.bytes") {
-				n = -1
+			if n == math.MaxInt64 {
+				n = unlimitedNumber(c.Name)
 			}
 			c.Value, c.ConfigType = new(strconv.FormatInt(n, 10)), kmsg.ConfigTypeLong
 		}

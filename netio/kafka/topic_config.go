@@ -54,7 +54,7 @@ var numberMinimums = map[string]int64{
 var onlyDefaults = map[string]string{
 	"errors.deadletterqueue.group.enable": "false",
 	"max.decompressed.message.bytes":      "2147483639",
-	"remote.storage.enable":               "false",
+	"remote.log.delete.on.disable":        "false",
 }
 
 var compressionTypes = []string{"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"}
@@ -102,7 +102,7 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 	}
 	var entries []proto.TopicConfig
 	current := level >= core.LevelSafeguards
-	if set && (current || !impliedBeforeSafeguards(name, native)) {
+	if set && (level >= max(core.LevelSafeguards, core.TopicKeyLevel(name)) || !impliedAtLowerLevels(name, native)) {
 		entries = append(entries, proto.TopicConfig{Key: topicKey(name), Value: native})
 	}
 	if current && knownToKafka(name) && (!set || reportedValue(name, native) != value) {
@@ -111,17 +111,19 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 	return entries, nil
 }
 
-// impliedBeforeSafeguards reports whether a setting's value is close enough to PulseMQ's default
+// impliedAtLowerLevels reports whether a setting's value is close enough to PulseMQ's default
 // behavior to be accepted without being stored, as release 0.2 did. This matters until the cluster
-// reaches core.LevelSafeguards and can store the setting.
-func impliedBeforeSafeguards(name, native string) bool {
+// reaches the feature level that can store the setting.
+func impliedAtLowerLevels(name, native string) bool {
 	switch name {
 	case "max.message.bytes":
 		return native == kafkaMessageBytesDefault
 	case "min.compaction.lag.ms":
 		return native == "0"
-	case "max.compaction.lag.ms":
+	case "max.compaction.lag.ms", "local.retention.ms", "local.retention.bytes":
 		return native == unlimited
+	case "remote.storage.enable", "remote.log.copy.disable":
+		return native == "false"
 	case "delete.retention.ms":
 		ms, err := strconv.ParseInt(native, 10, 64)
 		return err == nil && ms <= core.Day.Milliseconds()
@@ -152,6 +154,8 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 	switch name {
 	case "cleanup.policy":
 		value = strings.Join(listItems(value), ",")
+	case "remote.storage.enable", "remote.log.copy.disable":
+		value = strings.ToLower(value)
 	case "message.timestamp.type":
 		if i := slices.Index(timestampTypes[:], value); i >= 0 {
 			value = core.TimestampType(i).String()
@@ -170,6 +174,9 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 // inactiveProblem validates a Kafka setting that has no effect in PulseMQ and whose value is not an
 // integer. It returns what is wrong with the value, or "" if the value is accepted.
 func inactiveProblem(name, value string) string {
+	if name == "remote.log.delete.on.disable" && strings.EqualFold(value, "true") {
+		return "PulseMQ never deletes messages when tiering is turned off; to delete them, lower retention.ms or trim the topic"
+	}
 	if only, ok := onlyDefaults[name]; ok && !strings.EqualFold(value, only) {
 		return "PulseMQ supports only " + only
 	}
@@ -182,8 +189,7 @@ func inactiveProblem(name, value string) string {
 		if ratio, err := strconv.ParseFloat(value, 64); err != nil || !(ratio >= 0 && ratio <= 1) {
 			return "must be a number from 0 to 1"
 		}
-	case "message.downconversion.enable", "preallocate", "remote.log.copy.disable",
-		"remote.log.delete.on.disable", "unclean.leader.election.enable":
+	case "message.downconversion.enable", "preallocate", "unclean.leader.election.enable":
 		if !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false") {
 			return "must be true or false"
 		}
@@ -194,16 +200,25 @@ func inactiveProblem(name, value string) string {
 // reportedValue returns how Kafka spells a value that nativeValue has produced.
 func reportedValue(name, native string) string {
 	switch {
-	case native == unlimited && (name == "retention.ms" || name == "retention.bytes"):
-		return "-1"
 	case native == unlimited:
-		return strconv.FormatInt(math.MaxInt64, 10)
+		return strconv.FormatInt(unlimitedNumber(name), 10)
 	case name == "message.timestamp.type" && native == core.TimestampAppend.String():
 		return timestampTypes[core.TimestampAppend]
 	case name == "message.timestamp.type" && native == core.TimestampCreate.String():
 		return timestampTypes[core.TimestampCreate]
 	}
 	return native
+}
+
+// unlimitedNumber returns how Kafka writes that a setting has no limit.
+func unlimitedNumber(name string) int64 {
+	switch name {
+	case "retention.ms", "retention.bytes":
+		return -1
+	case "local.retention.ms", "local.retention.bytes":
+		return -2 // only the topic's retention applies
+	}
+	return math.MaxInt64
 }
 
 // originalValue returns a setting's value as the Kafka client wrote it. It returns false if that

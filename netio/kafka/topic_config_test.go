@@ -69,6 +69,13 @@ func TestSettingsAreAppliedAndReportedAsGiven(t *testing.T) {
 		{"min.cleanable.dirty.ratio", "0.1", ""},
 		{"leader.replication.throttled.replicas", "", ""},
 		{"durability", "batch", "batch"},
+		{"remote.storage.enable", "TRUE", "true"},
+		{"remote.log.copy.disable", "true", "true"},
+		{"remote.log.delete.on.disable", "false", ""},
+		{"local.retention.ms", "-2", "unlimited"},
+		{"local.retention.ms", "0", "0"},
+		{"local.retention.bytes", "-1", "unlimited"},
+		{"local.retention.bytes", "1000", "1000"},
 	} {
 		topic := topicWith(t, c.name, c.value)
 		got := described(t, topic, 3, c.name)
@@ -82,7 +89,7 @@ func TestSettingsAreAppliedAndReportedAsGiven(t *testing.T) {
 
 func TestRejectedSettingsAreNamed(t *testing.T) {
 	for _, setting := range []string{"min.insync.replicas=3", "min.insync.replicas=0",
-		"remote.storage.enable=true", "retention.ms=-2", "segment.jitter.ms=soon",
+		"remote.log.delete.on.disable=true", "local.retention.ms=-3", "retention.ms=-2", "segment.jitter.ms=soon",
 		"compression.type=zip", "min.cleanable.dirty.ratio=2", "preallocate=maybe",
 		"kafka.min.insync.replicas=3"} {
 		name, value, _ := strings.Cut(setting, "=")
@@ -133,6 +140,7 @@ func TestGivenValuesYieldToLaterChanges(t *testing.T) {
 // those settings must still be accepted and not stored.
 func TestSettingsBeforeSafeguards(t *testing.T) {
 	for setting, want := range map[string]int{"max.message.bytes=1048588": 0,
+		"remote.storage.enable=false": 0, "local.retention.ms=-2": 0, "remote.storage.enable=true": 1,
 		"min.compaction.lag.ms=0": 0, "max.compaction.lag.ms=" + maxInt64: 0,
 		"delete.retention.ms=86400000": 0, "compression.type=zstd": 0, "segment.ms=100": 1,
 		"delete.retention.ms=86400001": 1} {

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/segment/bucket"
+)
+
+func newRemoteCheck(sources *config.Sources) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Test whether the bucket works",
+		Long: `Tests whether the bucket in remote.url does everything that the broker needs. It puts,
+reads, lists and deletes five small objects under a new prefix, and checks that an S3
+server rejects an upload with a wrong checksum. It touches nothing else.
+
+Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or configuration.`,
+		Example: `  pulsemq remote check --config /etc/pulsemq.yaml
+  pulsemq remote check --set remote.url=s3://archive/pulsemq`,
+		Args: cobra.NoArgs,
+	}
+	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *output != "text" && *output != "json" {
+			return fmt.Errorf("--output %q: must be text or json", *output)
+		}
+		loaded, err := loadOrTell(cmd.ErrOrStderr(), *sources)
+		if err != nil {
+			return err
+		}
+		store, err := bucket.Open(&loaded.Config)
+		if err != nil {
+			return failure{exitUsage, err}
+		}
+		if dir := loaded.Config.Storage.DataDir; loaded.Config.Remote.URL == "" {
+			if _, err := os.Stat(dir); err != nil {
+				return failure{exitUsage, fmt.Errorf("remote.url is not set, and the data directory %s does not exist yet: set remote.url, or start the broker once", dir)}
+			}
+		}
+		location, results := bucket.Location(&loaded.Config), bucket.Check(cmd.Context(), store)
+		write := writeCheckText
+		if *output == "json" {
+			write = writeCheckJSON
+		}
+		if err := write(cmd.OutOrStdout(), location, results); err != nil || results[len(results)-1].Err != nil {
+			return failure{exitFailure, err}
+		}
+		return nil
+	}
+	return cmd
+}
+
+func writeCheckText(w io.Writer, location string, results []bucket.CheckResult) error {
+	text, verdict := "", "is ready for tiered storage"
+	for _, r := range results {
+		if r.Err == nil {
+			text += fmt.Sprintf("ok      %-9s %v\n", r.Name, r.Took.Round(100*time.Microsecond))
+		} else {
+			text += fmt.Sprintf("FAILED  %-9s %v\n", r.Name, r.Err)
+			verdict = "can't be used"
+		}
+	}
+	_, err := fmt.Fprintf(w, "%s%s %s.\n", text, location, verdict)
+	return err
+}
+
+func writeCheckJSON(w io.Writer, location string, results []bucket.CheckResult) error {
+	type step struct {
+		Name    string  `json:"name"`
+		Seconds float64 `json:"seconds"`
+		Error   string  `json:"error,omitempty"`
+	}
+	report := struct {
+		URL   string `json:"url"`
+		OK    bool   `json:"ok"`
+		Steps []step `json:"steps"`
+	}{URL: location, OK: true}
+	for _, r := range results {
+		s := step{Name: r.Name, Seconds: r.Took.Seconds()}
+		if r.Err != nil {
+			s.Error, report.OK = r.Err.Error(), false
+		}
+		report.Steps = append(report.Steps, s)
+	}
+	return json.NewEncoder(w).Encode(report)
+}

@@ -1,0 +1,140 @@
+package dir
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// uploadsDir holds files while they are written. Each top-level directory has one, so that a
+// cluster writes only under its own prefix.
+const uploadsDir = ".uploads"
+
+// put writes a temporary file, syncs it and renames it, so that an object is never seen in part.
+func (s *Store) put(key string, data *payload) error {
+	top, _, nested := strings.Cut(key, "/")
+	if !nested {
+		top = ""
+	}
+	uploads, target := filepath.Join(s.root, top, uploadsDir), s.path(key)
+	var file *os.File
+	err := s.inDir(uploads, func() (err error) {
+		file, err = os.CreateTemp(uploads, "")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err = copyAll(file, data); err == nil {
+		err = file.Sync()
+	}
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = s.inDir(filepath.Dir(target), func() error { return os.Rename(file.Name(), target) })
+	}
+	if err != nil {
+		_ = os.Remove(file.Name()) // if this fails too, removeAbandoned does it later
+		return err
+	}
+	s.removeAbandoned(uploads)
+	return syncDir(filepath.Dir(target))
+}
+
+// inDir makes sure that a directory exists, and then calls add to put a file in it.
+func (s *Store) inDir(dir string, add func() error) error {
+	s.dirs.Lock()
+	defer s.dirs.Unlock()
+	if err := s.makeDir(dir); err != nil {
+		return err
+	}
+	return add()
+}
+
+func (s *Store) makeDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == s.root && !s.create {
+		return err
+	}
+	if dir != s.root {
+		if err := s.makeDir(filepath.Dir(dir)); err != nil {
+			return err
+		}
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncDir(filepath.Dir(dir))
+}
+
+func syncDir(dir string) error {
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(file.Sync(), file.Close())
+}
+
+// removeAbandoned removes, once a day, the temporary files that crashes have left.
+func (s *Store) removeAbandoned(uploads string) {
+	today := time.Now().YearDay()
+	if last, _ := s.cleaned.Swap(uploads, today); last == today {
+		return
+	}
+	entries, _ := os.ReadDir(uploads) // a failure only delays the cleanup
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > core.Day {
+			_ = os.Remove(filepath.Join(uploads, entry.Name()))
+		}
+	}
+}
+
+func (s *Store) get(op *core.BucketOp, data *payload) core.BucketResult {
+	file, err := os.Open(s.path(op.Key))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = core.ErrObjectMissing
+	}
+	if err != nil {
+		return core.BucketResult{Err: err}
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return core.BucketResult{Err: err}
+	} else if info.IsDir() {
+		return core.BucketResult{Err: core.ErrObjectMissing}
+	}
+	n, err := copyAll(data, io.NewSectionReader(file, op.Position, data.size()))
+	return core.BucketResult{Err: err, Bytes: int(n), Size: info.Size()}
+}
+
+// delete removes a file, and the directories that this leaves empty. If another node is just
+// putting a file into one of them, that put fails and is retried.
+func (s *Store) delete(key string) error {
+	path := s.path(key)
+	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	s.dirs.Lock()
+	dir := filepath.Dir(path)
+	for ; dir != s.root; dir = filepath.Dir(dir) {
+		if filepath.Dir(dir) == s.root {
+			if entries, _ := os.ReadDir(dir); len(entries) == 1 {
+				_ = os.Remove(filepath.Join(dir, uploadsDir)) // it stays if it is in use
+			}
+		}
+		if os.Remove(dir) != nil {
+			break
+		}
+	}
+	s.dirs.Unlock()
+	if err := syncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package dir
+
+import (
+	"errors"
+	"io"
+	"sync"
+)
+
+// copyBytes is the size of the buffer between a request's data and a file.
+const copyBytes = 256 << 10
+
+var copyBuffers = sync.Pool{New: func() any { return new([copyBytes]byte) }}
+
+var errAbandoned = errors.New("the request was abandoned")
+
+// payload is a request's data. System calls never get that memory directly, because one may hang
+// until after the request has timed out and the memory has been reused.
+type payload struct {
+	mu       sync.Mutex
+	parts    [][]byte
+	used     int // bytes of parts[0]
+	detached bool
+}
+
+// detach ends all use of the request's memory.
+func (p *payload) detach() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.detached = true
+}
+
+// Read copies the next bytes out of the data.
+func (p *payload) Read(b []byte) (int, error) {
+	n, err := p.advance(b, func(part, b []byte) int { return copy(b, part) })
+	if n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write copies b into the data.
+func (p *payload) Write(b []byte) (int, error) {
+	return p.advance(b, func(part, b []byte) int { return copy(part, b) })
+}
+
+// size returns the size of the data. It must be called before Read and Write.
+func (p *payload) size() (n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := 0; i < len(p.parts) && !p.detached; i++ {
+		n += int64(len(p.parts[i]))
+	}
+	return n
+}
+
+func (p *payload) advance(b []byte, move func(part, b []byte) int) (total int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.detached {
+		return 0, errAbandoned
+	}
+	for total < len(b) && len(p.parts) > 0 {
+		n := move(p.parts[0][p.used:], b[total:])
+		if total, p.used = total+n, p.used+n; p.used == len(p.parts[0]) {
+			p.parts, p.used = p.parts[1:], 0
+		}
+	}
+	return total, nil
+}
+
+// copyAll is io.Copy with a pooled buffer.
+func copyAll(to io.Writer, from io.Reader) (int64, error) {
+	buffer := copyBuffers.Get().(*[copyBytes]byte)
+	defer copyBuffers.Put(buffer)
+	// The wrappers hide the methods of os.File that would bypass the buffer.
+	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, buffer[:])
+}

@@ -1,0 +1,87 @@
+package dir
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func do(s *Store, kind core.BucketOpKind, key string) error {
+	op := core.BucketOp{Kind: kind, Key: key, Data: [][]byte{[]byte("data")}}
+	s.Do(context.Background(), &op)
+	return op.Err
+}
+
+func TestMissingDirectory(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "remote")
+	for kind := core.BucketPut; kind <= core.BucketDelete; kind++ {
+		if err := do(Open(root, false), kind, "a"); !errors.Is(err, core.ErrBucketDenied) {
+			t.Errorf("%s in a directory that is not mounted: got %v, want a denial", kind, err)
+		}
+	}
+	if err := do(Open(root, true), core.BucketList, ""); err != nil {
+		t.Errorf("listing the default directory before its first use: %v", err)
+	}
+	if _, err := os.Stat(root); err == nil {
+		t.Error("the directory was created without a put")
+	}
+}
+
+func TestKeysStayInsideTheDirectory(t *testing.T) {
+	s := Open(filepath.Join(t.TempDir(), "remote"), true)
+	for _, key := range []string{"../a", "a/../../b", "/a", "a//b", "a/.uploads/b", "."} {
+		for kind := core.BucketPut; kind <= core.BucketDelete; kind++ {
+			if err := do(s, kind, key); !errors.Is(err, core.ErrBucketDenied) {
+				t.Errorf("%s %q: got %v, want a denial", kind, key, err)
+			}
+		}
+	}
+}
+
+func TestNothingIsLeftBehind(t *testing.T) {
+	root := t.TempDir()
+	abandoned, old := filepath.Join(root, "c", uploadsDir, "1"), time.Now().Add(-2*core.Day)
+	s := Open(root, false)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(abandoned), 0o700), os.WriteFile(abandoned, nil, 0o600),
+		os.Chtimes(abandoned, old, old), do(s, core.BucketPut, "c/p/data/a"),
+		do(s, core.BucketDelete, "c/p/data/a")); err != nil {
+		t.Fatal(err)
+	}
+	if entries, err := os.ReadDir(root); err != nil || len(entries) > 0 {
+		t.Errorf("the bucket still has %v (%v)", entries, err)
+	}
+}
+
+// Opening a named pipe blocks, like a call to a network file system that is down.
+func TestHungCallIsAbandoned(t *testing.T) {
+	root := t.TempDir()
+	pipe := filepath.Join(root, "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+	defer cancel()
+	op := core.BucketOp{Kind: core.BucketGet, Key: "pipe", Data: [][]byte{{0}}}
+	if Open(root, false).Do(ctx, &op); !errors.Is(op.Err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want a timeout", op.Err)
+	}
+	if writer, err := os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
+		writer.Close() // this releases the abandoned call
+	}
+}
+
+func TestAbandonedPayloadIsNotTouched(t *testing.T) {
+	memory := []byte("kept")
+	p := &payload{parts: [][]byte{memory}}
+	p.detach()
+	_, writeErr := p.Write([]byte("lost"))
+	if _, readErr := p.Read(make([]byte, 4)); writeErr == nil || readErr == nil || string(memory) != "kept" {
+		t.Errorf("the memory is %q; write: %v; read: %v", memory, writeErr, readErr)
+	}
+}

@@ -1,0 +1,141 @@
+// Package s3test starts SeaweedFS, a real S3 server, on the loopback interface. make remote installs
+// it and sets PULSEMQ_WEED to its path.
+package s3test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	// Bucket is the name of the server's only bucket.
+	Bucket = "pulsemq"
+
+	accessKey = "test-key"
+	secretKey = "test-secret"
+
+	startWait = 2 * time.Minute
+)
+
+// Server is a running S3 server with one empty bucket.
+type Server struct {
+	Address string
+	// Credentials is the path of a file for remote.credentials.
+	Credentials string
+
+	command *exec.Cmd
+}
+
+// Available reports whether SeaweedFS is installed.
+func Available() bool { return os.Getenv("PULSEMQ_WEED") != "" }
+
+// Start starts a server and kills it when the test ends. It skips the test unless Available.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	if !Available() || testing.Short() {
+		t.Skip("it needs SeaweedFS; make remote runs it")
+	}
+	dir := t.TempDir()
+	s := &Server{Credentials: filepath.Join(dir, "credentials")}
+	write(t, s.Credentials, fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
+		accessKey, secretKey))
+	write(t, filepath.Join(dir, "s3.json"), fmt.Sprintf(
+		`{"identities":[{"name":"test","actions":["Admin","Read","Write","List"],"credentials":[{"accessKey":%q,"secretKey":%q}]}]}`,
+		accessKey, secretKey))
+	arguments := []string{"server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3", "-s3.config=s3.json",
+		"-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock", "-master.telemetry=false",
+		"-master.volumeSizeLimitMB=1024", "-volume.max=40", "-volume.minFreeSpace=100MiB"}
+	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc",
+		"filer.port", "filer.port.grpc", "s3.port.grpc", "s3.port"} {
+		address, err := process.FreeAddress()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, port, _ := net.SplitHostPort(address)
+		arguments, s.Address = append(arguments, "-"+flag+"="+port), address // the last one is S3's
+	}
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	s.command = exec.Command(os.Getenv("PULSEMQ_WEED"), arguments...)
+	s.command.Dir, s.command.Stdout, s.command.Stderr = dir, log, log
+	s.command.Env = []string{"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}
+	if err := s.command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = s.command.Process.Kill()
+		_ = s.command.Wait()
+	})
+	if err := s.createBucket(); err != nil {
+		text, _ := os.ReadFile(log.Name())
+		t.Fatalf("SeaweedFS did not start: %v\n%s", err, text[max(0, len(text)-4096):])
+	}
+	return s
+}
+
+func write(t testing.TB, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// createBucket returns once the server has stored an object, which takes longer than to start.
+func (s *Server) createBucket() error {
+	client, err := minio.New(s.Address, &minio.Options{Region: "us-east-1", MaxRetries: 1,
+		Creds: credentials.NewStaticV4(accessKey, secretKey, "")})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), startWait)
+	defer cancel()
+	for _, step := range []func() error{
+		func() error { return client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) },
+		func() error {
+			_, err := client.FPutObject(ctx, Bucket, "ready", s.Credentials, minio.PutObjectOptions{})
+			return err
+		},
+		func() error { return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{}) },
+	} {
+		for err := step(); err != nil; err = step() {
+			if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Config returns the configuration for a prefix of the bucket.
+func (s *Server) Config(prefix string) core.RemoteConfig {
+	return core.RemoteConfig{URL: "s3://" + Bucket + "/" + prefix, Endpoint: "http://" + s.Address,
+		Credentials: s.Credentials}
+}
+
+// Settings returns the same as a broker's settings, each in the form key=value.
+func (s *Server) Settings(prefix string) []string {
+	c := s.Config(prefix)
+	return []string{"remote.url=" + c.URL, "remote.endpoint=" + c.Endpoint, "remote.credentials=" + c.Credentials}
+}
+
+// Halt stops the server with SIGSTOP, so that requests hang.
+func (s *Server) Halt() error { return s.command.Process.Signal(syscall.SIGSTOP) }
+
+// Resume lets a halted server continue.
+func (s *Server) Resume() error { return s.command.Process.Signal(syscall.SIGCONT) }
