@@ -115,7 +115,7 @@ func (l *Log) compactable() []compact.Segment {
 // maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
-	segments := c.withoutRecent(l, l.compactable())
+	segments := c.withoutRecent(l, c.onlyUploaded(l, l.compactable()))
 	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)

@@ -1,6 +1,29 @@
 package segment
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/compact"
+)
+
+// onlyUploaded returns those of a log's compactable segments that tiering lets a pass rewrite. They
+// must be below the remote end. Otherwise a tombstone could be dropped before it reaches the bucket,
+// and a restore would bring back its key. A log whose manifest offloads is never compacted, because
+// a pass would not see the older values in the bucket.
+func (c *compactor) onlyUploaded(l *Log, segments []compact.Segment) []compact.Segment {
+	m := l.manifest()
+	tiered := l.options.Tiered && (c.ports.Level == nil || c.ports.Level() >= core.LevelTiering)
+	switch {
+	case !tiered && (m == nil || len(m.Entries) == 0):
+		return segments
+	case m == nil || m.Offloads:
+		return nil
+	}
+	n := 0
+	for n < len(segments) && segments[n].End.NextOffset <= m.Next {
+		n++
+	}
+	return segments[:n]
+}
 
 // HoldCompaction keeps new compaction passes over a log from starting until ReleaseCompaction. It
 // reports whether no pass is running. From then on, the log's records stay as they are.

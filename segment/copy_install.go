@@ -139,6 +139,7 @@ func (c *Copy) install() {
 	r.copy, r.paused, r.epochStart, r.unapplied = nil, false, 0, unappliedFrames{}
 	l.setApplied(l.index, l.end)
 	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
+	g.stateOffloadLimit = l.offloadLimit()
 	for _, gap := range c.dataDir.Gaps {
 		if gap.Next.Offset > l.start && (gap.Next.Offset > gap.Start.Offset || l.transactional()) {
 			s.recordCorruption(l, CorruptRange{Start: gap.Start.Offset, Next: gap.Next.Offset,

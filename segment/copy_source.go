@@ -39,16 +39,30 @@ func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
 	r.step()
 }
 
-// copyStart returns where a copy starts: at the segment that contains the log start.
+// copyStart returns the earliest point at which a copy can start: the segment that contains the local
+// start.
 func (l *Log) copyStart() transfer.Point {
-	first := transfer.Point{Index: 1}
+	first, start := transfer.Point{Index: 1}, l.start
+	if l.options.offloads() || l.offloadLimit() > 0 {
+		start = l.LocalStart() // otherwise, a missing first segment shows as a gap in the copy
+	}
 	for i, g := range l.segments {
-		if i > 0 && (g.header.BaseOffset > l.start || g.header.BaseIndex > l.replica.applied) {
+		if i > 0 && (g.header.BaseOffset > start || g.header.BaseIndex > l.replica.applied) {
 			break
 		}
-		first = transfer.Point{Index: g.header.BaseIndex, Offset: min(g.header.BaseOffset, l.start)}
+		first = transfer.Point{Index: g.header.BaseIndex, Offset: min(g.header.BaseOffset, start)}
 	}
 	return first
+}
+
+// RemoteCopyStart returns the remote end, if a new copy leaves out the records below it. While this
+// node can't see the bucket, a copy has everything that is left on its disk.
+func (l *Log) RemoteCopyStart() (transfer.Point, bool) {
+	if !l.MayOffload() {
+		return transfer.Point{}, false
+	}
+	m := l.manifest()
+	return transfer.Point{Index: m.Index + 1, Offset: m.Next}, true
 }
 
 func (r *pieceRead) step() {
@@ -58,6 +72,10 @@ func (r *pieceRead) step() {
 		return
 	}
 	if first := l.copyStart(); r.next < first.Index {
+		// Only the first piece depends on the remote end, or a copy would restart at every upload.
+		if end, ok := l.RemoteCopyStart(); ok && end.Index > first.Index {
+			first = end
+		}
 		r.next, r.piece.First = first.Index, first
 	}
 	g := l.segmentFrom(r.next)

@@ -152,11 +152,15 @@ func (l *Log) clearHarmlessCorruption(file string) {
 	})
 }
 
-// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read. It
-// keeps the one from RecordLostState, because deleting entries does not repair the state.
+// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read, and
+// those in offloaded segments. It keeps the one from RecordLostState, because deleting entries does
+// not repair the state.
 func (l *Log) pruneCorruptRanges() {
+	first := &l.segments[0].header
+	offloaded := min(first.BaseOffset, l.offloadLimit())
 	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
-		return d.Next <= l.start && d.Cause != errStateLost
+		return d.Cause != errStateLost &&
+			(d.Next <= l.start || d.Next <= offloaded && d.IndexFirst < first.BaseIndex)
 	})
 }
 

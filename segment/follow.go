@@ -164,12 +164,12 @@ func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 	return true
 }
 
-// MostlyTrimmed reports whether the log's segments hold records, and at least half of them are
-// before the log start.
-func (l *Log) MostlyTrimmed() bool {
+// MostlyBefore reports whether the log's segments hold records, and at least half of them are before
+// an offset.
+func (l *Log) MostlyBefore(offset core.Offset) bool {
 	if len(l.segments) == 0 {
 		return false
 	}
 	first := l.segments[0].header.BaseOffset
-	return l.start > first && 2*(l.start-first) >= l.end-first
+	return offset > first && 2*(offset-first) >= l.end-first
 }

@@ -7,12 +7,19 @@ const (
 	spaceCheckFullNanos = 1e9 // while the disk is full
 )
 
+// offloadWatermarks is the multiple of Options.FreeBytesHigh below which the disk counts as about to
+// fill. It leaves room for what producers write between two checks.
+const offloadWatermarks = 8
+
 // freeSpace monitors the free disk space.
 type freeSpace struct {
 	*environment
 	busy bool  // a check is running
 	at   int64 // monotonic time of the next check
 	free int64 // free bytes at the last check
+	// shortfall is how many bytes tiered logs should offload beyond their local retention, because the
+	// disk is about to fill.
+	shortfall int64
 }
 
 // spaceJob queries the free space on a worker, because the call may block.
@@ -36,6 +43,7 @@ func (j *spaceJob) Done() {
 	s.free, s.segmentBytesLimit = j.free, j.free/int64(s.dataDir.Shards())+int64(s.stats.SegmentBytes)
 	// On a small disk, the watermarks are capped at a fraction of its size.
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
+	s.shortfall = min(offloadWatermarks*s.options.FreeBytesHigh, j.total/5) - j.free
 	switch {
 	case !s.full && j.free < low:
 		s.full = true

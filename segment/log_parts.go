@@ -56,6 +56,9 @@ type logRetention struct {
 	// the log's end offset stayed at forcedEnd.
 	forcedRolls int
 	forcedEnd   core.Offset
+
+	pages       []openedPage    // by level, starting at 1
+	lastRemoval *orderedRemoval // the newest one that has not finished
 }
 
 // expiryPoint is where the last search for expired frames ended. Everything before it may be

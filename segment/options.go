@@ -184,6 +184,13 @@ type LogOptions struct {
 	CompactLagMaxNanos int64
 	// TombstoneNanos is how long a tombstone stays after it is compacted.
 	TombstoneNanos int64
+
+	// Tiered says that the log's records are uploaded to a bucket, from core.LevelTiering on. The owner
+	// must be a TieredOwner.
+	Tiered bool
+	// LocalRetentionNanos and LocalRetentionBytes bound the uploaded records that a tiered log keeps
+	// on the disk. 0 keeps none, and -1 keeps all.
+	LocalRetentionNanos, LocalRetentionBytes int64
 }
 
 const (
@@ -225,11 +232,17 @@ func (o LogOptions) withDefaults() LogOptions {
 		// Retention removes whole segments, so a single one must not be most of the log.
 		o.SegmentBytes = min(o.SegmentBytes, o.RetentionBytes/2)
 	}
+	if o.offloads() && o.LocalRetentionBytes >= 0 {
+		o.SegmentBytes = min(o.SegmentBytes, o.LocalRetentionBytes/2)
+	}
 	o.SegmentBytes = max(o.SegmentBytes, SegmentBytesMin)
 	if o.SegmentNanos <= 0 {
 		o.SegmentNanos = segmentNanosDefault
 	}
 	o.SegmentNanos = min(o.SegmentNanos, segmentNanosMax)
+	if o.offloads() && o.LocalRetentionNanos >= 0 {
+		o.SegmentNanos = min(o.SegmentNanos, max(o.LocalRetentionNanos/2, 1e9))
+	}
 	if o.hasCompactionDeadline() {
 		o.SegmentNanos = min(o.SegmentNanos, max(o.CompactLagMaxNanos/deadlineRolls, 1e9))
 	}
@@ -238,5 +251,7 @@ func (o LogOptions) withDefaults() LogOptions {
 	}
 	return o
 }
+
+func (o *LogOptions) offloads() bool { return o.Tiered && !o.Compact }
 
 func (o *LogOptions) hasCompactionDeadline() bool { return o.Compact && o.CompactLagMaxNanos > 0 }

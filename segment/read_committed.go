@@ -59,6 +59,8 @@ func (o *oldRead) step() bool {
 		return o.fail(ErrStoreBusy)
 	case r.Offset < l.start: // the markers may have been removed
 		return o.fail(&RangeError{Offset: r.Offset, Start: l.start, End: l.end})
+	case r.Offset < l.LocalStart(): // likewise; the retry reads from the bucket
+		return o.fail(ErrStoreBusy)
 	default:
 		if g := o.search.advance(l, until, s.mono); g != nil {
 			if s.count >= readsMax {

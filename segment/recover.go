@@ -339,7 +339,9 @@ func (r *recovery) restore() error {
 	if r.state == nil {
 		return r.log.owner.Restore(nil)
 	}
-	return r.log.owner.Restore(r.state.Owner)
+	err := r.log.owner.Restore(r.state.Owner)
+	r.log.segmentByNumber(r.state.Segment).stateOffloadLimit = r.log.offloadLimit()
+	return err
 }
 
 // usable reports whether recovery can start from a state. A state whose segment is missing or too

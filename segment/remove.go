@@ -29,7 +29,8 @@ func (s *removals) removeSegment(g *segment) {
 
 // removeIfUnused removes a segment that waited for its last reader.
 func (s *removals) removeIfUnused(g *segment) {
-	if !g.removing || g.readers > 0 || g.users > 0 || g.indexJob != nil || g.removed {
+	if !g.removing || g.readers > 0 || g.users > 0 || g.indexJob != nil || g.removed ||
+		g.removal != nil && g.removal.waits {
 		return
 	}
 	if g.file != 0 && !s.files.close(g) {
@@ -39,7 +40,11 @@ func (s *removals) removeIfUnused(g *segment) {
 	g.removed = true
 	g.index = nil
 	s.positions.invalidate(g)
-	s.jobs.submit(s.newJob(g))
+	if g.removal != nil {
+		g.removal.start()
+	} else {
+		s.jobs.submit(s.newJob(g))
+	}
 }
 
 // removeSegmentNow synchronously removes a segment at startup.

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -29,6 +31,9 @@ type retention struct {
 // reaches twice the limit, the entries that store those commits (state frames) count too, to keep
 // disk usage bounded.
 func (s *retention) targetStart(l *Log) core.Offset {
+	if start := s.remoteStart(l); start > l.start {
+		return start
+	}
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
 	size := int64(0) // size of the segments from g on; cursors is the part in state frames
 	for _, g := range l.segments {
@@ -94,32 +99,58 @@ func (noopIndexWaiter) indexLoaded(error) {}
 func (s *retention) removeTrimmed(l *Log) {
 	n := 0
 	for n+1 < len(l.segments) && l.segments[n+1].header.BaseOffset <= l.start && l.restorable(n) {
-		g := l.segments[n]
+		n++
+	}
+	if n = s.unusedSegments(l, n); n > 0 && (l.replica == nil || l.worthRemoving(n)) {
+		s.removeFirst(l, n)
+	}
+}
+
+// unusedSegments returns how many of a log's first n segments can be removed right now.
+func (s *retention) unusedSegments(l *Log, n int) int {
+	for i, g := range l.segments[:n] {
 		if g.lastIndex > l.sealed.Index {
-			break
+			return i
 		}
 		if g.users > 0 || g.readers > 0 || g.indexJob != nil {
 			// Retry soon. Segments are removed in order, so the later ones wait too.
 			l.retention.swept = false
-			break
+			return i
 		}
-		n++
 	}
-	if n == 0 || l.replica != nil && !l.worthRemoving(n) {
-		return
-	}
+	return n
+}
+
+// removeFirst removes a log's first n segments.
+func (s *retention) removeFirst(l *Log, n int) {
+	ordered := l.offloadLimit() > 0
 	for _, g := range l.segments[:n] {
 		s.stats.SegmentsRemoved++
 		s.dropChunksOf(l, g)
-		s.removals.removeSegment(g)
+		if ordered {
+			s.removals.removeInOrder(g)
+		} else {
+			s.removals.removeSegment(g)
+		}
 	}
-	l.segments = append(l.segments[:0], l.segments[n:]...)
+	l.segments = slices.Delete(l.segments, 0, n)
 	l.pruneCorruptRanges()
-	if l.replica != nil { // sending the first entry to a follower needs the term before it
-		l.epochs.TrimIndex(l.segments[0].header.BaseIndex - 1)
-	} else {
+	l.trimEpochs()
+}
+
+// trimEpochs drops the epochs that nobody can ask about anymore. Readers need them back to the log
+// start, even if that is in the bucket. Sending the first local entry to a follower needs the term
+// before it.
+func (l *Log) trimEpochs() {
+	if l.replica == nil {
 		l.epochs.Trim(l.start)
+		return
 	}
+	keep := l.segments[0].header.BaseIndex - 1
+	if i := slices.IndexFunc(l.epochs.Starts, func(e format.EpochStart) bool { return e.Offset > l.start }); i >= 0 {
+		keep = min(keep, l.epochs.Starts[i].Index-1)
+	}
+	l.epochs.TrimIndex(keep)
 }
 
 // emptyPrefixEntriesMax is how many entries without records may stay before the start of a

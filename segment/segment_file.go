@@ -56,6 +56,9 @@ type segment struct {
 	removed         bool
 	readers         int // reads in flight; the file is not removed under them
 
+	stateOffloadLimit core.Offset     // Log.offloadLimit in its .state file
+	removal           *orderedRemoval // nil unless it is being removed in order
+
 	file    core.FileID
 	opening bool
 	users   int

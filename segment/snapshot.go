@@ -76,7 +76,7 @@ func (s *snapshots) newJob(l *Log) *stateJob {
 	if r := l.applier; r != nil && l.AppliedIndex() < l.index {
 		r.pendingSnapshot, j.State.Index = j, l.index
 	} else {
-		j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
+		j.saveOwner()
 	}
 	j.State.Term, j.State.Generation = l.term, l.generation
 	l.states.busy = true

@@ -18,6 +18,8 @@ type stateJob struct {
 	states  *stateJobs
 	log     *Log
 	segment *segment // the segment that contains the state's point
+
+	offloadLimit core.Offset // Log.offloadLimit in the state
 }
 
 // stateJobs is the pool of state jobs.
@@ -76,10 +78,15 @@ func (s *stateJobs) drop(c *chunk) {
 func (s *stateJobs) applied(l *Log) {
 	j := l.applier.pendingSnapshot
 	l.applier.pendingSnapshot = nil
-	j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
+	j.saveOwner()
 	if j.segment != nil { // the chunk is already durable in the segment
 		s.jobs.submit(j)
 	}
+}
+
+// saveOwner takes the snapshot of the owner's state.
+func (j *stateJob) saveOwner() {
+	j.State.Owner, j.offloadLimit = j.log.owner.Snapshot(j.State.Owner[:0]), j.log.offloadLimit()
 }
 
 // cancel discards a log's pending snapshot, unless a worker has it, and schedules another.
@@ -124,6 +131,7 @@ func (j *stateJob) Done() {
 	l.states.failing = false
 	l.states.index = j.State.Index
 	j.segment.statePoint, j.segment.stateVerified = j.State.Index, true
+	j.segment.stateOffloadLimit = j.offloadLimit
 	l.retention.swept = false
 	s.logs.visitSoon(l)
 	l.clearHarmlessCorruption(j.Path())

@@ -20,7 +20,8 @@ type Stats struct {
 	Rolls           uint64
 	Failures        uint64 `metric:"pulsemq_storage_failures_total Failed disk writes and fsyncs."`
 	Busy            uint64 `metric:"pulsemq_store_busy_total Batches rejected because the disk queues were full."`
-	SegmentsRemoved uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trimming or deletion."`
+	SegmentsRemoved uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trimming, offloading or deletion."`
+	OffloadedBytes  uint64 `metric:"pulsemq_remote_offloaded_bytes_total Bytes of segments that were removed from the local disk because their messages are in the bucket."`
 	ScrubBytes      uint64 `metric:"pulsemq_scrub_bytes_total Bytes that the scrubber has read to check for corruption."`
 	ScrubRecords    uint64 `metric:"pulsemq_scrub_damages_total{kind=records} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
 	ScrubFiles      uint64 `metric:"pulsemq_scrub_damages_total{kind=file} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`

@@ -223,7 +223,7 @@ func (s *Store) releaseIdle(l *Log) bool {
 	if len(l.segments) > 1 && l.segments[0].header.BaseOffset < l.start {
 		held = true // the first segment still has to be removed or trimmed
 	}
-	return !held && l.options.RetentionNanos < 0 && !l.options.Compact
+	return !held && l.options.RetentionNanos < 0 && !l.options.Compact && !l.awaitsTiering()
 }
 
 // indexIdleNanos is how long an ended segment's unused index stays in memory. It can be reloaded

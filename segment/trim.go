@@ -86,24 +86,34 @@ func (s *Store) rollForCompaction(l *Log) {
 	s.logs.requestFlush(l, l.index)
 }
 
-// sweep frees as much of the space before the log start as is possible now.
+// sweep frees as much of the space before the log start as is possible now, and offloads.
 func (s *Store) sweep(l *Log) {
 	l.retention.swept = true
 	s.retention.removeTrimmed(l)
 	s.rollTrimmed(l)
+	s.offload(l)
 }
 
 // rollTrimmed rolls the active segment when most of its records are before the log start, so that
-// its file can be removed. A new segment needs a first entry. If none is waiting to be written,
-// rollTrimmed appends one that repeats the current log start.
+// its file can be removed.
 func (s *Store) rollTrimmed(l *Log) {
 	g := l.active()
-	if g == nil || g.ended {
+	if g == nil {
 		return
 	}
 	records, trimmed := int64(g.next-g.header.BaseOffset),
 		int64(min(l.start, g.next)-g.header.BaseOffset)
 	if records == 0 || trimmed < records && (2*trimmed < records || g.bytes() < rollTrimmedBytesMin) {
+		return
+	}
+	s.rollNow(l)
+}
+
+// rollNow rolls the active segment. A new segment needs a first entry. If none is waiting to be
+// written, the leader appends one that repeats the current log start.
+func (s *Store) rollNow(l *Log) {
+	g := l.active()
+	if g.ended {
 		return
 	}
 	busy := l.openNeeded || l.opening != 0 || len(l.trims) > 0 || l.writing.writer != nil ||

@@ -81,6 +81,9 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		CompactLagMinNanos: int64(c.CompactionLagMin),
 		CompactLagMaxNanos: bound(int64(c.CompactionLagMax)),
 		TombstoneNanos:     max(1, int64(c.TombstoneRetention)), // 0 would select the default
+
+		LocalRetentionNanos: bound(int64(c.Remote.LocalRetentionTime)),
+		LocalRetentionBytes: bound(int64(c.Remote.LocalRetentionBytes)),
 	}
 }
 

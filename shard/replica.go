@@ -62,6 +62,7 @@ func (r *localReplica) logOptions() segment.LogOptions {
 		o.Replicated, o.OnlyReplica = true, r.appointment.IsOnlyReplica(m.Options.Rules.Node)
 	}
 	o.ReplayDurable = true
+	o.Tiered = r.applied.kind == kindData && r.applied.Topic.Config.Remote.Enabled
 	return o
 }
 

@@ -115,7 +115,8 @@ func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 		// follower now needs different entries, so read again.
 		id.node.catchUpBytes -= readBytesMax
 		r.queueCatchUp(id.slot, int(id.followerIndex), &p.followers[id.followerIndex])
-	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // the entries are gone
+	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0, // the entries are gone
+		id.from == 1 && p.stored != nil && p.stored.log.MayOffload(): // a copy skips what is uploaded
 		id.node.catchUpBytes -= readBytesMax
 		p.followers[id.followerIndex].state = stateNeedsCopy
 		r.offerCopy(id.slot, p, int(id.followerIndex))

@@ -117,7 +117,7 @@ func (r *Replica) Followers() (list []Follower) {
 		return nil
 	}
 	p, replicator := r.replicated.partition(), r.replicated.replicator
-	start := r.log.StartOffset()
+	start := r.log.LocalStart() // followers never get what is only in the bucket
 	for i := range p.followers {
 		f := &p.followers[i]
 		view := Follower{Node: f.node, Voter: p.isVoter(f.node), InSync: replicator.inSync(p, f),

@@ -16,7 +16,7 @@ import (
 //   - A leader rejects new records while no majority has room for them.
 //   - It discards the records that were already in flight (discard.go).
 //   - It sends its log start offset to a follower that is stuck, so that the follower frees space
-//     too.
+//     too. The leader of a tiered topic also sends its remote end.
 
 // fullReportTTL is how long a report of a full disk counts. Reports are repeated well before that.
 const fullReportTTL = int64(1500 * time.Millisecond)
@@ -72,8 +72,11 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	}
 	p.followers[at].noRoomAt, p.followers[at].noRoomUntil = full.prev.Index, c.fullUntil
 	if p.stored != nil && c.node.shards > 0 {
-		c.outbox.add(messageLogStart, appendLogStart(c.outbox.body,
-			logStart{promiseRequest{p.id, full.epoch}, p.commit, p.stored.log.StartOffset()}))
+		log, to := p.stored.log, promiseRequest{p.id, full.epoch}
+		c.outbox.add(messageLogStart, appendLogStart(c.outbox.body, logStart{to, p.commit, log.StartOffset()}))
+		if end, ok := log.RemoteCopyStart(); ok {
+			c.outbox.add(messageRemoteEnd, appendLogStart(c.outbox.body, logStart{to, p.commit, end.Offset}))
+		}
 		r.queueFlush(c)
 	}
 }
@@ -83,25 +86,46 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 // the next one. If most of a replica's records are trimmed, it therefore replaces the whole replica
 // with an empty one.
 func (r *Replicator) handleLogStart(c *peer, start logStart) {
-	s, known := r.slots[start.partition]
+	switch l := r.fullFollower(c, start); {
+	case l == nil:
+	case l.store.AdvanceFollowerStart(l.log, start.offset):
+		l.recreateAt = max(l.recreateAt, r.now+fullReportTTL) // removing whole segments may be enough
+	case l.log.MostlyBefore(l.log.StartOffset()):
+		r.recreate(l, start)
+	}
+}
+
+// handleRemoteEnd runs on a follower with a full disk. Such a follower cannot replicate as far as the
+// manifest that would let it offload. If most of its records are in the bucket, it replaces the
+// replica with an empty one, which copies only the rest.
+func (r *Replicator) handleRemoteEnd(c *peer, end logStart) {
+	if l := r.fullFollower(c, end); l != nil && l.BucketUsable() && l.log.MostlyBefore(end.offset) {
+		r.recreate(l, end)
+	}
+}
+
+// fullFollower returns the log that a leader's response to messageDiskFull is for, or nil if the
+// response no longer applies.
+func (r *Replicator) fullFollower(c *peer, m logStart) *Replicated {
+	s, known := r.slots[m.partition]
 	if !known || !r.diskFull() {
-		return
+		return nil
 	}
 	p := &r.partitions[s]
-	l := p.stored
-	if l == nil || p.Promise != (Promise{Epoch: start.epoch, Leader: c.Node}) || p.setAsideIn != 0 {
-		return
+	if p.Promise != (Promise{Epoch: m.epoch, Leader: c.Node}) || p.setAsideIn != 0 {
+		return nil
 	}
-	if l.store.AdvanceFollowerStart(l.log, start.offset) {
-		l.recreateAt = max(l.recreateAt, r.now+fullReportTTL) // removing whole segments may be enough
-		return
-	}
+	return p.stored
+}
+
+// recreate replaces a follower's replica with an empty one, if a majority has all of its entries.
+func (r *Replicator) recreate(l *Replicated, m logStart) {
 	// A suspect replica may have acknowledged entries beyond its current log end and lost them.
 	// Replacing it with an empty replica would hide that loss.
-	covered := start.commit > l.log.LastIndex() && !p.Suspect
-	if covered && r.now >= l.recreateAt && l.log.MostlyTrimmed() {
-		r.ports.Owner.Outdated(s)
-		if s, known = r.slots[start.partition]; known {
+	covered := m.commit > l.log.LastIndex() && !l.State().Suspect
+	if covered && r.now >= l.recreateAt {
+		r.ports.Owner.Outdated(l.Slot)
+		if s, known := r.slots[m.partition]; known {
 			r.partitions[s].stored.recreateAt = r.now + recreateInterval
 		}
 	}

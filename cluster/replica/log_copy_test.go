@@ -14,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // The stored type is a test cluster of two replicas that run the real storage engine on in-memory
@@ -38,7 +39,14 @@ type storedNode struct {
 	sum    uint32
 
 	restored []core.Term // of the restored frames that were applied
+
+	manifest     *object.Manifest
+	bucketHidden bool
 }
+
+func (n *storedNode) Manifest() *object.Manifest                      { return n.manifest }
+func (n *storedNode) BucketUsable() bool                              { return !n.bucketHidden }
+func (n *storedNode) RemotePage(*object.Entry) (object.Entries, bool) { return nil, false }
 
 func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); return true }
 
@@ -51,17 +59,29 @@ func (n *storedNode) Replay(h *format.FrameHeader, excerpt []byte) {
 	if format.IsRestored(h, excerpt) {
 		n.restored = append(n.restored, h.Term)
 	}
+	if h.Kind == format.FrameManifest {
+		n.manifest, _ = object.ParseManifest(excerpt)
+	}
 }
 
-func (n *storedNode) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+func (n *storedNode) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	if h.Kind == format.FrameManifest {
+		return append(b, payload...)
+	}
 	return append(b, payload[:min(4, len(payload))]...)
 }
 
-func (n *storedNode) Snapshot(b []byte) []byte { return binary.BigEndian.AppendUint32(b, n.sum) }
+func (n *storedNode) Snapshot(b []byte) []byte {
+	if b = binary.BigEndian.AppendUint32(b, n.sum); n.manifest != nil {
+		b = n.manifest.Append(b)
+	}
+	return b
+}
 
 func (n *storedNode) Restore(b []byte) error {
 	if len(b) > 0 {
 		n.sum = binary.BigEndian.Uint32(b)
+		n.manifest, _ = object.ParseManifest(b[4:])
 	}
 	return nil
 }

@@ -50,6 +50,9 @@ const (
 	// messageLogStart is the leader's response: partition u64, epoch u32, commit index u64, log
 	// start u64.
 	messageLogStart
+	// messageRemoteEnd follows messageLogStart if the leader offloads. It has the same fields, with the
+	// remote end as the offset. No log offloads below core.LevelTiering.
+	messageRemoteEnd
 )
 
 const (
@@ -249,7 +252,7 @@ func parseCorruptionReport(b []byte) (corruptionReport, []byte, error) {
 		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[corruptionReportBytes:], nil
 }
 
-// logStart is an item of messageLogStart.
+// logStart is an item of messageLogStart and messageRemoteEnd.
 type logStart struct {
 	promiseRequest
 	commit core.Index

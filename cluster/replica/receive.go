@@ -48,6 +48,8 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parseLogRange, func(s logRange) { r.handleDiskFull(c, s) })
 	case messageLogStart:
 		return each(m.Body, parseLogStart, func(s logStart) { r.handleLogStart(c, s) })
+	case messageRemoteEnd:
+		return each(m.Body, parseLogStart, func(s logStart) { r.handleRemoteEnd(c, s) })
 	case messageConfirm:
 		return each(m.Body, parseConfirm, func(q confirm) { r.handleConfirmRequest(c, q) })
 	case messageConfirmed:
@@ -58,7 +60,7 @@ func (r *Replicator) Message(m *link.Message) error {
 
 // HandlesKind reports whether a kind of message is meant for a replicator.
 func HandlesKind(kind link.MessageKind) bool {
-	return kind >= messagePromiseRequest && kind <= messageLogStart
+	return kind >= messagePromiseRequest && kind <= messageRemoteEnd
 }
 
 // each calls handle for every item of a list.

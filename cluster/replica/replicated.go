@@ -15,6 +15,7 @@ type StateMachine interface {
 	segment.LogOwner
 	segment.RetentionHolder
 	segment.TransactionOwner
+	segment.TieredOwner
 }
 
 // Replicated owns a storage engine log and connects it to a replicator. It implements Log for the

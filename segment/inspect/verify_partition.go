@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // partitionVerifier checks one partition's directory.
@@ -25,6 +26,8 @@ type partitionVerifier struct {
 	journaled *journalState
 	runs      []frameRun
 	durable   core.Index
+
+	offloadLimit core.Offset // a state file says that the records below it are in the bucket
 }
 
 type verifiedSegment struct {
@@ -196,6 +199,9 @@ func (p *partitionVerifier) loadStates(stems map[string]bool) {
 		p.states[number] = s
 		p.durable = max(p.durable, s.Index)
 		p.journaled.logStart = max(p.journaled.logStart, s.LogStart)
+		if m, err := object.PointManifest(s.Owner); err == nil && m.Offloads {
+			p.offloadLimit = max(p.offloadLimit, m.Next)
+		}
 	}
 }
 
@@ -446,7 +452,7 @@ func (p *partitionVerifier) checkRuns() {
 	next, end := live[0].first, live[0].base
 	if len(p.segments) > 0 && p.segments[0].header.BaseIndex > 0 {
 		next, end = p.segments[0].header.BaseIndex, p.segments[0].header.BaseOffset
-		if end > p.journaled.logStart {
+		if end > max(p.journaled.logStart, p.offloadLimit) {
 			p.report.warn(p.dir,
 				"the first segment begins at offset %d, but the recorded log start is %d",
 				end, p.journaled.logStart)

@@ -76,7 +76,7 @@ var accidents = []mutant{
 	{
 		Name:  "accident-full-follower-keeps-needed-log",
 		Rule:  "A follower deletes its log only if an entry after its end is committed.",
-		Find:  "start.commit > l.log.LastIndex() && ",
+		Find:  "m.commit > l.log.LastIndex() && ",
 		Put:   "",
 		Tests: []string{"TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore"},
 	},

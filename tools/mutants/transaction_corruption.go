@@ -55,8 +55,8 @@ var transactionCorruption = []mutant{
 	{
 		Name:  "lost-state-outlasts-retention",
 		Rule:  "A replica with incomplete state stays marked for repair after its segments are deleted.",
-		Find:  "d.Next <= l.start && d.Cause != errStateLost",
-		Put:   "d.Next <= l.start",
+		Find:  "return d.Cause != errStateLost &&\n",
+		Put:   "return true &&\n",
 		Tests: []string{"TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers"},
 	},
 	{

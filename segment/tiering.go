@@ -1,0 +1,100 @@
+package segment
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// This file has queries about a log whose oldest records may be only in the bucket:
+//
+//	log start        local start        remote end        log end
+//	    |---- bucket ----|------ both ------|---- local ----|
+//
+// The log start and the remote end are replicated. Each replica has its own local start.
+
+// TieredOwner is a LogOwner whose records may be uploaded to a bucket.
+type TieredOwner interface {
+	// Manifest returns the manifest in the state that Snapshot would save, or nil.
+	Manifest() *object.Manifest
+	// BucketUsable reports whether this node has recently seen its cluster's data in the bucket.
+	BucketUsable() bool
+	// RemotePage returns the entries of a page of the manifest. If they are not in memory, it starts
+	// to download them and returns false.
+	RemotePage(page *object.Entry) (object.Entries, bool)
+}
+
+// manifest returns the applied manifest, or nil.
+func (l *Log) manifest() *object.Manifest {
+	if owner, ok := l.owner.(TieredOwner); ok {
+		return owner.Manifest()
+	}
+	return nil
+}
+
+// offloadLimit returns the offset below which the bucket may stand in for the local segments. It is 0
+// unless the applied manifest offloads.
+func (l *Log) offloadLimit() core.Offset {
+	if m := l.manifest(); m != nil && m.Offloads {
+		return m.Next
+	}
+	return 0
+}
+
+// MayOffload reports whether this replica may give up local records that are in the bucket. That
+// requires the topic to be tiered still, and this node to see the bucket.
+func (l *Log) MayOffload() bool {
+	return l.options.Tiered && l.offloadLimit() > l.start && l.owner.(TieredOwner).BucketUsable()
+}
+
+// LocalStart returns the first offset that this replica can read from its own disk. The offsets from
+// StartOffset up to it are only in the bucket.
+func (l *Log) LocalStart() core.Offset { return max(l.start, l.firstStored()) }
+
+// firstStored returns the first offset in the log's segments or memory, which may be before the log
+// start.
+func (l *Log) firstStored() core.Offset {
+	switch {
+	case len(l.segments) > 0:
+		return l.segments[0].header.BaseOffset
+	case l.chunks.len() > 0:
+		return l.chunks.at(0).base
+	}
+	return l.end
+}
+
+// TotalBytes estimates the size of the log, including the part that is only in the bucket. It equals
+// SizeBytes while no record is offloaded.
+func (l *Log) TotalBytes() int64 {
+	if l.firstStored() <= l.start || l.offloadLimit() <= l.start {
+		return l.SizeBytes()
+	}
+	m := l.manifest()
+	n := l.BytesFrom(m.Next)
+	for _, e := range m.Entries.From(l.start) {
+		n += bytesFrom(l.start, e.Base, e.Next, e.RecordBytes)
+	}
+	return n
+}
+
+// BytesFrom estimates how much of SizeBytes is at or after an offset.
+func (l *Log) BytesFrom(offset core.Offset) int64 {
+	n, unwritten := l.SizeBytes(), l.firstStored()
+	after := int64(0)
+	for _, g := range l.segments {
+		after += bytesFrom(offset, g.header.BaseOffset, g.next, g.bytes())
+		n, unwritten = n-g.bytes(), g.next
+	}
+	return after + bytesFrom(offset, unwritten, l.end, n)
+}
+
+// bytesFrom returns the part of n bytes that is at or after an offset, if they are spread evenly over
+// the offsets [base, next).
+func bytesFrom(offset, base, next core.Offset, n int64) int64 {
+	switch {
+	case offset <= base:
+		return n
+	case offset >= next:
+		return 0
+	}
+	return int64(float64(n) * float64(next-offset) / float64(next-base))
+}
