@@ -1,0 +1,160 @@
+// Package point turns a restore point back into the pieces of a replica copy (see package transfer).
+// It does no I/O, so both the offline restore and a running shard can use it.
+package point
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/segment/transfer"
+)
+
+// BytesMax is more than the size of any restore point.
+const BytesMax = core.StateOwnerBytesMax + 2*core.SlabBytesMax
+
+// Key is a restore point in a list of keys.
+type Key struct {
+	core.BucketKey
+	object.PointName
+}
+
+// Newest returns the last restore point among a partition's sorted keys. It ignores other keys.
+func Newest(cluster string, id core.PartitionID, keys []core.BucketKey) (Key, bool) {
+	for i := len(keys) - 1; i >= 0; i-- {
+		if name, ok := object.ParsePointKey(cluster, id, keys[i].Key); ok {
+			return Key{keys[i], name}, true
+		}
+	}
+	return Key{}, false
+}
+
+// Reader yields the pieces that rebuild a partition's log: first the objects, unless the log
+// offloads them, and then the restore point itself.
+//
+// The caller downloads the entry that Next returns and passes it to Read, until Next returns nil. It
+// then calls Last.
+type Reader struct {
+	id      core.PartitionID
+	point   *transfer.Piece
+	pending object.Entries // objects and pages that have not been read, in offset order
+	begun   bool           // a piece has said where the log begins
+}
+
+// NewReader verifies a restore point of one of a topic's partitions. The reader keeps views into b.
+func NewReader(topic *core.Topic, id core.PartitionID, name object.PointName, b []byte) (*Reader, error) {
+	p, err := transfer.ParsePiece(b)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: its checksum or layout is wrong", object.ErrCorrupt)
+	case p.State == nil || p.First.Index == 0 || p.State.Index != name.Index || p.State.Term > name.Epoch:
+		return nil, fmt.Errorf("%w: it doesn't have the state that its key names", object.ErrForeign)
+	}
+	if err := verifyFrames(p, id); err != nil {
+		return nil, err
+	}
+	r := &Reader{id: id, point: p}
+	if topic.Name == core.GroupsTopic {
+		return r, nil
+	}
+	manifest, err := object.PointManifest(p.State.Owner)
+	if err != nil {
+		return nil, err
+	}
+	if !manifest.Offloads {
+		r.pending = manifest.Entries.From(p.State.LogStart)
+	}
+	return r, nil
+}
+
+// verifyFrames checks that a restore point's frames are intact and lead up to its state.
+func verifyFrames(p *transfer.Piece, id core.PartitionID) error {
+	at := p.First
+	for b := p.Frames; len(b) > 0; {
+		h, payload, err := format.ParseFrame(b)
+		if err == nil && h.Kind == format.FrameData {
+			err = format.EachBatch(payload, func(int, proto.Batch) error { return nil })
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", object.ErrCorrupt, err)
+		}
+		if h.Partition != id || h.Index < at.Index || h.Term > p.State.Term {
+			return fmt.Errorf("%w: it has entry %d of partition ID %d", object.ErrForeign, h.Index, h.Partition)
+		}
+		at, b = transfer.Point{Index: h.Index + 1, Offset: h.Next()}, b[format.FrameHeaderBytes+len(payload):]
+	}
+	if len(p.Frames) == 0 || at != (transfer.Point{Index: p.State.Index + 1, Offset: p.State.NextOffset}) {
+		return fmt.Errorf("%w: its entries don't end at its state", object.ErrCorrupt)
+	}
+	return nil
+}
+
+// State returns the partition's state at the restore point.
+func (r *Reader) State() *format.State { return r.point.State }
+
+// Next returns the object or page to download next, or nil if there is none.
+func (r *Reader) Next() *object.Entry {
+	if len(r.pending) == 0 {
+		return nil
+	}
+	return &r.pending[0]
+}
+
+// Skip leaves out the entry that Next has returned. The log then reports its offsets as corrupt.
+func (r *Reader) Skip() { r.pending = r.pending[1:] }
+
+// Read verifies the entry that Next has returned. It returns an object's piece, which keeps views
+// into b, and nil for a page. After an error, the entry can be read again.
+func (r *Reader) Read(b []byte) (*transfer.Piece, error) {
+	e := r.Next()
+	if e.IsPage() {
+		entries, err := object.ParsePage(b, r.id, e)
+		if err == nil {
+			r.pending = append(entries.From(r.State().LogStart), r.pending[1:]...)
+		}
+		return nil, err
+	}
+	header, err := object.ParseHeader(b, r.id, e)
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(b)) != e.Size {
+		return nil, fmt.Errorf("%w: it has %d bytes instead of %d", object.ErrCorrupt, len(b), e.Size)
+	}
+	for _, block := range header.Blocks {
+		if err := block.Verify(b[block.Position:block.End], r.id); err != nil {
+			return nil, err
+		}
+	}
+	r.Skip()
+	return r.place(&transfer.Piece{Compacted: true, Frames: b[object.HeaderBytes:]}), nil
+}
+
+// Last returns the piece with the newest records and the state.
+func (r *Reader) Last() *transfer.Piece {
+	last := *r.point
+	if r.begun {
+		last.First = transfer.Point{}
+	}
+	return &last
+}
+
+// place makes the log begin with the first object that is read.
+func (r *Reader) place(p *transfer.Piece) *transfer.Piece {
+	if !r.begun {
+		h := format.DecodeFrameHeader(p.Frames)
+		p.First, r.begun = transfer.Point{Index: h.Index, Offset: min(h.BaseOffset, r.State().LogStart)}, true
+	}
+	return p
+}
+
+// Unusable reports whether an error means that an object is missing or corrupt, so that downloading
+// it again will not help.
+func Unusable(err error) bool {
+	return errors.Is(err, core.ErrObjectMissing) || errors.Is(err, object.ErrCorrupt) ||
+		errors.Is(err, object.ErrForeign) || errors.Is(err, object.ErrVersion) ||
+		errors.Is(err, transfer.ErrPiece)
+}
