@@ -20,6 +20,6 @@ cluster's tiered topics, use "pulsectl remote status".`,
 			return failure{exitUsage, errors.New("remote needs a subcommand: check, list or restore")}
 		},
 	}
-	cmd.AddCommand(newRemoteCheck(sources))
+	cmd.AddCommand(newRemoteCheck(sources), newRemoteList(sources), newRemoteRestore(sources))
 	return cmd
 }

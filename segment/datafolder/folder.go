@@ -94,6 +94,13 @@ func (d *Dir) Journal(shard core.ShardID) *replay.Location {
 // number of shards or the journal directory changed. It blocks. If a crash interrupts a step, the
 // next startup repeats or finishes it.
 func Open(files core.FS, o Options) (*Dir, error) {
+	if err := checkRestoreFinished(files); err != nil {
+		return nil, err
+	}
+	return open(files, o)
+}
+
+func open(files core.FS, o Options) (*Dir, error) {
 	if err := o.applyDefaults(); err != nil {
 		return nil, err
 	}

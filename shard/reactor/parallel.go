@@ -10,8 +10,8 @@ import (
 // commits and disk flushes.
 const parallelismMax = 16
 
-// parallelFor calls do with 0 to n-1, parallelismMax at a time, and returns when all have returned.
-func parallelFor(n int, do func(i int)) {
+// ParallelFor calls do with 0 to n-1, parallelismMax at a time, and returns when all have returned.
+func ParallelFor(n int, do func(i int)) {
 	var next atomic.Int64
 	var running sync.WaitGroup
 	for range min(parallelismMax, n) {

@@ -10,7 +10,7 @@ func TestTogether(t *testing.T) {
 	for _, n := range []int{0, 1, parallelismMax - 1, parallelismMax, 5*parallelismMax + 3} {
 		calls := make([]atomic.Int32, n)
 		var running, most atomic.Int32
-		parallelFor(n, func(i int) {
+		ParallelFor(n, func(i int) {
 			now := running.Add(1)
 			for was := most.Load(); now > was && !most.CompareAndSwap(was, now); was = most.Load() {
 			}

@@ -97,7 +97,7 @@ func Start(o Options) (*Node, error) {
 
 func start(o Options) (*Node, error) {
 	n := newNode(o)
-	n.parallelFor = parallelFor
+	n.parallelFor = ParallelFor
 	n.options.BootID = cmp.Or(o.BootID, bootID())
 	if err := n.openDataDir(nil); err != nil {
 		return nil, err

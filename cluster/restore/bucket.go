@@ -1,0 +1,50 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// Store runs requests to the bucket, and blocks until they have finished.
+type Store interface {
+	Do(context.Context, *core.BucketOp)
+}
+
+func do(ctx context.Context, store Store, op *core.BucketOp) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	store.Do(ctx, op)
+	return op.Err
+}
+
+// list returns all keys with a prefix. If shallow is set, a directory counts as one key.
+func list(ctx context.Context, store Store, prefix string, shallow bool) (keys []core.BucketKey, _ error) {
+	for after := ""; ; after = keys[len(keys)-1].Key {
+		op := &core.BucketOp{Kind: core.BucketList, Key: prefix, After: after, Shallow: shallow}
+		if err := do(ctx, store, op); err != nil {
+			return nil, err
+		}
+		if keys = append(keys, op.Keys...); !op.More || len(op.Keys) == 0 {
+			return keys, nil
+		}
+	}
+}
+
+// get downloads an object whose size is known from a list or a manifest.
+func get(ctx context.Context, store Store, key string, size, sizeMax int64) ([]byte, error) {
+	if size <= 0 || size > sizeMax {
+		return nil, fmt.Errorf("%w: it has %d bytes", object.ErrCorrupt, size)
+	}
+	b := make([]byte, size)
+	op := &core.BucketOp{Kind: core.BucketGet, Key: key, Data: [][]byte{b}}
+	err := do(ctx, store, op)
+	return b[:op.Bytes], err
+}
+
+func put(ctx context.Context, store Store, key string, b []byte) error {
+	return do(ctx, store, &core.BucketOp{Kind: core.BucketPut, Key: key, Data: [][]byte{b}})
+}

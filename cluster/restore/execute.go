@@ -1,0 +1,161 @@
+package restore
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/segment/point"
+)
+
+// Target is where a plan is executed.
+type Target struct {
+	// Files is the data directory. It must be empty, or be left by an unfinished restore.
+	Files core.FS
+	// Rand generates the new IDs. With Options.Parallel, it must be safe for concurrent use.
+	Rand io.Reader
+	Now  time.Time
+	// Progress is called after each partition, by one goroutine at a time. It may be nil.
+	Progress func(done, total int)
+	// Log receives the data directory's warnings. It may be nil.
+	Log *slog.Logger
+}
+
+// execution is a restore in progress.
+type execution struct {
+	*Plan
+	Target
+	dir *datafolder.Dir
+}
+
+// Execute fills the data directory and returns the new cluster's ID. After an error or a crash, no
+// broker starts on the directory, and the restore can be repeated.
+func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
+	unfinished, err := datafolder.CheckRestorable(to.Files)
+	if err != nil {
+		return "", err
+	}
+	if unfinished != "" {
+		if err := removeCopiedPoints(ctx, p.options.Store, unfinished); err != nil {
+			return "", err
+		}
+	}
+	x, c := &execution{Plan: p, Target: to}, p.options.Config
+	// The journal is created in the data directory. The first startup moves it to storage.journal-dir.
+	x.dir, err = datafolder.BeginRestore(to.Files, datafolder.Options{Shards: c.Broker.Shards,
+		JournalBytes: int64(c.Storage.JournalSize), JournalFileBytes: int64(c.Storage.JournalFileSize),
+		Rand: to.Rand, Log: to.Log})
+	if err != nil {
+		return "", err
+	}
+	state, err := x.newMetadata()
+	if err != nil {
+		return "", err
+	}
+	if err := x.dir.RaiseLevel(state.FeatureLevel()); err != nil {
+		return "", err
+	}
+	if err := x.installPartitions(ctx, state); err != nil {
+		return "", err
+	}
+	if err := x.installMetadata(ctx, state); err != nil {
+		return "", err
+	}
+	return x.dir.ClusterID, datafolder.FinishRestore(to.Files)
+}
+
+// removeCopiedPoints deletes what an unfinished restore has uploaded. It leaves a prefix that has a
+// snapshot alone, because a copy of the data directory may have finished and be in use.
+func removeCopiedPoints(ctx context.Context, store Store, id string) error {
+	if _, err := snapshotKeys(ctx, store, id); !errors.Is(err, ErrUnknownCluster) {
+		return err
+	}
+	keys, err := list(ctx, store, object.PartitionsPrefix(id), false)
+	for _, k := range keys {
+		partition, _ := object.ParsePartitionKey(id, k.Key)
+		if _, isPoint := object.ParsePointKey(id, partition, k.Key); isPoint && err == nil {
+			err = do(ctx, store, &core.BucketOp{Kind: core.BucketDelete, Key: k.Key})
+		}
+	}
+	return err
+}
+
+// newMetadata derives the new cluster's metadata from the snapshot.
+func (x *execution) newMetadata() (*cluster.Metadata, error) {
+	c := x.options.Config
+	state := x.Snapshot.State.RestoredFor(x.dir.ClusterID,
+		cluster.NodeRegister{Node: c.Broker.NodeID, DirectoryID: x.dir.DirectoryID}, x.Now)
+	if err := state.AddCoordinatorTopics(x.randomTopicID(), x.randomTopicID(),
+		cluster.Rules{Node: c.Broker.NodeID, ReplicasDefault: uint16(c.Replication.Factor)}); err != nil {
+		return nil, fmt.Errorf("cannot create the internal topics: %w", err)
+	}
+	for _, t := range x.Topics {
+		if x.options.Retention == "" || core.TopicReserved(t.Name) || !t.HasPoints() {
+			continue
+		}
+		if err := state.ExtendRetention(t.ID, x.options.Retention); err != nil {
+			return nil, fmt.Errorf("cannot extend the retention of topic %s: %w", core.Quote(t.Name), err)
+		}
+	}
+	return state, nil
+}
+
+func (x *execution) randomTopicID() (id core.TopicID) {
+	binary.BigEndian.PutUint64(id[:], x.dir.Salt())
+	binary.BigEndian.PutUint64(id[8:], x.dir.Salt())
+	return id
+}
+
+// installPartitions writes the logs of all of the new cluster's partitions.
+func (x *execution) installPartitions(ctx context.Context, state *cluster.Metadata) error {
+	topics := slices.Clone(x.Topics)
+	for _, name := range core.CoordinatorTopics {
+		if t := state.View().TopicByName(name); x.Snapshot.State.View().TopicByName(name) == nil {
+			topics = append(topics, Topic{t, make([]point.Key, len(t.Partitions))})
+		}
+	}
+	var mu sync.Mutex
+	done := 0
+	return x.eachPartition(ctx, topics, func(ctx context.Context, t *Topic, number int) error {
+		epoch, err := x.installPartition(ctx, t, number)
+		if err != nil {
+			return fmt.Errorf("partition %d of topic %s: %w", number, core.Quote(t.Name), err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		state.NoteRestoredEpoch(epoch)
+		if done++; x.Progress != nil {
+			x.Progress(done, state.Partitions())
+		}
+		return nil
+	})
+}
+
+// installMetadata writes the metadata log and uploads the same state. The upload is what makes the
+// new prefix a cluster, so it comes after all restore points have been copied.
+func (x *execution) installMetadata(ctx context.Context, state *cluster.Metadata) error {
+	token := max(x.dir.Salt(), 1)
+	state.ResetRemote(token, x.Now.UnixMilli())
+	stored := &format.State{Index: 1, Term: 1, Owner: state.AppendSnapshot(nil)}
+	stored.Epochs.Add(1, 1, 0)
+	log := x.newLog(&core.Topic{Config: x.options.Config.TopicDefaults()}, 0, core.MetadataPartition)
+	if err := x.appendFrame(log, format.FrameNoop, 1, nil); err != nil {
+		return err
+	}
+	if err := errors.Join(log.Finish(stored), x.Files.SyncDir(format.TopicsDir)); err != nil {
+		return err
+	}
+	key := object.MetadataKey(x.dir.ClusterID, object.MetadataName{Epoch: state.Epoch(), Token: token})
+	return put(ctx, x.options.Store, key, state.AppendRemoteSnapshot(nil))
+}

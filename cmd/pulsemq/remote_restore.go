@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/cluster/restore"
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/disk"
+	"github.com/pulsemq/pulsemq/segment/disk/posix"
+)
+
+// restoreProgressInterval is how often a long restore says how far it has come.
+const restoreProgressInterval = 5 * time.Second
+
+func newRemoteRestore(sources *config.Sources) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore CLUSTER",
+		Short: "Restore a lost cluster or broker from the bucket",
+		Long: `Fills an empty data directory with a cluster's topics, users and groups from the bucket.
+Each partition comes back as it was at its newest restore point. Topics that were not
+tiered come back empty. "pulsemq remote list" shows the IDs of the clusters.
+
+Without --execute, this command only shows what it would restore. Run it as the broker's
+user, with the broker's configuration. Afterward, start the broker. To get a cluster,
+also start the other nodes, with empty data directories.
+
+The restored cluster has a new ID. It reads the old cluster's objects, but never changes
+or deletes them, so you can rehearse a restore while the old cluster is running. If a
+restore is interrupted, run it again.
+
+Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
+		Example: `  pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml
+  pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return errors.New("restore needs one argument, the cluster's ID: pulsemq remote list shows the IDs")
+			}
+			return nil
+		},
+	}
+	var o restore.Options
+	flags := cmd.Flags()
+	execute := flags.Bool("execute", false, "restore the cluster instead of showing what would be restored")
+	flags.StringVar(&o.Retention, "retention", "",
+		"raise retention.ms of the tiered topics to this `duration`, or to unlimited")
+	flags.StringVar(&o.Snapshot, "snapshot", "", "use the metadata snapshot with this `key` instead of the newest")
+	flags.StringArrayVar(&o.Skip, "skip", nil, "leave out the corrupt restore point or object with this `key` (repeatable)")
+	output := flags.StringP("output", "o", "text", "output format: text or json")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		b, err := openOfflineBucket(cmd, *sources, *output)
+		if err != nil {
+			return err
+		}
+		if flags.Changed("retention") {
+			if _, faults := core.ParseTopicConfig(map[string]string{"retention.ms": o.Retention},
+				b.config.TopicDefaults()); faults != nil {
+				return fmt.Errorf("--retention %s: %s", core.Quote(o.Retention), faults[0].Problem)
+			}
+		}
+		ctx, release := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		defer release()
+		o.Cluster = args[0]
+		report, err := restoreCluster(ctx, b, o, *execute, cmd.ErrOrStderr())
+		if err == nil && *output == "json" {
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
+		} else if err == nil {
+			err = report.writeText(cmd.OutOrStdout())
+		}
+		if err != nil {
+			return failure{exitFailure, err}
+		}
+		return nil
+	}
+	return cmd
+}
+
+// restoreReport is the output of pulsemq remote restore.
+type restoreReport struct {
+	clusterContents
+	DataDir    string `json:"data_dir"`
+	Executed   bool   `json:"executed"`
+	NewCluster string `json:"new_cluster,omitempty"`
+}
+
+func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute bool,
+	progress io.Writer) (*restoreReport, error) {
+	dir := b.config.Storage.DataDir
+	if err := checkRestorable(dir); err != nil {
+		return nil, fmt.Errorf("cannot restore into %s: %w", dir, err)
+	}
+	plan, err := b.plan(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	report := &restoreReport{clusterContents: describeContents(plan), DataDir: dir, Executed: execute}
+	if !execute {
+		return report, nil
+	}
+	folder, err := disk.Open(dir, core.DiskPosix)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open the data directory %s: %w", dir, err)
+	}
+	defer folder.Close()
+	reportedAt := time.Now()
+	report.NewCluster, err = plan.Execute(ctx, restore.Target{Files: folder.FS(), Rand: rand.Reader,
+		Now: time.Now(), Log: newLogger(progress, b.config),
+		Progress: func(done, total int) {
+			if time.Since(reportedAt) >= restoreProgressInterval {
+				reportedAt = time.Now()
+				fmt.Fprintf(progress, "Restored %d of %d partitions.\n", done, total)
+			}
+		}})
+	if err != nil {
+		return nil, fmt.Errorf("%w\nThe restore is incomplete. No broker will start on %s until you run it again.", err, dir)
+	}
+	report.clusterContents = describeContents(plan) // a live cluster may have replaced restore points
+	return report, nil
+}
+
+// checkRestorable checks a data directory without creating or locking it.
+func checkRestorable(dir string) error {
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	folder, err := posix.OpenDir(dir, posix.DirOptions{})
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	_, err = datafolder.CheckRestorable(folder.FS())
+	return err
+}
+
+func (r *restoreReport) writeText(w io.Writer) error {
+	if err := r.clusterContents.writeText(w); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("\nNothing was changed. Add --execute to restore this cluster into %s.\n", r.DataDir)
+	if r.Executed {
+		text = fmt.Sprintf("\nRestored into %s as the new cluster %s.\n"+
+			"Start the broker now. To get a cluster, also start the other nodes with empty data directories.\n"+
+			"Keep the old cluster's objects in the bucket, because the new cluster reads them.\n", r.DataDir, r.NewCluster)
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
