@@ -38,6 +38,10 @@ type localReplica struct {
 	// complete before any request is served. It is 0 if there is none.
 	confirmRound uint32
 
+	refill *refill // set while an empty log waits for its restore point
+	// epochMin is the least epoch that this replica reports in an election. The next epoch is higher.
+	epochMin core.Term
+
 	scrubs   []*followerScrub // scrubs that this leader has requested
 	ownScrub *ownScrub        // the last scrub requested of this follower
 
@@ -129,6 +133,10 @@ func (r *localReplica) notLeader() *proto.Error {
 	m, p := r.machine(), r.applied
 	if p.Unavailable != nil && r.appointed() {
 		return p.CheckServable(-1)
+	}
+	if r.refill != nil && r.appointed() && r.applied.Log.LastIndex() == 0 {
+		return proto.CodeNotLeader.Errorf("partition %d of topic %s has no data on any replica, and %s",
+			p.Number, p.TopicLabel(), r.refill.status())
 	}
 	leader, epoch := r.appointment.Leader, r.appointment.Epoch
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {

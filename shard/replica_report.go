@@ -71,7 +71,7 @@ func (r *localReplica) position() controller.Note {
 	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
 		// Take the higher of the log's term and the epoch that this replica voted for. A former
 		// standalone broker has raised its term without storing a vote.
-		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term())),
+		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term(), r.epochMin)),
 		Term:  last.Term, Index: last.Index, LeadsOrOpens: r.log.LeadsOrOpens(),
 		Suspect: state.Suspect || r.corrupt()}
 }

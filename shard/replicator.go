@@ -22,6 +22,7 @@ type replicas struct {
 	watched      []*localReplica           // checked every tick
 	held         int                       // held requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller
+	refills      refills
 	timer        port.Timer
 	linksLost    int   // as last seen
 	tickedAt     int64 // monotonic

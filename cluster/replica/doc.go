@@ -71,6 +71,7 @@
 //	log_copy.go         a follower copies the whole log, like Raft's InstallSnapshot, if the leader
 //	                    no longer has the entries that it needs or if its own log is corrupt
 //	log_copy_source.go  the leader's side of that copy
+//	refill.go           lets the shard fill an empty log from the bucket before an epoch opens
 //	repair.go           decides whether a copy would repair a corrupt log
 //	full.go             followers whose disks are full
 //	throttle.go         the copy rate limit for learners (new replicas that do not vote yet)

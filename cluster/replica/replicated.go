@@ -177,6 +177,9 @@ func (l *Replicated) DurableIndex() core.Index {
 // means that the log may have lost committed entries. If a crash or a new leader removes the marked
 // entry, the gap in the epoch numbers reappears, so the next epoch's first entry is marked too.
 func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
+	if l.refilling(epoch) {
+		return 0, false
+	}
 	// The threshold is half of the range that a forced recovery skips. The lost nodes may have led
 	// epochs that the surviving metadata does not know about, and entries from those epochs make
 	// the gap look smaller.

@@ -32,7 +32,9 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 	ports.Members, ports.Links = members, noLinks{}
 	ports.ClusterClock = &core.ClusterClock{Machine: n.Clock}
 	ports.SetStale = func(string) {}
-	options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"
+	if options.Metadata.ClusterID == "test" { // Raft stores the ID as 16 bytes
+		options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"
+	}
 	options.Cluster = &port.Cluster{Probes: new(mail.Probes),
 		Limits: replica.Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }

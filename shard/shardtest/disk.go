@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // DataDir is a node's in-memory data directory.
@@ -104,7 +105,7 @@ func (n *Node) Crash(seed uint64, options mem.CrashOptions) {
 }
 
 // Restart starts the node on a file system.
-func (n *Node) Restart(fs *mem.FS) {
+func (n *Node) Restart(fs *mem.FS, change ...func(*port.Options)) {
 	n.T.Helper()
 	shards := len(n.Machines)
 	for i := range n.incoming {
@@ -112,7 +113,7 @@ func (n *Node) Restart(fs *mem.FS) {
 	}
 	n.View, n.Held = nil, false
 	n.Disks = OpenDisks(n.T, fs, shards)
-	n.Start(shards)
+	n.Start(shards, change...)
 }
 
 // Stop ends the node cleanly.
