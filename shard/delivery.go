@@ -101,12 +101,15 @@ func (d *delivery) abort(r *segment.Read) {
 	if r.Err != nil || p.Retired {
 		err = p.ReadError(r)
 	}
-	empty, next := r.Bytes == 0, r.Next
+	empty, next, download := r.Bytes == 0, r.Next, port.PendingDownload(r.Err)
 	r.Release()
 	h.subscription.Credit += d.Reserved
 	d.Returned(d.Reserved)
 	switch {
 	case h.Ended:
+		return
+	case download != nil && !p.Retired:
+		h.download.Await(download, h)
 		return
 	case err != nil:
 		h.fail(err)

@@ -49,7 +49,12 @@ type fetch struct {
 	done          bool
 	waitExpired   bool // the wait has expired: respond with whatever is available
 	moreFollows   bool // a chunk has been sent with More set
+	skippedGap    bool // it has passed a gap that the client has not been told about
 	reservedBytes int64
+
+	download       port.DownloadWait // only while it is in the partition's waiters
+	downloadOffset core.Offset
+	downloadUntil  int64 // the end of the wait for the records at downloadOffset
 }
 
 // fetchShard holds the fetch state shared by all of a shard's partitions.
@@ -202,6 +207,10 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	}
 	expiry.Filter(p.Partition, r)
 	if r.Err != nil || p.Retired {
+		if d := port.PendingDownload(r.Err); d != nil && !p.Retired {
+			f.awaitDownload(r, d)
+			return
+		}
 		err := p.ReadError(r)
 		r.Release()
 		f.releaseMemory()
@@ -272,7 +281,7 @@ func (f *fetch) skipGap(r *segment.Read) bool {
 		return false
 	}
 	p.Stats.Expired += int64(r.Filtered)
-	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
+	f.offset, f.lastEpoch, f.skippedGap = r.Next, core.LeaderEpoch(r.Term), true
 	r.Release()
 	f.releaseMemory()
 	f.enqueue()
@@ -287,7 +296,7 @@ func (f *fetch) answer(r *segment.Read) {
 	m.AdjustMemory(f.client, int64(r.Bytes), f.reservedBytes)
 	f.reservedBytes = int64(r.Bytes)
 	// The log may be truncated before the next chunk.
-	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
+	f.offset, f.lastEpoch, f.skippedGap = r.Next, core.LeaderEpoch(r.Term), false
 	// Another chunk follows if this read was limited by the chunk size rather than by the client.
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
@@ -338,6 +347,7 @@ func (f *fetch) end() {
 	m := f.partition.Shard
 	f.done = true
 	m.Wheel.Disarm(&f.timer)
+	f.download.Cancel()
 	f.client.RemoveFetch(f.connIndex)
 	m.ReleaseConnection(f.client)
 	if f.set != nil {

@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -23,7 +24,7 @@ type fetchSet struct {
 	watcher *watcher
 	request mail.Request
 	parts   []mail.FetchPart // nil if no request is in progress
-	sources []*fetches       // the partition of each part; nil if the part was rejected
+	sources []setSource      // one for each part that has been started
 	routed  mail.Request     // the FETCH for the current part; a field so that it is not allocated
 	next    int              // the next part to start
 	queued  bool
@@ -32,6 +33,12 @@ type fetchSet struct {
 	room       int // the bytes that are neither read nor reserved by an active fetch
 	batchBytes int // the largest first batch so far
 	batches    *mail.Batches
+}
+
+// setSource is where a part's records come from.
+type setSource struct {
+	partition *fetches       // nil if the part was rejected
+	download  *port.Download // set if the part's read needs one
 }
 
 // receiveFetchSet accepts a RequestFetchSet. Its parts are read when the turn is flushed.
@@ -79,7 +86,7 @@ func (s *fetchSet) awaitsReads() bool {
 func (s *fetchSet) start() {
 	part, r := &s.parts[s.next], &s.request
 	part.Outcome = mail.FetchFailed
-	s.sources = append(s.sources, nil)
+	s.sources = append(s.sources, setSource{})
 	s.routed = mail.Request{Kind: mail.RequestFetch, Reactor: r.Reactor, Gaps: r.Gaps, Conn: r.Conn,
 		ID: part.ID, Partition: part.Partition, LeaderEpoch: part.LeaderEpoch, LastEpoch: -1,
 		Offset: part.Offset, RecordsMax: r.RecordsMax, Received: r.Received, Body: s,
@@ -91,7 +98,7 @@ func (s *fetchSet) start() {
 // accept reads the part that is being started, if it has records and there is room for them.
 func (s *fetchSet) accept(p *fetches) {
 	part := &s.parts[s.next]
-	s.sources[s.next], part.Next, part.Outcome = p, part.Offset, mail.FetchWatched
+	s.sources[s.next].partition, part.Next, part.Outcome = p, part.Offset, mail.FetchWatched
 	limit := min(int(part.BytesMax), s.room, core.AnswerChunkBytesMax)
 	if limit <= 0 || s.batches != nil && s.room < s.batchBytes ||
 		part.Offset >= p.ReadEnd(s.request.Uncommitted) {
@@ -141,9 +148,9 @@ func (s *fetchSet) finish() {
 	if m := w.machine; w.ended {
 		m.Returned(s.batches)
 	} else {
-		for i, p := range s.sources {
+		for i, source := range s.sources {
 			if part := &s.parts[i]; part.Outcome != mail.FetchFailed {
-				w.watch(p, part, r.Uncommitted)
+				w.watch(source, part, r.Uncommitted)
 			}
 		}
 		m.Answer = mail.Answer{Kind: mail.AnswerFetchSet, Conn: r.Conn, ID: r.ID,

@@ -35,9 +35,15 @@ func (f *fetch) waitFor(found int) {
 		// transactions, because a marker reveals records without appending any.
 		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
 	}
+	f.park(f.deadline)
+}
+
+// park adds the fetch to its partition's waiters, until a monotonic time.
+func (f *fetch) park(until int64) {
+	p := f.partition
 	f.waiterIndex = len(p.waiters)
 	p.waiters = append(p.waiters, f)
-	p.Shard.Wheel.Arm(&f.timer, f, f.deadline)
+	p.Shard.Wheel.Arm(&f.timer, f, until)
 }
 
 // stopWaiting removes the fetch from its partition's waiters.
@@ -50,6 +56,7 @@ func (f *fetch) stopWaiting() {
 	p.waiters = p.waiters[:last]
 	f.waiterIndex = -1
 	p.Shard.Wheel.Disarm(&f.timer)
+	f.download.Cancel()
 }
 
 // wake resumes the fetches that may have enough data, and reports whether more records may be
@@ -112,6 +119,10 @@ func (p *fetches) end(err *proto.Error) {
 // Expire ends the wait. A fetch waiting for data returns what is available, and a fetch waiting for
 // memory gets OVERLOADED.
 func (f *fetch) Expire() {
+	if f.download.Waiting() {
+		f.downloadExpired()
+		return
+	}
 	if f.waiterIndex >= 0 {
 		f.stopWaiting()
 		f.waitExpired = true

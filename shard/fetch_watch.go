@@ -36,6 +36,7 @@ type watch struct {
 	uncommitted           bool
 	counted               core.Offset // the records before this offset are included in available
 	available, readyBytes int
+	download              port.DownloadWait // no bytes are available while it waits
 }
 
 // watcher returns the watcher of a request's connection, creating it if necessary.
@@ -78,8 +79,8 @@ func (w *watcher) Expire() {
 
 // watch stores the current state of a part's partition in the part, and starts its watch if it has
 // a WatchID.
-func (w *watcher) watch(p *fetches, part *mail.FetchPart, uncommitted bool) {
-	t := w.watches[part.Partition]
+func (w *watcher) watch(source setSource, part *mail.FetchPart, uncommitted bool) {
+	p, t := source.partition, w.watches[part.Partition]
 	switch {
 	case t != nil:
 		t.stop()
@@ -95,7 +96,11 @@ func (w *watcher) watch(p *fetches, part *mail.FetchPart, uncommitted bool) {
 		part.Available, part.HighWatermark, part.LogStartOffset = part.ReadyBytes, -1, -1
 		return
 	}
-	if t.count(p); t.counted > p.Replica.LogEndOffset() { // truncated since the read
+	if d := source.download; d != nil && !d.Ended && d.Failure == nil {
+		if t.id != 0 {
+			t.download.Await(d, t)
+		}
+	} else if t.count(p); t.counted > p.Replica.LogEndOffset() { // truncated since the read
 		t.available = t.readyBytes
 	}
 	if t.available < t.readyBytes && t.id != 0 {
@@ -110,7 +115,7 @@ func (w *watcher) watch(p *fetches, part *mail.FetchPart, uncommitted bool) {
 // count adds the bytes that have become visible, and reports whether there were any.
 func (t *watch) count(p *fetches) bool {
 	visible, missing := p.ReadEnd(t.uncommitted), t.readyBytes-t.available
-	if visible <= t.counted {
+	if visible <= t.counted || t.download.Waiting() {
 		return false
 	}
 	found := missing
@@ -141,6 +146,7 @@ func (t *watch) stop() {
 	if p == nil {
 		return
 	}
+	t.download.Cancel()
 	last := len(p.watches) - 1
 	p.watches[t.index] = p.watches[last]
 	p.watches[t.index].index = t.index

@@ -17,6 +17,8 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.intents.Shard = &m.Shard
+	m.cold.Init(&m.Shard)
+	m.Cold = &m.cold
 	m.counts.init()
 	m.coordinators.Shard = &m.Shard
 	m.replicas = newReplicas(m)

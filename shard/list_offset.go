@@ -5,22 +5,29 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/lookup"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/remote/cold"
 )
 
-// lookup is an offset lookup by time, in progress in the store or on a worker.
-type lookup struct {
+// offsetLookup is an offset lookup by time. It searches the local log, and then the bucket.
+type offsetLookup struct {
 	port.RequestTimeout
 	partition *port.Partition
 	waiting   *int // the shard's count of pending lookups
+	cold      *cold.Cache
 }
 
 // listOffset looks up one offset. Earliest and latest are in memory, but times need a read.
-func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
+func listOffset(p *port.Partition, r *mail.Request, waiting *int, cache *cold.Cache) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
 	case mail.LookupEarliest:
 		answerLookup(p, r, p.Replica.LogStartOffset(), -1)
+	case mail.LookupEarliestLocal:
+		answerLookup(p, r, max(p.Replica.LogStartOffset(), p.OffloadedEnd()), -1)
+	case mail.LookupLatestTiered:
+		answerLookup(p, r, latestTiered(p), -1)
 	case mail.LookupLatest:
 		answerLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
 	case mail.LookupEpochEnd:
@@ -30,7 +37,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 			return errOverloadedLookup
 		}
 		*waiting++
-		l := &lookup{partition: p, waiting: waiting}
+		l := &offsetLookup{partition: p, waiting: waiting, cold: cache}
 		m.StartTimeout(&l.RequestTimeout, r)
 		switch {
 		case r.Lookup == mail.LookupTime:
@@ -47,12 +54,30 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	return nil
 }
 
-// LookupDone handles the store's result. A record that the client can't read yet counts as not
-// found.
-func (l *lookup) LookupDone(found segment.Lookup, err error) {
+// latestTiered returns the last offset that has been uploaded, or -1 if the bucket has no records.
+func latestTiered(p *port.Partition) core.Offset {
+	if m := p.Manifest; m != nil && len(m.Entries.From(p.Replica.LogStartOffset())) > 0 {
+		return m.Next - 1
+	}
+	return -1
+}
+
+// LookupDone handles the store's result. A lookup that waits for the bucket no longer counts as
+// pending, so that it doesn't keep local ones out.
+func (l *offsetLookup) LookupDone(found segment.Lookup, err error) {
+	p, r := l.partition, &l.Request
+	*l.waiting--
+	if err != nil || p.Retired || !p.Offloaded(p.Replica.LogStartOffset()) {
+		l.ColdLookupDone(found, err)
+		return
+	}
+	l.cold.Lookup(p, lookup.Query{Timestamp: r.Timestamp, Max: r.Lookup == mail.LookupMaxTimestamp}, found, l)
+}
+
+// ColdLookupDone sends the response. A record that the client can't read yet counts as not found.
+func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 	p, r := l.partition, &l.Request
 	m := p.Shard
-	*l.waiting--
 	switch {
 	case !l.Stop():
 	case p.Retired:

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
@@ -34,6 +35,7 @@ type Machine struct {
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches
 
+	cold          cold.Cache
 	fetches       fetchShard
 	subscriptions subscriptionShard
 	groups        group.Shard

@@ -22,7 +22,7 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestSubscribe:
 		return p.subscribers.subscribe(r)
 	case mail.RequestListOffset:
-		return listOffset(&p.Partition, r, &p.machine.lookups)
+		return listOffset(&p.Partition, r, &p.machine.lookups, &p.machine.cold)
 	case mail.RequestDescribe, mail.RequestVerify:
 		p.describe(r)
 		return nil

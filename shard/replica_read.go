@@ -34,11 +34,15 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 	if r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
 		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
+	if q.Kind != mail.RequestDescribe && r.applied.Offloaded(q.Offset) {
+		return r.notLeader() // only the leader reads from the bucket
+	}
 	if r.followerReads == nil {
 		from := r.applied
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
 		p.Log, p.Replica, r.followerReads = from.Log, from.Replica, p
 		r.shareManifest()
+		p.Follower = true
 		// A follower does not count appended bytes, so every commit wakes the waiting fetches.
 		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes

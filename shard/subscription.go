@@ -29,7 +29,7 @@ type pushState uint8
 const (
 	pushIdle    pushState = iota // no unread data; in no queue
 	pushReady                    // in subscription.ready
-	pushReading                  // in the store
+	pushReading                  // in the store, or waiting for a download
 )
 
 // subscribedPartition is one partition of a subscription.
@@ -40,6 +40,7 @@ type subscribedPartition struct {
 	offset       core.Offset
 	lastEpoch    core.LeaderEpoch // of the last record pushed
 	state        pushState
+	download     port.DownloadWait
 }
 
 // subscribers holds the subscriptions to one partition.
@@ -131,6 +132,12 @@ func (h *subscribedPartition) wake() {
 	}
 }
 
+// Downloaded resumes the pushes.
+func (h *subscribedPartition) Downloaded() {
+	h.state = pushIdle
+	h.wake()
+}
+
 // fail sends the client an error for the partition and removes it.
 func (h *subscribedPartition) fail(err *proto.Error) {
 	h.subscription.Refuse(mail.AnswerDeliver, h.partition.ID, err)
@@ -140,6 +147,7 @@ func (h *subscribedPartition) fail(err *proto.Error) {
 // end removes the partition from the subscription. If the partition is still queued or being read,
 // it is skipped when its turn comes or the read finishes.
 func (h *subscribedPartition) end() {
+	h.download.Cancel()
 	if s := h.subscription; s.Remove(h, &h.partition.list) {
 		s.ready.Purge(len(s.Partitions))
 	}

@@ -15,6 +15,15 @@ func (r *Replica) Read(read *segment.Read) bool {
 	return r.store.Read(read)
 }
 
+// ReadBlock serves a read from downloaded frames. See segment.Store.ReadBlock.
+func (r *Replica) ReadBlock(read *segment.Read, frames []byte, limit core.Offset) {
+	read.Log = r.log
+	r.store.ReadBlock(read, frames, limit)
+}
+
+// LocalStart returns the first offset that this replica can read from its own disk.
+func (r *Replica) LocalStart() core.Offset { return r.log.LocalStart() }
+
 // ReadCost estimates the bytes read from disk to fetch the batch at an offset.
 func (r *Replica) ReadCost(offset core.Offset) int64 { return r.log.ReadCost(offset) }
 

@@ -13,8 +13,8 @@ const (
 	offsetLatest        = -1
 	offsetEarliest      = -2
 	offsetMaxTimestamp  = -3
-	offsetEarliestLocal = -4 // earliest on local disk, which holds all data
-	offsetLatestTiered  = -5 // latest in tiered storage, which does not exist
+	offsetEarliestLocal = -4 // earliest on the leader's disk
+	offsetLatestTiered  = -5 // latest in tiered storage
 )
 
 // listOffsets handles ListOffsets, with one part per partition.
@@ -64,10 +64,14 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 	switch {
 	case p.timestamp >= 0:
 		q.Lookup, q.Timestamp = mail.LookupTime, p.timestamp
-	case p.timestamp == offsetLatest, p.timestamp == offsetLatestTiered:
+	case p.timestamp == offsetLatest:
 		q.Lookup = mail.LookupLatest
-	case p.timestamp == offsetEarliest, p.timestamp == offsetEarliestLocal:
+	case p.timestamp == offsetEarliest:
 		q.Lookup = mail.LookupEarliest
+	case p.timestamp == offsetEarliestLocal:
+		q.Lookup = mail.LookupEarliestLocal
+	case p.timestamp == offsetLatestTiered:
+		q.Lookup = mail.LookupLatestTiered
 	case p.timestamp == offsetMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	default:
@@ -83,7 +87,7 @@ func (l *listOffsetsParts) done(part int, a *mail.Answer, e *proto.Error) {
 	switch {
 	case e != nil:
 		r.ErrorCode = int16(codeOf(e))
-	case l.parts[part].timestamp != offsetLatestTiered:
+	case a.Offset >= 0 || l.parts[part].timestamp != offsetLatestTiered:
 		r.Timestamp, r.Offset = a.Timestamp, int64(a.Offset)
 		r.LeaderEpoch = reportedEpoch(&l.parts[part].topic.Partitions[r.Partition], a.LeaderEpoch)
 	}

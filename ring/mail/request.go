@@ -115,6 +115,10 @@ const (
 	// LookupEpochEnd finds the newest leader epoch up to LastEpoch, and the offset after its last
 	// record.
 	LookupEpochEnd
+	// LookupEarliestLocal finds the first offset that the leader can read without the bucket.
+	LookupEarliestLocal
+	// LookupLatestTiered finds the last offset that has been uploaded to the bucket.
+	LookupLatestTiered
 )
 
 // ConnRef identifies a reactor's connection. Slots are reused, so Serial distinguishes a late

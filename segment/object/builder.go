@@ -10,6 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
+// timestampOldest is the MaxTimestamp of a block that has no records, but that readers must not skip.
+const timestampOldest = format.TimestampNone + 1
+
 // Builder writes one object into its caller's buffers. It copies every byte, so it belongs on a
 // worker.
 type Builder struct {
@@ -77,7 +80,9 @@ func (b *Builder) Add(frame *format.FrameHeader, payload []byte, filter aborted.
 	b.write(head[:])
 	eachKept(frame, payload, filter, func(batches []byte) {
 		b.write(batches)
-		block.MaxTimestamp = max(block.MaxTimestamp, format.PayloadMaxTimestamp(batches))
+		if len(batches) > 0 {
+			block.MaxTimestamp = max(block.MaxTimestamp, format.PayloadMaxTimestamp(batches), timestampOldest)
+		}
 	})
 	b.Last = *frame
 	return true
@@ -111,6 +116,9 @@ func (b *Builder) reserve(h *format.FrameHeader) *Block {
 	}
 	block := &b.header.Blocks[len(b.header.Blocks)-1]
 	block.Next, block.End = h.Next(), int64(size+n)
+	if h.BaseOffset > b.header.Name.Next { // readers must find out about the corrupt offsets
+		block.MaxTimestamp = max(block.MaxTimestamp, timestampOldest)
+	}
 	block.LastAppendTime = max(block.LastAppendTime, h.AppendTime)
 	b.header.Name.Next = block.Next
 	return block

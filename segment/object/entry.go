@@ -19,7 +19,7 @@ type Entry struct {
 	Size int64
 	// RecordBytes is the size of the frames in all of its objects.
 	RecordBytes int64
-	// MaxTimestamp is the greatest record timestamp in milliseconds, or format.TimestampNone.
+	// MaxTimestamp is the greatest record timestamp in milliseconds. See Block.MaxTimestamp.
 	MaxTimestamp int64
 	// FirstAppendTime and LastAppendTime are those of its frames, in Unix nanoseconds.
 	FirstAppendTime, LastAppendTime int64

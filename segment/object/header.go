@@ -39,7 +39,8 @@ type Block struct {
 	Base, Next core.Offset
 	// Position and End are its bytes in the object.
 	Position, End int64
-	// MaxTimestamp is the greatest record timestamp in milliseconds, or format.TimestampNone.
+	// MaxTimestamp is the greatest record timestamp in milliseconds. It is format.TimestampNone only if
+	// all of the block's offsets were aborted, so that readers can skip it without a download.
 	MaxTimestamp int64
 	// LastAppendTime is the latest append time of its frames, in Unix nanoseconds.
 	LastAppendTime int64

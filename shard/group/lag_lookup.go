@@ -44,6 +44,10 @@ func (l *lagLookups) start(p *Cursors, index int) {
 	if index >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
 		for _, offset := range slices.Compact(l.wanted) {
+			if p.Offloaded(offset) {
+				p.estimateOffloaded(offset)
+				continue
+			}
 			if !l.charge(p.Replica.ReadCost(offset)) {
 				if l.missed < 0 {
 					l.missed = index
@@ -58,6 +62,17 @@ func (l *lagLookups) start(p *Cursors, index int) {
 		}
 	}
 	l.wanted = l.wanted[:0]
+}
+
+// estimateOffloaded dates a record from its entry in the manifest, because metrics must not download
+// anything. It assumes that the entry's records were stored at a steady rate.
+func (p *Cursors) estimateOffloaded(offset core.Offset) {
+	m, age := p.Groups, int64(0)
+	if e := p.Manifest.Entries.Find(offset); e != nil {
+		part := float64(offset-e.Base) / float64(e.Next-e.Base)
+		age = m.Age(e.FirstAppendTime + int64(part*float64(e.LastAppendTime-e.FirstAppendTime)))
+	}
+	p.marks.learn(offset, offset+1, m.Now-max(0, age), m.Now)
 }
 
 // charge charges one lookup to the pass's budget, and reports whether it is allowed.

@@ -28,6 +28,7 @@ type Partition struct {
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing
 	RetiredErr  *proto.Error
+	Follower    bool // it serves a follower's readers
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
 	// AttributesEnd is an offset at and after which no batch has attributes.

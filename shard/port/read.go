@@ -23,7 +23,14 @@ const (
 //
 // Unless r.Uncommitted is set, the batches of aborted transactions are replaced by empty batches,
 // and r.Limit must not exceed the stable offset.
+//
+// Read never waits for the bucket. If it needs records from there, r.Err is a *Download.
 func (p *Partition) Read(r *segment.Read) {
+	if p.Manifest != nil && p.Offloaded(r.Offset) {
+		p.readCold(r)
+		r.Owner.ReadDone(r)
+		return
+	}
 	if r.Aborted = nil; p.Transactions != nil && !r.Uncommitted {
 		r.Aborted = p.Transactions.Aborted()
 	}
@@ -104,7 +111,7 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 		err.Text = "topic " + p.TopicLabel() + ", partition " +
 			strconv.FormatUint(uint64(p.Number), 10) + ": " + err.Text
 		p.Shard.Stats.Corrupt++
-		if p.FailOverCorruptRead() {
+		if p.FailOverCorruptRead(r) {
 			return proto.CodePartitionUnavailable.Errorf("%s; another replica is taking over: try again",
 				err.Text)
 		}
@@ -115,7 +122,10 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 // FailOverCorruptRead is called when a read finds corrupt records. It reports whether another voter
 // may have an intact copy, and if so requests a leadership transfer. In that case the caller must
 // not report the corruption to clients, because consumers and queues would skip the records.
-func (p *Partition) FailOverCorruptRead() bool {
+func (p *Partition) FailOverCorruptRead(r *segment.Read) bool {
+	if errors.Is(r.Err, ErrCorruptInBucket) {
+		return false // all replicas read the same objects
+	}
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 	p.Shard.SawUnreadable = true
 	return p.Unreadable

@@ -22,6 +22,9 @@ var (
 	ErrOverloadedTotal     = Overloaded("the broker is out of memory for incoming batches")
 	errOverloadedDisk      = Overloaded("the broker cannot start a disk read: too many are in progress, or it is out of memory or file descriptors")
 
+	// ErrDownloading is the error for a request that cannot wait any longer for a download.
+	ErrDownloading = Overloaded("the records are in tiered storage, and their download has not finished")
+
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
 	// ErrTimedOutRequest is the timeout error for requests other than produces. A metadata change
@@ -42,6 +45,9 @@ func Overloaded(text string) *proto.Error {
 
 // StorageError converts a store error to a protocol error.
 func StorageError(err error) *proto.Error {
+	if cold := coldError(err); cold != nil {
+		return cold
+	}
 	corrupt, isCorrupt := errors.AsType[*segment.CorruptError](err)
 	switch {
 	case errors.Is(err, replica.ErrFollowersFull):

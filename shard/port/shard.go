@@ -30,6 +30,7 @@ type Shard struct {
 	outboxes []outbox    // per reactor
 	messages messages
 	Memory   Memory
+	Cold     ColdReader
 	Stats    Stats
 	Stopping bool
 	// SawUnreadable is set once a read on this shard has found corrupt records. Until then, no

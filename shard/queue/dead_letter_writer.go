@@ -58,7 +58,7 @@ const (
 	deadLetterReading                   // waiting for the store
 	deadLetterComposing                 // waiting for a worker goroutine
 	deadLetterSent                      // waiting for the dead-letter topic's response
-	deadLetterWaiting                   // waiting for its timer
+	deadLetterWaiting                   // waiting for its timer or a download
 )
 
 // deadLetterWriter moves the dying records of one window to the dead-letter topic.
@@ -79,6 +79,7 @@ type deadLetterWriter struct {
 	exact        bool // read from the first record's offset instead of the lowest
 	failures     int
 	timer        port.Timer
+	download     port.DownloadWait
 
 	records       []window.DyingRecord // the current round
 	read          segment.Read
@@ -133,6 +134,7 @@ func (b *deadLetterWriter) retryNow() {
 // End stops the writer because its window is gone.
 func (b *deadLetterWriter) End() {
 	b.ended = true
+	b.download.Cancel()
 	switch b.state {
 	case deadLetterWaiting:
 		b.partition.shard.Wheel.Disarm(&b.timer)
@@ -272,10 +274,14 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	switch {
 	case r.Err == nil && r.Bytes > 0:
 		b.compose()
+	case port.PendingDownload(r.Err) != nil:
+		b.download.Await(port.PendingDownload(r.Err), b)
+		b.finish()
+		b.state = deadLetterWaiting
 	case r.Offset != first: // the failure may concern a record later in the round
 		b.exact = true
 		b.retry()
-	case errors.As(r.Err, &corrupt) && !p.FailOverCorruptRead():
+	case errors.As(r.Err, &corrupt) && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
 	case errors.As(r.Err, &outside):

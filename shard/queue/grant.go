@@ -50,6 +50,9 @@ func (g *grant) ReadDone(r *segment.Read) {
 		g.drop()
 		q.enqueue() // other workers may be waiting for the released records
 		return
+	case port.DownloadOf(r.Err) != nil:
+		g.awaitDownload(port.DownloadOf(r.Err))
+		return
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
 		return

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -35,6 +36,7 @@ type scanner struct {
 	recordBytes int   // average record size in the latest read
 	locksUntil  int64 // records below this may have held a key lock before the gate existed
 	unreadable  bool  // a read failed permanently; retried only for a worker
+	download    port.DownloadWait
 }
 
 // rescan rebuilds all state derived from keys and priorities.
@@ -104,7 +106,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 	}
 	for _, v := range q.levels {
 		before := v.window.Unread()
-		for s := v.scanner; !s.busy && !q.stalled && q.needsScan() && s.admit(); s.begin() {
+		for s := v.scanner; !s.busy && !s.download.Waiting() && !q.stalled && q.needsScan() && s.admit(); s.begin() {
 			if q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes) {
 				more = true
 				break
@@ -180,6 +182,8 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	s.classifier.runs = s.classifier.runs[:0]
 	switch {
 	case s.level.scanner != s || p.Retired || p.shard.Stopping:
+	case port.DownloadOf(r.Err) != nil:
+		s.awaitDownload(port.DownloadOf(r.Err))
 	case r.Err != nil:
 		s.failed(p.ReadError(r))
 	case r.Next <= r.Offset:

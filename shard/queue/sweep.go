@@ -23,6 +23,8 @@ type sweeper struct {
 	read  segment.Read
 	level *level // the level being read; nil between reads
 	turn  int    // the level to read next
+
+	download port.DownloadWait
 }
 
 // needsSweep reports whether the group must be checked for expired jobs without a worker.
@@ -73,7 +75,8 @@ func (s *sweeper) Expire() {
 	v := q.levels[s.turn%len(q.levels)]
 	first := s.claim(v, 1, int64(p.RecordsEnd()))
 	v.window.Unclaim(first.Tag, first.Base, first.Next)
-	if first.Records == 0 || !p.shard.HasReadMemory(queueGrantBytes) {
+	if first.Records == 0 || !s.mayHaveExpired(core.Offset(first.Base)) ||
+		!p.shard.HasReadMemory(queueGrantBytes) {
 		s.nextLevel()
 		return
 	}
@@ -93,6 +96,9 @@ func (s *sweeper) ReadDone(r *segment.Read) {
 		span := s.claim(v, queueGrantRecordsMax, int64(r.Next))
 		ended = v.endExpired(span, r)
 		v.window.Unclaim(span.Tag, span.Base, span.Next)
+	}
+	if d := port.PendingDownload(r.Err); d != nil {
+		s.download.Await(d, s)
 	}
 	r.Release()
 	q.shard().Memory.Answers -= queueGrantBytes

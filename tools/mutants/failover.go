@@ -77,7 +77,7 @@ var failover = []mutant{
 	{
 		Name:  "failover-failed-read",
 		Rule:  "Records that another replica has are not called damaged.",
-		Find:  "		if p.FailOverCorruptRead() {",
+		Find:  "		if p.FailOverCorruptRead(r) {",
 		Put:   "		if false {",
 		Tests: []string{"TestClustersWithFailedReads"},
 	},
