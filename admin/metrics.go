@@ -41,6 +41,7 @@ type MetricsOptions struct {
 	Node   NodeSource
 
 	Security func() SecuritySample
+	Remote   func() RemoteSample
 	// PerTopic adds series per topic and partition.
 	PerTopic bool
 }
@@ -83,6 +84,9 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	if m.options.Security != nil {
 		sample := m.options.Security()
 		p.declared(&sample, ofProcess)
+	}
+	if m.options.Remote != nil {
+		m.remote(p)
 	}
 	if m.options.Node != nil {
 		m.node(p)
@@ -140,6 +144,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
 	var waiting []schedule.Stats
 	var partitions []shard.PartitionSnapshot
+	var remote []shard.RemoteStats
 	var groups groupSums
 	for _, source := range m.options.Shards {
 		s := source.ShardSample()
@@ -151,9 +156,11 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		p.declared(&s.Store, ofProcess, at)
 		p.declared(&s.Queue, ofProcess, at)
 		p.declared(&s.Transactions, ofProcess, at)
+		p.declared(&s.Remote, ofProcess, at)
 		ring, write, sync, total = append(ring, s.Ring.Histogram), append(write, s.Write.Histogram),
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
 		partitions = append(partitions, s.Partitions...)
+		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
 		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {
@@ -173,6 +180,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	if m.options.PerTopic {
 		topics(p, partitions)
 		scheduled(p, waiting)
+		remoteTopics(p, remote)
 		groups.write(p)
 	}
 }

@@ -26,11 +26,13 @@ func TestMetricsAreDocumented(t *testing.T) {
 		shardOf(func(s *shard.Snapshot) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}
+			s.RemotePartitions = []shard.RemoteStats{{Topic: "t"}}
 			s.Members = []group.Members{{Group: "g", Members: 1}}
 			s.Queues = []group.QueueStats{{Group: "g", Windows: 1}}
 		}),
 	}})
 	m.options.Security = func() SecuritySample { return SecuritySample{} }
+	m.options.Remote = func() RemoteSample { return RemoteSample{Requests: []BucketRequests{{Operation: "put"}}} }
 	var page bytes.Buffer
 	if err := m.Write(&page); err != nil {
 		t.Fatal(err)

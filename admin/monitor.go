@@ -169,9 +169,11 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 		return m.Events.list(), nil
 	case report.OfSettings:
 		return m.settings(), nil
+	case report.OfRemote:
+		return m.remote(), nil
 	}
 	return nil, proto.CodeInvalidRequest.Errorf(
-		"unknown report %.40q: must be status, history, connections, commands, events or settings",
+		"unknown report %.40q: must be status, history, connections, commands, events, settings or remote",
 		r.Report)
 }
 

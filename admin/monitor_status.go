@@ -28,7 +28,8 @@ const (
 var stages = []string{"produce", "ring", "write", "sync", "shard", "fetch", "other"}
 
 func (m *Monitor) status() report.Status {
-	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alarm.Measure(m.history)}
+	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alarm.Measure(m.history),
+		Remote: m.remote(), Blockers: m.page.blockers}
 	for _, name := range m.history.Subjects("pulsemq_topic_partitions") {
 		s.Topics = append(s.Topics, report.TopicActivity{Name: name,
 			Traffic:    m.traffic("topic_", name),
@@ -43,6 +44,13 @@ func (m *Monitor) status() report.Status {
 		}
 	}
 	return s
+}
+
+func (m *Monitor) remote() report.Remote {
+	if sample := m.Metrics.options.Remote; sample != nil {
+		return sample().Report
+	}
+	return report.Remote{}
 }
 
 func (m *Monitor) broker() report.Broker {

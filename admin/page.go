@@ -32,11 +32,12 @@ type page struct {
 	families map[string]*family
 
 	// These fields are set only when sampling for the history. They hold numeric values instead of
-	// text, the groups that read each topic, and how often each group coordinated by this node has
-	// lost its last member.
+	// text, the groups that read each topic, how often each group coordinated by this node has lost
+	// its last member, and the transaction that delays each topic's overdue restore point.
 	values     map[history.Key]float64
 	readers    map[group.Reader]int64
 	desertions map[string]uint64
+	blockers   map[string]string
 	texts      texts
 }
 
@@ -76,6 +77,7 @@ func (p *page) beginSample() {
 	}
 	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
 	p.readers, p.desertions = map[group.Reader]int64{}, map[string]uint64{}
+	p.blockers = map[string]string{}
 }
 
 // family returns the named family, creating it if needed.

@@ -39,6 +39,10 @@ const (
 	// RemoteDir is a standalone broker's default bucket, inside its data directory.
 	RemoteDir = "remote"
 
+	// RemoteOverdueIntervals is how many times remote.restore.point.ms a change may go without a
+	// restore point before an alert fires.
+	RemoteOverdueIntervals = 3
+
 	// remoteMemoryShare sets the default of remote.memory.
 	remoteMemoryShare = 16
 	// RemoteMemoryPerShardMin holds the largest object twice: once to upload and once to read.

@@ -4,7 +4,7 @@ package proto
 
 // DescribeBrokerRequest names the report.
 type DescribeBrokerRequest struct {
-	// One of status, history, connections, commands, events and settings.
+	// One of status, history, connections, commands, events, settings and remote.
 	Report string
 	// A JSON object that filters the history or connections report. Empty for other reports.
 	Query []byte

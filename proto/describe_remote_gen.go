@@ -6,7 +6,8 @@ import "encoding/binary"
 
 // DescribeRemoteRequest selects a topic or a page of topics.
 type DescribeRemoteRequest struct {
-	// The topic name, or empty for all topics that are tiered or still have records in the bucket.
+	// The topic name, which also selects its schedule topic, or empty for all topics that are tiered or still have
+	// records in the bucket.
 	Topic string
 	// For all topics, `next_topic` from the previous page, or empty for the first page.
 	AfterTopic string

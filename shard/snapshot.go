@@ -64,6 +64,9 @@ type Snapshot struct {
 	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
 	TransactionLoss         bool  `metric:"pulsemq_transaction_loss 1 if the shard found in the last hour that corruption or lost history may have left a transaction partly committed."`
 
+	Remote           RemoteStats   // the sum of RemotePartitions
+	RemotePartitions []RemoteStats // those that it leads and that use the bucket
+
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 

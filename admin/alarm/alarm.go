@@ -56,7 +56,9 @@ type Alarm struct {
 
 	when   []condition            // all must be true; the first is never true for 0
 	detail func([]float64) string // formats the conditions' values; nil uses Meaning
-	others string                 // replaces Next for Others if Next has a command with %s
+	// cause returns what one broker knows about the cause, or "". It is added to the detail.
+	cause  func(s *report.Status, subject string) string
+	others string // replaces Next for Others if Next has a command with %s
 }
 
 // Finding is a firing alert.
@@ -119,9 +121,19 @@ func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
 		if a.detail != nil {
 			detail = a.detail(values[subject])
 		}
-		findings = append(findings, a.finding(subject, detail))
+		findings = append(findings, a.finding(subject, detail+a.causeOf(brokers, subject)))
 	}
 	return findings
+}
+
+// causeOf returns the first cause that a broker knows, as a suffix for the detail.
+func (a *Alarm) causeOf(brokers []report.Status, subject string) string {
+	for i := 0; i < len(brokers) && a.cause != nil; i++ {
+		if cause := a.cause(&brokers[i], subject); cause != "" {
+			return ": " + cause
+		}
+	}
+	return ""
 }
 
 func (a *Alarm) finding(subject, detail string) Finding {

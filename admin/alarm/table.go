@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 )
 
@@ -165,6 +166,42 @@ var Table = []*Alarm{down, {
 	Next:    "Find the affected topic in the node's log, and check the disk.",
 	when:    []condition{{increase, "pulsemq_scheduled_damages_total", 60, ">", 0}},
 }, {
+	Name: "RemoteFenced", Severity: Act, Scope: Cluster, Page: "operations/tiered-storage.md",
+	Summary: "The cluster has stopped using its bucket",
+	Meaning: "another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted",
+	Check:   "Look for a clone of this cluster's disks, or a node that was started from an old copy. `pulsectl remote status` shows each node's bucket.",
+	Next:    "Stop the cluster that you don't want to keep. Then run `pulsectl remote resume` on the other one to see what resuming would delete.",
+	when:    positive("pulsemq_remote_fenced"),
+}, {
+	Name: "RemotePartitionFenced", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "Topic %s has stopped uploading",
+	Meaning: "the bucket has a restore point that is ahead of a partition's log, so the partition uploads and deletes nothing",
+	Check:   "`pulsectl remote status TOPIC` shows the fenced partitions. The usual cause is an unclean election, or a broker that was started from an old copy of its disk.",
+	Next:    "The bucket may hold records that the topic has lost. Run `pulsectl remote resume %s` to see how to save them and continue.",
+	when:    positive("pulsemq_topic_remote_fenced_partitions"),
+}, {
+	Name: "RemoteObjectsMissing", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "Objects of topic %s are missing from the bucket",
+	Meaning: "objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR",
+	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket.",
+	Next:    "Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify %s`.",
+	when:    positive("pulsemq_topic_remote_missing_objects"),
+	detail:  counted("missing objects: %s"),
+}, {
+	Name: "BucketUnavailable", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s cannot use the bucket",
+	Meaning: "the node's checks of the bucket have failed for a minute, so its disk fills up and reads of offloaded messages may stall",
+	Check:   "`pulsectl remote status` shows the error. On the node's machine, `pulsemq remote check` tests the address, the credentials and the permissions.",
+	Next:    "Fix the bucket, the network or the node's remote.* settings. Uploads then continue automatically.",
+	when:    []condition{{lowest, "pulsemq_remote_unavailable", 1, ">", 0}},
+	detail:  func([]float64) string { return "its checks have failed for a minute" },
+	cause: func(s *report.Status, node string) string {
+		if fmt.Sprint(s.Broker.Node) != node {
+			return ""
+		}
+		return s.Remote.Problem
+	},
+}, {
 	Name: "InternalError", Severity: Act, Scope: Node, Page: "operations/monitoring.md",
 	Summary: "Node %s had an internal error",
 	Meaning: "a client got an INTERNAL error in the last hour, which indicates a bug in the broker",
@@ -186,6 +223,20 @@ var Table = []*Alarm{down, {
 	Next:    "Add replicas with `pulsectl topic alter %s --replicas 3`.",
 	when:    positive("pulsemq_topic_partitions_without_failover"),
 }, {
+	Name: "RestorePointLate", Severity: Watch, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "The restore point of topic %s is late",
+	Meaning: "a partition has changes that no restore point has covered for three times remote.restore.point.ms, so a restore would lose more than planned",
+	Check:   "`pulsectl remote status TOPIC` shows the partitions, and names the failed request or the open transaction that delays them. If it names neither, uploads are slower than the producers.",
+	Next:    "Find the cause with `pulsectl remote status %s`. Fix the bucket, end the transaction, or give uploads more bandwidth.",
+	when:    positive("pulsemq_topic_remote_overdue_seconds"),
+	detail:  func(v []float64) string { return "unprotected for " + words.Seconds(v[0]) },
+	cause: func(s *report.Status, topic string) string {
+		if id := s.Blockers[topic]; id != "" {
+			return fmt.Sprintf("the open transaction %q blocks it", id)
+		}
+		return ""
+	},
+}, {
 	Name: "TopicMissing", Severity: Watch, Scope: Topic, Page: "kafka.md",
 	Summary: "A Kafka client is waiting for topic %s",
 	Meaning: "the topic does not exist, and topics.auto-create is off",
@@ -196,7 +247,7 @@ var Table = []*Alarm{down, {
 	Name: "DiskFillsUp", Severity: Watch, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s will be full within 4 hours",
 	Meaning: "free space will run out if it keeps falling as it did in the last 30 minutes",
-	Check:   "`pulsectl top` shows the topics, their sizes and their write rates.",
+	Check:   "`pulsectl top` shows the topics, their sizes and their write rates. A tiered topic also grows on disk while it cannot upload; see `pulsectl remote status`.",
 	Next:    "Add disk space, or shorten the retention of the largest topics. Retention also deletes messages that have not been consumed.",
 	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
 }, {

@@ -159,6 +159,8 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 		u.expect(request, "401")
 		switch id {
 		case "getSession", "getAccess":
+		case "getRemote":
+			nobody.expect(request, `200 {"mode":"","nodes":\[\],"topics":\[\],`)
 		case "tail":
 			viewer.expect(request, "(?s)(403|200.*event: problem.*NOT_ALLOWED)")
 		case "searchMessages", "getValue", "countReasons", "replay", "leaseJobs", "produce",
@@ -166,7 +168,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
 			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
 			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue",
-			"countKeys", "createQueue":
+			"countKeys", "createQueue", "flushRemote", "flushTopicRemote", "verifyTopicRemote":
 			viewer.expect(request, "403")
 		default:
 			nobody.expect(request, `(40[349]|200 {"items":\[\]})`)

@@ -125,6 +125,7 @@ func (a *API) makeRoutes() {
 	a.jobRoutes()
 	a.deadLetterRoutes()
 	a.transactionRoutes()
+	a.remoteRoutes()
 	a.sessionRoutes()
 	a.ssoRoutes()
 	a.accessRoutes()

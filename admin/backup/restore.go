@@ -139,6 +139,9 @@ func (t *Topic) loadingSettings() map[string]string {
 	if t.Settings["message.ttl.ms"] != "" {
 		settings["message.ttl.ms"] = "unlimited"
 	}
+	if t.Settings["mirror"] == "true" { // a mirror topic rejects producers
+		settings["mirror"] = "false"
+	}
 	return settings
 }
 

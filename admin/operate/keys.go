@@ -100,6 +100,7 @@ func (s KeySample) Run(ctx context.Context, c *pulsemq.Client) (Keys, error) {
 	}
 	var stretches []stretch
 	var stored uint64
+	partitions = withTotalSizes(ctx, c.Admin(), s.Topic, partitions)
 	for _, p := range partitions {
 		if p.HighWatermark > p.LogStartOffset {
 			stretches = append(stretches,

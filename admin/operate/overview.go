@@ -3,7 +3,6 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -39,8 +38,7 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 		if one.err != nil {
 			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{},
 				Threads: []report.Thread{},
-				Error: cmp.Or(DialFailure(one.err),
-					strings.ReplaceAll(one.err.Error(), "pulsemq: ", ""))}
+				Error:   failureText(one.err)}
 		}
 		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 		all = append(all, one.document)

@@ -94,6 +94,7 @@ func AlterLosses(ctx context.Context, a *pulsemq.Admin, topic string,
 		return Losses{Incomplete: err.Error()}
 	}
 	limits, uncounted := tightenedLimits(&d, change)
+	d.Partitions = withTotalSizes(short, a, topic, d.Partitions)
 	moves, err := limits.starts(short, a, &d)
 	if len(moves) == 0 && uncounted == nil && err == nil {
 		return Losses{}

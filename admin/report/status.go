@@ -15,6 +15,7 @@ const (
 	OfCommands    = "commands"    // []CommandUse
 	OfEvents      = "events"      // []Event, the oldest first
 	OfSettings    = "settings"    // []Setting
+	OfRemote      = "remote"      // Remote
 )
 
 // Status is the current state of one broker. It covers only this broker's share of each topic and
@@ -24,6 +25,9 @@ type Status struct {
 	Topics  []TopicActivity `json:"topics"`
 	Groups  []GroupActivity `json:"groups"`
 	Signals Signals         `json:"signals"`
+	Remote  Remote          `json:"remote,omitzero"`
+	// Blockers holds, by topic, the transactional ID that delays an overdue restore point.
+	Blockers map[string]string `json:"blockers,omitempty"`
 }
 
 // Signals are the values that alerts evaluate, by PromQL expression and then by topic, group or "".

@@ -196,8 +196,8 @@ type nodeAnswer[R any] struct {
 	err     error
 }
 
-// askEach calls all brokers concurrently. It fails only if none responds.
-func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, error)) (
+// askEach calls the given brokers, or else all of them, concurrently. It fails only if none responds.
+func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, error), only ...uint32) (
 	map[uint32]*nodeAnswer[R], error) {
 	metadata, err := ask[proto.MetadataResponse](ctx, a,
 		&proto.MetadataRequest{Selection: proto.TopicSelectionNames})
@@ -209,6 +209,9 @@ func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, err
 	answers := map[uint32]*nodeAnswer[R]{}
 	var all sync.WaitGroup
 	for _, b := range metadata.Brokers {
+		if len(only) > 0 && !slices.Contains(only, b.NodeID) {
+			continue
+		}
 		one := &nodeAnswer[R]{MetadataBroker: b}
 		answers[b.NodeID] = one
 		all.Go(func() {

@@ -88,7 +88,7 @@ func newRoot(call *session) *cobra.Command {
 It connects to the brokers given by --brokers, ` + brokersEnv + ` or the current profile.
 The default is ` + brokersDefault + `.
 
-Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a health or upgrade check failed.`,
+Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a check found a problem.`,
 		Example: `  pulsectl topic create orders --partitions 4
   echo hello | pulsectl produce orders
   pulsectl consume orders

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -32,6 +33,8 @@ type partitionDescription struct {
 	SizeBytes      uint64   `json:"size_bytes"`
 	Damages        []damage `json:"damages,omitempty"`
 	Error          string   `json:"error,omitempty"`
+
+	Remote *operate.RemotePartition `json:"remote,omitempty"` // only if the topic uses the bucket
 }
 
 type configEntry struct {
@@ -46,7 +49,10 @@ func newTopicDescribe(s *session) *cobra.Command {
 		Use:   "describe NAME",
 		Short: "Show a topic's partitions and settings",
 		Long: `Shows each partition's leader and offsets, any corrupt ranges, and the topic's settings.
-SOURCE says whether a value is set on the topic or is the broker's default.`,
+SOURCE says whether a value is set on the topic or is the broker's default.
+
+BYTES is the size on the leader's disk. For a tiered topic, messages before LOCAL START are
+only in the bucket, and REMOTE BYTES is the size there.`,
 		Example: `  pulsectl topic describe orders --explain
   pulsectl topic describe orders -o json`,
 		Args:              oneArgument("NAME"),
@@ -57,10 +63,11 @@ SOURCE says whether a value is set on the topic or is the broker's default.`,
 				if err != nil {
 					return err
 				}
+				remote := operate.RemotePartitions(ctx, a, d.Name, d.Partitions)
 				if s.output == outputJSON {
-					return printJSON(s, descriptionJSON(&d))
+					return printJSON(s, descriptionJSON(&d, remote))
 				}
-				return s.printDescription(&d, explain)
+				return s.printDescription(&d, remote, explain)
 			})
 		},
 	}
@@ -68,7 +75,7 @@ SOURCE says whether a value is set on the topic or is the broker's default.`,
 	return cmd
 }
 
-func descriptionJSON(d *pulsemq.TopicDescription) topicDescription {
+func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartition) topicDescription {
 	out := topicDescription{
 		Topic: d.Name, ID: d.ID.String(), Replicas: int(d.Replicas),
 		Partitions: []partitionDescription{}, Config: []configEntry{},
@@ -87,6 +94,9 @@ func descriptionJSON(d *pulsemq.TopicDescription) topicDescription {
 			one.Error = p.Err.Error()
 		}
 		one.Damages = lost[p.Number]
+		if int(p.Number) < len(remote) {
+			one.Remote = &remote[p.Number]
+		}
 		out.Partitions = append(out.Partitions, one)
 	}
 	for _, c := range d.Config {
@@ -95,7 +105,8 @@ func descriptionJSON(d *pulsemq.TopicDescription) topicDescription {
 	return out
 }
 
-func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) error {
+func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate.RemotePartition,
+	explain bool) error {
 	fmt.Fprintf(s.out, "topic %s, id %s, %s, %s\n\n", d.Name, d.ID,
 		counted(len(d.Partitions), "partition"), counted(d.Replicas, "replica"))
 	rows := make([][]string, 0, len(d.Partitions))
@@ -105,6 +116,9 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 		func(p pulsemq.PartitionDescription) bool { return len(p.Replicas) > 1 })
 	if replicated {
 		header = append(header, "REPLICAS")
+	}
+	if remote != nil {
+		header = append(header, "LOCAL START", "REMOTE BYTES")
 	}
 	for _, p := range d.Partitions {
 		row := []string{
@@ -116,6 +130,9 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 		}
 		if replicated {
 			row = append(row, nodeList(p.Replicas...))
+		}
+		if int(p.Number) < len(remote) {
+			row = append(row, offsetCell(remote[p.Number].LocalStart), strconv.FormatUint(remote[p.Number].RemoteBytes, 10))
 		}
 		if p.Err != nil {
 			row = append(row, p.Err.Error())

@@ -235,7 +235,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 			clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
-		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample,
+		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
 		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS(), nodes: b.nodes},
 	})
 }

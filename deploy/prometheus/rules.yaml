@@ -155,6 +155,38 @@ groups:
         annotations:
           summary: "Scheduled messages on node {{ $labels.instance }} are corrupt"
           description: "Some scheduled messages could not be read in the last hour and will not be delivered. Find the affected topic in the node's log, and check the disk."
+      - alert: PulseMQRemoteFenced
+        expr: |
+          sum by (job) (pulsemq_remote_fenced) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster has stopped using its bucket"
+          description: "Another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted. Stop the cluster that you don't want to keep. Then run `pulsectl remote resume` on the other one to see what resuming would delete."
+      - alert: PulseMQRemotePartitionFenced
+        expr: |
+          sum by (job, topic) (pulsemq_topic_remote_fenced_partitions) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Topic {{ $labels.topic }} has stopped uploading"
+          description: "The bucket has a restore point that is ahead of a partition's log, so the partition uploads and deletes nothing. The bucket may hold records that the topic has lost. Run `pulsectl remote resume {{ $labels.topic }}` to see how to save them and continue."
+      - alert: PulseMQRemoteObjectsMissing
+        expr: |
+          sum by (job, topic) (pulsemq_topic_remote_missing_objects) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Objects of topic {{ $labels.topic }} are missing from the bucket"
+          description: "Objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
+      - alert: PulseMQBucketUnavailable
+        expr: |
+          sum by (job, instance) (min_over_time(pulsemq_remote_unavailable[1m]) and pulsemq_remote_unavailable offset 1m) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot use the bucket"
+          description: "The node's checks of the bucket have failed for a minute, so its disk fills up and reads of offloaded messages may stall. Fix the bucket, the network or the node's remote.* settings. Uploads then continue automatically."
       - alert: PulseMQInternalError
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="INTERNAL"}[60m])) > 0
@@ -179,6 +211,14 @@ groups:
         annotations:
           summary: "Topic {{ $labels.topic }} cannot survive a node failure"
           description: "The topic has fewer than 3 replicas, so a partition is unavailable while one of its nodes is down. Add replicas with `pulsectl topic alter {{ $labels.topic }} --replicas 3`."
+      - alert: PulseMQRestorePointLate
+        expr: |
+          max by (job, topic) (pulsemq_topic_remote_overdue_seconds) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The restore point of topic {{ $labels.topic }} is late"
+          description: "A partition has changes that no restore point has covered for three times remote.restore.point.ms, so a restore would lose more than planned. Find the cause with `pulsectl remote status {{ $labels.topic }}`. Fix the bucket, end the transaction, or give uploads more bandwidth."
       - alert: PulseMQTopicMissing
         expr: |
           sum by (job, topic) (pulsemq_topic_missing) > 0

@@ -2332,6 +2332,342 @@ components:
         - records
         - looked
       type: object
+    Remote:
+      additionalProperties: false
+      properties:
+        controller:
+          description: True on the node that uploads the metadata.
+          type: boolean
+        error:
+          description: Why the node did not respond.
+          type: string
+        foreign:
+          description: The first keys that another cluster has written, while this cluster is fenced.
+          items:
+            type: string
+          type: array
+        metadata_epoch:
+          description: The version of the node's metadata.
+          format: int64
+          minimum: 0
+          type: integer
+        mode:
+          description: "The cluster's use of the bucket: unused, active or fenced. Empty if the node did not respond."
+          type: string
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+        pending:
+          description: True if the metadata has changes that are not in the bucket yet.
+          type: boolean
+        problem:
+          description: Why the node's last check of the bucket failed.
+          type: string
+        uploaded:
+          description: When that version was uploaded.
+          format: date-time
+          type: string
+        uploaded_epoch:
+          description: The version of the metadata in the bucket.
+          format: int64
+          minimum: 0
+          type: integer
+        url:
+          description: The node's bucket or directory. Empty if it has none.
+          type: string
+        usable:
+          description: True if the mode is active and the node has recently seen the cluster's data in the bucket.
+          type: boolean
+      required:
+        - node
+        - url
+        - mode
+        - usable
+        - metadata_epoch
+        - uploaded_epoch
+      type: object
+    RemoteFence:
+      additionalProperties: false
+      properties:
+        keys:
+          description: The foreign keys in the bucket, as far as they are known.
+          items:
+            type: string
+          type: array
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        problem:
+          description: Why the controller cannot use the bucket.
+          type: string
+        topic:
+          description: Absent for the cluster.
+          type: string
+      type: object
+    RemotePartition:
+      additionalProperties: false
+      properties:
+        blocking_transaction:
+          description: The transactional ID whose open transaction delays the next restore point.
+          type: string
+        error:
+          description: Why the partition is unavailable.
+          type: string
+        fenced_by:
+          description: The key of the foreign restore point that has stopped the partition's uploads.
+          type: string
+        last_error:
+          description: The error of the last request to the bucket, if it failed.
+          type: string
+        leader:
+          format: int32
+          minimum: 0
+          type: integer
+        local_bytes:
+          description: The size on the leader's disk.
+          format: int64
+          minimum: 0
+          type: integer
+        local_start_offset:
+          description: Records before this offset are only in the bucket.
+          format: int64
+          type: integer
+        log_end_offset:
+          format: int64
+          type: integer
+        log_start_offset:
+          format: int64
+          type: integer
+        missing_key:
+          description: The key of the first missing object.
+          type: string
+        missing_objects:
+          format: int32
+          minimum: 0
+          type: integer
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        remote_bytes:
+          description: The size of the objects in the bucket.
+          format: int64
+          minimum: 0
+          type: integer
+        remote_end_offset:
+          description: The offset after the last record in the uploaded objects, or -1 if there are none. The restore point may hold later records.
+          format: int64
+          type: integer
+        restore_point:
+          description: The time of the newest restore point that this leader has uploaded.
+          format: date-time
+          type: string
+        state:
+          enum:
+            - fenced
+            - missing objects
+            - unavailable
+            - overdue
+            - failing
+            - starting
+            - ok
+            - "off"
+          type: string
+        total_bytes:
+          description: The size that retention.bytes applies to. Records that are in both places count once.
+          format: int64
+          minimum: 0
+          type: integer
+        unprotected_seconds:
+          description: The age of the oldest change that a restore would lose.
+          format: double
+          type: number
+        verified:
+          description: When this leader last compared all objects with the bucket.
+          format: date-time
+          type: string
+        verify_error:
+          description: Why the last verification could not finish.
+          type: string
+        verifying:
+          type: boolean
+      required:
+        - partition
+        - leader
+        - state
+        - log_start_offset
+        - local_start_offset
+        - remote_end_offset
+        - log_end_offset
+        - unprotected_seconds
+        - local_bytes
+        - remote_bytes
+        - total_bytes
+      type: object
+    RemoteProgress:
+      additionalProperties: false
+      properties:
+        done:
+          type: boolean
+        partitions:
+          description: The number of partitions that take part.
+          format: int64
+          type: integer
+        pending:
+          description: The number of partitions that have not finished.
+          format: int64
+          type: integer
+        waiting:
+          description: What the operation is waiting for, if that is more than its own work.
+          type: string
+      required:
+        - partitions
+        - pending
+        - done
+      type: object
+    RemoteResume:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        fences:
+          description: What is fenced. If it is empty, there is nothing to resume.
+          items:
+            $ref: "#/components/schemas/RemoteFence"
+          type: array
+        topic:
+          description: Absent for the cluster.
+          type: string
+        warning:
+          description: What resuming can destroy, and what to check first.
+          type: string
+      required:
+        - fences
+        - executed
+      type: object
+    RemoteStatus:
+      additionalProperties: false
+      properties:
+        inherited:
+          description: Key prefixes of other clusters that are still read after a restore. Don't delete them.
+          items:
+            type: string
+          type: array
+        mode:
+          description: unused until the first topic is tiered, then active. fenced if another cluster writes to the same place. Empty if unknown.
+          type: string
+        nodes:
+          description: Each node's view of the bucket. Empty unless you have the operate permission on the cluster.
+          items:
+            $ref: "#/components/schemas/Remote"
+          type: array
+        problems:
+          description: What needs an operator's attention.
+          items:
+            type: string
+          type: array
+        topics:
+          items:
+            $ref: "#/components/schemas/RemoteTopic"
+          type: array
+      required:
+        - mode
+        - nodes
+        - topics
+        - inherited
+        - problems
+      type: object
+    RemoteTopic:
+      additionalProperties: false
+      properties:
+        enabled:
+          description: The value of remote.storage.enable.
+          type: boolean
+        local_bytes:
+          description: The size on the leader's disk.
+          format: int64
+          minimum: 0
+          type: integer
+        partition_count:
+          format: int64
+          type: integer
+        partitions:
+          description: Only when a single topic is requested.
+          items:
+            $ref: "#/components/schemas/RemotePartition"
+          type: array
+        remote_bytes:
+          description: The size of the objects in the bucket.
+          format: int64
+          minimum: 0
+          type: integer
+        state:
+          description: The worst state of its partitions.
+          enum:
+            - fenced
+            - missing objects
+            - unavailable
+            - overdue
+            - failing
+            - starting
+            - ok
+            - "off"
+          type: string
+        topic:
+          type: string
+        total_bytes:
+          description: The size that retention.bytes applies to. Records that are in both places count once.
+          format: int64
+          minimum: 0
+          type: integer
+        unprotected_seconds:
+          description: The age of the oldest change that a restore would lose.
+          format: double
+          type: number
+      required:
+        - topic
+        - enabled
+        - state
+        - unprotected_seconds
+        - partition_count
+        - local_bytes
+        - remote_bytes
+        - total_bytes
+      type: object
+    RemoteVerified:
+      additionalProperties: false
+      properties:
+        done:
+          type: boolean
+        partitions:
+          description: The number of partitions that take part.
+          format: int64
+          type: integer
+        pending:
+          description: The number of partitions that have not finished.
+          format: int64
+          type: integer
+        status:
+          $ref: "#/components/schemas/RemoteStatus"
+          description: The topic's status. Once done is true, it includes all missing objects.
+        waiting:
+          description: What the operation is waiting for, if that is more than its own work.
+          type: string
+      required:
+        - status
+        - partitions
+        - pending
+        - done
+      type: object
+    RemoteWait:
+      additionalProperties: false
+      properties:
+        wait:
+          description: Wait up to 30 seconds for the operation to finish. It continues in the background if done is false.
+          type: boolean
+      type: object
     Replay:
       additionalProperties: false
       properties:
@@ -4314,6 +4650,75 @@ paths:
       summary: Replace a principal's quota, or the default quota
       tags:
         - quotas
+  /api/v1/remote:
+    get:
+      operationId: getRemote
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteStatus"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Describe tiered storage
+      tags:
+        - remote
+  /api/v1/remote/flush:
+    post:
+      operationId: flushRemote
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteWait"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteProgress"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Upload restore points of all tiered topics now
+      tags:
+        - remote
+  /api/v1/remote/resume:
+    post:
+      operationId: resumeRemote
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteResume"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Resume a fenced cluster's uploads
+      tags:
+        - remote
   /api/v1/replays/{id}:
     get:
       operationId: getReplay
@@ -4914,6 +5319,124 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Transfer leadership to another replica and wait until the transfer completes
+      tags:
+        - topics
+  /api/v1/topics/{topic}/remote:
+    get:
+      operationId: getTopicRemote
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteStatus"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Describe a topic's tiered storage
+      tags:
+        - topics
+  /api/v1/topics/{topic}/remote/flush:
+    post:
+      operationId: flushTopicRemote
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteWait"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteProgress"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Upload a topic's restore points now
+      tags:
+        - topics
+  /api/v1/topics/{topic}/remote/resume:
+    post:
+      operationId: resumeTopicRemote
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteResume"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Resume the uploads of a topic's fenced partitions
+      tags:
+        - topics
+  /api/v1/topics/{topic}/remote/verify:
+    post:
+      operationId: verifyTopicRemote
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RemoteWait"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RemoteVerified"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Check that a topic's objects are in the bucket
       tags:
         - topics
   /api/v1/topics/{topic}/replicas:

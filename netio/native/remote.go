@@ -87,26 +87,30 @@ type ledRemotePartition struct {
 	entry *proto.RemotePartition // in topics
 }
 
-// selectTopics selects the named topic, or else a page of all topics. The caller must have right on
-// each, unless that is proto.RightNone.
+// selectTopics selects the named topic and its schedule topic, or else a page of all topics. The
+// caller must have right on each, unless that is proto.RightNone.
 func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto.Error {
 	s := r.session
 	if name != "" {
-		if right != proto.RightNone {
-			if e := s.conn.Allow(proto.ResourceTopic, name, right); e != nil {
+		if resource, object, needed := remoteRight(name, right); right != proto.RightNone {
+			if e := s.conn.Allow(resource, object, needed); e != nil {
 				return e
 			}
 		}
 		topic, e := s.reactor.Topic(name, core.TopicID{})
-		if e == nil {
-			r.add(topic)
+		if e != nil {
+			return e
 		}
-		return e
+		if scheduled := s.reactor.View().TopicByName(proto.ScheduleTopic(name)); scheduled != nil {
+			r.add(scheduled)
+		}
+		r.add(topic)
+		return nil
 	}
 	r.all = true
 	listed := 0
 	s.reactor.View().TopicsAfter(after, func(t *core.Topic) bool {
-		if right != proto.RightNone && !s.conn.May(proto.ResourceTopic, t.Name, right) {
+		if right != proto.RightNone && !s.conn.May(remoteRight(t.Name, right)) {
 			return true
 		}
 		if listed += len(t.Partitions); listed > scatterPartsMax {
@@ -117,6 +121,15 @@ func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto
 		return true
 	})
 	return nil
+}
+
+// remoteRight returns the permission that a topic's tiered storage needs. Every client may see the
+// coordinators' topics, but only operators may see their keys and the bucket's errors.
+func remoteRight(topic string, right proto.Right) (proto.Resource, string, proto.Right) {
+	if core.IsCoordinatorTopic(topic) && right == proto.RightSee {
+		return proto.ResourceCluster, "", proto.RightOperate
+	}
+	return proto.ResourceTopic, topic, right
 }
 
 func (r *remoteParts) add(t *core.Topic) {

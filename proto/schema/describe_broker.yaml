@@ -10,7 +10,7 @@ doc: |-
 request:
   doc: Names the report.
   fields:
-    - {name: report, type: string, doc: 'One of status, history, connections, commands, events and settings.'}
+    - {name: report, type: string, doc: 'One of status, history, connections, commands, events, settings and remote.'}
     - {name: query, type: bytes, doc: 'A JSON object that filters the history or connections report. Empty for other reports.'}
 response:
   doc: Carries the report.

@@ -9,7 +9,7 @@ doc: |-
 request:
   doc: Selects a topic or a page of topics.
   fields:
-    - {name: topic, type: string, doc: 'The topic name, or empty for all topics that are tiered or still have records in the bucket.'}
+    - {name: topic, type: string, doc: 'The topic name, which also selects its schedule topic, or empty for all topics that are tiered or still have records in the bucket.'}
     - {name: after_topic, type: string, doc: 'For all topics, `next_topic` from the previous page, or empty for the first page.'}
 response:
   doc: Carries the topics.

@@ -77,6 +77,17 @@ var panels = []panel{
 	{"Messages blocked by transactions", "short", each("topic", sumBy("topic", "topic_blocked_records{TOPICS}"))},
 	{"Transaction commit latency", "s", []query{{"mean", rateBy("job", "transaction_commit_seconds_total{NODES}") +
 		" / " + rateBy("job", `transactions_total{NODES,outcome="committed"}`)}}},
+	{"Size of tiered topics", "bytes", []query{{"in the bucket", sumBy("job", "remote_bytes{NODES}")},
+		{"on the leaders' disks", sumBy("job", "remote_local_bytes{NODES}")},
+		{"waiting for upload", sumBy("job", "remote_pending_bytes{NODES}")}}},
+	{"Time not covered by a restore point", "s",
+		each("topic", "max by (topic) (pulsemq_topic_remote_unprotected_seconds{TOPICS})")},
+	{"Bucket throughput", "binBps",
+		each("operation", rateBy("operation", `remote_transferred_bytes_total{NODES,operation=~"put|get"}`))},
+	{"Bucket requests", "cps", []query{{"{{operation}}", rateBy("operation", "remote_requests_total{NODES}")},
+		{"{{operation}} errors", rateBy("operation", "remote_errors_total{NODES}")}}},
+	{"Bucket latency (mean)", "s", []query{{"{{operation}}", rateBy("operation", "remote_request_seconds_total{NODES}") +
+		" / " + rateBy("operation", "remote_requests_total{NODES}")}}},
 }
 
 const nodes = `job=~"$job",instance=~"$instance"`

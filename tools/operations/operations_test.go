@@ -103,6 +103,14 @@ var scenarios = map[string][]series{
 	"TransactionLoss":                  {steady("transaction_loss", "", 1)},
 	"a transaction has just timed out": {steady("transaction_overdue_seconds", "", 40)},
 
+	"RemoteFenced":          {steady("remote_fenced", "", 1), {2, "remote_fenced", "", 1, 0, 0}},
+	"RemotePartitionFenced": {steady("topic_remote_fenced_partitions", "topic=t", 1)},
+	"RemoteObjectsMissing":  {steady("topic_remote_missing_objects", "topic=t", 2)},
+	"BucketUnavailable":     {steady("remote_unavailable", "", 1)},
+	"RestorePointLate":      {steady("topic_remote_overdue_seconds", "topic=t", 1000)},
+	"a restore point is due": {steady("topic_remote_unprotected_seconds", "topic=t", 400),
+		steady("topic_remote_overdue_seconds", "topic=t", 0)},
+
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 

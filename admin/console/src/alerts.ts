@@ -34,6 +34,9 @@ function target(f: Finding): string {
     return href(known ? ["dead-letters", f.subject] : ["dead-letters"]);
   }
   if (f.alarm === "TopicMissing") return href(["topics"]);
+  if (f.scope === "topic" && f.page.endsWith("tiered-storage.md")) {
+    return f.subject.startsWith("__") ? href(["nodes"]) : href(["topics", f.subject, "remote"]);
+  }
   return f.scope === "cluster" ? href(["nodes"]) : href([`${f.scope}s`, f.subject]);
 }
 

@@ -726,6 +726,98 @@ export interface Reasons {
   records: number;
 }
 
+export interface Remote {
+  controller?: boolean;
+  error?: string;
+  foreign?: string[];
+  metadata_epoch: number;
+  mode: string;
+  node: number;
+  pending?: boolean;
+  problem?: string;
+  uploaded?: string;
+  uploaded_epoch: number;
+  url: string;
+  usable: boolean;
+}
+
+export interface RemoteFence {
+  keys?: string[];
+  partition?: number;
+  problem?: string;
+  topic?: string;
+}
+
+export interface RemotePartition {
+  blocking_transaction?: string;
+  error?: string;
+  fenced_by?: string;
+  last_error?: string;
+  leader: number;
+  local_bytes: number;
+  local_start_offset: number;
+  log_end_offset: number;
+  log_start_offset: number;
+  missing_key?: string;
+  missing_objects?: number;
+  partition: number;
+  remote_bytes: number;
+  remote_end_offset: number;
+  restore_point?: string;
+  state: "fenced" | "missing | objects" | "unavailable" | "overdue" | "failing" | "starting" | "ok" | "off";
+  total_bytes: number;
+  unprotected_seconds: number;
+  verified?: string;
+  verify_error?: string;
+  verifying?: boolean;
+}
+
+export interface RemoteProgress {
+  done: boolean;
+  partitions: number;
+  pending: number;
+  waiting?: string;
+}
+
+export interface RemoteResume {
+  executed: boolean;
+  fences: RemoteFence[];
+  topic?: string;
+  warning?: string;
+}
+
+export interface RemoteStatus {
+  inherited: string[];
+  mode: string;
+  nodes: Remote[];
+  problems: string[];
+  topics: RemoteTopic[];
+}
+
+export interface RemoteTopic {
+  enabled: boolean;
+  local_bytes: number;
+  partition_count: number;
+  partitions?: RemotePartition[];
+  remote_bytes: number;
+  state: "fenced" | "missing | objects" | "unavailable" | "overdue" | "failing" | "starting" | "ok" | "off";
+  topic: string;
+  total_bytes: number;
+  unprotected_seconds: number;
+}
+
+export interface RemoteVerified {
+  done: boolean;
+  partitions: number;
+  pending: number;
+  status: RemoteStatus;
+  waiting?: string;
+}
+
+export interface RemoteWait {
+  wait?: boolean;
+}
+
 export interface Replay {
   error?: string;
   id: string;
@@ -1125,6 +1217,18 @@ export interface Operations {
     input: {  };
     output: ListPrincipalQuota;
   };
+  getRemote: {
+    input: {  };
+    output: RemoteStatus;
+  };
+  flushRemote: {
+    input: { body: RemoteWait };
+    output: RemoteProgress;
+  };
+  resumeRemote: {
+    input: { body: Confirmation };
+    output: RemoteResume;
+  };
   getReplay: {
     input: { id: string };
     output: Replay;
@@ -1204,6 +1308,22 @@ export interface Operations {
   transferLeader: {
     input: { body: NewLeader; partition: number; topic: string };
     output: Order;
+  };
+  getTopicRemote: {
+    input: { topic: string };
+    output: RemoteStatus;
+  };
+  flushTopicRemote: {
+    input: { body: RemoteWait; topic: string };
+    output: RemoteProgress;
+  };
+  resumeTopicRemote: {
+    input: { body: Confirmation; topic: string };
+    output: RemoteResume;
+  };
+  verifyTopicRemote: {
+    input: { body: RemoteWait; topic: string };
+    output: RemoteVerified;
   };
   setReplicas: {
     input: { body: NewFactor; topic: string };
@@ -1308,6 +1428,9 @@ export const routes = {
   listQueues: ["GET", "/api/v1/queues"],
   createQueue: ["POST", "/api/v1/queues"],
   listQuotas: ["GET", "/api/v1/quotas"],
+  getRemote: ["GET", "/api/v1/remote"],
+  flushRemote: ["POST", "/api/v1/remote/flush"],
+  resumeRemote: ["POST", "/api/v1/remote/resume"],
   getReplay: ["GET", "/api/v1/replays/{id}"],
   createRole: ["POST", "/api/v1/roles"],
   getSession: ["GET", "/api/v1/session"],
@@ -1328,6 +1451,10 @@ export const routes = {
   getValue: ["GET", "/api/v1/topics/{topic}/messages/{partition}/{offset}"],
   movePartition: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/move"],
   transferLeader: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/transfer-leader"],
+  getTopicRemote: ["GET", "/api/v1/topics/{topic}/remote"],
+  flushTopicRemote: ["POST", "/api/v1/topics/{topic}/remote/flush"],
+  resumeTopicRemote: ["POST", "/api/v1/topics/{topic}/remote/resume"],
+  verifyTopicRemote: ["POST", "/api/v1/topics/{topic}/remote/verify"],
   setReplicas: ["POST", "/api/v1/topics/{topic}/replicas"],
   listScheduled: ["GET", "/api/v1/topics/{topic}/scheduled"],
   cancelScheduled: ["POST", "/api/v1/topics/{topic}/scheduled/cancel"],

@@ -18,6 +18,7 @@ import type {
 } from "../schema";
 import { href, type View } from "../state";
 import { bytes, count, counted, exact, percent, seconds, sum } from "../words";
+import { remoteSection } from "./remote";
 import { plannedMoves, previewMoves, replicaTable } from "./replicas";
 
 function status(o: Overview, h: ClusterHealth): unknown[] {
@@ -125,7 +126,7 @@ function voterTable(voters: Voter[]): TemplateResult {
 }
 
 export async function clusterView(o: Overview): Promise<View> {
-  const c = await call("getCluster", {});
+  const [c, remote] = await Promise.all([call("getCluster", {}), remoteSection()]);
   const h = c.health;
   const unhealthy =
     h.unavailable + h.under_replicated > 0
@@ -142,10 +143,11 @@ export async function clusterView(o: Overview): Promise<View> {
     plannedMoves(c.moves),
   );
   return () => html`${heading("Nodes", status(o, h), action("Rebalance", balance, may("manage", "cluster")))}
-    ${alerts(o.findings.filter((f) => f.scope === "node"))}
+    ${alerts(o.findings.filter((f) => f.scope === "node" || f.scope === "cluster"))}
     ${nodeTable(o, c)}
     ${h.problems.length > 0 ? section("Cluster health", "", problems) : nothing}
     ${section("Metadata voters", c.quorum.summary, voterTable(c.quorum.voters))}
     ${c.moves.length > 0 ? moving : nothing}
-    ${unhealthy && section("Unhealthy partitions", "", replicaTable(unhealthy))}`;
+    ${unhealthy && section("Unhealthy partitions", "", replicaTable(unhealthy))}
+    ${remote}`;
 }

@@ -11,6 +11,7 @@ import { overview, type Page, type Route, state, type View } from "../state";
 import { bytes, counted, exact, seconds } from "../words";
 import { clusterView, nodeActions } from "./cluster";
 import { threadSection } from "./latency";
+import { remoteSection } from "./remote";
 import { described } from "./topic-settings";
 
 function settingTable(settings: Setting[]): TemplateResult {
@@ -31,10 +32,11 @@ async function nodeView(b: Broker): Promise<View> {
     return () => html`${heading(title, [flagged("act", "Down"), b.address], actions)}
       ${alerts(alertsOf("node", String(b.node)))}`;
   }
-  const [settings, restart, [disk, memory]] = await Promise.all([
+  const [settings, restart, [disk, memory], remote] = await Promise.all([
     call("listSettings", { node: b.node }),
     call("checkRestart", { node: b.node }),
     past(["disk_free_bytes", "arena_in_use_bytes"], state.span, b.node),
+    cluster ? undefined : remoteSection(),
   ]);
   const status = [
     `Up for ${seconds(b.uptime_seconds)}`,
@@ -62,6 +64,7 @@ async function nodeView(b: Broker): Promise<View> {
       section("Message memory", spanChoice(), lineChart("Memory", memory, bytes)),
     )}
     ${columns(section("Is it safe to restart?", "", verdict), threadSection(b.threads))}
+    ${remote}
     ${section("Settings", "Loaded at startup", settingTable(settings.items))}`;
 }
 

@@ -20,6 +20,7 @@ import { href, type Page, type Route, state, type View } from "../state";
 import { bytes, count, counted, exact, sum } from "../words";
 import { groupTable } from "./groups";
 import { messagesView } from "./messages";
+import { remoteView } from "./remote";
 import { replicasView } from "./replicas";
 import { scheduledView } from "./scheduled";
 import { keysView } from "./topic-keys";
@@ -37,6 +38,8 @@ function status(t: Topic): unknown[] {
     t.replicas > 1 && `${t.replicas} replicas`,
     `acknowledged ${when}`,
     setting("cleanup.policy") === "compact" ? "compacted" : `retention ${setting("retention.ms")}`,
+    setting("remote.storage.enable") === "true" && "tiered",
+    setting("mirror") === "true" && "read-only mirror",
   ];
 }
 
@@ -118,11 +121,16 @@ async function overviewTab(
         ]),
       ),
     );
+  const tiered = t.settings.some((s) => s.key === "remote.storage.enable" && s.value === "true");
   const estimate: Figure = ["Messages in", rate === undefined ? "–" : count(rate), "/s"];
   return () => html`${alerts(alertsOf("topic", t.name))}
     ${figures([
       ...(activity ? traffic(activity) : [estimate]),
-      [t.replicas > 1 ? "Size (one replica)" : "Size", bytes(t.size_bytes)],
+      [
+        t.replicas > 1 ? "Size (one replica)" : "Size",
+        bytes(t.size_bytes),
+        tiered ? "on disk" : "",
+      ],
       activity?.scheduled ? ["Scheduled", count(activity.scheduled)] : undefined,
       damaged > 0 && ["Corrupt", counted(damaged, "range")],
     ])}
@@ -137,6 +145,7 @@ function choice(route: Route): TemplateResult {
     Messages: "messages",
     Scheduled: "scheduled",
     ...replicas,
+    "Tiered storage": "remote",
     Settings: "settings",
   };
   return tabs(
@@ -151,6 +160,7 @@ function choice(route: Route): TemplateResult {
 
 const views = new Map<string, (t: Topic, route: Route) => View | Promise<View>>([
   ["replicas", replicasView],
+  ["remote", remoteView],
   ["scheduled", scheduledView],
   ["settings", settingsView],
 ]);

@@ -3,7 +3,7 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the report. */
 export interface DescribeBrokerRequest {
-  /** One of status, history, connections, commands, events and settings. */
+  /** One of status, history, connections, commands, events, settings and remote. */
   report: string;
   /** A JSON object that filters the history or connections report. Empty for other reports. */
   query: Uint8Array;

@@ -4,7 +4,10 @@ import { readRemoteTopic, type RemoteTopic, writeRemoteTopic } from './shared.js
 
 /** Selects a topic or a page of topics. */
 export interface DescribeRemoteRequest {
-  /** The topic name, or empty for all topics that are tiered or still have records in the bucket. */
+  /**
+   * The topic name, which also selects its schedule topic, or empty for all topics that are
+   * tiered or still have records in the bucket.
+   */
   topic: string;
   /** For all topics, `next_topic` from the previous page, or empty for the first page. */
   afterTopic: string;

@@ -7,7 +7,9 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the report.</summary>
 public sealed record DescribeBrokerRequest : IMessage<DescribeBrokerRequest>
 {
-    /// <summary>One of status, history, connections, commands, events and settings.</summary>
+    /// <summary>
+    /// One of status, history, connections, commands, events, settings and remote.
+    /// </summary>
     public required string Report { get; init; }
 
     /// <summary>

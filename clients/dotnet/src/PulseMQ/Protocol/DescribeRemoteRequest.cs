@@ -8,8 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record DescribeRemoteRequest : IMessage<DescribeRemoteRequest>
 {
     /// <summary>
-    /// The topic name, or empty for all topics that are tiered or still have records in the
-    /// bucket.
+    /// The topic name, which also selects its schedule topic, or empty for all topics that are
+    /// tiered or still have records in the bucket.
     /// </summary>
     public required string Topic { get; init; }
 

@@ -7,7 +7,7 @@ from pulsemq._wire import Data, Message, Reader, put_bytes
 class DescribeBrokerRequest(Message):
     """Names the report.
 
-    report: One of status, history, connections, commands, events and settings.
+    report: One of status, history, connections, commands, events, settings and remote.
     query: A JSON object that filters the history or connections report. Empty for other
         reports.
     """

@@ -8,8 +8,8 @@ from pulsemq._wire import Message, Reader, put_bytes, put_uvarint
 class DescribeRemoteRequest(Message):
     """Selects a topic or a page of topics.
 
-    topic: The topic name, or empty for all topics that are tiered or still have records
-        in the bucket.
+    topic: The topic name, which also selects its schedule topic, or empty for all
+        topics that are tiered or still have records in the bucket.
     after_topic: For all topics, `next_topic` from the previous page, or empty for the
         first page.
     """

@@ -9,7 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeBrokerRequest {
-    /// One of status, history, connections, commands, events and settings.
+    /// One of status, history, connections, commands, events, settings and remote.
     pub report: String,
     /// A JSON object that filters the history or connections report. Empty for other reports.
     pub query: Bytes,

@@ -9,8 +9,8 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Selects a topic or a page of topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeRemoteRequest {
-    /// The topic name, or empty for all topics that are tiered or still have records in the
-    /// bucket.
+    /// The topic name, which also selects its schedule topic, or empty for all topics that are
+    /// tiered or still have records in the bucket.
     pub topic: String,
     /// For all topics, `next_topic` from the previous page, or empty for the first page.
     pub after_topic: String,

@@ -8,7 +8,7 @@ import java.nio.ByteBuffer;
 /**
  * Names the report.
  *
- * @param report One of status, history, connections, commands, events and settings.
+ * @param report One of status, history, connections, commands, events, settings and remote.
  * @param query A JSON object that filters the history or connections report. Empty for other
  *     reports.
  */

@@ -7,8 +7,8 @@ import io.pulsemq.wire.Writer;
 /**
  * Selects a topic or a page of topics.
  *
- * @param topic The topic name, or empty for all topics that are tiered or still have records
- *     in the bucket.
+ * @param topic The topic name, which also selects its schedule topic, or empty for all
+ *     topics that are tiered or still have records in the bucket.
  * @param afterTopic For all topics, `next_topic` from the previous page, or empty for the
  *     first page.
  */

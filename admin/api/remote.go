@@ -1,0 +1,97 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// RemoteWait says whether to wait for an operation on the bucket.
+type RemoteWait struct {
+	Wait bool `json:"wait,omitempty" doc:"Wait up to 30 seconds for the operation to finish. It continues in the background if done is false."`
+}
+
+// RemoteVerified is the state of a verification.
+type RemoteVerified struct {
+	operate.RemoteProgress
+	Status operate.RemoteStatus `json:"status" doc:"The topic's status. Once done is true, it includes all missing objects."`
+}
+
+func (a *API) remoteRoutes() {
+	route(a, view, operation("GET /remote", "getRemote", "Describe tiered storage"), getRemote)
+	route(a, all, operation("POST /remote/flush", "flushRemote",
+		"Upload restore points of all tiered topics now"), flushRemote)
+	route(a, all, operation("POST /remote/resume", "resumeRemote",
+		"Resume a fenced cluster's uploads"), resumeRemote)
+	route(a, view, operation("GET /topics/{topic}/remote", "getTopicRemote",
+		"Describe a topic's tiered storage"), getTopicRemote)
+	route(a, all, operation("POST /topics/{topic}/remote/flush", "flushTopicRemote",
+		"Upload a topic's restore points now"), flushTopicRemote)
+	route(a, all, operation("POST /topics/{topic}/remote/verify", "verifyTopicRemote",
+		"Check that a topic's objects are in the bucket"), verifyTopicRemote)
+	route(a, all, operation("POST /topics/{topic}/remote/resume", "resumeTopicRemote",
+		"Resume the uploads of a topic's fenced partitions"), resumeTopicRemote)
+}
+
+func getRemote(ctx context.Context, c *caller, _ *struct{}) (operate.RemoteStatus, error) {
+	return operate.GetRemoteStatus(ctx, c.Admin(), "")
+}
+
+func getTopicRemote(ctx context.Context, c *caller, in *TopicPath) (operate.RemoteStatus, error) {
+	return operate.GetRemoteStatus(ctx, c.Admin(), in.Topic)
+}
+
+func flushRemote(ctx context.Context, c *caller, in *struct{ Body RemoteWait }) (operate.RemoteProgress, error) {
+	return in.Body.run(ctx, c, (&operate.RemoteFlush{}).Step)
+}
+
+func flushTopicRemote(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body RemoteWait
+}) (operate.RemoteProgress, error) {
+	return in.Body.run(ctx, c, (&operate.RemoteFlush{Topic: in.Topic}).Step)
+}
+
+func verifyTopicRemote(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body RemoteWait
+}) (RemoteVerified, error) {
+	progress, err := in.Body.run(ctx, c, (&operate.RemoteVerification{Topic: in.Topic}).Step)
+	if err != nil {
+		return RemoteVerified{}, err
+	}
+	status, err := operate.GetRemoteStatus(ctx, c.Admin(), in.Topic)
+	return RemoteVerified{progress, status}, err
+}
+
+func resumeRemote(ctx context.Context, c *caller, in *struct{ Body Confirmation }) (operate.RemoteResume, error) {
+	return operate.ResumeRemote(ctx, c.Admin(), "", in.Body.Execute)
+}
+
+func resumeTopicRemote(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body Confirmation
+}) (operate.RemoteResume, error) {
+	return operate.ResumeRemote(ctx, c.Admin(), in.Topic, in.Body.Execute)
+}
+
+// remoteWaitMax leaves time for the response within requestTime.
+const remoteWaitMax = 30 * time.Second
+
+// run starts an operation, and waits for it if the caller asked to.
+func (w RemoteWait) run(ctx context.Context, c *caller,
+	step func(context.Context, *pulsemq.Admin) (operate.RemoteProgress, error)) (operate.RemoteProgress, error) {
+	for deadline := time.Now().Add(remoteWaitMax); ; {
+		progress, err := step(ctx, c.Admin())
+		if err != nil || progress.Done || !w.Wait || time.Now().After(deadline) {
+			return progress, err
+		}
+		select {
+		case <-ctx.Done():
+			return progress, context.Cause(ctx)
+		case <-time.After(operate.RemotePoll):
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package report
+
+import "time"
+
+// The modes of a cluster's use of its bucket.
+const (
+	RemoteUnused = "unused"
+	RemoteActive = "active"
+	RemoteFenced = "fenced"
+)
+
+// Remote is one node's view of the bucket.
+type Remote struct {
+	Node    uint32   `json:"node"`
+	URL     string   `json:"url" doc:"The node's bucket or directory. Empty if it has none."`
+	Mode    string   `json:"mode" doc:"The cluster's use of the bucket: unused, active or fenced. Empty if the node did not respond."`
+	Usable  bool     `json:"usable" doc:"True if the mode is active and the node has recently seen the cluster's data in the bucket."`
+	Problem string   `json:"problem,omitempty" doc:"Why the node's last check of the bucket failed."`
+	Foreign []string `json:"foreign,omitempty" doc:"The first keys that another cluster has written, while this cluster is fenced."`
+	Error   string   `json:"error,omitempty" doc:"Why the node did not respond."`
+
+	Controller    bool      `json:"controller,omitempty" doc:"True on the node that uploads the metadata."`
+	Epoch         uint64    `json:"metadata_epoch" doc:"The version of the node's metadata."`
+	UploadedEpoch uint64    `json:"uploaded_epoch" doc:"The version of the metadata in the bucket."`
+	Uploaded      time.Time `json:"uploaded,omitzero" required:"false" doc:"When that version was uploaded."`
+	Pending       bool      `json:"pending,omitempty" doc:"True if the metadata has changes that are not in the bucket yet."`
+}

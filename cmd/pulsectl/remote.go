@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newRemote(s *session) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remote",
+		Short: "Inspect and manage tiered storage",
+		Long: `A topic with remote.storage.enable=true is uploaded to the broker's bucket (remote.url), and
+keeps only its newest messages on the local disk. These commands show and control the uploads.
+
+To test a bucket or to restore a cluster from it, use pulsemq remote.`,
+		Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newRemoteStatus(s), newRemoteFlush(s), newRemoteVerify(s), newRemoteResume(s))
+	return cmd
+}
+
+// optionalTopic accepts one topic name or none. It rejects an empty name, which an unset shell
+// variable would otherwise turn into the whole cluster.
+func optionalTopic(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) > 1:
+		return usagef("%s takes at most one TOPIC, but got %d arguments: %q", cmd.CommandPath(), len(args), args)
+	case len(args) == 1 && args[0] == "":
+		return usagef("the topic's name is empty")
+	}
+	return nil
+}
+
+// topicArgument returns the argument that optionalTopic has accepted, or "".
+func topicArgument(args []string) string { return strings.Join(args, "") }
+
+func newRemoteFlush(s *session) *cobra.Command {
+	var wait bool
+	cmd := &cobra.Command{
+		Use:   "flush [TOPIC]",
+		Short: "Upload restore points now",
+		Long: `Uploads a restore point for each partition of TOPIC, or of all tiered topics, without waiting
+for remote.restore.point.ms.
+
+With --wait, the command returns once a restore would include everything that was stored
+before the command started. Use it before a planned move, after stopping the clients.
+
+` + remoteWaitHelp,
+		Example:           "  pulsectl remote flush --wait\n  pulsectl remote flush orders",
+		Args:              optionalTopic,
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			flush := operate.RemoteFlush{Topic: topicArgument(args)}
+			progress, err := s.runRemote(cmd.Context(), wait, flush.Step)
+			switch {
+			case err != nil:
+			case s.output == outputJSON:
+				err = printJSON(s, progress)
+			case wait:
+				_, err = fmt.Fprintf(s.out, "flushed %s\n", counted(progress.Partitions, "partition"))
+			default:
+				_, err = fmt.Fprintf(s.out, "flushing %s; run pulsectl remote status to see the progress\n",
+					counted(progress.Partitions, "partition"))
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the restore points and the metadata are in the bucket")
+	return cmd
+}
+
+const remoteWaitHelp = `There is no time limit while the work proceeds. The command fails if the bucket or a
+partition's leader stays unavailable for longer than --timeout.`
+
+func newRemoteVerify(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify TOPIC",
+		Short: "Check that a topic's objects are in the bucket",
+		Long: `Lists the topic's objects in the bucket and reports any that are missing. It also deletes
+objects that are no longer needed. The broker does the same once a week. Objects are not
+downloaded: their checksums are verified whenever they are read.
+
+` + remoteWaitHelp + `
+
+Exits with 3 if an object is missing.`,
+		Example:           "  pulsectl remote verify orders",
+		Args:              cobra.MatchAll(oneArgument("TOPIC"), optionalTopic),
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			verification := operate.RemoteVerification{Topic: args[0]}
+			if _, err := s.runRemote(cmd.Context(), true, verification.Step); err != nil {
+				return err
+			}
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				status, err := operate.GetRemoteStatus(ctx, a, args[0])
+				if err != nil {
+					return err
+				}
+				return s.printVerified(&status)
+			})
+		},
+	}
+}
+
+// verifiedRemote is a partition in JSON output of remote verify.
+type verifiedRemote struct {
+	Topic          string `json:"topic"`
+	Partition      uint32 `json:"partition"`
+	RemoteBytes    uint64 `json:"remote_bytes"`
+	MissingObjects uint32 `json:"missing_objects"`
+	MissingKey     string `json:"missing_key,omitempty"`
+}
+
+func (s *session) printVerified(status *operate.RemoteStatus) (err error) {
+	var all []verifiedRemote
+	var missing [][]string
+	for _, t := range status.Topics {
+		for _, p := range t.Partitions {
+			if p.Error != "" {
+				return fmt.Errorf("the result of topic %s partition %d is unknown: %s", t.Topic, p.Partition, p.Error)
+			}
+			all = append(all, verifiedRemote{t.Topic, p.Partition, p.RemoteBytes, p.MissingObjects, p.MissingKey})
+			if p.MissingObjects > 0 {
+				missing = append(missing, []string{t.Topic, fmt.Sprint(p.Partition), fmt.Sprint(p.MissingObjects), p.MissingKey})
+			}
+		}
+	}
+	switch {
+	case s.output == outputJSON:
+		err = printJSON(s, all...)
+	case len(missing) == 0:
+		_, err = fmt.Fprintf(s.out, "%s verified: no objects are missing\n", counted(len(all), "partition"))
+	default:
+		err = s.table([]string{"TOPIC", "PARTITION", "MISSING OBJECTS", "FIRST MISSING KEY"}, missing)
+		fmt.Fprintln(s.err, "pulsectl: put the objects back and verify again, or trim the topic past them")
+	}
+	if err == nil && len(missing) > 0 {
+		return errFindings
+	}
+	return err
+}
+
+// runRemote starts an operation. With wait, it repeats step until the operation is done.
+func (s *session) runRemote(ctx context.Context, wait bool,
+	step func(context.Context, *pulsemq.Admin) (operate.RemoteProgress, error)) (operate.RemoteProgress, error) {
+	client, err := s.connect(ctx)
+	if err != nil {
+		return operate.RemoteProgress{}, err
+	}
+	defer client.Close()
+	var latest atomic.Pointer[operate.RemoteProgress]
+	latest.Store(&operate.RemoteProgress{})
+	defer s.progress(func() string {
+		p := latest.Load()
+		return fmt.Sprintf("%d of %s done", p.Partitions-p.Pending, counted(p.Partitions, "partition"))
+	})()
+	noted, calm := false, time.Now()
+	for began := calm; ; {
+		short, cancel := context.WithTimeout(ctx, s.timeout)
+		p, err := step(short, client.Admin())
+		cancel()
+		latest.Store(&p)
+		switch {
+		case err != nil || p.Done:
+			return p, err
+		case p.Trouble && (!wait || time.Since(calm) > s.timeout):
+			return p, errors.New(printable(p.Waiting))
+		case !wait:
+			return p, nil
+		case !p.Trouble:
+			calm = time.Now()
+		}
+		if p.Waiting != "" && !noted && time.Since(began) > silentMax {
+			fmt.Fprintf(s.err, "pulsectl: waiting: %s\n", printable(p.Waiting))
+			noted = true
+		}
+		select {
+		case <-ctx.Done():
+			return p, context.Cause(ctx)
+		case <-time.After(operate.RemotePoll):
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newRemoteResume(s *session) *cobra.Command {
+	var c change
+	cmd := &cobra.Command{
+		Use:   "resume [TOPIC]",
+		Short: "Resume the uploads of a fenced cluster or topic",
+		Long: `A cluster or a partition fences itself when it finds data in its bucket that it did not write.
+It then uploads, offloads and deletes nothing, so that it cannot harm that data.
+
+This command shows what is fenced and what resuming would destroy. Add --execute to delete
+the foreign keys and upload again. Without TOPIC, it resumes the cluster. It needs the manage
+permission on the cluster.
+
+If the bucket was lost, resuming the cluster makes it continue in an empty one.`,
+		Example:           "  pulsectl remote resume\n  pulsectl remote resume orders --execute",
+		Args:              optionalTopic,
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				r, err := operate.ResumeRemote(ctx, a, topicArgument(args), c.execute)
+				if err == nil && r.Executed {
+					err = awaitResumed(ctx, a, r.Topic)
+				}
+				if err != nil {
+					return err
+				}
+				return s.printResume(&r)
+			})
+		},
+	}
+	c.flags(cmd)
+	return cmd
+}
+
+// awaitResumed waits until the foreign keys are deleted.
+func awaitResumed(ctx context.Context, a *pulsemq.Admin, topic string) error {
+	for {
+		fenced, err := operate.StillFenced(ctx, a, topic)
+		if err == nil && !fenced {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("the broker has accepted the request, but has not resumed yet; run pulsectl remote status to see why")
+		case <-time.After(operate.RemotePoll):
+		}
+	}
+}
+
+func (s *session) printResume(r *operate.RemoteResume) (err error) {
+	subject := "the cluster"
+	if r.Topic != "" {
+		subject = "topic " + printable(r.Topic)
+	}
+	switch {
+	case s.output == outputJSON:
+		return printJSON(s, r)
+	case len(r.Fences) == 0:
+		_, err = fmt.Fprintf(s.out, "%s is not fenced; nothing to resume\n", subject)
+		return err
+	case r.Executed:
+		_, err = fmt.Fprintf(s.out, "resumed the uploads of %s\n", subject)
+		return err
+	}
+	var rows [][]string
+	for _, f := range r.Fences {
+		fenced := "the cluster"
+		if f.Partition != nil {
+			fenced = fmt.Sprintf("%s partition %d", f.Topic, *f.Partition)
+		}
+		rows = append(rows, []string{fenced, cmp.Or(strings.Join(f.Keys, " "), "-"), cmp.Or(f.Problem, "-")})
+	}
+	if err := s.table([]string{"STOPPED", "FOREIGN KEYS", "ERROR"}, rows); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.out, "\n%s\n\nnothing was changed; add --execute to resume %s\n", r.Warning, subject)
+	return err
+}

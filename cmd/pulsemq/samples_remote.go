@@ -1,0 +1,41 @@
+package main
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/bucket"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// remoteSample returns what the node knows about its bucket, from memory.
+func (b *broker) remoteSample() admin.RemoteSample {
+	status, now := b.node.RemoteStatus.Load(), b.clock.Monotonic()
+	sample := admin.RemoteSample{
+		Report: report.Remote{Node: uint32(b.config.Broker.NodeID),
+			Mode: status.Mode.String(), Usable: status.Usable(now), Problem: status.Problem, Foreign: status.Foreign,
+			Controller: status.Controller, Epoch: b.node.Views.Load().Epoch(), UploadedEpoch: status.Uploaded,
+			Pending: status.Pending},
+		Active: status.Mode == port.RemoteActive, Fenced: status.Mode == port.RemoteFenced,
+		Unavailable: status.Problem != "",
+	}
+	if status.UploadedAt != 0 {
+		sample.Report.Uploaded = time.UnixMilli(status.UploadedAt).UTC()
+	}
+	if status.Pending {
+		sample.PendingNanos = max(now-status.PendingSince, 0)
+	}
+	if b.bucket == nil {
+		return sample
+	}
+	sample.Report.URL = bucket.Location(b.config)
+	stats := b.bucket.Stats()
+	for kind := core.BucketPut; kind <= core.BucketDelete; kind++ {
+		s := &stats[kind]
+		sample.Requests = append(sample.Requests, admin.BucketRequests{Operation: kind.String(),
+			Requests: s.Requests, Errors: s.Errors, Bytes: s.Bytes, Seconds: s.Seconds})
+	}
+	return sample
+}

@@ -1,0 +1,16 @@
+package shard
+
+// RemoteStats describes the tiered storage of one partition that the shard leads, or of all of them.
+type RemoteStats struct {
+	Topic     string
+	BlockedBy string // the transactional ID that delays the next restore point, or ""
+
+	Partitions       int   `metric:"pulsemq_remote_partitions Partitions that the shard leads and that are uploaded or have records in the bucket."`
+	RemoteBytes      int64 `metric:"pulsemq_remote_bytes Size of the objects in the bucket, for the partitions that the shard leads." topic:"pulsemq_topic_remote_bytes Size of the objects in the bucket, for the partitions that this node leads. Only topics that use the bucket have the pulsemq_topic_remote series."`
+	LocalBytes       int64 `metric:"pulsemq_remote_local_bytes Size on the local disk of the tiered partitions that the shard leads."`
+	PendingBytes     int64 `metric:"pulsemq_remote_pending_bytes Bytes that are not in an object yet. Up to 16 MiB per partition is normal."`
+	UnprotectedNanos int64 `metric:"pulsemq_remote_unprotected_seconds Age of the oldest change to a tiered partition that a restore from the bucket would lose." topic:"pulsemq_topic_remote_unprotected_seconds Age of the oldest change that a restore from the bucket would lose, by topic."`
+	OverdueNanos     int64 `topic:"pulsemq_topic_remote_overdue_seconds The unprotected time if it exceeds three times remote.restore.point.ms, and otherwise 0."`
+	Fenced           int   `topic:"pulsemq_topic_remote_fenced_partitions Partitions that have stopped uploading because the bucket has a restore point that is not from their log."`
+	MissingObjects   int   `topic:"pulsemq_topic_remote_missing_objects Objects that the last verification did not find in the bucket."`
+}
