@@ -17,6 +17,7 @@ import (
 
 const (
 	deadLetterKey = "dead.letter.topic"
+	tieredKey     = "remote.storage.enable"
 	pollTime      = 20 * time.Millisecond
 )
 
@@ -111,6 +112,9 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 			return fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
 				t.Name, dead)
 		}
+		if err := j.checkTiering(ctx, t); err != nil {
+			return err
+		}
 		for _, g := range t.Groups {
 			if slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
 				return l.Group == g.Name && l.Members > 0
@@ -120,6 +124,21 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 		}
 	}
 	return nil
+}
+
+// checkTiering returns an error if a tiered topic can't be created, because the cluster has no bucket
+// or is at too low a feature level.
+func (j *Job) checkTiering(ctx context.Context, t *Topic) error {
+	value, ok := t.Settings[tieredKey]
+	if !ok {
+		return nil
+	}
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.Name,
+			Partitions: uint32(len(t.Partitions)), Config: map[string]string{tieredKey: value},
+			ValidateOnly: true})
+	})
+	return err
 }
 
 // loadingSettings returns the topic settings to use during a restore, so that records keep their
@@ -139,15 +158,15 @@ func (t *Topic) loadingSettings() map[string]string {
 	if t.Settings["message.ttl.ms"] != "" {
 		settings["message.ttl.ms"] = "unlimited"
 	}
-	if t.Settings["mirror"] == "true" { // a mirror topic rejects producers
-		settings["mirror"] = "false"
-	}
 	return settings
 }
 
 func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	settings, final := map[string]string{}, pulsemq.TopicChange{Set: map[string]string{}}
 	maps.Copy(settings, t.Settings)
+	// A restore assigns new offsets, so the topic is no longer a mirror of its source.
+	delete(settings, "mirror")
+	delete(settings, "mirror.source.id")
 	for key, value := range t.loadingSettings() {
 		if own, has := t.Settings[key]; has {
 			final.Set[key] = own
