@@ -140,6 +140,20 @@ func (s *site) wantAttributes(taken bool) {
 	}
 }
 
+// wantTiering checks whether a topic can be tiered. Until then, the broker must not create a bucket.
+func (s *site) wantTiering(allowed bool) {
+	if _, err := os.Stat(s.folder + "/data/" + core.RemoteDir); !errors.Is(err, os.ErrNotExist) {
+		s.Fatalf("looking for the bucket of a broker without tiered topics: %v", err)
+	}
+	client := must(pulsemq.Connect(s.Context(), s.address))
+	defer client.Close()
+	_, err := client.Admin().AlterTopic(s.Context(), "numbers",
+		pulsemq.TopicChange{Set: map[string]string{"remote.storage.enable": "true"}})
+	if (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "upgrade finalize") {
+		s.Fatalf("set remote.storage.enable: %v", err)
+	}
+}
+
 // transact sends two messages in a transaction whose function returns outcome. They are so large that
 // the first is written even if the transaction aborts.
 func (s *site) transact(value string, outcome error) error {
@@ -218,7 +232,9 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 		!strings.Contains(err.Error(), "upgrade finalize") {
 		t.Fatalf("a transaction before the upgrade is final: %v", err)
 	}
+	s.wantTiering(false)
 	s.ctl(current, "upgrade finalize --execute")
+	s.wantTiering(true)
 	s.wantAttributes(true)
 	refused := errors.New("refused")
 	for _, outcome := range []error{refused, nil, refused, nil, refused} {
