@@ -532,6 +532,7 @@ func FuzzParseCommand(f *testing.F) {
 	f.Add(AppendCommand(nil, &NodeStart{Node: 1, Rack: "r",
 		Listeners: []core.Listener{{Name: "a", Address: "b"}}}))
 	f.Add(AppendCommand(nil, &NodeDrain{1, true}))
+	f.Add(AppendCommand(nil, &RemoteSet{Action: RemoteClaim, Token: 7}))
 	f.Add(AppendCommand(nil, &TopicCreate{Placement: Placement{{1, []core.NodeID{1, 2}}}}))
 	f.Add(AppendCommand(nil, &PartitionsAppoint{[]Appoint{{16, 2, 1, []core.NodeID{1}}}}))
 	f.Add(AppendCommand(nil, &PartitionsPlan{[]Plan{{16, []core.NodeID{1}}}}))

@@ -76,19 +76,25 @@ func TestCloneDeletesNothingRightAfterAnOutage(t *testing.T) {
 	}
 }
 
-func TestFenceStopsAPurgeInProgress(t *testing.T) {
-	n := tieredNode(t)
-	key := putData(n, "tiered")
-	deleteTopic(t, n, "tiered")
-	n.Bucket.Hold = func(op *core.BucketOp) bool { return op.Shallow }
-	if pass(62*time.Minute, n); len(n.Bucket.Pending) != 1 {
-		t.Fatalf("%d requests are pending, want the scan", len(n.Bucket.Pending))
-	}
-	n.Bucket.Store.Put(object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7}), nil)
-	pass(61*time.Second, n)
-	n.Bucket.Hold = nil
-	if pass(2*time.Hour, n); !exists(n, key) {
-		t.Error("a fenced cluster deleted a key")
+func TestFailedCheckStopsAPurgeInProgress(t *testing.T) {
+	for _, cause := range []string{"clone", "missing snapshot"} {
+		n := tieredNode(t)
+		key := putData(n, "tiered")
+		deleteTopic(t, n, "tiered")
+		n.Bucket.Hold = func(op *core.BucketOp) bool { return op.Shallow }
+		if pass(62*time.Minute, n); len(n.Bucket.Pending) != 1 {
+			t.Fatalf("%d requests are pending, want the scan", len(n.Bucket.Pending))
+		}
+		if cause == "clone" {
+			n.Bucket.Store.Put(object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7}), nil)
+		} else {
+			n.Bucket.Store.Delete(snapshots(n)[0])
+		}
+		pass(61*time.Second, n)
+		n.Bucket.Hold = nil
+		if pass(2*time.Hour, n); !exists(n, key) {
+			t.Errorf("the scan deleted a key after the check had found a %s", cause)
+		}
 	}
 }
 

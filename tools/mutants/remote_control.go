@@ -1,0 +1,118 @@
+package main
+
+// remoteControl holds the rules for recognizing the bucket, detecting clones, and removing deleted
+// partitions.
+var remoteControl = []mutant{
+	{
+		Name:  "remote-needs-tiered-topic",
+		Rule:  "A broker that has never had a tiered topic doesn't use the bucket.",
+		Find:  "m.tieredTopics > 0 && m.featureLevel >= core.LevelTiering",
+		Put:   "m.featureLevel >= core.LevelTiering",
+		Tests: []string{"TestUntieredBrokerLeavesTheBucketAlone"},
+	},
+	{
+		Name:  "remote-needs-level",
+		Rule:  "A broker's default doesn't start tiered storage below its feature level.",
+		Find:  "m.tieredTopics > 0 && m.featureLevel >= core.LevelTiering",
+		Put:   "m.tieredTopics > 0",
+		Tests: []string{"TestNothingIsTieredBelowItsLevel"},
+	},
+	{
+		Name:  "remote-needs-current-snapshot",
+		Rule:  "A bucket that lacks the cluster's current snapshot is unavailable, even if it has an older one.",
+		Find:  "d.newest < d.expected",
+		Put:   "d.newest == 0 && d.expected > 0",
+		Tests: []string{"TestWrongBucketIsUnavailableUntilResumed"},
+	},
+	{
+		Name:  "remote-never-starts-over",
+		Rule:  "The controller uploads nothing to a bucket that has lost its snapshot.",
+		Find:  "case missing && !foreign:",
+		Put:   "case false:",
+		Tests: []string{"TestWrongBucketIsUnavailableUntilResumed"},
+	},
+	{
+		Name:  "remote-sighting-expires",
+		Rule:  "A node that was suspended checks the bucket again before it uses it.",
+		Find:  "s.Mode == RemoteActive && now < s.SeenUntil",
+		Put:   "s.Mode == RemoteActive && s.SeenUntil != 0",
+		Tests: []string{"TestSightingOfTheBucketExpires"},
+	},
+	{
+		Name:  "remote-foreign-key-fences",
+		Rule:  "A snapshot under an unknown token fences the cluster.",
+		Find:  "case len(d.foreign) < listedMax:",
+		Put:   "case false:",
+		Tests: []string{"TestCloneDeletesNothingOfTheOriginal", "TestOldCopyFencesItselfBeforeItWrites"},
+	},
+	{
+		Name:  "remote-future-epoch-is-foreign",
+		Rule:  "A snapshot whose epoch is ahead of the cluster's is foreign.",
+		Find:  "tokens[at].Epoch <= epoch && epoch <= m.epoch",
+		Put:   "tokens[at].Epoch <= epoch",
+		Tests: []string{"TestSnapshotsOfAnotherClusterAreForeign"},
+	},
+	{
+		Name:  "remote-forgotten-token-is-own",
+		Rule:  "A snapshot that is older than all remembered tokens doesn't fence the cluster.",
+		Find:  "len(tokens) == remoteTokensMax && epoch < tokens[0].Epoch",
+		Put:   "false",
+		Tests: []string{"TestRestartsAndLatePutsNeverFence"},
+	},
+	{
+		Name:  "remote-fence-needs-newest-token",
+		Rule:  "A deposed controller cannot fence or resume the cluster.",
+		Find:  "if c.After != r.Newest().Token {",
+		Put:   "if false {",
+		Tests: []string{"TestOnlyTheNewestTokenChangesTheMode"},
+	},
+	{
+		Name:  "remote-fence-is-announced",
+		Rule:  "A fenced cluster uploads one snapshot, even across restarts, so that the other cluster fences itself too.",
+		Find:  "return remote.Uploaded < remote.Newest().Epoch",
+		Put:   "return false",
+		Tests: []string{"TestFenceReachesTheOtherClusterAfterARestart"},
+	},
+	{
+		Name:  "remote-clone-spares-snapshots",
+		Rule:  "A new controller keeps its predecessors' snapshots for a while, because it might be a clone.",
+		Find:  "spared = predecessorsMax",
+		Put:   "spared = 0",
+		Tests: []string{"TestCloneDeletesNothingOfTheOriginal"},
+	},
+	{
+		Name:  "remote-purge-waits",
+		Rule:  "A deleted partition's keys stay for an hour after the deletion was uploaded.",
+		Find:  "last.state, last.dueAt = state, now+delay",
+		Put:   "last.state, last.dueAt = state, now",
+		Tests: []string{"TestDeletedPartitionLeavesTheBucketAfterAnHour", "TestPurgeWaitsForTheSnapshotWithTheDeletion"},
+	},
+	{
+		Name:  "remote-purge-only-deleted",
+		Rule:  "The controller removes only partitions that its snapshot shows as deleted, and not unknown ones.",
+		Find:  "ok && status == cluster.PartitionDeleted",
+		Put:   "ok && status != cluster.PartitionLive",
+		Tests: []string{"TestDeletedPartitionLeavesTheBucketAfterAnHour"},
+	},
+	{
+		Name:  "remote-purge-waits-after-outage",
+		Rule:  "After an outage of the bucket, a clone deletes nothing before the original can have noticed it.",
+		Find:  "r.shard.Now < r.sightAt+sightingIntervals*int64(options.CheckInterval)",
+		Put:   "options == nil",
+		Tests: []string{"TestCloneDeletesNothingRightAfterAnOutage"},
+	},
+	{
+		Name:  "remote-purge-needs-passing-check",
+		Rule:  "A scan deletes nothing once the controller's check fails.",
+		Find:  "if err := j.mayDelete(); err != nil {",
+		Put:   "if err := error(nil); err != nil {",
+		Tests: []string{"TestFailedCheckStopsAPurgeInProgress"},
+	},
+	{
+		Name:  "remote-cleanup-policy-is-fixed",
+		Rule:  "The cleanup policy of a tiered topic cannot be changed.",
+		Find:  "if !before.Remote.Enabled || before.Cleanup == after.Cleanup {",
+		Put:   "if true {",
+		Tests: []string{"TestTieredTopicSettings"},
+	},
+}
