@@ -34,7 +34,8 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 	if r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
 		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
-	if q.Kind != mail.RequestDescribe && r.applied.Offloaded(q.Offset) {
+	if q.Kind != mail.RequestDescribe && r.applied.Replica.LogStartOffset() <= q.Offset &&
+		q.Offset < r.applied.Replica.LocalStart() {
 		return r.notLeader() // only the leader reads from the bucket
 	}
 	if r.followerReads == nil {

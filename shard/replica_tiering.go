@@ -14,5 +14,8 @@ func (r *localReplica) BucketUsable() bool { return r.machine().BucketUsable() }
 
 // RemotePage returns a page's entries for retention, which runs only on the leader.
 func (r *localReplica) RemotePage(page *object.Entry) (object.Entries, bool) {
-	return nil, false
+	if r.serving == nil {
+		return nil, false
+	}
+	return r.serving.RemotePage(page)
 }

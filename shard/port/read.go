@@ -26,8 +26,7 @@ const (
 //
 // Read never waits for the bucket. If it needs records from there, r.Err is a *Download.
 func (p *Partition) Read(r *segment.Read) {
-	if p.Manifest != nil && p.Offloaded(r.Offset) {
-		p.readCold(r)
+	if (p.Manifest != nil || p.Follower) && p.readTiered(r) {
 		r.Owner.ReadDone(r)
 		return
 	}

@@ -44,16 +44,60 @@ func (p *Partition) RemotePage(page *object.Entry) (object.Entries, bool) {
 	return p.Shard.Cold.Page(p.ID, page)
 }
 
-// readCold serves a read of offloaded records.
+// inBucket reports whether the bucket can stand in for the local log at an offset.
+func (p *Partition) inBucket(offset core.Offset) bool {
+	m := p.Manifest
+	return m != nil && m.Offloads && offset < m.Next && offset >= p.Replica.LogStartOffset()
+}
+
+// readTiered finishes a read of records that the local log doesn't have, and reports whether it did.
+// If both the log and the bucket have them, it prepares the read to fall back on the bucket.
+func (p *Partition) readTiered(r *segment.Read) bool {
+	switch {
+	case p.Follower: // its manifest may be out of date after a crash
+		if r.Offset < p.Replica.LogStartOffset() || r.Offset >= p.Replica.LocalStart() {
+			return false
+		}
+		r.Reset()
+		r.Next, r.Err = r.Offset, errOffloadedOnFollower
+		return true
+	case p.Offloaded(r.Offset):
+		p.readCold(r)
+		return true
+	case p.inBucket(r.Offset):
+		f := fallbacks.Get(p.Shard)
+		f.partition, f.owner, r.Owner = p, r.Owner, f
+	}
+	return false
+}
+
 func (p *Partition) readCold(r *segment.Read) {
 	r.Reset()
-	r.Next = r.Offset
-	switch {
-	case p.Follower:
-		r.Err = errOffloadedOnFollower
-	case r.Offset < r.Limit:
+	if r.Next = r.Offset; r.Offset < r.Limit {
 		p.Shard.Cold.Read(p, r)
 	}
+}
+
+// fallback stands in for the owner of a local read whose records are also in the bucket.
+type fallback struct {
+	partition *Partition
+	owner     segment.ReadOwner
+}
+
+var fallbacks = NewPool[fallback]()
+
+// ReadDone reads from the bucket if the local records are corrupt. The store deletes their segment
+// soon, but a consumer would skip them until then.
+func (f *fallback) ReadDone(r *segment.Read) {
+	p := f.partition
+	r.Owner = f.owner
+	*f = fallback{}
+	fallbacks.Put(p.Shard, f)
+	if _, corrupt := errors.AsType[*segment.CorruptError](r.Err); corrupt && !p.Retired && p.inBucket(r.Offset) {
+		r.Release()
+		p.readCold(r)
+	}
+	r.Owner.ReadDone(r)
 }
 
 // coldError returns the protocol error for a failed read from the bucket, or nil for other errors.
