@@ -87,14 +87,19 @@ func (r *remoteControl) abandon(why *proto.Error) {
 	r.round, r.token, r.checkAt, r.uploadAt = nil, 0, 0, 0
 }
 
+// checking reports whether this node has a reason to use the bucket. Until the first upload, only the
+// controller does.
+func (r *remoteControl) checking() bool {
+	state := r.service.state
+	return state.Tiering() && (r.term != 0 || state.Remote().Mode != cluster.RemoteUnused)
+}
+
 // schedule arms the timer for the next round.
 func (r *remoteControl) schedule() {
 	if r.round != nil {
 		return
 	}
-	state := r.service.state
-	if !r.service.ready || r.shard.Stopping || !state.Tiering() ||
-		r.term == 0 && state.Remote().Mode == cluster.RemoteUnused {
+	if !r.service.ready || r.shard.Stopping || !r.checking() {
 		r.shard.Wheel.Disarm(&r.timer)
 		return
 	}
@@ -162,7 +167,7 @@ func (r *remoteControl) publish() {
 	}
 	s.Remote, s.Pending, s.Controller = remote, pending, r.term != 0
 	s.ClusterID, s.Tiering = state.ClusterID(), state.Tiering()
-	if !s.Tiering {
+	if !r.checking() {
 		s.Problem = ""
 	}
 	published := *s

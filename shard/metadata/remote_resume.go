@@ -45,7 +45,6 @@ func (d *round) resume() {
 			d.deleteAll(d.foreign, func() {
 				c.Action = cluster.RemoteResume
 				d.commit(c, func() {
-					r.shard.Ports.Log.Warn("an operator has resumed tiered storage", "deleted_keys", len(d.foreign))
 					r.status.Foreign = nil
 					r.sight(d.startedAt)
 					r.answerResume(nil)

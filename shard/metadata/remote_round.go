@@ -113,8 +113,8 @@ func (d *round) missingError() error {
 // just a moment behind, so its last sighting stands until it expires. Only the controller fences.
 func (d *round) awaitMetadata() {
 	r := d.control
-	if r.visible && r.shard.Now >= r.status.SeenUntil {
-		d.fail(fmt.Errorf("the bucket has the snapshot %s, which this node does not know: check the node's connection to the controller",
+	if r.shard.Now >= r.status.SeenUntil && r.backoff == r.shard.Options.Remote.SnapshotInterval {
+		d.fail(fmt.Errorf("the bucket has the snapshot %s, which this node does not know: check that remote.url is the same on every node, and that the node can reach the controller",
 			d.foreign[0]))
 		return
 	}
