@@ -9,6 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // fleet is a node's shards on one disk, along with each partition's expected contents.
@@ -98,6 +100,24 @@ func (f *fleet) delete(p *modelled) {
 	f.rigOf(p.id).store.DropLog(p.owner.log, nil)
 }
 
+// upload appends a manifest that covers a partition's durable batches.
+func (f *fleet) upload(p *modelled) {
+	l := p.owner.log
+	m := &object.Manifest{Offloads: true, Next: l.DurableOffset()}
+	if f.rigOf(p.id).store.AppendControl(l, format.FrameManifest, m.Append(nil), core.DurabilitySync, true) == nil {
+		p.owner.manifest = m
+	}
+}
+
+// checkOffloaded checks that a partition's manifest covers the records that are not local.
+func (f *fleet) checkOffloaded(p *modelled) {
+	f.t.Helper()
+	if l := p.owner.log; l.LocalStart() > max(l.StartOffset(), l.offloadLimit()) {
+		f.t.Fatalf("partition %d starts at %d and locally at %d, but its manifest ends at %d", p.id,
+			l.StartOffset(), l.LocalStart(), l.offloadLimit())
+	}
+}
+
 // turn runs one turn of every shard, recording acks before and after.
 func (f *fleet) turn() {
 	f.t.Helper()
@@ -158,6 +178,7 @@ func (f *fleet) note() {
 			f.t.Fatalf("partition %d: the log start went back from %d to %d", p.id, p.start,
 				l.StartOffset())
 		}
+		f.checkOffloaded(p)
 		p.start = l.StartOffset()
 		if p.start > p.asked && !p.retains {
 			f.t.Fatalf("partition %d begins at %d, asked for was %d", p.id, p.start, p.asked)
@@ -270,6 +291,7 @@ func (f *fleet) reopen(p *modelled, kind crashKind) {
 	if kind == endStop && !r.store.Clean() {
 		f.t.Fatal("the start after a clean stop is called unclean")
 	}
+	f.checkOffloaded(p)
 	p.start = l.StartOffset()
 	p.keep = slices.Clone(o.history[:min(len(o.history), max(len(p.keep), least))])
 }
@@ -280,7 +302,7 @@ func (f *fleet) check(p *modelled, bytesMax int) {
 	f.t.Helper()
 	o := p.owner
 	if !p.options.Compact {
-		o.checkFrom(o.log.StartOffset(), bytesMax)
+		o.checkFrom(o.log.LocalStart(), bytesMax)
 		return
 	}
 	want := map[string]string{}

@@ -16,12 +16,13 @@ import (
 var storageModelStats struct {
 	shardChanges, journalFailures, deletions, fullDisks                        int
 	recycles, rolls, compactions, retained, states, direct, failures, tailsCut uint64
+	offloadedBytes                                                             uint64
 }
 
 // TestStorageModel runs a random workload on a node's shards and checks every partition against the
 // appended and acked batches. It covers small, direct and compressed batches at every durability,
-// segment rolls, trims, retention, compaction, durability changes, partition creation and deletion,
-// power failures, kills, clean shutdowns, shard count changes, disk errors and a full disk.
+// segment rolls, trims, retention, compaction, offloading, durability changes, partition creation and
+// deletion, power failures, kills, clean shutdowns, shard count changes, disk errors and a full disk.
 func TestStorageModel(t *testing.T) {
 	// Each run starts several nodes, so only the long form uses the full -rapid.checks count.
 	checks := flag.Lookup("rapid.checks")
@@ -45,6 +46,10 @@ func drawLogOptions(t *rapid.T) LogOptions {
 		o.RetentionBytes = 600 << 10
 	case 1:
 		o.Compact = true
+	}
+	if o.Tiered = !o.Compact && rapid.Bool().Draw(t, "tiered"); o.Tiered {
+		o.LocalRetentionNanos = rapid.SampledFrom([]int64{-1, 3e9}).Draw(t, "local nanos")
+		o.LocalRetentionBytes = rapid.SampledFrom([]int64{0, 300 << 10, -1}).Draw(t, "local bytes")
 	}
 	return o
 }
@@ -100,6 +105,7 @@ func (f *fleet) addStats() {
 		a.states += b.StatesWritten
 		a.direct += b.DirectFrames
 		a.failures += b.Failures
+		a.offloadedBytes += b.OffloadedBytes
 		a.tailsCut += b.TailsTruncated
 	}
 }
@@ -134,6 +140,12 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 			if at <= o.log.EndOffset() && store.Trim(o.log, at) == nil {
 				p.asked = max(p.asked, at)
 			}
+		}
+	case action == "upload" && p.options.Tiered:
+		f.upload(p)
+		for range rapid.IntRange(0, 12).Draw(t, "turns") { // stop at any point of the offloading
+			f.tick(1e6)
+			f.turns(3)
 		}
 	case action == "read":
 		f.turns(200)
@@ -179,7 +191,7 @@ var storageModelDeck = []string{
 	"small", "fault", "fill", "small", "restart", "direct", "turn", "tick", "full", "small",
 	"turns", "direct", "tick",
 	"trim", "turns", "small", "read", "direct", "durability", "turn", "create", "small", "tick",
-	"heal", "restart", "delete",
+	"heal", "restart", "delete", "upload", "upload", "upload",
 }
 
 func (f *fleet) append(t *rapid.T, p *modelled, size int) error {

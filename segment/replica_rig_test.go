@@ -25,6 +25,8 @@ type rigReplica struct {
 	sum     uint64
 	closed  func(frame []byte) // may be nil
 	rolled  int
+	hold    *core.Offset // nil for NoHold
+	rigTiering
 }
 
 func newReplica(t rigT, change func(*rigOptions)) *rigReplica {
@@ -96,19 +98,31 @@ func (r *rigReplica) FrameClosed(_ core.Term, _ core.Index, frame []byte, _ *cor
 }
 
 func (r *rigReplica) Snapshot(b []byte) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.applied)), r.sum)
+	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.applied)), r.sum)
+	return r.appendManifest(b)
+}
+
+func (r *rigReplica) RetentionHold() core.Offset {
+	if r.hold == nil {
+		return NoHold
+	}
+	return *r.hold
 }
 
 func (r *rigReplica) Restore(state []byte) error {
 	if r.applied, r.sum = 0, 0; state != nil {
 		r.applied = core.Index(binary.BigEndian.Uint64(state))
 		r.sum = binary.BigEndian.Uint64(state[8:])
+		state = state[16:]
 	}
-	return nil
+	return r.loadManifest(state)
 }
 
-func (r *rigReplica) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
-	return binary.BigEndian.AppendUint32(b, proto.CRC(payload))
+func (r *rigReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	if b = binary.BigEndian.AppendUint32(b, proto.CRC(payload)); h.Kind == format.FrameManifest {
+		b = append(b, payload...)
+	}
+	return b
 }
 
 func (r *rigReplica) Replay(h *format.FrameHeader, excerpt []byte) {
@@ -116,6 +130,11 @@ func (r *rigReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 		r.t.Fatalf("entry %d is applied behind entry %d", h.Index, r.applied)
 	}
 	r.applied, r.sum = h.Index, sumWith(r.sum, h.Term, binary.BigEndian.Uint32(excerpt))
+	if h.Kind == format.FrameManifest {
+		if err := r.loadManifest(excerpt[4:]); err != nil {
+			r.t.Fatal(err)
+		}
+	}
 }
 
 func sumWith(sum uint64, term core.Term, crc uint32) uint64 {

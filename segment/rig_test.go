@@ -293,6 +293,7 @@ type rigOwner struct {
 	rolled   []core.Offset
 	rollErr  error
 	restored bool
+	rigTiering
 }
 
 type rigBatch struct {
@@ -335,20 +336,20 @@ func (o *rigOwner) apply(b []byte) {
 
 func (o *rigOwner) Snapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, o.sum)
-	return binary.BigEndian.AppendUint64(b, uint64(o.batches))
+	return o.appendManifest(binary.BigEndian.AppendUint64(b, uint64(o.batches)))
 }
 
 func (o *rigOwner) Restore(state []byte) error {
 	o.restored = state != nil
-	o.sum, o.batches, o.history = 0, 0, nil // startup may retry
+	o.sum, o.batches, o.history, o.manifest = 0, 0, nil, nil // startup may retry
 	if state == nil {
 		return nil
 	}
-	if len(state) != 16 {
+	if len(state) < 16 {
 		return fmt.Errorf("a state of %d bytes", len(state))
 	}
 	o.sum, o.batches = binary.BigEndian.Uint64(state), int(binary.BigEndian.Uint64(state[8:]))
-	return nil
+	return o.loadManifest(state[16:])
 }
 
 // Excerpt implements LogOwner. It keeps the entry's whole payload for Replay.
@@ -357,6 +358,11 @@ func (o *rigOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []by
 }
 
 func (o *rigOwner) Replay(h *format.FrameHeader, payload []byte) {
+	if h.Kind == format.FrameManifest {
+		if err := o.loadManifest(payload); err != nil {
+			o.rig.t.Fatal(err)
+		}
+	}
 	if h.Kind != format.FrameData {
 		return
 	}
