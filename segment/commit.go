@@ -93,6 +93,9 @@ func (s *logLists) apply(l *Log) bool {
 	for u.head < u.committed && u.frames[u.head].Index <= l.durableIndex {
 		f, excerpt := u.pop()
 		r.applied, r.appliedOffset = f.Index, f.Next()
+		if f.Kind == format.FrameData {
+			r.dataBytes += format.FrameHeaderBytes + int64(f.Bytes)
+		}
 		l.owner.Replay(&f.FrameHeader, excerpt)
 		if r.pendingSnapshot != nil && r.pendingSnapshot.State.Index == r.applied {
 			s.states.applied(l)

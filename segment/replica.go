@@ -22,6 +22,7 @@ type logApplier struct {
 	commit, applied             core.Index
 	commitOffset, appliedOffset core.Offset // the offsets after those entries
 	unapplied                   unappliedFrames
+	dataBytes                   int64 // of the data frames applied since the log was opened
 	applying                    bool
 	pendingSnapshot             *stateJob // a snapshot waiting for its index to be applied
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/remote"
 	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
@@ -43,6 +44,7 @@ type Machine struct {
 	queues        queue.Shard
 	schedules     schedule.Shard
 	intents       intent.Shard
+	remote        remote.Shard
 
 	coordinators coordinator.Shard // of transactions
 

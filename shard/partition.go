@@ -115,6 +115,7 @@ func (p *partition) advance() {
 // that the new configuration allows.
 func (p *partition) configured() {
 	p.fetches.configured()
+	p.startUploads()
 	for _, part := range p.parts {
 		if watcher, ok := part.Part.(port.ConfigWatcher); ok {
 			watcher.Configured()

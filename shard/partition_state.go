@@ -59,10 +59,17 @@ func (s *partitionState) copyFrom(from *partitionState) {
 	for _, p := range from.parts {
 		if p.Part == &from.ids && !s.machine.clustered() {
 			from.ids.shareTable(&s.ids)
-		} else if state := p.AppendState(nil); len(state) > 0 {
-			core.Assert(s.part(p.order).Restore(state) == nil,
-				"a state that was just encoded must be readable")
+		} else {
+			s.copyPart(p)
 		}
+	}
+}
+
+// copyPart loads the state of another copy's part.
+func (s *partitionState) copyPart(from hostedPart) {
+	if state := from.AppendState(nil); len(state) > 0 {
+		core.Assert(s.part(from.order).Restore(state) == nil,
+			"a state that was just encoded must be readable")
 	}
 }
 
@@ -154,19 +161,26 @@ func (s *partitionState) AppendState(b []byte) []byte {
 	start, sections := len(b), 0
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
 	for _, p := range s.parts {
-		t := &partTypes[p.order]
-		body := len(b) + sectionHeaderBytes
-		b = p.AppendState(append(b, byte(t.section), 0, 0, 0, 0))
-		if len(b) == body && !t.storeEmpty {
-			b = b[:body-sectionHeaderBytes]
-			continue
+		before := len(b)
+		if b = p.appendSection(b); len(b) > before {
+			sections++
 		}
-		binary.BigEndian.PutUint32(b[body-4:], uint32(len(b)-body))
-		sections++
 	}
 	if sections == 1 {
 		return append(b[:start], b[start+stateHeaderBytes+sectionHeaderBytes:]...)
 	}
+	return b
+}
+
+// appendSection appends the part's section, or nothing if the part has no state to store.
+func (p hostedPart) appendSection(b []byte) []byte {
+	t := &partTypes[p.order]
+	body := len(b) + sectionHeaderBytes
+	b = p.AppendState(append(b, byte(t.section), 0, 0, 0, 0))
+	if len(b) == body && !t.storeEmpty {
+		return b[:body-sectionHeaderBytes]
+	}
+	binary.BigEndian.PutUint32(b[body-4:], uint32(len(b)-body))
 	return b
 }
 

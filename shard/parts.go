@@ -109,7 +109,6 @@ func newCursors(s *partitionState) port.Part {
 }
 func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
 func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
-func newRemote(s *partitionState) port.Part    { return &remote.Part{Partition: &s.Partition} }
 
 // The produce path calls these two parts directly, so they are fields.
 func producersOf(s *partitionState) port.Part  { return &s.producers }
@@ -176,6 +175,7 @@ type Parts struct {
 	Cursors     *group.Cursors      // nil while no group reads the partition
 	Queue       *queue.Partition    // nil while no group reads the partition
 	Scheduler   *schedule.Scheduler // nil except on a schedule topic
+	Remote      *remote.Part        // nil unless the partition is, was or may become tiered
 }
 
 // Parts returns a partition's components, or only the shard-wide ones if it is not here.
@@ -186,6 +186,7 @@ func (m *Machine) Parts(id core.PartitionID) Parts {
 		parts.Partition, parts.Log = &s.Partition, s.Log
 		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*group.Cursors](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
+		parts.Remote = s.remotePart()
 	}
 	return parts
 }

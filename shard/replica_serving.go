@@ -30,6 +30,7 @@ func (r *localReplica) startServing(writer replica.Replica, previous []hostedPar
 	for _, part := range p.parts {
 		part.Start()
 	}
+	p.startUploads()
 	return p
 }
 

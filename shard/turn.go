@@ -74,6 +74,7 @@ func (m *Machine) Flush() {
 	}
 	m.groups.FlushGroups()
 	m.coordinators.Flush()
+	m.remote.Run()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
 	m.intents.Flush()
 	m.Store.Flush(m.Now)
@@ -106,7 +107,8 @@ func (m *Machine) Busy() bool {
 		return true
 	}
 	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
-		m.intents.Busy() || m.coordinators.Busy() || m.clustered() && m.replicas.busy()
+		m.intents.Busy() || m.coordinators.Busy() || m.remote.Busy() ||
+		m.clustered() && m.replicas.busy()
 }
 
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.

@@ -42,6 +42,9 @@ type Reader struct {
 	point   *transfer.Piece
 	pending object.Entries // objects and pages that have not been read, in offset order
 	begun   bool           // a piece has said where the log begins
+
+	remoteIndex core.Index  // of the last object's last entry
+	readTo      core.Offset // the end of the last object that was read
 }
 
 // NewReader verifies a restore point of one of a topic's partitions. The reader keeps views into b.
@@ -65,7 +68,7 @@ func NewReader(topic *core.Topic, id core.PartitionID, name object.PointName, b 
 		return nil, err
 	}
 	if !manifest.Offloads {
-		r.pending = manifest.Entries.From(p.State.LogStart)
+		r.pending, r.remoteIndex = manifest.Entries.From(p.State.LogStart), manifest.Index
 	}
 	return r, nil
 }
@@ -130,6 +133,7 @@ func (r *Reader) Read(b []byte) (*transfer.Piece, error) {
 		}
 	}
 	r.Skip()
+	r.readTo = e.Next
 	return r.place(&transfer.Piece{Compacted: true, Frames: b[object.HeaderBytes:]}), nil
 }
 
@@ -138,6 +142,9 @@ func (r *Reader) Last() *transfer.Piece {
 	last := *r.point
 	if r.begun {
 		last.First = transfer.Point{}
+		if r.remoteIndex == last.State.Index && r.readTo == last.State.NextOffset {
+			last.Frames = nil // its only frame is empty, and repeats the index that the last object ends with
+		}
 	}
 	return &last
 }

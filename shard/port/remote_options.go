@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // RemoteOptions configures tiered storage on a shard. A field that is 0 has its default.
@@ -19,6 +20,25 @@ type RemoteOptions struct {
 	CacheTime, FailureTime time.Duration
 	// DownloadBackoffMin and DownloadBackoffMax bound the time between two attempts at a download.
 	DownloadBackoffMin, DownloadBackoffMax time.Duration
+
+	// ObjectBytes and BlockBytes limit the frames in an object and in a block. PointTailBytes limits
+	// those in a restore point.
+	ObjectBytes, BlockBytes, PointTailBytes int64
+	// PageEntries is the number of entries in a page of a manifest, and ListKeys the number of keys
+	// that a leader lists at a time.
+	PageEntries, ListKeys int
+	// ObjectAge is how long a record waits for an object to fill.
+	ObjectAge time.Duration
+	// RestorePointInterval replaces every topic's remote.restore.point.ms, unless it is 0.
+	RestorePointInterval time.Duration
+	// SweepInterval is the time until a leader's first sweep, and the shortest time between two.
+	// FullSweepInterval is the time between two full sweeps.
+	SweepInterval, FullSweepInterval time.Duration
+	// CompactionCheckInterval is how often a leader compares a compacted log's size with its manifest.
+	// RewriteInterval is how long compacted records stay in the bucket if the sizes are similar.
+	CompactionCheckInterval, RewriteInterval time.Duration
+	// BackoffMin and BackoffMax bound the delay before a leader repeats a failed request.
+	BackoffMin, BackoffMax time.Duration
 
 	// SnapshotInterval is the shortest time between two uploads of the metadata.
 	SnapshotInterval time.Duration
@@ -37,6 +57,18 @@ func (o RemoteOptions) withDefaults() RemoteOptions {
 	o.FailureTime = cmp.Or(o.FailureTime, time.Second)
 	o.DownloadBackoffMin = cmp.Or(o.DownloadBackoffMin, 100*time.Millisecond)
 	o.DownloadBackoffMax = cmp.Or(o.DownloadBackoffMax, 5*time.Second)
+	o.ObjectBytes = cmp.Or(o.ObjectBytes, object.DataBytes)
+	o.BlockBytes = cmp.Or(o.BlockBytes, object.BlockBytes)
+	o.PointTailBytes = cmp.Or(o.PointTailBytes, 1<<20)
+	o.PageEntries = cmp.Or(o.PageEntries, object.PageEntries)
+	o.ListKeys = cmp.Or(o.ListKeys, core.BucketListMax)
+	o.ObjectAge = cmp.Or(o.ObjectAge, core.Day)
+	o.SweepInterval = cmp.Or(o.SweepInterval, time.Hour)
+	o.FullSweepInterval = cmp.Or(o.FullSweepInterval, 7*core.Day)
+	o.CompactionCheckInterval = cmp.Or(o.CompactionCheckInterval, time.Minute)
+	o.RewriteInterval = cmp.Or(o.RewriteInterval, 7*core.Day)
+	o.BackoffMin = cmp.Or(o.BackoffMin, 100*time.Millisecond)
+	o.BackoffMax = cmp.Or(o.BackoffMax, 30*time.Second)
 	o.SnapshotInterval = cmp.Or(o.SnapshotInterval, 10*time.Second)
 	o.CheckInterval = cmp.Or(o.CheckInterval, time.Minute)
 	o.PurgeDelay = cmp.Or(o.PurgeDelay, time.Hour)

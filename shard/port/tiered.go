@@ -6,11 +6,15 @@ import (
 )
 
 // Tiered reports whether the partition is to be uploaded to the bucket. A schedule topic is uploaded
-// together with its target, and the transaction coordinators never are.
+// together with its target, the groups topic together with the first tiered topic, and the transaction
+// coordinators never.
 func (p *Partition) Tiered() bool {
 	view := p.Shard.Ports.View()
 	if view == nil || view.Level() < core.LevelTiering || p.Topic.Name == core.TransactionsTopic {
 		return false
+	}
+	if p.Topic.Name == core.GroupsTopic {
+		return p.Shard.RemoteMode() != RemoteUnused
 	}
 	return p.RemoteConfig().Enabled
 }

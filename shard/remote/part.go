@@ -1,15 +1,62 @@
 package remote
 
 import (
+	"container/list"
+
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Part is the port.Part that stores a partition's manifest in Partition.Manifest.
+// Host connects a serving Part to the partition's other parts.
+type Host interface {
+	// PointState returns the committed state for a restore point, without the manifest and without
+	// anything that transactions have left in it.
+	PointState() []byte
+	// OldestTransaction returns the ID of the transaction that holds back the stable offset, or "" if
+	// it is not known.
+	OldestTransaction() string
+}
+
+// Part is the port.Part that stores a partition's manifest in Partition.Manifest. On the serving
+// copy, it also runs the session that uploads the partition.
 type Part struct {
 	*port.Partition
+	shared *Shard
+	host   Host
+
+	// The remaining fields are used only while the partition serves.
+	listed   *list.Element // in Shard.parts; nil if the partition does not serve
+	runnable bool          // in Shard.runnable
+	mode     mode
+	session  *session // nil while the partition is idle or fenced
+
+	manifestIndex core.Index // of the newest manifest frame that this copy has appended
+	changedIndex  core.Index // of the newest entry that a restore point has to cover
+	// changedSince is the monotonic time of the first change that no saved state includes, or never.
+	changedSince int64
+
+	fencedBy  string // the key that has fenced the partition, or ""
+	resuming  bool   // an operator has asked to delete the keys that fence it
+	flushing  bool   // an operator has asked for a restore point
+	verified  verification
+	lastError error // of the last request or export, if it failed
+}
+
+// mode is what a leader does in the bucket.
+type mode uint8
+
+const (
+	modeIdle    mode = iota // the partition has never been tiered
+	modeUpload              // it is tiered
+	modeCleanUp             // tiering has been turned off
+)
+
+// NewPart returns the part of a partition without a manifest.
+func (s *Shard) NewPart(of *port.Partition, host Host) *Part {
+	return &Part{Partition: of, shared: s, host: host, changedSince: never}
 }
 
 // Replay applies a manifest frame, which holds the whole manifest.
@@ -32,8 +79,102 @@ func (p *Part) Restore(state []byte) error {
 	return err
 }
 
-// Start does nothing.
-func (p *Part) Start() {}
+// Start schedules the first step.
+func (p *Part) Start() {
+	if p.Unavailable == nil && !p.Shard.Stopping {
+		p.listed = p.shared.parts.PushBack(p)
+		p.wake()
+	}
+}
 
-// Stop does nothing.
-func (p *Part) Stop(*proto.Error) {}
+// Stop ends the session. Its requests in flight keep their memory until they finish.
+func (p *Part) Stop(*proto.Error) {
+	if p.listed != nil {
+		p.shared.parts.Remove(p.listed)
+		p.listed = nil
+		p.endSession()
+	}
+}
+
+// LogAdvanced schedules a step, because there may be more to upload.
+func (p *Part) LogAdvanced() {
+	if p.mode != modeIdle {
+		p.wake()
+	}
+}
+
+// Configured schedules a step, because tiering may have been turned on or off.
+func (p *Part) Configured() { p.wake() }
+
+// wake schedules a call to step.
+func (p *Part) wake() {
+	if !p.runnable && p.listed != nil {
+		p.runnable = true
+		p.shared.runnable.Push(p)
+	}
+}
+
+// step starts or ends the session as the settings require, and lets it continue.
+func (p *Part) step() {
+	if mode := p.wantedMode(); mode != p.mode {
+		p.endSession()
+		p.mode, p.fencedBy, p.changedSince = mode, "", never
+	}
+	p.noteChange()
+	// A session starts from the committed manifest, so that of the previous session must be applied.
+	if p.session == nil && p.mode != modeIdle && p.fencedBy == "" && p.manifestApplied() {
+		p.session = newSession(p)
+	}
+	if p.session != nil {
+		p.session.step()
+	}
+}
+
+func (p *Part) wantedMode() mode {
+	switch {
+	case p.Tiered():
+		return modeUpload
+	case p.Manifest == nil && p.manifestIndex == 0, p.Shard.Ports.View() == nil:
+		return modeIdle
+	}
+	return modeCleanUp
+}
+
+// endSession ends the session. The next step starts another, unless the partition is fenced.
+func (p *Part) endSession() {
+	if p.session != nil {
+		p.session.end()
+		p.session = nil
+		p.wake()
+	}
+}
+
+func (p *Part) manifestApplied() bool { return p.Replica.AppliedIndex() >= p.manifestIndex }
+
+// noteChange records that the log has new entries. The part's own manifest frames don't count.
+func (p *Part) noteChange() {
+	if last := p.Replica.LastIndex(); last > p.manifestIndex {
+		p.markChanged(last)
+	}
+}
+
+// markChanged records that the next restore point has to cover an entry.
+func (p *Part) markChanged(index core.Index) {
+	if index > p.changedIndex {
+		p.changedIndex, p.changedSince = index, min(p.changedSince, p.Shard.Now)
+	}
+}
+
+// isGroups reports whether this is a partition of the groups topic. It has no records, so it needs
+// restore points but no manifest.
+func (p *Part) isGroups() bool { return p.Topic.Name == core.GroupsTopic }
+
+func (p *Part) isSchedule() bool {
+	_, scheduled := proto.ScheduledFor(p.Topic.Name)
+	return scheduled
+}
+
+// logAttrs returns the attributes of a log message about the partition.
+func (p *Part) logAttrs(more ...any) []any {
+	return append([]any{"topic", p.Topic.Name, "partition", p.Number}, more...)
+}

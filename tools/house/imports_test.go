@@ -79,7 +79,7 @@ var folderRules = []folderRule{
 	{"shard/transaction/intent", []string{"core", "proto", "segment", "segment/aborted",
 		"segment/format", "shard/port", "ring/mail"}, nil},
 	{"shard/remote", []string{"core", "proto", "segment", "segment/aborted", "segment/format",
-		"segment/object", "segment/transfer", "shard/port"}, nil},
+		"segment/object", "segment/transfer", "cluster", "shard/port"}, nil},
 	{"shard/remote/cold", []string{"core", "proto", "segment", "segment/format", "segment/lookup",
 		"segment/object", "shard/port"}, nil},
 	{"shard/dedup", []string{"core", "proto"}, nil},

@@ -209,6 +209,25 @@ func (s *State) OpenIntents() (count int, oldestNanos int64) {
 	return len(s.byID), oldestNanos
 }
 
+// Held returns the open staged offsets and sets of held jobs, in log order.
+func (s *State) Held() (ids []core.IntentID) {
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		if in := e.Value.(*intent); in.Kind != core.IntentRun {
+			ids = append(ids, in.ID)
+		}
+	}
+	return ids
+}
+
+// OldestTransaction returns the transactional ID of the oldest open run, or "" if no request to this
+// leader has named it.
+func (s *State) OldestTransaction() string {
+	if e := s.runs.Front(); e != nil {
+		return e.Value.(*intent).transactionalID
+	}
+	return ""
+}
+
 // apply makes a committed marker visible. The held argument lists the staged offsets and held jobs
 // that it ends.
 func (s *State) apply(m *format.Marker, held []core.IntentID) {

@@ -1,0 +1,305 @@
+package remote_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bucket/mem"
+	diskmem "github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/segment/transfer"
+	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/remote"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestMain(m *testing.M) { shardtest.Main(m) }
+
+const (
+	pointInterval = 5 * time.Minute
+	sweepInterval = time.Hour
+)
+
+// small makes an object of about eight of the records that broker.produce writes.
+func small(o *port.RemoteOptions) {
+	o.ObjectBytes, o.BlockBytes, o.PointTailBytes, o.PageEntries, o.ListKeys = 8<<10, 2<<10, 3<<10, 2, 3
+}
+
+// broker is a node with one tiered partition. Before every request to the bucket, it checks that the
+// bucket has what the committed manifest and the highest restore point need.
+type broker struct {
+	*shardtest.Node
+	t       *testing.T
+	id      core.PartitionID
+	cluster string
+	options func(*port.Options)
+
+	// fail, if set, decides the outcome of the requests for the partition's keys.
+	fail func(*core.BucketOp) error
+	// damaged turns the checks off, because the test itself has removed something.
+	damaged  bool
+	written  map[string][]byte
+	requests []string // for the partition's keys, as "kind key"
+}
+
+func newBroker(t *testing.T, remoteOptions func(*port.RemoteOptions), settings ...string) *broker {
+	b := &broker{t: t, written: map[string][]byte{}, options: func(o *port.Options) {
+		o.Remote.CheckInterval = 1000 * time.Hour // the bucket stays usable when the clock jumps
+		remoteOptions(&o.Remote)
+	}}
+	b.Node = shardtest.New(t, 1, b.options)
+	b.cluster, b.Bucket.Started = b.View.ClusterID(), b.started
+	b.Bucket.Fail = func(op *core.BucketOp) error {
+		if b.check(); b.fail == nil || !b.owns(op.Key) {
+			return nil
+		}
+		return b.fail(op)
+	}
+	defaults := []string{"remote.storage.enable", "true", "retention.ms", "unlimited", "local.retention.ms", "unlimited"}
+	for i := 0; i < len(defaults); i += 2 {
+		if !slices.Contains(settings, defaults[i]) {
+			settings = append(settings, defaults[i:i+2]...)
+		}
+	}
+	b.id = b.Create("t", 1, settings...).Partitions[0].ID
+	b.wait(time.Second)
+	return b
+}
+
+func (b *broker) owns(key string) bool {
+	return strings.HasPrefix(key, object.PartitionPrefix(b.cluster, b.id))
+}
+
+func (b *broker) started(r *mem.Request) {
+	if b.owns(r.Key) {
+		b.requests = append(b.requests, fmt.Sprint(r.Kind, " ", r.Key))
+	}
+	if r.Kind != core.BucketPut {
+		return
+	}
+	data := bytes.Join(r.Data, nil)
+	if before, ok := b.written[r.Key]; ok && !bytes.Equal(before, data) {
+		b.t.Fatalf("%s was written with two contents", r.Key)
+	}
+	b.written[r.Key] = data
+}
+
+// count returns how many requests of a kind were made for keys that contain a text.
+func (b *broker) count(kind core.BucketOpKind, text string) (n int) {
+	for _, r := range b.requests {
+		if strings.HasPrefix(r, kind.String()) && strings.Contains(r, text) {
+			n++
+		}
+	}
+	return n
+}
+
+// matching selects the requests of a kind for keys that contain a text.
+func matching(kind core.BucketOpKind, text string) func(*core.BucketOp) bool {
+	return func(op *core.BucketOp) bool { return op.Kind == kind && strings.Contains(op.Key, text) }
+}
+
+// failing makes the selected requests time out.
+func failing(selects func(*core.BucketOp) bool) func(*core.BucketOp) error {
+	return func(op *core.BucketOp) error {
+		if selects(op) {
+			return mem.ErrTimeout
+		}
+		return nil
+	}
+}
+
+func (b *broker) parts() shard.Parts         { return b.Owner(b.id).Parts(b.id) }
+func (b *broker) status() remote.Status      { return b.parts().Remote.Status() }
+func (b *broker) manifest() *object.Manifest { return b.parts().Manifest }
+func (b *broker) end() core.Offset           { return b.parts().Log.EndOffset() }
+func (b *broker) dataKeys() []string {
+	return b.Bucket.Store.Keys(object.DataPrefix(b.cluster, b.id))
+}
+func (b *broker) pointKeys() []string {
+	return b.Bucket.Store.Keys(object.PointPrefix(b.cluster, b.id))
+}
+
+func (b *broker) slabBytes() int {
+	return b.Owner(b.id).Ports.UploadSlabs.(*shardtest.LimitedSlabs).InUse
+}
+
+// wait advances the clock, in a few steps so that one timer can set the next.
+func (b *broker) wait(d time.Duration) {
+	for range 4 {
+		b.Clock.Advance(d/4 + 5*time.Millisecond)
+		b.RunUntilIdle()
+	}
+	b.check()
+}
+
+// produce stores records of 900 bytes, each in its own frame.
+func (b *broker) produce(records int) { shardtest.ProduceN(b.Node, b.id, records, 1, 900) }
+
+func (b *broker) must(err *proto.Error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.RunUntilIdle()
+	b.check()
+}
+
+func (b *broker) flush()  { b.t.Helper(); b.must(b.parts().Remote.Flush()) }
+func (b *broker) verify() { b.t.Helper(); b.must(b.parts().Remote.Verify()) }
+
+func (b *broker) trim(before core.Offset) {
+	b.t.Helper()
+	b.must(b.One(mail.Request{Kind: mail.RequestTrim, Partition: b.id, LeaderEpoch: -1, Offset: before}).Err)
+}
+
+func (b *broker) set(key, value string) {
+	b.t.Helper()
+	b.must(b.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: key, Value: value}}}).Err)
+}
+
+// restart stops the broker cleanly and starts it again.
+func (b *broker) restart() {
+	b.Stop()
+	b.crash()
+}
+
+func (b *broker) crash() {
+	b.View = nil
+	b.Disks = shardtest.OpenDisks(b.t, b.Disks[0].Dir.FS.Crash(1, diskmem.CrashOptions{}), 1)
+	b.Start(1, b.options)
+	b.wait(time.Second)
+}
+
+func (b *broker) check() {
+	b.t.Helper()
+	if b.damaged || b.id == 0 {
+		return
+	}
+	if p := b.parts(); p.Partition != nil && p.Manifest != nil {
+		b.objects("the committed manifest", p.Manifest.Entries, p.Log.StartOffset())
+	}
+	if point, m := b.point(); point != nil {
+		b.objects("the highest restore point", m.Entries, point.State.LogStart)
+	}
+}
+
+// objects returns the objects that entries reach, and the keys of those and of the pages.
+func (b *broker) objects(owner string, entries object.Entries, start core.Offset) (data [][]byte, keys []string) {
+	b.t.Helper()
+	for _, e := range entries.From(start) {
+		stored, ok := b.Bucket.Store.Object(e.Key(b.id))
+		if keys = append(keys, e.Key(b.id)); !ok {
+			b.t.Fatalf("%s needs %s, which is not in the bucket", owner, e.Key(b.id))
+		}
+		if !e.IsPage() {
+			data = append(data, stored)
+			continue
+		}
+		page, err := object.ParsePage(stored, b.id, &e)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		more, moreKeys := b.objects(owner, page, start)
+		data, keys = append(data, more...), append(keys, moreKeys...)
+	}
+	return data, keys
+}
+
+// point returns the highest restore point and its manifest, or nil.
+func (b *broker) point() (*transfer.Piece, *object.Manifest) {
+	b.t.Helper()
+	keys := b.pointKeys()
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	stored, _ := b.Bucket.Store.Object(keys[len(keys)-1])
+	piece, err := transfer.ParsePiece(stored)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	m, err := object.PointManifest(piece.State.Owner)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return piece, m
+}
+
+// restored installs the highest restore point and its objects as a copy, and returns their records.
+func (b *broker) restored() (records []proto.Record) {
+	b.t.Helper()
+	piece, m := b.point()
+	if piece == nil {
+		b.t.Fatal("the bucket has no restore point")
+	}
+	w := transfer.Writer{Files: diskmem.New(), Dir: "copy", SegmentBytes: 1 << 30,
+		Header: format.FileHeader{Kind: format.FileSegment, Partition: b.id}}
+	if err := w.Write(piece); err != nil {
+		b.t.Fatal(err)
+	}
+	if err := w.Finish(piece.State); err != nil || len(w.Gaps) > 0 && !b.damaged {
+		b.t.Fatalf("installing the restore point: error %v, gaps %v", err, w.Gaps)
+	}
+	objects, _ := b.objects("the highest restore point", m.Entries, piece.State.LogStart)
+	for _, stored := range objects {
+		records = append(records, b.recordsIn(stored[object.HeaderBytes:])...)
+	}
+	return slices.DeleteFunc(append(records, b.recordsIn(piece.Frames)...),
+		func(r proto.Record) bool { return core.Offset(r.Offset) < piece.State.LogStart })
+}
+
+func (b *broker) recordsIn(frames []byte) (records []proto.Record) {
+	b.t.Helper()
+	for len(frames) > 0 {
+		h, payload, err := format.ParseFrame(frames)
+		if err != nil || h.Kind != format.FrameData || h.Flags != 0 {
+			b.t.Fatalf("expected a plain data frame, but found %+v with error %v", h, err)
+		}
+		if len(payload) > 0 {
+			records = append(records, shardtest.RecordsIn(b.t, &mail.Batches{Slices: [][]byte{payload}})...)
+		}
+		frames = frames[format.FrameHeaderBytes+len(payload):]
+	}
+	return records
+}
+
+// wantProtected checks that a restore would bring back exactly the records that a consumer can read.
+func (b *broker) wantProtected() {
+	b.t.Helper()
+	got, want := b.restored(), b.ReadAll(b.id)
+	if !slices.EqualFunc(got, want, func(a, b proto.Record) bool {
+		return a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
+	}) {
+		b.t.Fatalf("the bucket has the offsets %v, but the log has %v", offsets(got), offsets(want))
+	}
+	if s := b.status(); s.UnprotectedNanos != 0 || s.PointIndex < s.Index {
+		b.t.Fatalf("the status reports unprotected changes: %+v", s)
+	}
+}
+
+// wantNoGarbage checks that the bucket has one restore point, and only the objects that it needs.
+func (b *broker) wantNoGarbage() {
+	b.t.Helper()
+	piece, m := b.point()
+	_, want := b.objects("the highest restore point", m.Entries, piece.State.LogStart)
+	if slices.Sort(want); !slices.Equal(b.dataKeys(), want) || len(b.pointKeys()) != 1 {
+		b.t.Fatalf("the bucket has %v and %v, but only one restore point and %v are needed", b.pointKeys(),
+			b.dataKeys(), want)
+	}
+}
+
+func offsets(records []proto.Record) (list []int64) {
+	for _, r := range records {
+		list = append(list, r.Offset)
+	}
+	return list
+}

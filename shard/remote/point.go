@@ -1,0 +1,176 @@
+package remote
+
+import (
+	"cmp"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// points tracks a session's restore points.
+type points struct {
+	// nonce is in the key of each of them. Their indexes rise strictly, so the keys still differ.
+	nonce uint64
+	dueAt int64 // monotonic; no state is saved before then
+	// wantedIndex is the entry that the next state must include, or 0 if no state is due.
+	wantedIndex core.Index
+
+	next     *point             // from saving its state until it is in the bucket
+	newest   *storedPoint       // nil before the first
+	obsolete []object.PointName // to be deleted once a newer one is in the bucket
+	deleting bool
+}
+
+// storedPoint is what a session remembers of its newest restore point.
+type storedPoint struct {
+	name     object.PointName
+	wall     int64 // when its state was saved, in milliseconds
+	logStart core.Offset
+	manifest *object.Manifest // nil for the groups topic
+	rewrites int              // how many the session had started when the manifest was committed
+}
+
+// point is a restore point in the making.
+type point struct {
+	storedPoint
+	state        *format.State // its owner's part lacks the manifest
+	stateBytes   int64         // as charged to the budget
+	changedSince int64         // the monotonic time of the oldest change that only it includes
+	tailTooLarge bool          // an export has found that the records after the manifest don't fit
+	sealed       bool          // it is being built or uploaded, and its builder owns its memory
+}
+
+// waiting returns the restore point that waits for the manifest to catch up with its state, or nil.
+func (p *points) waiting() *point {
+	if p.next == nil || p.next.sealed {
+		return nil
+	}
+	return p.next
+}
+
+// adoptPoints takes over the restore points of earlier sessions. Only the groups topic commits no
+// manifest first, so only its newest restore point can still be current.
+func (s *session) adoptPoints(found []object.PointName) {
+	s.points.obsolete = found
+	if n := len(found); n > 0 && s.isGroups() && found[n-1].Index >= s.changedIndex {
+		s.points.newest = &storedPoint{name: found[n-1], wall: s.Shard.WallMillis()}
+		s.changedSince = never
+	}
+}
+
+// stepPoint moves the next restore point along.
+func (s *session) stepPoint() {
+	s.deleteObsoletePoints()
+	if s.points.next == nil {
+		s.saveState()
+	}
+	p := s.points.waiting()
+	if p == nil || s.Replica.DecidedOffset() < p.state.NextOffset || s.pointNeedsObject() ||
+		s.objects.uploads.Len() > 0 || !s.manifestSettled() || !s.mayExport() {
+		return
+	}
+	tailBytes := s.shared.options().PointTailBytes
+	if !s.reserveBuffers(tailBytes) {
+		return
+	}
+	p.sealed, p.logStart, p.manifest, p.rewrites = true, p.state.LogStart, s.Manifest, s.rewrites.started
+	s.export(&segment.Export{From: s.uploadFrom(), Limit: p.state.NextOffset, BytesMax: tailBytes,
+		Sink: &pointBuilder{session: s, point: p, partition: s.ID, stamp: s.Shard.Stamp, bufferBytes: tailBytes}})
+}
+
+// saveState saves the committed state for a restore point, if one is due.
+func (s *session) saveState() {
+	q := &s.points
+	if s.changedSince == never {
+		s.flushing = false
+		return
+	}
+	if q.wantedIndex == 0 && (s.flushing || s.due(q.dueAt)) {
+		s.flushing, q.wantedIndex = false, s.changedIndex
+		s.Replica.Sync()
+	}
+	if q.wantedIndex == 0 || s.Replica.AppliedIndex() < q.wantedIndex || !s.maySaveState() {
+		return
+	}
+	state := s.Replica.AppliedState()
+	state.Owner = s.host.PointState()
+	q.next = &point{state: state, changedSince: s.changedSince,
+		stateBytes: int64(cap(state.Owner) + len(state.Epochs.Starts)*format.EpochStartBytes),
+		storedPoint: storedPoint{wall: s.Shard.WallMillis(),
+			name: object.PointName{Epoch: state.Term, Index: state.Index, Nonce: q.nonce}}}
+	s.shared.budget.stateBytes += q.next.stateBytes
+	q.wantedIndex, q.dueAt, s.changedSince = 0, s.Shard.Now+s.pointInterval(), never
+	if s.changedIndex > state.Index {
+		s.changedSince = s.Shard.Now
+	}
+}
+
+func (p *Part) pointInterval() int64 {
+	return int64(cmp.Or(p.shared.options().RestorePointInterval, p.RemoteConfig().RestorePointTime))
+}
+
+// followLogStart adapts a waiting restore point to a log start that has moved, or starts over.
+//
+// A scheduler's state refers to records that it may have trimmed since. Its restore point therefore
+// keeps the log start of its state, as long as the trimmed records are in objects.
+func (s *session) followLogStart() {
+	p, start := s.points.waiting(), s.Replica.LogStartOffset()
+	switch {
+	case p == nil || start == p.state.LogStart:
+	case start > p.state.NextOffset, s.isSchedule() && (start > s.objects.next || s.rewrites.running):
+		s.abandonPoint()
+	case !s.isSchedule():
+		p.state.LogStart = start
+	}
+}
+
+// pointNeedsObject reports whether the waiting restore point would carry too many records.
+func (s *session) pointNeedsObject() bool {
+	p := s.points.waiting()
+	if p == nil {
+		return false
+	}
+	waiting := s.waitingBytes(s.uploadLimit())
+	return waiting > s.shared.options().PointTailBytes || waiting > 0 && p.tailTooLarge
+}
+
+// abandonPoint gives up the next restore point. Its changes are due again at once.
+func (s *session) abandonPoint() {
+	if p := s.points.next; p != nil {
+		s.points.next, s.points.dueAt = nil, s.Shard.Now
+		if s.changedSince = min(s.changedSince, p.changedSince); !p.sealed {
+			s.shared.budget.releaseState(p.stateBytes)
+		}
+	}
+}
+
+// pointStored is called when the next restore point is in the bucket.
+func (s *session) pointStored() {
+	q, stored := &s.points, s.points.next.storedPoint
+	if q.newest != nil && len(q.obsolete) < pointKeysMax {
+		q.obsolete = append(q.obsolete, q.newest.name)
+	}
+	q.next, q.newest = nil, &stored
+}
+
+// deleteObsoletePoints deletes the restore points that the newest one has replaced.
+func (s *session) deleteObsoletePoints() {
+	if q := &s.points; q.newest != nil && len(q.obsolete) > 0 && !q.deleting {
+		keys := s.pointKeys(olderThan(q.obsolete, q.newest.name))
+		q.obsolete, q.deleting = nil, true
+		s.delete(keys, func() { q.deleting = false })
+	}
+}
+
+// olderThan returns the restore points of earlier entries. Two of the same entry must not delete each
+// other, because a delete may take effect late.
+func olderThan(names []object.PointName, newest object.PointName) (older []object.PointName) {
+	for _, name := range names {
+		if cmp.Or(cmp.Compare(name.Epoch, newest.Epoch), cmp.Compare(name.Index, newest.Index)) < 0 {
+			older = append(older, name)
+		}
+	}
+	return older
+}

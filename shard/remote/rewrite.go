@@ -1,0 +1,101 @@
+package remote
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// rewrites tracks the uploads of a whole log, each of which replaces the manifest in one frame. They
+// remove from the bucket what compaction has removed from the log.
+//
+// A rewrite must see one state of the log. If compaction dropped a tombstone between two of its
+// objects, or two leaders each uploaded a part, a restore could bring back a deleted key.
+type rewrites struct {
+	wanted  bool // no more objects start until the rewrite does
+	running bool // the draft is the new manifest, which must not be committed yet
+	holding bool // compaction is on hold
+	limit   core.Offset
+
+	started      int    // counts the session's rewrites
+	compactionID uint64 // the log's CompactionID at the start of the last one
+	finishedAt   int64  // monotonic; the start of the session before the first rewrite
+	checkAt      int64  // monotonic; when to look at the effect of compaction again
+}
+
+// compacts reports whether compaction runs on the log.
+func (s *session) compacts() bool {
+	return s.Topic.Config.Cleanup.Compacts() && !s.manifest.draft.Offloads
+}
+
+// needsFirstRewrite reports whether the next object would be the first of a compacted log. Replicas
+// have compacted that log independently until now, so one leader must upload all of it.
+func (s *session) needsFirstRewrite() bool {
+	return s.compacts() && !s.rewrites.running && len(s.manifest.draft.Entries) == 0
+}
+
+func (s *session) requestRewrite() {
+	s.rewrites.wanted = true
+	s.wake()
+}
+
+// rewriteDue reports whether a manifest that doesn't offload should be replaced.
+func (s *session) rewriteDue() bool {
+	r, d, o := &s.rewrites, s.manifest.draft, s.shared.options()
+	inherited := func(origin object.Origin) bool { return origin.Cluster != s.cluster }
+	switch {
+	case d.Offloads || len(d.Entries) == 0:
+		return false
+	case slices.ContainsFunc(d.Origins, inherited), s.missingObjects() > 0:
+		return true
+	case !s.compacts() || !s.due(r.checkAt):
+		return false
+	}
+	r.checkAt = s.Shard.Now + int64(o.CompactionCheckInterval)
+	s.due(r.checkAt)
+	return s.Replica.CompactionID() != r.compactionID &&
+		(d.Bytes(s.Replica.LogStartOffset()) >= 2*s.Replica.SizeBytes() ||
+			s.Shard.Now >= r.finishedAt+int64(o.RewriteInterval))
+}
+
+// stepRewrite starts a rewrite once the other uploads, the sweep and compaction have finished.
+func (s *session) stepRewrite() {
+	r := &s.rewrites
+	if r.running {
+		return
+	}
+	if r.wanted = r.wanted || s.rewriteDue(); !r.wanted || s.sweeps.running != nil ||
+		s.exporting || s.objects.uploads.Len() > 0 || !s.manifestSettled() {
+		return
+	}
+	if r.holding = true; !s.Replica.HoldCompaction() {
+		s.due(s.Shard.Now + int64(s.shared.options().BackoffMin))
+		return
+	}
+	r.limit, r.compactionID = s.uploadLimit(), s.Replica.CompactionID()
+	r.wanted, r.running = false, true
+	r.started++
+	s.manifest.draft, s.manifest.dirty = &object.Manifest{}, true
+	s.objects.next, s.objects.exhausted = 0, 0
+	s.wake() // the log may be empty
+}
+
+// finishRewrite ends the rewrite if the draft has all of its objects, and reports whether it did.
+func (s *session) finishRewrite() bool {
+	if s.exporting || s.objects.uploads.Len() > 0 || s.waitingBytes(s.rewrites.limit) > 0 {
+		return false
+	}
+	s.endRewrite()
+	s.rewrites.finishedAt, s.manifest.needsPoint = s.Shard.Now, true
+	s.sweeps.wantFull, s.verified.missing = true, missingObjects{}
+	return true
+}
+
+func (s *session) endRewrite() {
+	r := &s.rewrites
+	if r.holding {
+		s.Replica.ReleaseCompaction()
+	}
+	r.running, r.holding = false, false
+}

@@ -1,0 +1,145 @@
+package remote
+
+import (
+	"errors"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+)
+
+// gapTriesMin is how often an export must stop at lost records before it may skip them. A disk error
+// may be temporary, and the other replicas need time to report whether they are intact.
+const gapTriesMin = 3
+
+// session is a leader's work in the bucket, from its first look at the restore points until it stops
+// serving, is fenced or changes its mode. Its callbacks are not called after it has ended.
+type session struct {
+	*Part
+	cluster string
+	epoch   core.Term
+	ended   bool
+
+	requests []*request
+	timer    timer
+	wakeAt   int64 // the earliest time that the current step waits for
+
+	forBuffers, forState, forSweep place
+
+	// A session runs one export at a time, because each begins where the previous one has ended.
+	exporting      bool
+	exportFailures int   // in a row
+	exportGaps     int   // how many of those were at lost records
+	exportAt       int64 // monotonic; no export starts before then
+	hint           segment.ExportHint
+
+	check    check
+	manifest manifestWriter
+	objects  objects
+	rewrites rewrites
+	points   points
+	sweeps   sweeps
+}
+
+func newSession(p *Part) *session {
+	s := &session{Part: p, cluster: p.Shard.Ports.View().ClusterID(), epoch: core.Term(p.LeaderEpoch())}
+	s.timer.expire = p.wake
+	s.check.takeover = p.Replica.AppliedIndex()
+	s.points.nonce, s.points.dueAt = p.Shard.Ports.Nonce(), p.Shard.Now
+	s.objects.waitingSince, s.objects.countedFrom = never, -1
+	s.rewrites.finishedAt, s.rewrites.checkAt = p.Shard.Now, p.Shard.Now
+	s.sweeps = sweeps{startedAt: p.Shard.Now, wantFull: true}
+	if p.lastError = nil; p.mode == modeUpload && p.changedIndex > 0 {
+		p.changedSince = min(p.changedSince, p.Shard.Now)
+	}
+	s.checkFirst()
+	return s
+}
+
+// step starts whatever can start now, and sets the timer for the rest.
+func (s *session) step() {
+	s.wakeAt = never
+	if s.mode == modeCleanUp {
+		s.stepManifest()
+	} else if s.check.passed {
+		s.followLogStart()
+		if s.stepManifest(); s.manifest.announced() {
+			s.stepPoint()
+			s.stepRewrite()
+			s.stepObjects()
+		}
+	}
+	s.stepSweep()
+	s.leaveLines()
+	s.shared.setTimer(&s.timer, s.wakeAt)
+}
+
+// due reports whether a monotonic time has come. If not, the session takes a step at that time.
+func (s *session) due(at int64) bool {
+	if at > s.Shard.Now {
+		s.wakeAt = min(s.wakeAt, at)
+	}
+	return at <= s.Shard.Now
+}
+
+// leaveLines gives up the places that the session has not asked for in this step.
+func (s *session) leaveLines() {
+	b := &s.shared.budget
+	b.forBuffers.endStep(&s.forBuffers)
+	b.forState.endStep(&s.forState)
+	b.forSweep.endStep(&s.forSweep)
+}
+
+// end releases everything but the memory of requests and exports in flight, which release their own.
+func (s *session) end() {
+	s.ended = true
+	for _, r := range s.requests {
+		r.cancel()
+	}
+	s.abandonPoint()
+	s.endRewrite()
+	s.endSweep()
+	s.leaveLines()
+	s.shared.setTimer(&s.timer, never)
+}
+
+// mayExport reports whether an export could start now, given the memory.
+func (s *session) mayExport() bool {
+	return !s.exporting && (s.exportFailures == 0 || s.due(s.exportAt))
+}
+
+// export starts an export. Its sink must call exported.
+//
+// Lost records are skipped only if no other replica has them. Otherwise that replica takes over and
+// uploads them.
+func (s *session) export(e *segment.Export) {
+	s.exporting = true
+	s.shared.budget.exports++
+	e.Hint, e.SkipLost = s.hint, s.exportGaps >= gapTriesMin && !s.HasHealthyReplica()
+	s.Replica.Export(e)
+}
+
+// exported records the outcome of an export.
+func (s *session) exported(e *segment.Export) {
+	s.exporting, s.hint = false, e.Hint
+	s.shared.budget.exports--
+	s.shared.budget.forBuffers.wakeFirst()
+	if s.ended {
+		return
+	}
+	s.wake()
+	if e.Err == nil {
+		if s.exportFailures > 0 {
+			s.lastError = nil
+		}
+		s.exportFailures, s.exportGaps = 0, 0
+		return
+	}
+	if errors.Is(e.Err, segment.ErrExportGap) {
+		s.exportGaps++
+	}
+	if !errors.Is(e.Err, segment.ErrStoreBusy) {
+		s.reportFailure(e.Err)
+	}
+	s.exportFailures++
+	s.exportAt = s.retryTime(s.exportFailures)
+}

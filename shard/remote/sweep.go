@@ -1,0 +1,201 @@
+package remote
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// sweeps schedules a session's sweeps.
+type sweeps struct {
+	running   *sweep
+	startedAt int64 // monotonic; of the last sweep, or of the session
+	fullAt    int64 // monotonic; when the next full sweep is due
+	wantFull  bool  // the next sweep is a full one
+	// oldest is the lowest end of the objects that the last sweep has left or that were added since.
+	oldest core.Offset
+}
+
+// sweep deletes the objects below a log start. A full sweep also deletes the keys that a manifest
+// doesn't reach, and looks for the objects that it does.
+type sweep struct {
+	*session
+	full     bool
+	logStart core.Offset
+	basis    *object.Manifest
+
+	pages   []object.Entry               // not read yet
+	reached map[object.Name]reachedEntry // the objects and pages under this cluster's prefix
+	missing missingObjects
+	err     error // why a page could not be read
+}
+
+type reachedEntry struct {
+	size   int64
+	listed bool
+}
+
+// sweepBasis returns the manifest and log start that a sweep must preserve, or false if the session
+// may not sweep now. They are those of its own newest restore point, because the committed manifest
+// may already have dropped objects that the restore point needs. Without tiering, there are no
+// restore points.
+func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok bool) {
+	if s.mode == modeCleanUp {
+		return s.Manifest, s.Replica.LogStartOffset(), s.check.passed && s.manifestSettled()
+	}
+	p := s.points.newest
+	if p == nil || p.rewrites != s.rewrites.started || s.rewrites.wanted {
+		return nil, 0, false
+	}
+	return p.manifest, p.logStart, true
+}
+
+// stepSweep starts a sweep if one is due. The first one waits for an interval, which gives a cluster
+// time to notice that it has a clone.
+func (s *session) stepSweep() {
+	q, o, now := &s.sweeps, s.shared.options(), s.Shard.Now
+	m, logStart, ok := s.sweepBasis()
+	if q.running != nil || !ok {
+		return
+	}
+	full := s.verified.requested || q.wantFull || s.due(q.fullAt)
+	if !s.verified.requested && (!full && logStart < q.oldest || !s.due(q.startedAt+int64(o.SweepInterval))) {
+		return
+	}
+	b := &s.shared.budget
+	if !b.forSweep.admit(s, &s.forSweep, b.sweeps < sweepsMax) {
+		return
+	}
+	b.sweeps++
+	w := &sweep{session: s, full: full, logStart: logStart, basis: m}
+	q.running, q.startedAt, q.oldest = w, now, math.MaxInt64
+	if full {
+		q.wantFull, q.fullAt = false, now+int64(o.FullSweepInterval)
+		s.verified.start()
+	}
+	own := s.points.newest
+	s.checkPoints(func(found []object.PointName) { w.deletePoints(found, own) })
+}
+
+func (s *session) endSweep() {
+	if b := &s.shared.budget; s.sweeps.running != nil {
+		s.sweeps.running = nil
+		b.sweeps--
+		b.forSweep.wakeFirst()
+		s.verified.interrupt()
+	}
+}
+
+// deletePoints deletes the restore points that are older than the sweep's own, and then continues.
+// If its own is gone without a successor, a new session uploads another.
+func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
+	if own != nil {
+		older := olderThan(found, own.name)
+		if len(older) == len(found) {
+			w.endSession()
+			return
+		}
+		found = older
+	}
+	w.delete(w.pointKeys(found), func() {
+		if w.reached = map[object.Name]reachedEntry{}; w.full && w.basis != nil {
+			w.reach(w.basis.Entries)
+		}
+		w.readPages()
+	})
+}
+
+// reach records the entries that the sweep must keep. Inherited objects belong to another cluster,
+// and so does everything in an inherited page.
+func (w *sweep) reach(entries object.Entries) {
+	for _, e := range entries.From(w.logStart) {
+		if e.Cluster != w.cluster {
+			continue
+		}
+		if w.reached[e.Name] = (reachedEntry{size: e.Size}); e.IsPage() {
+			w.pages = append(w.pages, e)
+		}
+	}
+}
+
+// readPages reads the pages one by one, and then lists the objects.
+func (w *sweep) readPages() {
+	if len(w.pages) == 0 {
+		w.list(object.DataPrefix(w.cluster, w.ID), "", w.deleteListed, w.finish)
+		return
+	}
+	e := w.pages[len(w.pages)-1]
+	w.pages = w.pages[:len(w.pages)-1]
+	op := core.BucketOp{Kind: core.BucketGet, Key: e.Key(w.ID), Data: [][]byte{make([]byte, e.Size)}}
+	w.send(&request{BucketOp: op, done: func(op *core.BucketOp) {
+		entries, err := object.Entries(nil), op.Err
+		if err == nil {
+			entries, err = object.ParsePage(op.Data[0][:op.Bytes], w.ID, &e)
+		}
+		if err != nil {
+			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
+			w.reached[e.Name] = reachedEntry{size: -1} // counts as missing even if it is listed
+		}
+		w.reach(entries)
+		w.readPages()
+	}})
+}
+
+// deleteListed deletes the obsolete keys among a page of the listing.
+func (w *sweep) deleteListed(keys []core.BucketKey, next func()) {
+	var obsolete []string
+	for _, k := range keys {
+		name, ok := object.ParseDataKey(w.cluster, w.ID, k.Key)
+		switch e, reached := w.reached[name]; {
+		case !ok: // not a key that a broker wrote
+		case name.Next <= w.logStart, !reached && w.isOrphan(name):
+			obsolete = append(obsolete, k.Key)
+		default:
+			if w.sweeps.oldest = min(w.sweeps.oldest, name.Next); reached {
+				w.reached[name] = reachedEntry{size: e.size, listed: k.Size == e.size}
+			}
+			if !w.full { // the remaining keys end even later
+				next = w.finish
+			}
+		}
+	}
+	w.delete(obsolete, next)
+}
+
+// isOrphan reports whether a key that the manifest doesn't reach can never be listed in a later one.
+// A key after the remote end may be an upload in flight, unless tiering is turned off.
+func (w *sweep) isOrphan(name object.Name) bool {
+	return w.full && w.err == nil && w.basis != nil && name.Epoch <= w.epoch &&
+		(name.Next <= w.basis.Next || w.mode == modeCleanUp)
+}
+
+// finish reports the objects that a full sweep has not found.
+func (w *sweep) finish() {
+	if w.full {
+		var names []object.Name
+		for name, e := range w.reached {
+			if !e.listed {
+				names = append(names, name)
+			}
+		}
+		w.reportMissing(names)
+		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
+	}
+	w.endSweep()
+}
+
+func (w *sweep) reportMissing(names []object.Name) {
+	if len(names) == 0 {
+		return
+	}
+	keys := make([]string, len(names))
+	for i, name := range names {
+		keys[i], w.missing.next = object.DataKey(w.cluster, w.ID, name), max(w.missing.next, name.Next)
+	}
+	w.missing.count, w.missing.firstKey = len(keys), slices.Min(keys)
+	w.Shard.Ports.Log.Error("objects of a tiered partition are missing from the bucket or have the wrong size",
+		w.logAttrs("count", w.missing.count, "key", w.missing.firstKey)...)
+}
