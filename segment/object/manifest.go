@@ -80,14 +80,6 @@ func (m *Manifest) DropBelow(start core.Offset) {
 	m.Origins = slices.DeleteFunc(m.Origins, func(o Origin) bool { return o.Next <= start })
 }
 
-// Unfold replaces the first entry, a page, with the entries that ParsePage has returned for it.
-// Retention can then remove the oldest objects one by one.
-func (m *Manifest) Unfold(page Entries) {
-	core.Assert(page[0].Base == m.Entries[0].Base && page[len(page)-1].Next == m.Entries[0].Next,
-		"only the first entry is unfolded")
-	m.Entries = slices.Concat(page, m.Entries[1:])
-}
-
 // Bytes returns the size of the frames in the entries that end after the log start. An entry that
 // begins before it counts in full. The manifest may be nil.
 func (m *Manifest) Bytes(start core.Offset) int64 {
