@@ -301,7 +301,8 @@ func (f *fetch) answer(r *segment.Read) {
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
 	f.recordsLeft -= r.Records
-	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < f.readEnd()
+	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < f.readEnd() &&
+		!p.Offloaded(f.offset) // the next chunk might have to wait for a download
 	f.atReactor = true
 	f.send(m.Pack(r, f))
 	if !f.moreFollows {

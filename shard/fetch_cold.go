@@ -29,9 +29,11 @@ func (f *fetch) awaitDownload(r *segment.Read, d *port.Download) {
 	f.releaseMemory()
 	if f.set != nil {
 		f.set.sources[f.part].download = d
-	}
-	if f.set != nil || f.moreFollows {
 		f.answerEmpty()
+		return
+	}
+	if f.moreFollows { // the records were offloaded between two chunks
+		f.fail(port.ErrDownloading)
 		return
 	}
 	if f.downloadOffset != f.offset || f.downloadUntil == 0 { // crossing a gap extends the wait
