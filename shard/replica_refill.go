@@ -108,7 +108,7 @@ func (f *refill) check() error {
 	switch {
 	case r.removed || m.Stopping || !r.log.State().IsOpening() || r.log.State().Promise.Epoch != f.epoch:
 		return errRefillUnwanted
-	case m.BucketUsable(): // otherwise an empty list may just mean a wrong remote.url
+	case m.BucketUsable():
 		return nil
 	case m.RemoteStatus().Problem != "":
 		return errors.New(m.RemoteStatus().Problem)
@@ -165,9 +165,7 @@ func (f *refill) list(after string) error {
 func (f *refill) listed() error {
 	switch r := f.replica; {
 	case f.point.Key == "":
-		f.missing = true
-		f.end(nil)
-		r.log.Retry()
+		return f.confirmMissing()
 	case f.point.Epoch > core.TermMax-2*core.LeaderEpochGap:
 		return fmt.Errorf("%w: %s has an impossible leader epoch", object.ErrCorrupt, f.point.Key)
 	case f.epoch < f.point.Epoch+core.LeaderEpochGap/2:
@@ -180,6 +178,22 @@ func (f *refill) listed() error {
 		return f.get(f.point.Key, f.point.Size, f.begin)
 	}
 	return nil
+}
+
+// confirmMissing lets the partition start empty, provided that the bucket has the cluster's metadata.
+// A directory whose volume was just unmounted has no restore points either.
+func (f *refill) confirmMissing() error {
+	op := &core.BucketOp{Kind: core.BucketList, Limit: 1,
+		Key: object.MetadataPrefix(f.replica.machine().RemoteStatus().ClusterID)}
+	return f.request(op, func() error {
+		if len(op.Keys) == 0 {
+			return errors.New("the bucket has no metadata of this cluster: check remote.url")
+		}
+		f.missing = true
+		f.end(nil)
+		f.replica.log.Retry()
+		return nil
+	})
 }
 
 // begin starts to install a restore point.
