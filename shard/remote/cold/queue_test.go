@@ -1,0 +1,91 @@
+package cold_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/bucket/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestABadBucketCostsAJobNoAttempt(t *testing.T) {
+	for _, priorities := range []string{"1", "2"} { // with 2, a scanner reads ahead of the deliveries
+		for name, spoil := range map[string]func(*broker){
+			"held":    (*broker).hold,
+			"timeout": func(b *broker) { b.failWith(mem.ErrTimeout) },
+			"missing": func(b *broker) { b.failWith(core.ErrObjectMissing) },
+		} {
+			t.Run(name+priorities, func(t *testing.T) {
+				b := offloaded(t, 100, "queue.priorities", priorities, "dead.letter.topic", "dead")
+				spoil(b)
+				w := b.Worker(b.id, 1)
+				w.Lease(0)
+				if got := append(w.Credit(100), w.Wait(5*time.Minute)...); len(got) > 0 || b.responseBytes() != 0 {
+					t.Fatalf("got %v, with %d bytes reserved", got, b.responseBytes())
+				}
+				if name == "missing" {
+					shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
+				} else if len(w.Errors) > 0 {
+					t.Fatal(w.Errors)
+				}
+				b.heal()
+				if name == "missing" {
+					w.Lease(0)
+				}
+				var got []shardtest.Delivered
+				for range 10 {
+					got = append(got, w.Wait(2*time.Second)...)
+				}
+				shardtest.WantRecords(t, "after the bucket is back", got, shardtest.Records(1, 0, 100))
+			})
+		}
+	}
+}
+
+func TestOnlyTheCorruptJobFails(t *testing.T) {
+	b := offloaded(t, 4)
+	b.corrupt(1)
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	got := slices.Concat(w.Credit(10), w.Wait(time.Second))
+	shardtest.WantRecords(t, "around it", got, append(shardtest.Records(1, 0, 1), shardtest.Records(1, 2, 4)...))
+}
+
+func TestDeadLetteringWaitsForTheBucket(t *testing.T) {
+	b := newBroker(t, scaled, "dead.letter.topic", "dead", "queue.ack.timeout.ms", "1h")
+	dead := b.View.TopicByName("dead").Partitions[0].ID
+	b.produce(1)
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	w.Credit(1)
+	b.offload()
+	b.failWith(core.ErrObjectMissing)
+	w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, 1))
+	if w.Wait(time.Minute); b.gets == 0 || w.Describe().Dying != 1 {
+		t.Fatalf("after %d requests: %+v", b.gets, w.Describe())
+	}
+	b.heal()
+	w.Wait(2 * time.Minute)
+	if letters := b.ReadAll(dead); len(letters) != 1 || len(letters[0].Value) != valueBytes {
+		t.Fatalf("got %d dead letters", len(letters))
+	}
+}
+
+func TestOffloadedJobsExpireWithoutAWorker(t *testing.T) {
+	b := offloaded(t, 20, "dead.letter.topic", "dead", "message.ttl.ms", "1h", "queue.expired", "dead-letter")
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	w.Disconnect()
+	b.wait(10 * time.Minute)
+	if lags := b.Owner(b.id).Snapshot().Lags; b.gets > 0 || len(lags) != 1 || lags[0].Nanos < int64(10*time.Minute) {
+		t.Fatalf("%d requests before any job has expired; the lag is %+v", b.gets, lags)
+	}
+	b.wait(time.Hour)
+	b.wait(time.Minute)
+	if n := len(b.ReadAll(b.View.TopicByName("dead").Partitions[0].ID)); n != 20 {
+		t.Errorf("got %d dead letters, want 20", n)
+	}
+}
