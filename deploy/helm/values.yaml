@@ -34,6 +34,21 @@ storage:
   size: 20Gi
   class: ""
 
+# The bucket for tiered topics. Set either `url` or `claim`. See docs/operations/tiered-storage.md.
+remote:
+  url: "" # s3://BUCKET/PREFIX
+  endpoint: "" # for a server other than Amazon S3, such as https://s3.example.com
+  region: ""
+  # A Secret with the key `credentials`, in the format of ~/.aws/credentials. Changes need no restart.
+  secret: ""
+  # Use the IAM role of `serviceAccount` instead of a Secret.
+  iam: false
+  # An existing PersistentVolumeClaim that all pods can write to, to use as the bucket instead of S3.
+  claim: ""
+
+# An existing ServiceAccount for the pods. They need one only for remote.iam.
+serviceAccount: ""
+
 # The broker derives memory.limit and its thread count from these limits.
 resources:
   requests: {cpu: "2", memory: 2Gi}

@@ -18,6 +18,19 @@
 {{- if and (.Values.tls).nodeSecret (include "pulsemq.clustered" .) }}
   {{- $_ := merge $config (dict "cluster.cert-file" "/tls/nodes/tls.crt" "cluster.key-file" "/tls/nodes/tls.key" "cluster.ca-file" "/tls/nodes/ca.crt") }}
 {{- end }}
+{{- with .Values.remote }}
+  {{- if and .url .claim }}
+    {{- fail "Set either remote.url or remote.claim, not both." }}
+  {{- else if and .url (eq (empty .secret) (empty .iam)) }}
+    {{- fail "remote.url needs credentials. Set either remote.secret or remote.iam." }}
+  {{- else if and (not .url) (or .endpoint .region .secret .iam) }}
+    {{- fail "remote.endpoint, region, secret and iam apply only to S3. Set remote.url too." }}
+  {{- else if .url }}
+    {{- $_ := merge $config (dict "remote.url" .url "remote.endpoint" (.endpoint | default "auto") "remote.region" (.region | default "auto") "remote.credentials" (ternary "iam" "/remote-secret/credentials" (empty .secret))) }}
+  {{- else if .claim }}
+    {{- $_ := set $config "remote.url" "/remote" }}
+  {{- end }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,7 +1,7 @@
 {{- include "pulsemq.checkUpgrade" . }}
 {{- $name := include "pulsemq.name" . }}
 {{- $scheme := include "pulsemq.scheme" . | upper }}
-{{- $mounts := dict "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "metrics-token" (include "pulsemq.tokenSecret" .) }}
+{{- $mounts := dict "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "remote-secret" (.Values.remote).secret "metrics-token" (include "pulsemq.tokenSecret" .) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -27,6 +27,9 @@ spec:
         checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum }}
     spec:
       automountServiceAccountToken: false
+      {{- with .Values.serviceAccount }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: 420 # 300 for the preStop hook, 120 for the shutdown
       nodeSelector: {{ toJson .Values.nodeSelector }}
@@ -98,6 +101,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/pulsemq}
             - {name: config, mountPath: /etc/pulsemq}
+            {{- if (.Values.remote).claim }}
+            - {name: remote, mountPath: /remote}
+            {{- end }}
             {{- range $i, $secret := .Values.secrets }}
             - {name: secret-{{ $i }}, mountPath: /secrets/{{ $secret }}}
             {{- end }}
@@ -108,6 +114,9 @@ spec:
             {{- end }}
       volumes:
         - {name: config, configMap: {name: {{ $name }}}}
+        {{- with (.Values.remote).claim }}
+        - {name: remote, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
         {{- range $i, $secret := .Values.secrets }}
         - {name: secret-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
         {{- end }}
