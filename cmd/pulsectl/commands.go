@@ -21,7 +21,7 @@ func addCommands(root *cobra.Command, s *session) {
 	section("Queues", newQueue(s), newDLQ(s))
 	section("Cluster", newCluster(s), newUpgrade(s))
 	section("Monitoring", newHealth(s), newTop(s), newEvents(s), newConnections(s), newWebConsole(s))
-	section("Backup and storage", newBackup(s), newRestore(s), newRemote(s), newScrub(s), newDebug(s))
+	section("Backup and storage", newBackup(s), newRestore(s), newRemote(s), newMirror(s), newScrub(s), newDebug(s))
 	section("Security", newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s), newQuota(s),
 		newTLS(s))
 	section("Other", newProfile(s), newVersion())

@@ -135,6 +135,7 @@ var folderRules = []folderRule{
 		"admin/alarm", "admin/report", "admin/words"}, nil},
 	{"admin/backup", []string{"core", "proto", "clients/go", "admin/operate",
 		"cluster/access", "shard/queue/deadletter"}, nil},
+	{"admin/mirror", []string{"core", "proto", "clients/go", "admin/words"}, []string{"github.com/twmb/franz-go"}},
 	{"admin/api", []string{"core", "proto", "clients/go", "admin/alarm", "admin/operate",
 		"admin/report", "admin/sso", "cluster/access"}, []string{"github.com/danielgtaylor/huma/v2"}},
 	{"admin/sso", []string{"core"}, []string{"golang.org/x/oauth2", "github.com/go-jose/go-jose/v4"}},

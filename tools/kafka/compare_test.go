@@ -59,11 +59,11 @@ func TestAnswersAreKafkas(t *testing.T) {
 	}
 }
 
-func startKafka(t *testing.T) conn {
+func startKafka(t *testing.T, settings ...string) conn {
 	port := freePort(t)
-	launch(t, "./run-kafka", installed(t), t.TempDir(), port, freePort(t),
+	launch(t, append([]string{"./run-kafka", installed(t), t.TempDir(), port, freePort(t),
 		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1")
+		"transaction.state.log.num.partitions=1"}, settings...)...)
 	eventually(t, "Kafka's port", func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && c.Close() == nil

@@ -1,0 +1,165 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// metadataBytesMax is the longest metadata that a native commit can have.
+const metadataBytesMax = 1024
+
+// checkpoint is the groups' offsets, and the source's high watermarks from a later moment.
+type checkpoint struct {
+	groups     []*sourceGroup
+	watermarks map[partitionKey]int64
+	at         time.Time
+}
+
+// reached reports whether every running partition has been copied up to its watermark.
+func (m *Mirror) reached(c *checkpoint) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		// A partition without a watermark is newer than the checkpoint.
+		if mark, known := c.watermarks[p.key]; known && !p.hasCopied(mark) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasCopied reports whether the destination has the source's messages below an offset.
+func (p *partition) hasCopied(offset int64) bool {
+	return p.seen && p.tail == nil && p.next >= offset
+}
+
+// GroupResult says what happened to a group's offsets.
+type GroupResult struct {
+	Group string `json:"group"`
+	// Partitions counts the group's offsets in the mirrored topics.
+	Partitions int `json:"partitions"`
+	// Ahead counts the offsets that were kept because the destination's is higher.
+	Ahead int `json:"ahead"`
+	// InUse is set if offsets were not copied because the group has members at the destination.
+	InUse bool `json:"in_use"`
+}
+
+// copyOffsets writes a checkpoint's offsets. Unless all is set, it skips the groups that have not
+// changed since they were last copied.
+func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]GroupResult, error) {
+	var mu sync.Mutex
+	var results []GroupResult
+	confirm := m.confirmOnce(ctx)
+	previous, current := m.copied, map[string]map[partitionKey]commit{}
+	err := inParallel(c.groups, func(g *sourceGroup) (err error) {
+		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
+		if result.Partitions = len(commits); len(commits) > 0 && (all || !maps.Equal(commits, previous[g.name])) {
+			result.Ahead, err = m.copyGroup(ctx, g.name, commits, previous[g.name], confirm)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if current[g.name] = commits; err != nil || g.err != nil {
+			current[g.name] = previous[g.name]
+		}
+		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse {
+			err = nil
+		}
+		if result.Partitions > 0 {
+			results = append(results, result)
+		}
+		if err = errors.Join(g.err, err); err != nil {
+			return fmt.Errorf("group %s: %w", core.Quote(g.name), err)
+		}
+		return nil
+	})
+	m.copied = current
+	return results, err
+}
+
+// mirroredCommits returns a group's commits in the partitions that are running.
+func (m *Mirror) mirroredCommits(g *sourceGroup, c *checkpoint) map[partitionKey]commit {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	commits := map[partitionKey]commit{}
+	for key, committed := range g.commits {
+		mark, known := c.watermarks[key]
+		if p := m.runningPartition(key); known && p != nil {
+			// Kafka accepts any offset, but PulseMQ accepts only those within the log.
+			committed.offset = max(min(committed.offset, mark), p.start)
+			if len(committed.metadata) > metadataBytesMax || !utf8.ValidString(committed.metadata) {
+				committed.metadata = ""
+			}
+			commits[key] = committed
+		}
+	}
+	return commits
+}
+
+// confirmOnce returns a function that calls confirmMirror once for each topic.
+func (m *Mirror) confirmOnce(ctx context.Context) func(topic string) error {
+	confirmations := map[string]func() error{}
+	for _, t := range m.sortedTopics() {
+		confirmations[t.name] = sync.OnceValue(func() error { return m.confirmMirror(ctx, t) })
+	}
+	return func(topic string) error { return confirmations[topic]() }
+}
+
+// copyGroup writes a group's offsets. A group that has moved to the destination may be without members
+// for a moment, and must not be set back then. So an offset is lowered only if it was lowered at the
+// source since the previous copy. copyGroup returns how many higher offsets it has kept.
+func (m *Mirror) copyGroup(ctx context.Context, group string, commits, previous map[partitionKey]commit,
+	confirm func(topic string) error) (ahead int, err error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	offsets, err := m.admin.GroupOffsets(ctx, group)
+	if err != nil {
+		return 0, err
+	}
+	stored := map[partitionKey]int64{}
+	for _, o := range offsets {
+		if o.Err != nil {
+			return 0, o.Err
+		}
+		stored[partitionKey{o.Topic, int32(o.Partition)}] = o.Committed
+	}
+	var changes []pulsemq.GroupOffset
+	for key, c := range commits {
+		switch offset, has := stored[key]; {
+		case has && offset == c.offset:
+		case has && offset > c.offset && c.offset >= previous[key].offset:
+			ahead++
+		default:
+			if err := confirm(key.topic); err != nil {
+				return 0, err
+			}
+			changes = append(changes, pulsemq.GroupOffset{Topic: key.topic, Partition: uint32(key.number),
+				Committed: c.offset, Metadata: c.metadata})
+		}
+	}
+	if len(changes) == 0 {
+		return ahead, nil
+	}
+	err = m.admin.SetGroupOffsets(ctx, group, changes)
+	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // the destination's retention has moved its log start
+		for _, change := range changes {
+			m.repositionSoon(partitionKey{change.Topic, int32(change.Partition)})
+		}
+	}
+	return ahead, err
+}
+
+func (m *Mirror) repositionSoon(key partitionKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.runningPartition(key); p != nil {
+		p.positioned = false
+	}
+}

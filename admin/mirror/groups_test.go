@@ -1,0 +1,90 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
+	source, destination := startSite(t), startSite(t)
+	source.create("input", 1)
+	source.create("output", 1)
+	source.produce("input", 0, "a", "b")
+	// The output lies behind another producer's open transaction, so it cannot be copied yet.
+	blocker := source.begin("output", "open")
+	source.produce("output", 0, "A", "B")
+	source.commit("processor", "input", 2)
+
+	m := runMirror(source, destination, Options{})
+	awaitCopy(source, destination, "input", 2)
+	m.awaitRounds(5)
+	if offset, _ := destination.committed("processor", "input"); offset != -1 {
+		t.Fatalf("the group is at offset %d although its output is missing", offset)
+	}
+	must(t, blocker.EndTransaction(source.ctx, kgo.TryAbort))
+	destination.awaitCommitted("processor", "input", 2)
+	if got := destination.records("output"); len(got) != 2 {
+		t.Errorf("want the output to be there once the offset is, got %v", got)
+	}
+}
+
+func TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup(t *testing.T) {
+	source, destination := startSite(t), startSite(t)
+	source.create("t", 1)
+	source.produce("t", 0, "a", "b", "c", "d", "e")
+	for _, group := range []string{"app.staying", "app.moved", "app.excluded", "other"} {
+		source.commit(group, "t", 3)
+	}
+	o := Options{Groups: Select([]string{"app.*"}, []string{"*.excluded"})}
+	m := runMirror(source, destination, o)
+	destination.awaitCommitted("app.staying", "t", 3)
+	destination.awaitCommitted("app.moved", "t", 3)
+	source.commit("app.staying", "t", 1)
+	destination.awaitCommitted("app.staying", "t", 1)
+	if _, metadata := destination.committed("app.staying", "t"); metadata != "at 1" {
+		t.Errorf("the commit's metadata is %q, want the source's", metadata)
+	}
+
+	member := destination.join("app.moved", "t")
+	source.commit("app.moved", "t", 4)
+	m.awaitRounds(5)
+	if offset, _ := destination.committed("app.moved", "t"); offset != 3 {
+		t.Errorf("the mirror moved a group that has a member to offset %d", offset)
+	}
+	m.stop()
+	member.Close()
+	destination.commit("app.moved", "t", 5)
+	source.commit("app.staying", "t", 2)
+	m = runMirror(source, destination, o)
+	destination.awaitCommitted("app.staying", "t", 2)
+	m.awaitRounds(2)
+	for group, want := range map[string]int64{"app.moved": 5, "app.excluded": -1, "other": -1} {
+		if offset, _ := destination.committed(group, "t"); offset != want {
+			t.Errorf("group %s is at offset %d, want %d", group, offset, want)
+		}
+	}
+}
+
+// The mirror must notice a promotion before it acts, not at its next periodic check.
+func TestPromotedTopicIsLeftAlone(t *testing.T) {
+	source, destination := startSite(t), startSite(t)
+	source.create("t", 1)
+	source.produce("t", 0, "a", "b")
+	source.commit("g", "t", 1)
+	m := runMirror(source, destination, Options{})
+	destination.awaitCommitted("g", "t", 1)
+	m.stop()
+	_, err := newMirror(source, destination, Options{}).Force(destination.ctx, true)
+	must(t, err)
+
+	key := partitionKey{"t", 0}
+	c := &checkpoint{watermarks: map[partitionKey]int64{key: 2},
+		groups: []*sourceGroup{{name: "g", commits: map[partitionKey]commit{key: {offset: 2}}}}}
+	if _, err := m.copyOffsets(source.ctx, c, true); err == nil {
+		t.Error("the mirror changed a group's offset in a promoted topic")
+	}
+	if err := m.trim(source.ctx, m.topics["t"].partitions[0], 2); err == nil {
+		t.Error("the mirror deleted messages from a promoted topic")
+	}
+}

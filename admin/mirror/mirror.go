@@ -1,0 +1,241 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// checkRounds is the number of rounds between two checks of all topics and groups. These find
+	// changed settings, and changes at the destination.
+	checkRounds = 30
+	// parallelMax limits the topics or groups that are handled at the same time.
+	parallelMax = 8
+	// warnInterval is how long a warning is not repeated.
+	warnInterval = time.Minute
+)
+
+// mode says what a Mirror may change at the destination.
+type mode uint8
+
+const (
+	modeInspect mode = iota // nothing
+	modePromote             // it completes existing mirrors, but creates no topics and changes no settings
+	modeRun
+)
+
+// Mirror copies from one source to one destination. Call one of Run, Inspect, Plan and Promote, once.
+type Mirror struct {
+	source  *Source
+	admin   *pulsemq.Admin
+	options Options
+	mode    mode
+
+	goroutines           sync.WaitGroup
+	writers, positioners chan struct{} // semaphores
+	buffered             atomic.Int64  // bytes that have been fetched but not written
+
+	// Only the goroutine that runs the rounds uses these.
+	pending *checkpoint                        // waits for the partitions to reach its watermarks
+	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
+	// checkGroups makes the next checkpoint compare all groups with the destination.
+	checkGroups bool
+
+	mu       sync.Mutex
+	topics   map[string]*topic
+	fetchers map[int32]*fetcher
+	served   int64 // counts the parts of responses that had data
+	totals   Totals
+	warned   map[string]bool
+	warnedAt time.Time // when warned was last cleared
+}
+
+// New returns a mirror from source to the cluster of admin.
+func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
+	return &Mirror{source: source, admin: admin, options: o,
+		writers: make(chan struct{}, writersMax), positioners: make(chan struct{}, positionersMax),
+		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{}}
+}
+
+// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start. Later
+// problems are logged and retried, and Status reports them.
+func (m *Mirror) Run(ctx context.Context) error {
+	m.mode = modeRun
+	request, cancel := m.request(ctx)
+	topics, err := m.source.topics(request, m.options.Topics)
+	if cancel(); err != nil && ctx.Err() == nil {
+		return err
+	}
+	if err == nil && len(topics) == 0 {
+		m.options.Log.Warn("the source has no topic that is selected and that this user may describe; waiting for one")
+	}
+	defer m.goroutines.Wait()
+	for n := 0; ctx.Err() == nil; n++ {
+		m.round(ctx, n%checkRounds == 0)
+		sleep(ctx, m.options.Interval)
+	}
+	return nil
+}
+
+// round does the work that is not per partition. The package comment explains its order.
+func (m *Mirror) round(ctx context.Context, all bool) {
+	report := func(what string, err error) bool {
+		if err != nil && ctx.Err() == nil {
+			m.warn(what, err)
+		}
+		return err == nil
+	}
+	m.checkGroups = m.checkGroups || all
+	if c := m.pending; c != nil && m.reached(c) {
+		_, err := m.copyOffsets(ctx, c, m.checkGroups)
+		m.pending, m.checkGroups = nil, false
+		if report("cannot copy a group's offsets; retrying", err) {
+			m.mu.Lock()
+			m.totals.OffsetsAt = c.at
+			m.mu.Unlock()
+		}
+	}
+	c, complete := &checkpoint{at: time.Now()}, false
+	var err error
+	if m.pending == nil {
+		c.groups, err = m.readGroups(ctx, false)
+		complete = report("cannot read the groups' offsets; retrying", err)
+	}
+	complete = report("cannot update the topics; retrying", m.updateTopics(ctx, all)) && complete
+	m.assign(ctx)
+	c.watermarks, err = m.readWatermarks(ctx)
+	if report("cannot read the source's high watermarks; retrying", err) && complete {
+		m.pending = c
+	}
+}
+
+func (m *Mirror) readGroups(ctx context.Context, stable bool) ([]*sourceGroup, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	return m.source.groups(ctx, m.options.Groups, stable)
+}
+
+// readWatermarks reads and records the source's high watermarks of the running partitions.
+func (m *Mirror) readWatermarks(ctx context.Context) (map[partitionKey]int64, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	m.mu.Lock()
+	var keys []partitionKey
+	for p := range m.running {
+		keys = append(keys, p.key)
+	}
+	m.mu.Unlock()
+	marks, err := m.source.offsets(ctx, highWatermark, keys...)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, mark := range marks {
+		if p := m.runningPartition(key); p != nil {
+			p.watermark = mark
+		}
+	}
+	if err == nil && len(keys) > 0 {
+		m.totals.WatermarksAt = time.Now()
+	}
+	return marks, err
+}
+
+// running iterates over the partitions that have not stopped. The caller holds m.mu.
+func (m *Mirror) running(yield func(*partition) bool) {
+	for _, t := range m.topics {
+		for _, p := range t.partitions {
+			if !p.stopped && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// runningPartition returns a partition that has not stopped, or nil. The caller holds m.mu.
+func (m *Mirror) runningPartition(key partitionKey) *partition {
+	t := m.topics[key.topic]
+	if t == nil || key.number < 0 || int(key.number) >= len(t.partitions) || t.partitions[key.number].stopped {
+		return nil
+	}
+	return t.partitions[key.number]
+}
+
+func (m *Mirror) sortedTopics() []*topic {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.SortedFunc(maps.Values(m.topics), func(a, b *topic) int { return strings.Compare(a.name, b.name) })
+}
+
+// request returns the context for one request.
+func (m *Mirror) request(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, m.options.Timeout)
+}
+
+// warn logs a failure, unless one with the same message and cause was logged recently. An outage
+// would otherwise log a line for every partition and attempt.
+func (m *Mirror) warn(message string, err error, attributes ...any) {
+	cause := err
+	for errors.Unwrap(cause) != nil {
+		cause = errors.Unwrap(cause)
+	}
+	key := message + cause.Error()
+	m.mu.Lock()
+	if time.Since(m.warnedAt) > warnInterval {
+		clear(m.warned)
+		m.warnedAt = time.Now()
+	}
+	repeated := m.warned[key]
+	m.warned[key] = true
+	m.mu.Unlock()
+	if !repeated {
+		m.options.Log.Warn(message, append(attributes, "error", err)...)
+	}
+}
+
+// lasting reports whether one of the clusters has rejected a request for a reason that will not go
+// away without an operator.
+func lasting(err error) bool {
+	if e, ok := errors.AsType[*kerr.Error](err); ok {
+		return !e.Retriable
+	}
+	code, ok := proto.CodeOf(err)
+	return errors.As(err, &permanent{}) ||
+		ok && !code.Retriable() && code != proto.CodeUnknownTopic && code != proto.CodeStaleEpoch
+}
+
+// inParallel calls f for each item, and returns one of the errors.
+func inParallel[T any](items []T, f func(T) error) error {
+	var all sync.WaitGroup
+	var next atomic.Int64
+	var failure atomic.Pointer[error]
+	for range min(len(items), parallelMax) {
+		all.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(items)); i = next.Add(1) - 1 {
+				if err := f(items[i]); err != nil {
+					failure.CompareAndSwap(nil, &err)
+				}
+			}
+		})
+	}
+	if all.Wait(); failure.Load() != nil {
+		return *failure.Load()
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,198 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+const (
+	retryWaitMin = 50 * time.Millisecond
+	retryWaitMax = 5 * time.Second
+	// quietFailures is how many consecutive failures are normal during a leader change.
+	quietFailures = 3
+)
+
+// partition is one partition that is being mirrored. Mirror.mu guards its fields. One goroutine at a
+// time claims it by setting busy. Only that goroutine changes start, next and tail, so it may read
+// them without the lock.
+type partition struct {
+	key   partitionKey
+	topic *topic
+
+	leader    leader
+	watermark int64 // the source's high watermark, or -1 if unknown
+
+	busy        bool
+	positioned  bool  // start, next and tail were read from the destination since the last failure
+	seen        bool  // it has been positioned before
+	start, next int64 // the destination's log start and end
+	tail        *tail // not yet compared with the source, or nil
+	served      int64 // the value of Mirror.served when it last got data
+
+	err      error // why the last attempt failed
+	stopped  bool  // the error is permanent
+	failures int
+	retryAt  time.Time
+}
+
+// permanent marks an error that a retry cannot fix.
+type permanent struct{ error }
+
+func (e permanent) Unwrap() error { return e.error }
+
+// fetchOffset returns the offset at which the next fetch begins.
+func (p *partition) fetchOffset() int64 {
+	if p.tail != nil {
+		return p.tail.first()
+	}
+	return p.next
+}
+
+// position finds out where a partition continues. If the source's log begins after the end of the
+// destination's, it skips the offsets in between.
+func (m *Mirror) position(ctx context.Context, p *partition) error {
+	request, cancel := m.request(ctx)
+	defer cancel()
+	start, next, err := m.destinationBounds(request, p.key)
+	if err != nil {
+		return err
+	}
+	starts, err := m.source.offsets(request, logStart, p.key)
+	if err != nil {
+		return err
+	}
+	sourceStart := starts[p.key]
+	if sourceStart > offsetMax {
+		return permanent{fmt.Errorf("the source's log starts at offset %d, but the limit is %d", sourceStart, offsetMax)}
+	}
+	var t *tail
+	if from := max(start, sourceStart); from < next {
+		if t, err = m.readTail(request, p.key, from, next); err != nil {
+			return err
+		}
+	}
+	m.mu.Lock()
+	overtaken := sourceStart > next && (next > 0 || p.seen)
+	p.start, p.next, p.tail, p.positioned, p.seen = start, next, t, true, true
+	m.mu.Unlock()
+	if sourceStart <= next {
+		return nil
+	}
+	if err := m.write(ctx, p, appendGap(nil, next, sourceStart)); err != nil {
+		return err
+	}
+	if overtaken {
+		m.reportMissed(p, next, sourceStart)
+	}
+	if start == next { // the destination has no history to keep
+		return m.trim(ctx, p, sourceStart)
+	}
+	return nil
+}
+
+func (m *Mirror) reportMissed(p *partition, from, next int64) {
+	m.options.Log.Warn("the source deleted messages before they were copied; raise its retention, or keep the mirror running",
+		"topic", p.key.topic, "partition", p.key.number, "first_offset", from, "last_offset", next-1)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.totals.Missed += next - from
+}
+
+// destinationBounds returns a partition's log start and high watermark. The log may have more
+// batches that are not durable yet. Sending those again is harmless.
+func (m *Mirror) destinationBounds(ctx context.Context, key partitionKey) (start, next int64, err error) {
+	var bounds [2]int64
+	for i, spec := range []pulsemq.OffsetSpec{pulsemq.OffsetEarliest(), pulsemq.OffsetLatest()} {
+		found, err := m.admin.ListOffsets(ctx, key.topic, spec, uint32(key.number))
+		if err == nil {
+			bounds[i], err = found[0].Offset, found[0].Err
+		}
+		if err != nil {
+			return 0, 0, fmt.Errorf("cannot read the destination's offsets: %w", err)
+		}
+	}
+	return bounds[0], bounds[1], nil
+}
+
+// copy writes a partition's part of a fetch response to the destination.
+func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResponseTopicPartition) error {
+	if err := kerr.ErrorForCode(fetched.ErrorCode); errors.Is(err, kerr.OffsetOutOfRange) {
+		return m.outOfRange(ctx, p)
+	} else if err != nil {
+		return fmt.Errorf("cannot fetch from the source: %w", err)
+	}
+	batches, next, invalid := committedBatches(fetched.RecordBatches, fetched.AbortedTransactions)
+	if p.tail != nil && (next > 0 || fetched.HighWatermark < p.next) {
+		if err := p.tail.compare(batches, p.topic.lossy.Load()); err != nil {
+			return err
+		}
+		m.mu.Lock()
+		p.tail = nil
+		m.mu.Unlock()
+	}
+	covering, err := cover(batches, p.next, next)
+	if err != nil {
+		return permanent{err}
+	}
+	if err := m.write(ctx, p, covering); err != nil {
+		return err
+	}
+	if invalid != nil {
+		return permanent{invalid}
+	}
+	if start := m.trimOffset(p, fetched); start > p.start {
+		return m.trim(ctx, p, start)
+	}
+	return nil
+}
+
+// trimOffset returns the log start that the destination should have at least.
+func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartition) int64 {
+	if m.options.KeepHistory || p.tail != nil {
+		return 0
+	}
+	return min(fetched.LogStartOffset, p.next)
+}
+
+// outOfRange finds out on which side of the source's log the fetch offset lies.
+func (m *Mirror) outOfRange(ctx context.Context, p *partition) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	marks, err := m.source.offsets(ctx, highWatermark, p.key)
+	if err != nil {
+		return err
+	}
+	if end := marks[p.key]; end < p.fetchOffset() {
+		return truncated(end, p.next)
+	}
+	return errors.New("the source no longer has the offset that the mirror needs")
+}
+
+// release ends a claim on a partition. After an error, the partition is positioned again.
+func (m *Mirror) release(ctx context.Context, p *partition, err error) {
+	m.mu.Lock()
+	p.busy, p.err = false, err
+	if err == nil {
+		p.failures = 0
+	} else {
+		p.positioned, p.stopped = false, errors.As(err, &permanent{})
+		p.retryAt = time.Now().Add(min(retryWaitMin<<min(p.failures, 10), retryWaitMax))
+		p.failures++
+	}
+	stopped, failures := p.stopped, p.failures
+	m.mu.Unlock()
+	switch {
+	case err == nil || ctx.Err() != nil:
+	case stopped:
+		m.options.Log.Error("stopped mirroring a partition", "topic", p.key.topic, "partition", p.key.number, "error", err)
+	case failures > quietFailures && !p.topic.stale.Load():
+		m.warn("cannot mirror a partition; retrying", err, "topic", p.key.topic, "partition", p.key.number)
+	}
+}

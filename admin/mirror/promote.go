@@ -1,0 +1,236 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// PromoteOptions configures a promotion.
+type PromoteOptions struct {
+	// Quiet is how long the source's topics must have received no messages.
+	Quiet time.Duration
+	// Wait is how long the promotion waits for its conditions.
+	Wait time.Duration
+	// IgnoreActiveGroups does not wait for the groups to stop at the source.
+	IgnoreActiveGroups bool
+	// Waiting is called with the obstacles after each attempt that finds some.
+	Waiting func([]Obstacle)
+}
+
+// Promotion is the result of a promotion, or the plan for one.
+type Promotion struct {
+	Executed bool `json:"executed"`
+	// Topics lists the mirrors that are promoted, as they were before.
+	Topics          []TopicStatus `json:"topics"`
+	AlreadyPromoted []string      `json:"already_promoted"`
+	// NotMirrored lists the source's selected topics that have no mirror.
+	NotMirrored []string      `json:"not_mirrored"`
+	Groups      []GroupResult `json:"groups"`
+	Obstacles   []Obstacle    `json:"waiting_for"`
+}
+
+// ErrNoMirrors is returned if no selected topic is or was a mirror.
+var ErrNoMirrors = errors.New("the destination has no mirror topic that is selected; start pulsectl mirror run first, or check --topic")
+
+// promotion describes the current state of the selected topics.
+func (m *Mirror) promotion() (*Promotion, error) {
+	p := &Promotion{Topics: []TopicStatus{}, AlreadyPromoted: []string{}, NotMirrored: []string{},
+		Groups: []GroupResult{}, Obstacles: []Obstacle{}}
+	topics, _ := m.Status()
+	for _, t := range topics {
+		switch t.State {
+		case StateMirroring, StateStopped:
+			p.Topics = append(p.Topics, t)
+		case StatePromoted:
+			p.AlreadyPromoted = append(p.AlreadyPromoted, t.Topic)
+		default:
+			p.NotMirrored = append(p.NotMirrored, t.Topic)
+		}
+	}
+	if len(p.Topics)+len(p.AlreadyPromoted) == 0 {
+		return nil, ErrNoMirrors
+	}
+	return p, nil
+}
+
+// stoppedError returns an error if a topic cannot catch up with its source.
+func (p *Promotion) stoppedError() error {
+	for _, t := range p.Topics {
+		if t.State == StateStopped {
+			return fmt.Errorf("topic %s cannot catch up with its source: %s. Nothing was promoted. Leave the topic out with --exclude-topic, or promote it as it is with --force",
+				core.Quote(t.Topic), t.Problem)
+		}
+	}
+	return nil
+}
+
+// Plan returns what Promote would do and wait for. It watches the source for one interval.
+func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error) {
+	if err := m.observe(ctx); err != nil {
+		return nil, err
+	}
+	first, err := m.readWatermarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sleep(ctx, m.options.Interval)
+	c, obstacles, err := m.findObstacles(ctx, o, &quietWatch{marks: first})
+	if err != nil {
+		return nil, err
+	}
+	p, err := m.promotion()
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range c.groups {
+		if n := len(m.mirroredCommits(g, c)); n > 0 {
+			p.Groups = append(p.Groups, GroupResult{Group: g.name, Partitions: n})
+		}
+	}
+	p.sortGroups()
+	p.Obstacles = append(p.Obstacles, obstacles...)
+	return p, p.stoppedError()
+}
+
+func (p *Promotion) sortGroups() {
+	slices.SortFunc(p.Groups, func(a, b GroupResult) int { return strings.Compare(a.Group, b.Group) })
+}
+
+// Promote waits until the source is idle and completely copied, copies the groups' offsets, and makes
+// the mirrors ordinary topics. It copies the remaining messages itself, so Run need not be running.
+// If it returns both a promotion and an error, some topics may have been promoted.
+func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, error) {
+	m.mode, m.options.KeepHistory = modePromote, true // it cannot know how Run was started
+	if err := m.updateTopics(ctx, true); err != nil {
+		return nil, err
+	}
+	if err := m.addOrphans(ctx); err != nil {
+		return nil, err
+	}
+	defer m.goroutines.Wait()
+	copying, stop := context.WithCancel(ctx)
+	defer stop()
+	p, c, err := m.awaitCutover(copying, o)
+	if err != nil || len(p.Topics) == 0 {
+		return p, err
+	}
+	stop()
+	if err := p.execute(ctx, m); err != nil {
+		return p, err
+	}
+	// A producer that was paused for longer than the quiet period may have resumed just now.
+	marks, err := m.readWatermarks(ctx)
+	if err != nil {
+		return p, fmt.Errorf("the topics were promoted, but the final check for late messages failed: %w", err)
+	}
+	for key, mark := range marks {
+		if copied := c.watermarks[key]; mark > copied {
+			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again",
+				core.Quote(key.topic), key.number, copied, mark-1)
+		}
+	}
+	return p, nil
+}
+
+// awaitCutover copies until there are no obstacles and the groups' offsets are written.
+func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion, *checkpoint, error) {
+	watch := &quietWatch{period: o.Quiet}
+	for deadline := time.Now().Add(o.Wait); ; sleep(ctx, m.options.Interval) {
+		m.assign(ctx)
+		c, obstacles, failure := m.findObstacles(ctx, o, watch)
+		p, err := m.promotion()
+		if err == nil {
+			err = p.stoppedError()
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil, nil, fmt.Errorf("%w; nothing was promoted", ctx.Err())
+		case err != nil:
+			return nil, nil, err
+		case len(p.Topics) == 0:
+			return p, c, nil
+		case failure == nil && len(obstacles) == 0:
+			var groups []GroupResult
+			if groups, failure = m.copyOffsets(ctx, c, true); failure == nil {
+				p.Groups = append(p.Groups, groups...)
+				p.sortGroups()
+				return p, c, nil
+			}
+		}
+		if failure != nil {
+			obstacles = append(obstacles, Obstacle{Reason: ReasonError, Text: errorText(failure)})
+		}
+		o.Waiting(obstacles)
+		if time.Now().After(deadline) {
+			return nil, nil, fmt.Errorf("gave up after %v (--wait), and nothing was promoted: %s", o.Wait, obstacles[0].Text)
+		}
+	}
+}
+
+// Force makes the selected mirrors ordinary topics as they are, or only lists them unless execute is
+// set. It does not contact the source, which may be nil.
+func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
+	if err := m.addOrphans(ctx); err != nil {
+		return nil, err
+	}
+	p, err := m.promotion()
+	if err != nil {
+		return nil, err
+	}
+	for i, t := range p.Topics {
+		p.Topics[i] = TopicStatus{Topic: t.Topic, State: StateMirroring, Lag: -1, Partitions: []PartitionStatus{}}
+	}
+	if execute && len(p.Topics) > 0 {
+		err = p.execute(ctx, m)
+	}
+	return p, err
+}
+
+// execute makes the topics writable.
+func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
+	err := inParallel(p.Topics, func(t TopicStatus) error {
+		ctx, cancel := m.request(ctx)
+		defer cancel()
+		_, err := m.admin.AlterTopic(ctx, t.Topic,
+			pulsemq.TopicChange{Set: map[string]string{keyMirror: "false"}, Unset: []string{keySource}})
+		if err != nil {
+			return fmt.Errorf("cannot promote topic %s: %w; other topics may have been promoted, so run the command again",
+				core.Quote(t.Topic), err)
+		}
+		return nil
+	})
+	p.Executed = err == nil
+	return err
+}
+
+// quietWatch finds the topics that are still being written to.
+type quietWatch struct {
+	period  time.Duration
+	marks   map[partitionKey]int64
+	began   time.Time
+	changed map[string]time.Time // by topic: when its watermarks last changed
+}
+
+// busy records the watermarks. It returns the topics that have changed within the period, and whether
+// it has watched for a whole period.
+func (w *quietWatch) busy(marks map[partitionKey]int64, now time.Time) (topics []string, watched bool) {
+	if w.changed == nil {
+		w.began, w.changed = now, map[string]time.Time{}
+	}
+	for key, mark := range marks {
+		if w.marks != nil && w.marks[key] != mark {
+			w.changed[key.topic] = now
+		}
+	}
+	w.marks = marks
+	maps.DeleteFunc(w.changed, func(_ string, at time.Time) bool { return now.Sub(at) > w.period })
+	return slices.Sorted(maps.Keys(w.changed)), now.Sub(w.began) >= w.period
+}

@@ -1,0 +1,103 @@
+package mirror
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	keyMirror     = "mirror"
+	keySource     = "mirror.source.id"
+	keyDeadLetter = "dead.letter.topic"
+)
+
+// copiedKeys lists the settings that decide which messages a topic accepts, keeps and delivers.
+// Settings for hardware, such as durability, segment sizes and tiering, are the destination's own.
+var copiedKeys = []string{"cleanup.policy", "retention.", "max.message.bytes", "message.timestamp.type",
+	"min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms",
+	"message.ttl.ms", "dedup.window.ms", "queue.", keyDeadLetter}
+
+func copied(key string) bool {
+	return slices.ContainsFunc(copiedKeys, func(k string) bool { return strings.HasPrefix(key, k) })
+}
+
+// wantedSettings translates a source topic's settings to those that its mirror should have.
+func wantedSettings(source map[string]string, o *Options) map[string]string {
+	wanted := map[string]string{}
+	for _, key := range core.TopicKeys() {
+		value, has := source[key.Name]
+		if !has || !copied(key.Name) {
+			continue
+		}
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil && (key.Kind == core.KindSize || key.Kind == core.KindDuration) {
+			value = key.Nearest(n)
+		}
+		wanted[key.Name] = value
+	}
+	if kind, has := wanted["message.timestamp.type"]; has {
+		wanted["message.timestamp.type"] = core.TimestampCreate.String()
+		if kind == "LogAppendTime" {
+			wanted["message.timestamp.type"] = core.TimestampAppend.String()
+		}
+	}
+	if policy, has := wanted["cleanup.policy"]; has {
+		switch compacts, deletes := strings.Contains(policy, "compact"), strings.Contains(policy, "delete"); {
+		case compacts && deletes:
+			wanted["cleanup.policy"] = core.CleanupCompactDelete.String()
+		case compacts:
+			wanted["cleanup.policy"] = core.CleanupCompact.String()
+		case !deletes: // an empty policy keeps everything
+			wanted["retention.ms"], wanted["retention.bytes"] = "unlimited", "unlimited"
+			fallthrough
+		default:
+			wanted["cleanup.policy"] = core.CleanupDelete.String()
+		}
+	}
+	if o.KeepHistory {
+		delete(wanted, "retention.ms")
+		delete(wanted, "retention.bytes")
+	}
+	maps.Copy(wanted, o.Config)
+	return wanted
+}
+
+// changedSettings returns the wanted settings that the topic does not have yet.
+func changedSettings(wanted map[string]string, d *pulsemq.TopicDescription) map[string]string {
+	changed := maps.Clone(wanted)
+	config, errs := core.ParseTopicConfig(wanted, core.TopicConfig{})
+	if len(errs) > 0 {
+		return changed // the broker explains what is wrong
+	}
+	for _, s := range config.List(nil) { // in the broker's spelling
+		if setting(d, s.Name).Value == s.Value {
+			delete(changed, s.Name)
+		}
+	}
+	return changed
+}
+
+// setting returns one of a topic's settings, or the zero value if the broker does not know it.
+func setting(d *pulsemq.TopicDescription, key string) pulsemq.ConfigEntry {
+	for _, c := range d.Config {
+		if c.Key == key {
+			return c
+		}
+	}
+	return pulsemq.ConfigEntry{}
+}
+
+// stateOf classifies a topic at the destination. Only a promotion sets mirror=false explicitly.
+func stateOf(d *pulsemq.TopicDescription) State {
+	switch s := setting(d, keyMirror); {
+	case s.Value == "true":
+		return StateMirroring
+	case s.Source == pulsemq.ConfigSourceTopic:
+		return StatePromoted
+	}
+	return StateSkipped
+}

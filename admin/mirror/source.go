@@ -1,0 +1,152 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// partitionKey identifies a partition in both clusters.
+type partitionKey struct {
+	topic  string
+	number int32
+}
+
+// sourceTopic is a topic as the source's metadata describes it.
+type sourceTopic struct {
+	name    string
+	id      pulsemq.TopicID // zero before Kafka 2.8
+	leaders []leader        // by partition
+	err     error
+}
+
+// leader is a partition's leader at the source. Its broker is -1 if there is none.
+type leader struct{ broker, epoch int32 }
+
+// topics returns the selected topics, except the source's internal ones.
+func (s *Source) topics(ctx context.Context, selected Selection) ([]sourceTopic, error) {
+	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.client)
+	if err != nil {
+		return nil, s.explain(err)
+	}
+	var topics []sourceTopic
+	for _, t := range response.Topics {
+		if t.Topic == nil || t.IsInternal || core.TopicReserved(*t.Topic) || !selected.Has(*t.Topic) {
+			continue
+		}
+		topic := sourceTopic{name: *t.Topic, id: t.TopicID, err: kerr.ErrorForCode(t.ErrorCode),
+			leaders: make([]leader, len(t.Partitions))}
+		for _, p := range t.Partitions {
+			if p.Partition < 0 || int(p.Partition) >= len(topic.leaders) {
+				topic.err = errors.New("the source's metadata lists only some of the topic's partitions")
+				break
+			}
+			topic.leaders[p.Partition] = leader{p.Leader, p.LeaderEpoch}
+		}
+		if topic.err == nil && len(topic.leaders) == 0 {
+			topic.err = kerr.LeaderNotAvailable
+		}
+		topics = append(topics, topic)
+	}
+	return topics, nil
+}
+
+// settings returns a topic's effective settings.
+func (s *Source) settings(ctx context.Context, topic string) (map[string]string, error) {
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
+	response, err := request.RequestWith(ctx, s.client)
+	if err == nil && len(response.Resources) != 1 {
+		err = fmt.Errorf("the response describes %d topics", len(response.Resources))
+	}
+	if err == nil {
+		err = kerr.ErrorForCode(response.Resources[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the topic's settings at the source (DescribeConfigs): %w", err)
+	}
+	settings := map[string]string{}
+	for _, c := range response.Resources[0].Configs {
+		if c.Value != nil {
+			settings[c.Name] = *c.Value
+		}
+	}
+	return settings, nil
+}
+
+// bound selects the offset that Source.offsets returns.
+type bound struct {
+	timestamp int64
+	isolation int8
+}
+
+const readCommitted = 1
+
+var (
+	logStart      = bound{timestamp: -2}
+	highWatermark = bound{timestamp: -1}
+	stableOffset  = bound{timestamp: -1, isolation: readCommitted}
+)
+
+// offsets looks up one offset in each partition. With an error, it still returns those that it found.
+func (s *Source) offsets(ctx context.Context, b bound, keys ...partitionKey) (map[partitionKey]int64, error) {
+	found := map[partitionKey]int64{}
+	if len(keys) == 0 {
+		return found, nil
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.IsolationLevel = b.isolation
+	index := map[string]int{}
+	for _, key := range keys {
+		i, known := index[key.topic]
+		if !known {
+			i, index[key.topic] = len(request.Topics), len(request.Topics)
+			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: key.topic})
+		}
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = key.number, b.timestamp
+		request.Topics[i].Partitions = append(request.Topics[i].Partitions, p)
+	}
+	failure := errors.New("the response has no offset for it")
+	for _, shard := range s.client.RequestSharded(ctx, request) {
+		if shard.Err != nil {
+			failure = shard.Err
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					failure = err
+				} else if p.Offset >= 0 {
+					found[partitionKey{t.Topic, p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	for _, key := range keys {
+		if _, ok := found[key]; !ok {
+			return found, fmt.Errorf("cannot read the offsets of topic %s partition %d at the source: %w",
+				core.Quote(key.topic), key.number, failure)
+		}
+	}
+	return found, nil
+}
+
+// fetch sends a fetch request to one broker. Unlike a consumer, it leaves the batches as they are.
+func (s *Source) fetch(ctx context.Context, broker int32, request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	response, err := request.RequestWith(ctx, s.client.Broker(int(broker)))
+	if err != nil {
+		return nil, err
+	}
+	if response.Version < 4 {
+		return nil, errors.New("the source must be Kafka 0.11 or later")
+	}
+	return response, kerr.ErrorForCode(response.ErrorCode)
+}

@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// groupsPerRequestMax limits the size of a request and its response.
+const groupsPerRequestMax = 100
+
+// sourceGroup is a consumer group at the source.
+type sourceGroup struct {
+	name    string
+	state   string // as Kafka spells it, or "" before Kafka 2.6
+	commits map[partitionKey]commit
+	err     error // why some or all commits are missing
+}
+
+// commit is a group's committed offset in one partition.
+type commit struct {
+	offset   int64
+	metadata string
+}
+
+// groups returns the selected groups with their offsets. If stable is set, a group whose offsets are
+// part of an open transaction has an error.
+func (s *Source) groups(ctx context.Context, selected Selection, stable bool) ([]*sourceGroup, error) {
+	listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, s.client)
+	if err == nil {
+		err = kerr.ErrorForCode(listed.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the source's groups: %w", err)
+	}
+	var groups []*sourceGroup
+	byName := map[string]*sourceGroup{}
+	for _, g := range listed.Groups {
+		if selected.Has(g.Group) && byName[g.Group] == nil {
+			byName[g.Group] = &sourceGroup{name: g.Group, state: g.GroupState,
+				commits: map[partitionKey]commit{}, err: errors.New("the response omits the group")}
+			groups = append(groups, byName[g.Group])
+		}
+	}
+	for chunk := range slices.Chunk(groups, groupsPerRequestMax) {
+		request := kmsg.NewPtrOffsetFetchRequest()
+		request.RequireStable = stable
+		for _, g := range chunk {
+			requested := kmsg.NewOffsetFetchRequestGroup()
+			requested.Group = g.name
+			request.Groups = append(request.Groups, requested)
+		}
+		for _, shard := range s.client.RequestSharded(ctx, request) {
+			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err)
+		}
+	}
+	return groups, nil
+}
+
+// noteOffsets stores one coordinator's response in its groups.
+func noteOffsets(groups map[string]*sourceGroup, request *kmsg.OffsetFetchRequest, response kmsg.Response,
+	failure error) {
+	if failure != nil {
+		for _, requested := range append(request.Groups, kmsg.OffsetFetchRequestGroup{Group: request.Group}) {
+			if g := groups[requested.Group]; g != nil {
+				g.err = failure
+			}
+		}
+		return
+	}
+	for _, fetched := range response.(*kmsg.OffsetFetchResponse).Groups {
+		g := groups[fetched.Group]
+		if g == nil {
+			continue
+		}
+		if g.err = kerr.ErrorForCode(fetched.ErrorCode); errors.Is(g.err, kerr.GroupIDNotFound) {
+			g.err = nil // it was just deleted, or is a share group, which has no committed offsets
+		}
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				switch err := kerr.ErrorForCode(p.ErrorCode); {
+				case err != nil:
+					g.err = err
+				case p.Offset >= 0 && p.Metadata != nil:
+					g.commits[partitionKey{t.Topic, p.Partition}] = commit{p.Offset, *p.Metadata}
+				case p.Offset >= 0:
+					g.commits[partitionKey{t.Topic, p.Partition}] = commit{offset: p.Offset}
+				}
+			}
+		}
+	}
+}
+
+// active reports whether a group has members.
+func (s *Source) active(ctx context.Context, g *sourceGroup) (bool, error) {
+	if g.state != "" {
+		return g.state != "Empty" && g.state != "Dead", nil
+	}
+	request := kmsg.NewPtrDescribeGroupsRequest()
+	request.Groups = []string{g.name}
+	response, err := request.RequestWith(ctx, s.client)
+	if err != nil {
+		return false, err
+	}
+	for _, described := range response.Groups {
+		if err := kerr.ErrorForCode(described.ErrorCode); err != nil || len(described.Members) > 0 {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,147 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// State is the state of a topic.
+type State string
+
+const (
+	StateMirroring State = "mirroring"
+	// StateStopped is a topic that needs an operator, in at least one partition.
+	StateStopped State = "stopped"
+	// StateSkipped is a topic whose name belongs to an ordinary topic at the destination.
+	StateSkipped  State = "skipped"
+	StatePromoted State = "promoted"
+	// StateMissing is a topic that the destination does not have.
+	StateMissing State = "missing"
+)
+
+// Totals counts what a Mirror has done since it started.
+type Totals struct {
+	Messages, Bytes int64
+	// Missed counts the offsets that the source deleted before they were copied.
+	Missed int64
+	// WatermarksAt is when the source last reported all high watermarks.
+	WatermarksAt time.Time
+	// OffsetsAt is when the newest offsets that were copied for all groups had been read.
+	OffsetsAt time.Time
+}
+
+// TopicStatus describes one topic.
+type TopicStatus struct {
+	Topic      string            `json:"topic"`
+	State      State             `json:"state"`
+	Lag        int64             `json:"lag"` // in offsets, over all partitions
+	Problem    string            `json:"problem,omitempty"`
+	Partitions []PartitionStatus `json:"partitions"`
+}
+
+// PartitionStatus describes one partition of a mirror.
+type PartitionStatus struct {
+	Partition      int32  `json:"partition"`
+	SourceEnd      int64  `json:"source_end"` // -1 if unknown
+	DestinationEnd int64  `json:"destination_end"`
+	Lag            int64  `json:"lag"`
+	Stopped        bool   `json:"stopped"`
+	Problem        string `json:"problem,omitempty"`
+}
+
+// Status returns the topics in name order, and the totals. Any goroutine may call it at any time.
+func (m *Mirror) Status() ([]TopicStatus, Totals) {
+	topics := m.sortedTopics()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	statuses := make([]TopicStatus, len(topics))
+	for i, t := range topics {
+		s := TopicStatus{Topic: t.name, State: t.state, Problem: errorText(t.problem), Partitions: []PartitionStatus{}}
+		for _, p := range t.partitions {
+			ps := PartitionStatus{Partition: p.key.number, SourceEnd: p.watermark, DestinationEnd: p.next,
+				Lag: max(0, p.watermark-p.next), Stopped: p.stopped, Problem: errorText(p.err)}
+			if p.stopped && s.State != StateStopped || p.err != nil && s.Problem == "" {
+				s.Problem = fmt.Sprintf("partition %d: %s", ps.Partition, ps.Problem)
+			}
+			if p.stopped {
+				s.State = StateStopped
+			}
+			s.Lag, s.Partitions = s.Lag+ps.Lag, append(s.Partitions, ps)
+		}
+		statuses[i] = s
+	}
+	return statuses, m.totals
+}
+
+// errorText returns an error's text without the client library's prefix, or "" for nil.
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return strings.ReplaceAll(err.Error(), "pulsemq: ", "")
+}
+
+// Inspect compares the two clusters once, and changes nothing. It does not compare their messages.
+func (m *Mirror) Inspect(ctx context.Context) ([]TopicStatus, error) {
+	if err := m.observe(ctx); err != nil {
+		return nil, err
+	}
+	statuses, _ := m.Status()
+	return statuses, nil
+}
+
+// observe reads the state of both clusters without fetching messages.
+func (m *Mirror) observe(ctx context.Context) error {
+	if err := m.updateTopics(ctx, true); err != nil {
+		return err
+	}
+	if err := m.addOrphans(ctx); err != nil {
+		return err
+	}
+	// The destination was read first, so it cannot be ahead unless the source has lost messages.
+	if _, err := m.readWatermarks(ctx); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		if p.watermark < p.next {
+			p.stopped, p.err = true, truncated(p.watermark, p.next)
+		}
+	}
+	return nil
+}
+
+// addOrphans adds the destination's selected mirrors that the source does not list.
+func (m *Mirror) addOrphans(ctx context.Context) error {
+	request, cancel := m.request(ctx)
+	topics, err := m.admin.ListTopics(request)
+	if cancel(); err != nil {
+		return err
+	}
+	return inParallel(topics, func(t pulsemq.Topic) error {
+		m.mu.Lock()
+		known := m.topics[t.Name] != nil
+		m.mu.Unlock()
+		if known || !m.options.Topics.Has(t.Name) {
+			return nil
+		}
+		ctx, cancel := m.request(ctx)
+		defer cancel()
+		d, err := m.admin.DescribeTopic(ctx, t.Name)
+		switch {
+		case errors.Is(err, pulsemq.ErrUnknownTopic):
+			return nil
+		case err == nil && stateOf(&d) == StateMirroring:
+			m.replace(&topic{name: t.Name, state: StateStopped, problem: errDeleted})
+		case err == nil && stateOf(&d) == StatePromoted:
+			m.replace(&topic{name: t.Name, state: StatePromoted})
+		}
+		return err
+	})
+}

@@ -1,0 +1,124 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// tailRecordsMax is how many of the destination's last records are compared with the source.
+	tailRecordsMax = 16
+	// tailBatchesMax limits the search for those records among empty batches.
+	tailBatchesMax = 64
+)
+
+// tail describes the end of a partition at the destination. A source that has lost its newest
+// messages gives their offsets to others. The mirror may not be running when that happens, so it
+// compares the tail with the source whenever it starts or resumes.
+type tail struct {
+	records []fingerprint // the last ones, in order
+	// The offsets [empty, next) have no records, and next is the end of the log.
+	empty, next int64
+}
+
+// fingerprint identifies the content of a record.
+type fingerprint struct {
+	offset int64
+	hash   uint64
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+func fingerprintOf(r *proto.Record) fingerprint {
+	var h maphash.Hash
+	h.SetSeed(fingerprintSeed)
+	maphash.WriteComparable(&h, [...]int64{r.Timestamp, int64(len(r.Key)), int64(len(r.Value))})
+	h.Write(r.Key)
+	h.Write(r.Value)
+	for _, header := range r.Headers {
+		h.Write(header.Key)
+		h.Write(header.Value)
+	}
+	return fingerprint{r.Offset, h.Sum64()}
+}
+
+// eachRecord calls f for the records of a batch. It skips a batch that cannot be decoded, which the
+// mirror can still copy.
+func eachRecord(b proto.Batch, f func(*proto.Record)) {
+	decompressing.Lock()
+	defer decompressing.Unlock()
+	var it proto.RecordIterator
+	for it.Reset(b, core.DecompressedBytesMax); it.Next(); {
+		f(it.Record())
+	}
+}
+
+// readTail reads the destination's tail within the offsets [start, next).
+func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int64) (*tail, error) {
+	t := &tail{empty: next, next: next}
+	for n := 0; n < tailBatchesMax && t.empty > start; n++ {
+		b, err := m.admin.ReadBatch(ctx, key.topic, uint32(key.number), t.empty-1)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the destination's last messages: %w", err)
+		}
+		if b == nil || b.BaseOffset() >= t.empty {
+			break // compaction has removed the batch
+		}
+		if b.Count() == 0 {
+			t.empty = max(start, b.BaseOffset())
+			continue
+		}
+		eachRecord(b, func(r *proto.Record) {
+			if r.Offset >= start && r.Offset < next {
+				t.records = append(t.records[max(0, len(t.records)+1-tailRecordsMax):], fingerprintOf(r))
+			}
+		})
+		break
+	}
+	return t, nil
+}
+
+// first returns the offset from which the source must be fetched for compare.
+func (t *tail) first() int64 {
+	if len(t.records) > 0 {
+		return t.records[0].offset
+	}
+	return t.empty
+}
+
+// compare returns an error if the source's batches contradict the tail. The source may lack records,
+// because of compaction or expiry. If lossy is set, so may the destination.
+func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
+	hashes := map[int64]uint64{}
+	for _, f := range t.records {
+		hashes[f.offset] = f.hash
+	}
+	for _, b := range batches {
+		if b.BaseOffset() >= t.next || err != nil {
+			break
+		}
+		mayExpire := lossy || b.HasAttributes()
+		eachRecord(b, func(r *proto.Record) {
+			hash, stored := hashes[r.Offset]
+			if err == nil && (stored && hash != fingerprintOf(r).hash ||
+				!mayExpire && r.Offset >= t.empty && r.Offset < t.next) {
+				err = diverged("the source and the destination differ at offset %d", r.Offset)
+			}
+		})
+	}
+	return err
+}
+
+// diverged returns the error that stops a partition whose log is no longer a copy of the source's.
+func diverged(format string, args ...any) error {
+	return permanent{fmt.Errorf("%s, so the source was truncated or recreated; to copy the topic again, delete it at the destination",
+		fmt.Sprintf(format, args...))}
+}
+
+func truncated(sourceEnd, destinationEnd int64) error {
+	return diverged("the source ends at offset %d, but the destination ends at %d", sourceEnd, destinationEnd)
+}

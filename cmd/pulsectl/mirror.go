@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/mirror"
+	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func newMirror(s *session) *cobra.Command {
+	return parentCommand("mirror", "Copy topics and groups from Kafka or another PulseMQ cluster",
+		newMirrorRun(s), newMirrorStatus(s), newMirrorPromote(s))
+}
+
+// mirrorFlags are the flags that all mirror commands have.
+type mirrorFlags struct {
+	from, mechanism        string
+	login                  credentials.Flags
+	topics, excludedTopics []string
+	groups, excludedGroups []string
+	options                mirror.Options
+}
+
+func (f *mirrorFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.from, "from", "", "the source's Kafka port: kafka://HOST:PORT,... or kafkas://HOST:PORT,... (TLS)")
+	flags.StringVar(&f.login.CA, "from-ca", "", "use TLS for the source, and trust the CA certificates in this PEM `file`")
+	flags.StringVar(&f.login.Cert, "from-cert", "", "authenticate to the source with the client certificate in this PEM `file`")
+	flags.StringVar(&f.login.CertKey, "from-cert-key", "", "PEM `file` that contains the private key for --from-cert")
+	flags.StringVar(&f.login.User, "from-user", "", "authenticate to the source as the user with this `name`")
+	flags.StringVar(&f.login.SecretFile, "from-secret-file", "", "`file` that contains the password for --from-user")
+	flags.StringVar(&f.mechanism, "from-sasl", mirror.Mechanisms[0],
+		"SASL `mechanism` for --from-user: "+strings.Join(mirror.Mechanisms, ", "))
+	flags.StringVar(&f.login.TokenFile, "from-token-file", "", "authenticate to the source with the bearer token in this `file`")
+	flags.StringArrayVar(&f.topics, "topic", nil, "select only the topics that match this `pattern`, in which * is any text; repeatable")
+	flags.StringArrayVar(&f.excludedTopics, "exclude-topic", nil, "leave out the topics that match this `pattern`; repeatable")
+	f.options.Interval = time.Second
+}
+
+// registerGroups adds the flags of the commands that copy offsets.
+func (f *mirrorFlags) registerGroups(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.groups, "group", nil, "copy only the offsets of the groups that match this `pattern`; repeatable")
+	flags.StringArrayVar(&f.excludedGroups, "exclude-group", nil, "leave out the groups that match this `pattern`; repeatable")
+	flags.DurationVar(&f.options.Interval, "interval", time.Second, "how often to read the source's topics and groups")
+}
+
+// sourceFlagNames turns the errors of the destination's flags into those of the source's.
+var sourceFlagNames = strings.NewReplacer("--", "--from-")
+
+func (f *mirrorFlags) source() (*mirror.Source, error) {
+	if f.from == "" {
+		return nil, usagef("--from is required: the source's Kafka port, such as kafka://HOST:9092")
+	}
+	if err := f.login.Check(); err != nil {
+		return nil, usagef("%s", sourceFlagNames.Replace(err.Error()))
+	}
+	source, err := mirror.NewSource(mirror.SourceConfig{URL: f.from, CA: f.login.CA, Cert: f.login.Cert,
+		CertKey: f.login.CertKey, User: f.login.User, SecretFile: f.login.SecretFile, Mechanism: f.mechanism,
+		TokenFile: f.login.TokenFile})
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return source, nil
+}
+
+// withMirror connects to the destination and, if useSource is set, to the source.
+func (s *session) withMirror(ctx context.Context, f *mirrorFlags, useSource bool, do func(*mirror.Mirror) error) (err error) {
+	if f.options.Interval < 10*time.Millisecond {
+		return usagef("--interval %v: must be at least 10ms", f.options.Interval)
+	}
+	if slices.Contains(f.topics, "") || slices.Contains(f.groups, "") {
+		return usagef("--topic and --group need a name or a pattern, but one is empty")
+	}
+	var source *mirror.Source
+	if useSource {
+		if source, err = f.source(); err != nil {
+			return err
+		}
+		defer source.Close()
+	}
+	client, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	o := f.options
+	o.Topics, o.Groups = mirror.Select(f.topics, f.excludedTopics), mirror.Select(f.groups, f.excludedGroups)
+	o.Timeout, o.Log = s.timeout, s.mirrorLog()
+	return do(mirror.New(source, client.Admin(), o))
+}
+
+// mirrorLog returns the logger for a mirror's events. Both handlers escape control characters.
+func (s *session) mirrorLog() *slog.Logger {
+	if s.output == outputJSON {
+		return slog.New(slog.NewJSONHandler(core.C1Escaper{Writer: s.err}, nil))
+	}
+	return slog.New(slog.NewTextHandler(s.err, nil))
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/mirror"
+)
+
+// obstacleRepeat is how often a promotion repeats what it is waiting for.
+const obstacleRepeat = 30 * time.Second
+
+func newMirrorPromote(s *session) *cobra.Command {
+	var f mirrorFlags
+	var o mirror.PromoteOptions
+	var c change
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "promote --from kafka://HOST:PORT",
+		Short: "Finish copying, and make the mirrored topics writable",
+		Long: `Cuts over to this cluster. Stop the source's producers and consumers first.
+
+The command waits until the source receives no more messages, has no open transaction and
+no active group, and is completely copied. It then copies the groups' offsets once more,
+and makes the mirrors ordinary topics. You can run it again if it fails or is interrupted.
+
+Without --execute, it shows what it would promote and what it would wait for.
+
+If the source is lost, use --force. It promotes the topics as they are, without contacting
+the source. Messages that were not copied yet are lost.`,
+		Example: `  pulsectl mirror promote --from kafka://kafka-1:9092
+  pulsectl mirror promote --from kafka://kafka-1:9092 --topic 'orders*' --execute
+  pulsectl mirror promote --force --execute`,
+		Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case o.Quiet < 0:
+				return usagef("--quiet-period %v: must not be negative", o.Quiet)
+			case o.Wait <= o.Quiet:
+				return usagef("--wait %v: must be longer than --quiet-period (%v)", o.Wait, o.Quiet)
+			}
+			ctx := cmd.Context()
+			o.Waiting = s.obstaclePrinter()
+			return s.withMirror(ctx, &f, !force, func(m *mirror.Mirror) (err error) {
+				var p *mirror.Promotion
+				switch {
+				case force:
+					p, err = m.Force(ctx, !c.dryRun)
+				case c.dryRun:
+					p, err = m.Plan(ctx, o)
+				default:
+					p, err = m.Promote(ctx, o)
+				}
+				if err == nil || p != nil && p.Executed {
+					if err := s.printPromotion(p); err != nil {
+						return err
+					}
+				}
+				return err
+			})
+		},
+	}
+	f.register(cmd)
+	f.registerGroups(cmd)
+	flags := cmd.Flags()
+	flags.DurationVar(&o.Quiet, "quiet-period", 5*time.Second, "how long the source must receive no messages")
+	flags.DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait before giving up")
+	flags.BoolVar(&o.IgnoreActiveGroups, "ignore-active-groups", false,
+		"don't wait for the source's consumers to stop; they may then process some messages twice")
+	flags.BoolVar(&force, "force", false, "promote the topics as they are, without contacting the source")
+	c.flags(cmd)
+	return cmd
+}
+
+// obstaclePrinter returns a function that prints each obstacle when it appears, and now and then
+// while it lasts.
+func (s *session) obstaclePrinter() func([]mirror.Obstacle) {
+	printed := map[mirror.Obstacle]time.Time{}
+	return func(obstacles []mirror.Obstacle) {
+		for _, o := range obstacles {
+			key := mirror.Obstacle{Reason: o.Reason, Name: o.Name}
+			if time.Since(printed[key]) > obstacleRepeat {
+				printed[key] = time.Now()
+				fmt.Fprintf(s.err, "waiting: %s\n", printable(o.Text))
+			}
+		}
+	}
+}
+
+func (s *session) printPromotion(p *mirror.Promotion) error {
+	if s.output == outputJSON {
+		return printJSON(s, p)
+	}
+	var b strings.Builder
+	line := func(format string, args ...any) { b.WriteString(printable(fmt.Sprintf(format, args...)) + "\n") }
+	promoted, copied := "would promote", "would copy"
+	if p.Executed {
+		promoted, copied = "promoted", "copied"
+	}
+	for _, topic := range p.AlreadyPromoted {
+		line("topic %s is already promoted", topic)
+	}
+	for _, topic := range p.NotMirrored {
+		line("topic %s exists at the source, but is not mirrored", topic)
+	}
+	for _, g := range p.Groups {
+		switch {
+		case g.InUse:
+			line("did not copy the offsets of group %s, because it already has consumers here", g.Group)
+		case g.Ahead > 0:
+			line("%s the offsets of group %s, except in %s where it is further ahead here", copied, g.Group,
+				counted(g.Ahead, "partition"))
+		default:
+			line("%s the offsets of group %s in %s", copied, g.Group, counted(g.Partitions, "partition"))
+		}
+	}
+	for _, t := range p.Topics {
+		line("%s topic %s", promoted, t.Topic)
+	}
+	for _, o := range p.Obstacles {
+		line("would wait: %s", o.Text)
+	}
+	if !p.Executed && len(p.Topics) > 0 {
+		line("nothing was changed; add --execute to promote")
+	}
+	_, err := fmt.Fprint(s.out, b.String())
+	return err
+}

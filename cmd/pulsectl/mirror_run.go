@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/mirror"
+)
+
+// mirrorProgressRounds is the number of intervals between two progress lines.
+const mirrorProgressRounds = 10
+
+func newMirrorRun(s *session) *cobra.Command {
+	var f mirrorFlags
+	var pairs []string
+	var metrics string
+	cmd := &cobra.Command{
+		Use:   "run --from kafka://HOST:PORT",
+		Short: "Copy topics and groups' offsets continuously",
+		Long: `Copies the source's topics to this cluster until it is interrupted. Every message keeps its
+offset, so consumer groups' offsets are copied too. The source is Kafka, or the Kafka port
+of another PulseMQ cluster.
+
+The command creates the topics, and picks up new topics, partitions and settings. Only a
+mirror can write to these topics until you run pulsectl mirror promote. A topic that
+already exists here as an ordinary topic is left alone.
+
+The command keeps no state. You can restart it at any time, and run several at once.`,
+		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
+  pulsectl mirror run --from kafka://kafka-1:9092 --topic 'orders*' --metrics 127.0.0.1:9464
+  pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
+		Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if f.options.Config, err = settings(pairs); err != nil {
+				return err
+			}
+			if err := mirror.CheckConfig(f.options.Config); err != nil {
+				return usagef("--config: %v", err)
+			}
+			return s.withMirror(cmd.Context(), &f, true, func(m *mirror.Mirror) error {
+				return s.runMirror(cmd.Context(), m, metrics, f.options.Interval)
+			})
+		},
+	}
+	f.register(cmd)
+	f.registerGroups(cmd)
+	flags := cmd.Flags()
+	flags.StringArrayVar(&pairs, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
+	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
+	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
+		"keep the messages that the source deletes, and don't copy its retention.ms and retention.bytes")
+	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
+	return cmd
+}
+
+func (s *session) runMirror(ctx context.Context, m *mirror.Mirror, metrics string, interval time.Duration) error {
+	if metrics != "" {
+		l, err := net.Listen("tcp", metrics)
+		if err != nil {
+			return fmt.Errorf("--metrics: %w", err)
+		}
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+			_ = m.WriteMetrics(w) // fails only if the client has gone
+		})
+		server := &http.Server{Handler: mux, ReadTimeout: s.timeout, WriteTimeout: s.timeout}
+		defer server.Close()
+		go server.Serve(l)
+		s.mirrorLog().Info("serving metrics", "url", "http://"+l.Addr().String()+"/metrics")
+	}
+	var reporter sync.WaitGroup
+	defer reporter.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	reporter.Go(func() {
+		for tick := time.Tick(mirrorProgressRounds * interval); ; {
+			select {
+			case <-tick:
+				s.logMirrorProgress(m, "progress")
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	if err := m.Run(ctx); err != nil {
+		return err
+	}
+	s.logMirrorProgress(m, "exiting")
+	return nil
+}
+
+func (s *session) logMirrorProgress(m *mirror.Mirror, message string) {
+	topics, totals := m.Status()
+	var mirroring, problems int
+	var lag int64
+	for _, t := range topics {
+		if lag += t.Lag; t.State == mirror.StateMirroring {
+			mirroring++
+		}
+		if t.Problem != "" {
+			problems++
+		}
+	}
+	s.mirrorLog().Info(message, "topics", mirroring, "problems", problems, "lag", lag,
+		"messages", totals.Messages, "bytes", totals.Bytes)
+}

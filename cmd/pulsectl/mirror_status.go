@@ -1,0 +1,54 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/mirror"
+)
+
+func newMirrorStatus(s *session) *cobra.Command {
+	var f mirrorFlags
+	cmd := &cobra.Command{
+		Use:   "status --from kafka://HOST:PORT",
+		Short: "Show how far each topic is behind its source",
+		Long: `Compares the source's topics with this cluster's, and changes nothing. The lag counts
+offsets. With -o json, the output includes each partition.
+
+A topic is mirroring, promoted, missing (not created here yet), skipped (an ordinary topic
+here) or stopped. The exit code is 3 if a topic is skipped or stopped.
+
+This command does not contact pulsectl mirror run. That command's log and metrics show
+problems with individual messages.`,
+		Example: "  pulsectl mirror status --from kafka://kafka-1:9092",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.withMirror(cmd.Context(), &f, true, func(m *mirror.Mirror) error {
+				topics, err := m.Inspect(cmd.Context())
+				if err != nil {
+					return err
+				}
+				err = printList(s, topics, []string{"TOPIC", "STATE", "PARTITIONS", "LAG", "PROBLEM"}, mirrorRow)
+				if err == nil && slices.ContainsFunc(topics, func(t mirror.TopicStatus) bool { return t.Problem != "" }) {
+					return errFindings
+				}
+				return err
+			})
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func mirrorRow(t mirror.TopicStatus) []string {
+	row := []string{t.Topic, string(t.State), "-", "-", "-"}
+	if len(t.Partitions) > 0 {
+		row[2], row[3] = fmt.Sprint(len(t.Partitions)), fmt.Sprint(t.Lag)
+	}
+	if t.Problem != "" {
+		row[4] = t.Problem
+	}
+	return row
+}
