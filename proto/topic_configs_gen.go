@@ -63,4 +63,16 @@ const (
 	// After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns
 	// deduplication off.
 	TopicConfigDedupWindowMs = "dedup.window.ms"
+	// Whether the topic is uploaded to the bucket.
+	TopicConfigRemoteStorageEnable = "remote.storage.enable"
+	// How long a tiered topic keeps uploaded records on the local disk. May be unlimited.
+	TopicConfigLocalRetentionMs = "local.retention.ms"
+	// How many bytes each partition of a tiered topic keeps on the local disk. May be unlimited.
+	TopicConfigLocalRetentionBytes = "local.retention.bytes"
+	// How often each partition of a tiered topic uploads a restore point.
+	TopicConfigRemoteRestorePointMs = "remote.restore.point.ms"
+	// Whether the topic is a copy of a topic in another cluster. If so, it accepts only MIRROR requests.
+	TopicConfigMirror = "mirror"
+	// The ID of the topic that a mirror copies, in hexadecimal. Empty means unknown.
+	TopicConfigMirrorSourceID = "mirror.source.id"
 )

@@ -27,3 +27,9 @@ topic_configs:
   - {key: message.ttl.ms, kind: duration, doc: 'Records expire this long after they are stored, and are then no longer delivered. May be unlimited.'}
   - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}
   - {key: dedup.window.ms, kind: duration, doc: 'After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns deduplication off.'}
+  - {key: remote.storage.enable, kind: bool, doc: 'Whether the topic is uploaded to the bucket.'}
+  - {key: local.retention.ms, kind: duration, doc: 'How long a tiered topic keeps uploaded records on the local disk. May be unlimited.'}
+  - {key: local.retention.bytes, kind: size, doc: 'How many bytes each partition of a tiered topic keeps on the local disk. May be unlimited.'}
+  - {key: remote.restore.point.ms, kind: duration, doc: 'How often each partition of a tiered topic uploads a restore point.'}
+  - {key: mirror, kind: bool, doc: 'Whether the topic is a copy of a topic in another cluster. If so, it accepts only MIRROR requests.'}
+  - {key: mirror.source.id, kind: text, doc: 'The ID of the topic that a mirror copies, in hexadecimal. Empty means unknown.'}
