@@ -63,7 +63,7 @@ func TestMigrationFromKafka(t *testing.T) {
 		if got, want := logBounds(t, pulsemq, topic, partitions), logBounds(t, kafka, topic, partitions); !slices.Equal(got, want) {
 			t.Fatalf("topic %s: PulseMQ's log starts and ends are %v, but Kafka's are %v", topic, got, want)
 		}
-		if got, want := readCommitted(t, pulsemq, topic, partitions), readCommitted(t, kafka, topic, partitions); !slices.Equal(got, want) {
+		if got, want := committedMessages(t, pulsemq, topic, partitions), committedMessages(t, kafka, topic, partitions); !slices.Equal(got, want) {
 			t.Fatalf("topic %s: PulseMQ's %d messages differ from Kafka's %d", topic, len(got), len(want))
 		}
 	}
@@ -235,7 +235,7 @@ func writeCompactedTopic(t *testing.T, b *broker, topic string) {
 	eventually(t, "Kafka's compaction", func() bool {
 		n++
 		send(fmt.Sprint("filler-", n))
-		return len(readCommitted(t, b, topic, 1)) == 5+n
+		return len(committedMessages(t, b, topic, 1)) == 5+n
 	})
 }
 
@@ -271,9 +271,9 @@ func logBounds(t *testing.T, b *broker, topic string, partitions int) []int64 {
 	return bounds
 }
 
-// readCommitted describes every field of a topic's committed messages that a mirror must preserve.
+// committedMessages describes every field of a topic's committed messages that a mirror must preserve.
 // Each partition must end with a message or a transaction marker.
-func readCommitted(t *testing.T, b *broker, topic string, partitions int) (messages []string) {
+func committedMessages(t *testing.T, b *broker, topic string, partitions int) (messages []string) {
 	ends := logBounds(t, b, topic, partitions)[partitions:]
 	client := newClient(t, b, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))
