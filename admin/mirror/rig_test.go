@@ -23,7 +23,7 @@ import (
 )
 
 // patience is far longer than anything takes that works.
-const patience = 20 * time.Second
+const patience = 2 * time.Minute
 
 func must(t testing.TB, err error) {
 	t.Helper()

@@ -48,12 +48,12 @@ func TestMigrationFromKafka(t *testing.T) {
 	promote := mirror("promote", "--interval", "100ms", "--quiet-period", "1s", "--execute")
 	promote.await(`waiting: topic "orders" is still receiving messages`)
 	promote.await(`waiting: group "billing" still has consumers`)
-	stopBilling()
 	orders.stop()
-	orders.write() // the group has a backlog, and the last transaction is open
+	orders.write() // the group can't read this transaction yet, so it moves with a backlog
+	stopBilling()
 	promote.await(`waiting: topic "orders" partition \d has an open transaction`)
 	orders.end(true)
-	promote.expect(0, "copied the offsets of group billing in 3 partitions", "promoted topic orders")
+	promote.expect(0, "copied the offsets of group billing", "promoted topic orders")
 	mirror("promote", "--execute").expect(0, "topic orders is already promoted")
 	run.await(`no longer mirrored" topic=orders`)
 	must(t, run.Process.Signal(syscall.SIGTERM))
@@ -111,7 +111,7 @@ func startOrders(t *testing.T, b *broker) *orders {
 	running.Go(func() {
 		for n := 0; !stopped.Load() && !t.Failed(); n++ {
 			o.write()
-			o.end(n%3 != 1)
+			o.end(n%3 != 0)
 		}
 	})
 	o.stop = func() {

@@ -76,13 +76,13 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	source.pulsectl("", "consume", "orders", "--group", "billing", "--count", "2")
 	source.pulsectl("", "tls", "issue", "mirror", "--client", "--dir", sourceFiles)
 	for _, principal := range []string{"app", "cert:mirror"} {
-		source.pulsectl("", "grant", "consume", "topic:*", "--to", principal)
-		source.pulsectl("", "grant", "see", "group:*", "--to", principal)
+		source.pulsectl("", "grant", "consume", "*", "--to", principal)
+		source.pulsectl("", "grant", "see", "*", "--on", "group", "--to", principal)
 	}
-	destination.pulsectl("", "grant", "manage", "topic:*", "--to", "app")
-	destination.pulsectl("", "grant", "produce", "topic:*", "--to", "app")
-	destination.pulsectl("", "grant", "consume", "topic:*", "--to", "app")
-	destination.pulsectl("", "grant", "manage", "group:*", "--to", "app")
+	destination.pulsectl("", "grant", "manage", "*", "--to", "app")
+	destination.pulsectl("", "grant", "produce", "*", "--to", "app")
+	destination.pulsectl("", "grant", "consume", "*", "--to", "app")
+	destination.pulsectl("", "grant", "manage", "*", "--on", "group", "--to", "app")
 	mirror := func(command string, arguments ...string) *mirrorCommand {
 		return destination.startMirror(slices.Concat([]string{command, "--brokers", destination.process.Address,
 			"--ca", destination.ca, "--user", "app", "--secret-file", destinationFiles + "/app",
