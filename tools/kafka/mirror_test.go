@@ -71,6 +71,9 @@ func (c *mirrorCommand) expect(code int, texts ...string) {
 func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	source, destination := startSecured(t), startSecured(t)
 	sourceFiles, destinationFiles := filepath.Dir(source.ca), filepath.Dir(destination.ca)
+	source.settings = append(source.settings, "tls.client-ca-file="+source.ca)
+	source.restart()
+	source.native = "unix:" + filepath.Join(source.data, "admin.sock")
 	source.pulsectl("", "topic", "create", "orders")
 	source.pulsectl("a\nb\nc\n", "produce", "orders")
 	source.pulsectl("", "consume", "orders", "--group", "billing", "--count", "2")
