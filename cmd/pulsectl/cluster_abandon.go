@@ -15,8 +15,9 @@ func newClusterAbandon(s *session) *cobra.Command {
 		Use:   "abandon NODE...",
 		Short: "Recover from permanently lost nodes (can lose messages)",
 		Long: `Use this as a last resort, when cluster replace is refused. A partition that has lost
-the majority of its replicas continues from its most up-to-date surviving replica, or
-starts empty if none survives. Acknowledged messages and committed offsets that were only
+the majority of its replicas continues from its most up-to-date surviving replica. If
+none survives, a tiered partition continues from its restore point in the bucket, and any
+other partition starts empty. Acknowledged messages and committed offsets that were only
 on the lost nodes are gone. Those nodes can never rejoin with their old data directories.
 
 This command requires a controller. If there is none, see the broker setting

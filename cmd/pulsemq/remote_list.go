@@ -190,7 +190,9 @@ func (c clusterContents) writeText(w io.Writer) error {
 			name = target + " (scheduled messages)"
 		}
 		fmt.Fprintf(table, "%s\t%d\t%d\t%s\t%s\n", name, t.Partitions, t.RestorePoints, ago(t.Oldest), ago(t.Newest))
-		empty += t.Partitions - t.RestorePoints
+		if t.Name != core.GroupsTopic { // its unused partitions upload nothing
+			empty += t.Partitions - t.RestorePoints
+		}
 	}
 	if empty > 0 {
 		fmt.Fprintf(table, "\nA restore leaves %s empty, for lack of a restore point.\n", words.Counted(empty, "partition"))
