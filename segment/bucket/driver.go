@@ -31,8 +31,8 @@ type Stats [core.BucketDelete + 1]struct {
 }
 
 // NewDriver returns a driver that applies the configuration's rate limits.
-func NewDriver(store Store, c *core.RemoteConfig) *Driver {
-	d := &Driver{store: store, uploads: pacer{rate: c.CopyRate}, downloads: pacer{rate: c.FetchRate}}
+func NewDriver(store Store, remote *core.RemoteConfig) *Driver {
+	d := &Driver{store: store, uploads: pacer{rate: remote.CopyRate}, downloads: pacer{rate: remote.FetchRate}}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	return d
 }

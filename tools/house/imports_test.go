@@ -102,6 +102,7 @@ var folderRules = []folderRule{
 	{"shard/transaction/coordinator", []string{"core", "proto", "segment/format", "shard/port", "ring/mail"}, nil},
 	{"shard/queue/deadletter", []string{"core", "proto"}, nil},
 	{"shard/shardtest", []string{"core", "proto", "segment", "segment/datafolder",
+		"segment/bucket/mem",
 		"segment/disk/mem", "cluster", "cluster/replica", "cluster/link", "shard", "shard/metadata",
 		"shard/port", "ring/mail"}, nil},
 	{"shard/reactor", []string{"core", "proto", "segment", "segment/datafolder", "segment/format",

@@ -37,30 +37,30 @@ type Store struct {
 }
 
 // Open checks the configuration and reads the files that it names. It sends no request.
-func Open(c *core.RemoteConfig) (*Store, error) {
-	endpoint, err := url.Parse(cmp.Or(c.Endpoint, amazon))
+func Open(remote *core.RemoteConfig) (*Store, error) {
+	endpoint, err := url.Parse(cmp.Or(remote.Endpoint, amazon))
 	if err != nil {
 		return nil, fmt.Errorf("remote.endpoint: %w", err)
 	}
-	credentials, err := openCredentials(c.Credentials)
+	credentials, err := openCredentials(remote.Credentials)
 	if err != nil {
-		return nil, fmt.Errorf("remote.credentials=%s: %w", c.Credentials, err)
+		return nil, fmt.Errorf("remote.credentials=%s: %w", remote.Credentials, err)
 	}
 	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = idleConnectionsMax
-	if c.CA != "" {
-		if transport.TLSClientConfig.RootCAs, err = readCA(c.CA); err != nil {
+	if remote.CA != "" {
+		if transport.TLSClientConfig.RootCAs, err = readCA(remote.CA); err != nil {
 			return nil, fmt.Errorf("remote.ca: %w", err)
 		}
 	}
-	s := &Store{location: c.URL + " at " + endpoint.Host}
-	if s.bucket, s.prefix, _ = c.S3(); s.prefix != "" {
+	s := &Store{location: remote.URL + " at " + endpoint.Host}
+	if s.bucket, s.prefix, _ = remote.S3(); s.prefix != "" {
 		s.prefix += "/"
 	}
-	s.client, err = minio.NewCore(endpoint.Host, &minio.Options{Creds: credentials, Region: c.Region,
+	s.client, err = minio.NewCore(endpoint.Host, &minio.Options{Creds: credentials, Region: remote.Region,
 		Secure: endpoint.Scheme == "https", Transport: deadlineTransport{transport}, MaxRetries: 1})
 	if err != nil {
 		return nil, fmt.Errorf("remote.endpoint=%s: %w", endpoint, err)
