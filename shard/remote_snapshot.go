@@ -1,5 +1,7 @@
 package shard
 
+import "github.com/pulsemq/pulsemq/core"
+
 // RemoteStats describes the tiered storage of one partition that the shard leads, or of all of them.
 type RemoteStats struct {
 	Topic     string
@@ -13,4 +15,33 @@ type RemoteStats struct {
 	OverdueNanos     int64 `topic:"pulsemq_topic_remote_overdue_seconds The unprotected time if it exceeds three times remote.restore.point.ms, and otherwise 0."`
 	Fenced           int   `topic:"pulsemq_topic_remote_fenced_partitions Partitions that have stopped uploading because the bucket has a restore point that is not from their log."`
 	MissingObjects   int   `topic:"pulsemq_topic_remote_missing_objects Objects that the last verification did not find in the bucket."`
+}
+
+// addRemote adds a partition to the snapshot if it uses the bucket. It reads only memory.
+func (s *Snapshot) addRemote(p *partition) {
+	part := p.remotePart()
+	if part == nil || p.Log == nil {
+		return
+	}
+	status, stored := part.Status(), p.Manifest.Bytes(p.Replica.LogStartOffset())
+	if !status.Uploading && !status.Fenced && stored == 0 {
+		return
+	}
+	one := RemoteStats{Topic: p.Topic.Name, BlockedBy: status.BlockedBy, Partitions: 1, RemoteBytes: stored,
+		LocalBytes: p.Log.SizeBytes(), PendingBytes: status.PendingBytes,
+		UnprotectedNanos: status.UnprotectedNanos, MissingObjects: status.MissingObjects}
+	if status.UnprotectedNanos > core.RemoteOverdueIntervals*status.PointIntervalNanos {
+		one.OverdueNanos = status.UnprotectedNanos
+	}
+	if status.Fenced {
+		one.Fenced = 1
+	}
+	s.RemotePartitions = append(s.RemotePartitions, one)
+
+	sum := &s.Remote
+	sum.Partitions++
+	sum.RemoteBytes += one.RemoteBytes
+	sum.LocalBytes += one.LocalBytes
+	sum.PendingBytes += one.PendingBytes
+	sum.UnprotectedNanos = max(sum.UnprotectedNanos, one.UnprotectedNanos)
 }

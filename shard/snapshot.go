@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
@@ -64,7 +65,8 @@ type Snapshot struct {
 	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
 	TransactionLoss         bool  `metric:"pulsemq_transaction_loss 1 if the shard found in the last hour that corruption or lost history may have left a transaction partly committed."`
 
-	Remote           RemoteStats   // the sum of RemotePartitions
+	Remote           RemoteStats // the sum of RemotePartitions
+	Cold             cold.Stats
 	RemotePartitions []RemoteStats // those that it leads and that use the bucket
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
@@ -109,6 +111,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
 			s.Scheduled = append(s.Scheduled, scheduler.Stats())
 		}
+		s.addRemote(p)
 		if p.intents != nil {
 			count, oldest := p.intents.OpenIntents()
 			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
@@ -123,6 +126,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
+	s.Cold = m.cold.Stats
 	s.Transactions = m.coordinators.Stats()
 	s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, s.Transactions.OverdueNanos)
 	s.Intents, s.TransactionLoss = m.intents.Counts, m.RecentTransactionLoss()

@@ -188,6 +188,20 @@ var Table = []*Alarm{down, {
 	when:    positive("pulsemq_topic_remote_missing_objects"),
 	detail:  counted("missing objects: %s"),
 }, {
+	Name: "RemoteReadsFailing", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s cannot read offloaded messages",
+	Meaning: "in the last 5 minutes, a consumer got STORAGE_ERROR because an object is missing, unusable or denied",
+	Check:   "`pulsectl events` shows the object's key and the error. The consumer's error names the topic.",
+	Next:    "Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`.",
+	when:    []condition{{increase, "pulsemq_remote_read_failures_total", 5, ">", 0}},
+}, {
+	Name: "RemoteCorruption", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s has downloaded corrupt messages",
+	Meaning: "in the last hour, messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD",
+	Check:   "`pulsectl events` shows the object's key and the first corrupt offset.",
+	Next:    "Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one.",
+	when:    []condition{{increase, "pulsemq_remote_corrupt_blocks_total", 60, ">", 0}},
+}, {
 	Name: "BucketUnavailable", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
 	Summary: "Node %s cannot use the bucket",
 	Meaning: "the node's checks of the bucket have failed for a minute, so its disk fills up and reads of offloaded messages may stall",

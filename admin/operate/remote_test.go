@@ -74,6 +74,7 @@ func TestFlushWaitsForTheIndexThatItFirstSaw(t *testing.T) {
 		"the leader changes":            {at(20, 10), noLeader, at(21, 0), at(21, 21)},
 		"the new leader's log is short": {at(20, 10), at(18, 0), at(18, 18)},
 		"there is no leader at first":   {noLeader, at(20, 10), at(30, 20)},
+		"the bucket is gone":            {func(p *pulsemq.RemotePartition) { p.BucketUsable = false }, healthy},
 		"the mode is not active yet": {func(p *pulsemq.RemotePartition) {
 			p.Mode, p.Uploading, p.Index, p.RestorePointIndex = report.RemoteUnused, false, 0, 0
 		}, at(20, 10), at(20, 20)},

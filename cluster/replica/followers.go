@@ -128,7 +128,7 @@ func (r *Replica) Followers() (list []Follower) {
 		}
 		if lacks := r.log.CommitOffset() - max(has, start); f.acked < p.commit && lacks > 0 {
 			view.LagRecords = int64(lacks)
-			view.LagBytes = int64(float64(r.log.SizeBytes()) * float64(lacks) /
+			view.LagBytes = int64(float64(r.log.TotalBytes()) * float64(lacks) /
 				float64(r.log.EndOffset()-start))
 		}
 		list = append(list, view)

@@ -54,5 +54,8 @@ func (r *Replica) Epochs() *format.EpochTable { return r.log.Epochs() }
 // SizeBytes returns the size of the log.
 func (r *Replica) SizeBytes() int64 { return r.log.SizeBytes() }
 
+// TotalBytes returns the size of the log, including offloaded records.
+func (r *Replica) TotalBytes() int64 { return r.log.TotalBytes() }
+
 // CorruptRanges returns the log's known corrupt ranges.
 func (r *Replica) CorruptRanges() []segment.CorruptRange { return r.log.CorruptRanges() }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ import (
 //	nodes found COUNT         start so many, which are each other's seeds; the first has the data
 //	                          folder of the script's broker. Sets PULSECTL_BROKERS to all
 //	nodes found COUNT but-last  the last answers as a seed, and joins only at its next start
+//	nodes found COUNT remote  they use the script's directory "bucket" as remote.url
 //	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
 //	                          is its log
 //	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
@@ -43,12 +45,16 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 	number, err := strconv.Atoi(args[1])
 	ts.Check(err)
 	if args[0] == "found" {
-		b.cluster, err = process.NewCluster(b.program, ts.MkAbs("."), number, process.Small...)
+		settings := process.Small
+		if slices.Contains(args, "remote") {
+			settings = slices.Concat(settings, []string{"--set", "remote.url=" + ts.MkAbs("bucket")})
+		}
+		b.cluster, err = process.NewCluster(b.program, ts.MkAbs("."), number, settings...)
 		ts.Check(err)
 		ts.Defer(b.cluster.Destroy)
 		b.cluster.Nodes[0].Data = b.data
 		joining := b.cluster.Nodes
-		if len(args) > 2 {
+		if slices.Contains(args, "but-last") {
 			launchWithoutSeeds(ts, b.cluster, joining[number-1])
 			joining = joining[:number-1]
 		}

@@ -38,6 +38,7 @@ import (
 //	bytes FILE HEX          make a file of any bytes
 //	same FILE FILE          both have the same lines, in any order
 //	flip FILE TEXT          flip a bit of the only place in the file that holds the text; FILE may have *
+//	glob NAME PATTERN       set a variable to the first file that matches
 //	logged COUNT PATTERN    so many lines of the running broker's log match; waits for the first
 //	written FILE PATTERN    wait until a line of the file matches; FILE may have *
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
@@ -86,6 +87,7 @@ func runScripts(t *testing.T, dir string) {
 			"within":  cmdWithin,
 			"page":    cmdPage,
 			"flip":    cmdFlip,
+			"glob":    cmdGlob,
 			"logged":  cmdLogged,
 			"written": cmdWritten,
 			"letters": cmdLetters,
@@ -237,6 +239,14 @@ func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	if flipped != 1 {
 		ts.Fatalf("%q stands in %d of the files %s", args[1], flipped, args[0])
 	}
+}
+
+func cmdGlob(ts *testscript.TestScript, _ bool, args []string) {
+	names, err := filepath.Glob(ts.MkAbs(args[1]))
+	if ts.Check(err); len(names) == 0 {
+		ts.Fatalf("no file matches %s", args[1])
+	}
+	ts.Setenv(args[0], names[0])
 }
 
 func cmdLogged(ts *testscript.TestScript, _ bool, args []string) {

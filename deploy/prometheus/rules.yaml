@@ -179,6 +179,22 @@ groups:
         annotations:
           summary: "Objects of topic {{ $labels.topic }} are missing from the bucket"
           description: "Objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
+      - alert: PulseMQRemoteReadsFailing
+        expr: |
+          sum by (job, instance) (increase(pulsemq_remote_read_failures_total[5m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot read offloaded messages"
+          description: "In the last 5 minutes, a consumer got STORAGE_ERROR because an object is missing, unusable or denied. Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`."
+      - alert: PulseMQRemoteCorruption
+        expr: |
+          sum by (job, instance) (increase(pulsemq_remote_corrupt_blocks_total[60m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} has downloaded corrupt messages"
+          description: "In the last hour, messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD. Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one."
       - alert: PulseMQBucketUnavailable
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_remote_unavailable[1m]) and pulsemq_remote_unavailable offset 1m) > 0

@@ -36,7 +36,7 @@ func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
 	}
 	// The size of the unfinished jobs is estimated from their share of the offsets.
 	start, end := p.Replica.LogStartOffset(), p.HighWatermark()
-	bytes := float64(p.Replica.SizeBytes()) * float64(end-g.at) / float64(end-start)
+	bytes := float64(p.Replica.TotalBytes()) * float64(end-g.at) / float64(end-start)
 	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
 	if bytes >= riskFraction*float64(c.RetentionBytes) ||
 		agesOut && float64(age) >= riskFraction*float64(c.RetentionTime) {

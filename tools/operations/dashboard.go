@@ -86,6 +86,9 @@ var panels = []panel{
 		each("operation", rateBy("operation", `remote_transferred_bytes_total{NODES,operation=~"put|get"}`))},
 	{"Bucket requests", "cps", []query{{"{{operation}}", rateBy("operation", "remote_requests_total{NODES}")},
 		{"{{operation}} errors", rateBy("operation", "remote_errors_total{NODES}")}}},
+	{"Reads of offloaded messages", "cps", []query{{"from the cache", rateBy("job", "remote_cache_hits_total{NODES}")},
+		{"waited for a download", rateBy("job", "remote_cache_misses_total{NODES}")},
+		{"failed", rateBy("job", "remote_read_failures_total{NODES}")}}},
 	{"Bucket latency (mean)", "s", []query{{"{{operation}}", rateBy("operation", "remote_request_seconds_total{NODES}") +
 		" / " + rateBy("operation", "remote_requests_total{NODES}")}}},
 }

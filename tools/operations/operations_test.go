@@ -106,6 +106,8 @@ var scenarios = map[string][]series{
 	"RemoteFenced":          {steady("remote_fenced", "", 1), {2, "remote_fenced", "", 1, 0, 0}},
 	"RemotePartitionFenced": {steady("topic_remote_fenced_partitions", "topic=t", 1)},
 	"RemoteObjectsMissing":  {steady("topic_remote_missing_objects", "topic=t", 2)},
+	"RemoteReadsFailing":    {{1, "remote_read_failures_total", "", 0, 1, samples}},
+	"RemoteCorruption":      {{1, "remote_corrupt_blocks_total", "", 0, 1, 100}},
 	"BucketUnavailable":     {steady("remote_unavailable", "", 1)},
 	"RestorePointLate":      {steady("topic_remote_overdue_seconds", "topic=t", 1000)},
 	"a restore point is due": {steady("topic_remote_unprotected_seconds", "topic=t", 400),

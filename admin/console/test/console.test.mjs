@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readdirSync, rmSync } from "node:fs";
 import { after, test } from "node:test";
 import { identityProviderTests } from "./identity.mjs";
 import { openTransaction } from "./kafka.mjs";
@@ -65,6 +66,7 @@ const pages = {
   "topics/orders": ["orders", "8 partitions", "warehouse", "shop-orders"],
   "topics/orders/messages": ["orders", /50 messages scanned, back to/],
   "topics/orders/scheduled": ["orders", "No cron schedules."],
+  "topics/orders/remote": ["orders", "This topic is not tiered."],
   "topics/orders/settings": ["orders", "retention.bytes"],
   groups: ["Groups", "No consumers"],
   "groups/fraud-check": ["fraud-check", "No consumers are connected."],
@@ -517,4 +519,38 @@ test("a transaction is aborted after a confirmation, but not a later one with it
   await page.route("**/v1/transactions?*", (route) => route.fulfill({ json: partial }));
   await page.reload();
   await see("This list is incomplete: partition 3 is unavailable");
+});
+
+test("a tiered topic is flushed and verified, and a missing object is reported", async (t) => {
+  const broker = await startBroker();
+  broker.ctl("topic create events --config remote.storage.enable=true");
+  broker.ctl("topic create copy --config mirror=true");
+  for (let i = 0; i < 3; i++) {
+    await broker.post("topics/events/messages", { messages: [{ value: "v".repeat(500_000) }] });
+  }
+  const { page, go, see, press, accessible } = await open(t, broker.url);
+  await go("topics/copy");
+  await see("read-only mirror");
+  await go("topics/events");
+  await see(/^tiered$/);
+  await page.getByRole("link", { name: "Tiered storage" }).click();
+  await press("Upload restore points");
+  await press("Upload");
+  await see("Flushed 1 partition.");
+  await press("Close");
+  await page.getByRole("row", { name: /^0 ok .* 1\.4 MiB/ }).waitFor();
+  await accessible();
+
+  const keys = readdirSync(`${broker.data}/remote`, { recursive: true });
+  rmSync(`${broker.data}/remote/${keys.find((key) => key.includes("/data/"))}`);
+  await press("Verify objects");
+  await press("Verify");
+  await page.getByRole("dialog").getByText("is missing 1 object in the bucket").waitFor();
+  await press("Close");
+  await go("nodes");
+  await page.getByRole("row", { name: /^events missing objects/ }).waitFor();
+  await accessible();
+  await go("");
+  await page.getByRole("link", { name: "Objects of topic events are missing" }).click();
+  await see("In the bucket");
 });

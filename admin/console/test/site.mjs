@@ -63,6 +63,7 @@ export async function startBroker(more = "") {
   };
   return {
     child,
+    data,
     address,
     kafka,
     ctl,
