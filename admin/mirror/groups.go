@@ -62,7 +62,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	err := inParallel(c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		if result.Partitions = len(commits); len(commits) > 0 && (all || !maps.Equal(commits, previous[g.name])) {
-			result.Ahead, err = m.copyGroup(ctx, g.name, commits, previous[g.name], confirm)
+			result.Ahead, err = m.copyGroup(ctx, g, commits, previous[g.name], confirm)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -115,11 +115,11 @@ func (m *Mirror) confirmOnce(ctx context.Context) func(topic string) error {
 // copyGroup writes a group's offsets. A group that has moved to the destination may be without members
 // for a moment, and must not be set back then. So an offset is lowered only if it was lowered at the
 // source since the previous copy. copyGroup returns how many higher offsets it has kept.
-func (m *Mirror) copyGroup(ctx context.Context, group string, commits, previous map[partitionKey]commit,
+func (m *Mirror) copyGroup(ctx context.Context, g *sourceGroup, commits, previous map[partitionKey]commit,
 	confirm func(topic string) error) (ahead int, err error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	offsets, err := m.admin.GroupOffsets(ctx, group)
+	offsets, err := m.admin.GroupOffsets(ctx, g.name)
 	if err != nil {
 		return 0, err
 	}
@@ -131,6 +131,7 @@ func (m *Mirror) copyGroup(ctx context.Context, group string, commits, previous 
 		stored[partitionKey{o.Topic, int32(o.Partition)}] = o.Committed
 	}
 	var changes []pulsemq.GroupOffset
+	started := map[string]bool{}
 	for key, c := range commits {
 		switch offset, has := stored[key]; {
 		case has && offset == c.offset:
@@ -140,6 +141,13 @@ func (m *Mirror) copyGroup(ctx context.Context, group string, commits, previous 
 			if err := confirm(key.topic); err != nil {
 				return 0, err
 			}
+			if g.queue && !has && !started[key.topic] {
+				// Setting offsets alone would create a consumer group, which no worker can join.
+				if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name}); err != nil {
+					return 0, err
+				}
+				started[key.topic] = true
+			}
 			changes = append(changes, pulsemq.GroupOffset{Topic: key.topic, Partition: uint32(key.number),
 				Committed: c.offset, Metadata: c.metadata})
 		}
@@ -147,7 +155,7 @@ func (m *Mirror) copyGroup(ctx context.Context, group string, commits, previous 
 	if len(changes) == 0 {
 		return ahead, nil
 	}
-	err = m.admin.SetGroupOffsets(ctx, group, changes)
+	err = m.admin.SetGroupOffsets(ctx, g.name, changes)
 	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // the destination's retention has moved its log start
 		for _, change := range changes {
 			m.repositionSoon(partitionKey{change.Topic, int32(change.Partition)})

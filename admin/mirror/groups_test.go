@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
@@ -86,5 +88,20 @@ func TestPromotedTopicIsLeftAlone(t *testing.T) {
 	}
 	if err := m.trim(source.ctx, m.topics["t"].partitions[0], 2); err == nil {
 		t.Error("the mirror deleted messages from a promoted topic")
+	}
+}
+
+func TestQueueGroupStaysAQueueGroup(t *testing.T) {
+	source, destination := startSite(t), startSite(t)
+	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers", Partitions: 1})
+	must(t, err)
+	source.produce("jobs", 0, "a", "b", "c")
+	runMirror(source, destination, Options{})
+	for _, finished := range []int64{1, 2} {
+		source.commit("workers", "jobs", finished)
+		destination.awaitCommitted("workers", "jobs", finished)
+	}
+	if g, err := destination.admin.DescribeGroup(destination.ctx, "workers"); err != nil || g.Kind != pulsemq.GroupQueue {
+		t.Errorf("want a queue group, got %+v and %v", g, err)
 	}
 }

@@ -17,6 +17,7 @@ const groupsPerRequestMax = 100
 type sourceGroup struct {
 	name    string
 	state   string // as Kafka spells it, or "" before Kafka 2.6
+	queue   bool   // a PulseMQ queue group, whose offsets are those of its oldest unfinished jobs
 	commits map[partitionKey]commit
 	err     error // why some or all commits are missing
 }
@@ -41,7 +42,7 @@ func (s *Source) groups(ctx context.Context, selected Selection, stable bool) ([
 	byName := map[string]*sourceGroup{}
 	for _, g := range listed.Groups {
 		if selected.Has(g.Group) && byName[g.Group] == nil {
-			byName[g.Group] = &sourceGroup{name: g.Group, state: g.GroupState,
+			byName[g.Group] = &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share",
 				commits: map[partitionKey]commit{}, err: errors.New("the response omits the group")}
 			groups = append(groups, byName[g.Group])
 		}
