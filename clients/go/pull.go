@@ -53,7 +53,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 	p.fetching = true
 	k.fetches++
 	k.bytes += reserve
-	over := false // used only by the connection's reader
+	first, over := true, false // used only by the connection's reader
 	request := &conn.Request{
 		Message: &proto.FetchRequest{
 			TopicID: p.id, Partition: p.number, LeaderEpoch: leader.LeaderEpoch, Offset: p.next,
@@ -87,9 +87,10 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 			if err != nil {
 				p.refused(err)
 			} else {
-				p.fetched(&response, payload)
+				p.fetched(&response, payload, first)
 			}
 		}
+		first = false
 		if over {
 			k.feed()
 			k.scheduler.look(p)
@@ -119,15 +120,16 @@ func (k *Consumer) roomFor(bytes int64) bool {
 		(k.bytes == 0 || k.bytes+bytes <= int64(k.config.bufferBytes))
 }
 
-// fetched handles one frame of a fetch response, decoded from payload.
-func (p *part) fetched(r *proto.FetchResponse, payload []byte) {
+// fetched handles one frame of a fetch response, decoded from payload. Only an empty first frame means
+// that no records are left. A later one is also empty if the next batch would exceed the fetch's limits.
+func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 	if len(r.Batches) > 0 {
 		p.received(r.Batches, r.HighWatermark, payload, nil)
 		return
 	}
 	p.failures = 0
 	p.highWatermark = r.HighWatermark
-	if p.end >= 0 && !r.More && r.HighWatermark >= p.end {
+	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {
 		// No records remain before the end, because compaction removed them.
 		p.ended = true
 		p.consumer.signal()
