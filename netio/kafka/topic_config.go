@@ -96,6 +96,9 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 			return nil, e
 		}
 	}
+	if name == "remote.log.delete.on.disable" && level < core.LevelTiering {
+		return nil, nil // release 0.2 accepts any value
+	}
 	native, set, problem := nativeValue(name, value)
 	if problem != "" {
 		return nil, invalidSetting(name, value, problem)
@@ -120,9 +123,11 @@ func impliedAtLowerLevels(name, native string) bool {
 		return native == kafkaMessageBytesDefault
 	case "min.compaction.lag.ms":
 		return native == "0"
-	case "max.compaction.lag.ms", "local.retention.ms", "local.retention.bytes":
+	case "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable":
+		return true // no topic is tiered yet
+	case "max.compaction.lag.ms":
 		return native == unlimited
-	case "remote.storage.enable", "remote.log.copy.disable":
+	case "remote.storage.enable":
 		return native == "false"
 	case "delete.retention.ms":
 		ms, err := strconv.ParseInt(native, 10, 64)

@@ -140,7 +140,8 @@ func TestGivenValuesYieldToLaterChanges(t *testing.T) {
 // those settings must still be accepted and not stored.
 func TestSettingsBeforeSafeguards(t *testing.T) {
 	for setting, want := range map[string]int{"max.message.bytes=1048588": 0,
-		"remote.storage.enable=false": 0, "local.retention.ms=-2": 0, "remote.storage.enable=true": 1,
+		"remote.storage.enable=false": 0, "local.retention.ms=-2": 0, "local.retention.bytes=1000": 0,
+		"remote.log.copy.disable=true": 0, "remote.log.delete.on.disable=true": 0, "remote.storage.enable=true": 1,
 		"min.compaction.lag.ms=0": 0, "max.compaction.lag.ms=" + maxInt64: 0,
 		"delete.retention.ms=86400000": 0, "compression.type=zstd": 0, "segment.ms=100": 1,
 		"delete.retention.ms=86400001": 1} {
