@@ -61,6 +61,9 @@ func (j *exportJob) Run() {
 	if !j.stopped && j.skipTo(j.end) {
 		j.Complete = j.end == j.Limit
 	}
+	if j.unreadable && errors.Is(j.Err, ErrExportGap) {
+		j.Err = fmt.Errorf("%w: %w", j.Err, format.ErrUnreadable)
+	}
 	j.Sink.Finish(j.Export)
 }
 

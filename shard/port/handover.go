@@ -12,6 +12,10 @@ const HandoverWaitMax = 5 * time.Minute
 
 // HasHealthyReplica reports whether this log is corrupt, and another voter's may not be.
 func (p *Partition) HasHealthyReplica() bool {
-	return len(p.Replica.CorruptRanges()) > 0 &&
-		slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
+	return len(p.Replica.CorruptRanges()) > 0 && p.IntactElsewhere()
+}
+
+// IntactElsewhere reports whether another voter's log is not known to be corrupt.
+func (p *Partition) IntactElsewhere() bool {
+	return slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 }

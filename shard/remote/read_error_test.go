@@ -1,0 +1,29 @@
+package remote_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	diskmem "github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// A gap in the bucket is permanent, because the replicas then delete their own copies.
+func TestATemporaryReadErrorLeavesNoGap(t *testing.T) {
+	b := newBroker(t, func(*port.RemoteOptions) {}, "remote.storage.enable", "false")
+	b.produce(2000) // too many to be still in memory after the restart
+	b.restart()
+	disk := b.Disks[0].Dir.FS
+	fault := disk.Inject(&diskmem.Fault{Kind: core.DiskRead, Path: "topics/*.log", Count: -1})
+	b.set("remote.storage.enable", "true")
+	for range 10 {
+		b.wait(10 * time.Second)
+	}
+	if s := b.status(); fault.Hits() == 0 || s.LastErr == nil || s.PointIndex != 0 {
+		t.Fatalf("after %d read errors, expected an error and no restore point, but got %+v", fault.Hits(), s)
+	}
+	disk.ClearFaults()
+	b.wait(time.Minute)
+	b.wantProtected()
+}
