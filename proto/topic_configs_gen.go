@@ -65,6 +65,8 @@ const (
 	TopicConfigDedupWindowMs = "dedup.window.ms"
 	// Whether the topic is uploaded to the bucket.
 	TopicConfigRemoteStorageEnable = "remote.storage.enable"
+	// Whether a tiered topic has stopped uploading.
+	TopicConfigRemoteLogCopyDisable = "remote.log.copy.disable"
 	// How long a tiered topic keeps uploaded records on the local disk. May be unlimited.
 	TopicConfigLocalRetentionMs = "local.retention.ms"
 	// How many bytes each partition of a tiered topic keeps on the local disk. May be unlimited.

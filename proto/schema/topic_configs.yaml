@@ -28,6 +28,7 @@ topic_configs:
   - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}
   - {key: dedup.window.ms, kind: duration, doc: 'After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns deduplication off.'}
   - {key: remote.storage.enable, kind: bool, doc: 'Whether the topic is uploaded to the bucket.'}
+  - {key: remote.log.copy.disable, kind: bool, doc: 'Whether a tiered topic has stopped uploading.'}
   - {key: local.retention.ms, kind: duration, doc: 'How long a tiered topic keeps uploaded records on the local disk. May be unlimited.'}
   - {key: local.retention.bytes, kind: size, doc: 'How many bytes each partition of a tiered topic keeps on the local disk. May be unlimited.'}
   - {key: remote.restore.point.ms, kind: duration, doc: 'How often each partition of a tiered topic uploads a restore point.'}
