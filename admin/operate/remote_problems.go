@@ -39,7 +39,7 @@ func remoteStateOf(p *pulsemq.RemotePartition) string {
 		return RemoteFailing
 	case !p.Uploading:
 		return RemoteOff
-	case p.RestorePointIndex == 0:
+	case p.RestorePointIndex == 0 && p.Index > 0: // an empty log needs no restore point
 		return RemoteStarting
 	}
 	return RemoteOK

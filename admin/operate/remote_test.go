@@ -40,6 +40,7 @@ func TestRemoteStatusShowsATopicsWorstPartition(t *testing.T) {
 	}{
 		{RemoteOK, "", func(p *pulsemq.RemotePartition) { p.UnprotectedMs = 3000 }},
 		{RemoteStarting, "", at(10, 0)},
+		{RemoteOK, "", at(0, 0)},
 		{RemoteFailing, "partition 1 cannot use the bucket: denied", func(p *pulsemq.RemotePartition) { p.LastError = "denied" }},
 		{RemoteFailing, "led by node 1, which cannot", func(p *pulsemq.RemotePartition) { p.BucketUsable = false }},
 		{RemoteOverdue, `for 3 s: the open transaction "x" blocks it`, func(p *pulsemq.RemotePartition) {
@@ -71,6 +72,7 @@ func TestANodesProblemIsNotRepeatedForEveryTopic(t *testing.T) {
 func TestFlushWaitsForTheIndexThatItFirstSaw(t *testing.T) {
 	for name, steps := range map[string][]func(*pulsemq.RemotePartition){
 		"producers continue":            {at(20, 10), at(30, 19), at(40, 20)},
+		"the log is empty":              {at(0, 0)},
 		"the leader changes":            {at(20, 10), noLeader, at(21, 0), at(21, 21)},
 		"the new leader's log is short": {at(20, 10), at(18, 0), at(18, 18)},
 		"there is no leader at first":   {noLeader, at(20, 10), at(30, 20)},

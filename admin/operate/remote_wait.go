@@ -136,8 +136,9 @@ func (f *RemoteFlush) check(topics []pulsemq.RemoteTopic) (progress RemoteProgre
 			}
 			f.asked = f.asked && known
 			// A new leader's log may end before the target, if the last entries were never committed.
+			// An empty log has index 0, and needs no restore point.
 			// An earlier restore point proves nothing while its leader cannot see the bucket.
-			if !known || p.Err != nil || !p.BucketUsable || p.RestorePointIndex == 0 || p.RestorePointIndex < min(target, p.Index) {
+			if !known || p.Err != nil || !p.BucketUsable || p.RestorePointIndex < min(target, p.Index) {
 				progress.waitFor(name, p)
 			}
 		}
