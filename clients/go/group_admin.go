@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -245,7 +246,7 @@ func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]str
 }
 
 // GroupOffsets returns a group's progress in every partition that it has ever owned or committed
-// to, sorted by topic.
+// to, sorted by topic and partition.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
 	return retried(ctx, a.client, func() ([]GroupOffset, error) {
 		return a.groupOffsets(ctx, group, "")
@@ -282,6 +283,9 @@ func (a *Admin) groupOffsets(ctx context.Context, group, only string) ([]GroupOf
 			all = append(all, o)
 		}
 	}
+	slices.SortFunc(all, func(a, b GroupOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 	return all, nil
 }
 
