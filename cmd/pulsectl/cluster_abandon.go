@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 func newClusterAbandon(s *session) *cobra.Command {
@@ -50,15 +52,29 @@ cluster.force-controller.`,
 }
 
 // abandonWarning describes the cost of the moves that abandoning a node causes.
-func abandonWarning(moves []operate.PlannedMove) string {
-	emptied := 0
+func abandonWarning(ctx context.Context, a *pulsemq.Admin, moves []operate.PlannedMove) string {
+	// If the broker cannot list the tiered topics, the warning assumes the worst.
+	topics, _ := a.DescribeRemote(ctx, "")
+	tiered := map[string]bool{core.GroupsTopic: len(topics) > 0} // it is uploaded once any topic is
+	for _, t := range topics {
+		tiered[t.Name] = tiered[t.Name] || t.Enabled
+	}
+	var survived, restored, emptied int
 	for _, m := range moves {
-		if !slices.ContainsFunc(m.NextReplicas, func(node uint32) bool {
-			return slices.Contains(m.Replicas, node)
-		}) {
+		switch {
+		case slices.ContainsFunc(m.NextReplicas, func(node uint32) bool { return slices.Contains(m.Replicas, node) }):
+			survived++
+		case tiered[m.Topic]:
+			restored++
+		default:
 			emptied++
 		}
 	}
-	return fmt.Sprintf("%s may lose the newest messages, and %s will lose all messages",
-		counted(len(moves)-emptied, "partition"), counted(emptied, "partition"))
+	warning := fmt.Sprintf("%s may lose the newest messages, and %s will lose all messages",
+		counted(survived, "partition"), counted(emptied, "partition"))
+	if restored > 0 {
+		warning += fmt.Sprintf("; %s will be restored from the bucket, without the messages that were not uploaded",
+			counted(restored, "tiered partition"))
+	}
+	return warning
 }

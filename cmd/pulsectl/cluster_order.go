@@ -33,7 +33,7 @@ type clusterOrder struct {
 	// outcome is called once no moves remain. It describes the result, or returns "" if not done.
 	outcome func(*operate.ClusterState) (string, error)
 	// warning describes any cost of the moves other than copying. It may be nil.
-	warning func([]operate.PlannedMove) string
+	warning func(context.Context, *pulsemq.Admin, []operate.PlannedMove) string
 
 	dryRun, noWait bool
 }
@@ -98,7 +98,7 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 	}
 	r := &orderResult{Executed: !o.dryRun}
 	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); o.warning != nil {
-		r.Warning = o.warning(r.Moves)
+		r.Warning = o.warning(within, a, r.Moves)
 	}
 	if s.output != outputJSON {
 		err = s.printMoves(r)
