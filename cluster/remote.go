@@ -47,7 +47,7 @@ type Remote struct {
 	// UploadedAt is when it was uploaded, in milliseconds since the Unix epoch.
 	Uploaded   uint64
 	UploadedAt int64
-	// Resumed is the metadata epoch at which an operator last resumed the cluster, or 0.
+	// Resumed is the metadata epoch at which an operator last resumed the cluster or tried to, or 0.
 	Resumed uint64
 }
 
@@ -104,6 +104,9 @@ const (
 	RemoteRecord
 	// RemoteResume records an upload, and makes the mode active even if it was fenced.
 	RemoteResume
+	// RemoteBeginResume adds a token before the upload of a resume. That upload alone can make an empty
+	// bucket look like the right one, so the resume counts from here even if it never finishes.
+	RemoteBeginResume
 )
 
 // RemoteSet changes the state of the bucket. It needs core.LevelTiering.
@@ -112,7 +115,7 @@ type RemoteSet struct {
 	// After is the newest token that the sender knew, or 0. The command is rejected if there is a
 	// newer one. A deposed controller therefore can't fence the cluster over its successor's keys.
 	After uint64
-	// Token is the new token of RemoteClaim and RemoteFence.
+	// Token is the new token of RemoteClaim, RemoteFence and RemoteBeginResume.
 	Token uint64
 	// Uploaded and UploadedAt describe the upload of RemoteRecord and RemoteResume.
 	Uploaded   uint64
@@ -128,8 +131,8 @@ func (c *RemoteSet) append(b []byte) []byte {
 func (c *RemoteSet) decode(r *reader) {
 	c.Action, c.After, c.Token = RemoteAction(r.u8()), r.u64(), r.u64()
 	c.Uploaded, c.UploadedAt = r.u64(), int64(r.u64())
-	r.short = r.short || c.Action < RemoteClaim || c.Action > RemoteResume ||
-		(c.Token != 0) != (c.Action <= RemoteFence)
+	r.short = r.short || c.Action < RemoteClaim || c.Action > RemoteBeginResume ||
+		(c.Token != 0) != (c.Action != RemoteRecord && c.Action != RemoteResume)
 }
 
 func (m *Metadata) remoteSet(c *RemoteSet) *proto.Error {
@@ -151,6 +154,8 @@ func (m *Metadata) remoteSet(c *RemoteSet) *proto.Error {
 		r.Mode = RemoteActive
 	case c.Action == RemoteResume:
 		r.Mode, r.Resumed = RemoteActive, m.epoch
+	case c.Action == RemoteBeginResume:
+		r.Resumed = m.epoch
 	}
 	return nil
 }

@@ -41,6 +41,8 @@ type Export struct {
 
 	// Bytes is the size of the accepted frames, including their aborted batches.
 	Bytes int64
+	// Skipped spans the first and the last offset that SkipLost has left out. It is empty if there are none.
+	Skipped format.OffsetRange
 	// Complete is set if the sink has accepted every frame up to Limit.
 	Complete bool
 	// Err may be set although the sink has accepted frames. Every error is temporary, except that

@@ -135,7 +135,12 @@ func (j *exportJob) skipTo(offset core.Offset) bool {
 		j.Err = fmt.Errorf("offsets [%d, %d): %w", j.next, offset, ErrExportGap)
 		return false
 	}
-	j.next = max(j.next, offset)
+	if offset > j.next {
+		if j.Skipped.Next == 0 {
+			j.Skipped.First = j.next
+		}
+		j.next, j.Skipped.Next = offset, offset
+	}
 	return true
 }
 

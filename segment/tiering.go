@@ -16,7 +16,8 @@ import (
 type TieredOwner interface {
 	// Manifest returns the manifest in the state that Snapshot would save, or nil.
 	Manifest() *object.Manifest
-	// BucketUsable reports whether this node has recently seen its cluster's data in the bucket.
+	// BucketUsable reports whether this node has recently seen its cluster's data in the bucket, and
+	// has no reason to doubt that the manifest's objects are there.
 	BucketUsable() bool
 	// RemotePage returns the entries of a page of the manifest. If they are not in memory, it starts
 	// to download them and returns false.

@@ -9,8 +9,12 @@ import (
 // Manifest returns the manifest of the committed state, or nil.
 func (r *localReplica) Manifest() *object.Manifest { return r.applied.Manifest }
 
-// BucketUsable reports whether this node has recently seen its cluster's data in the bucket.
-func (r *localReplica) BucketUsable() bool { return r.machine().BucketUsable() }
+// BucketUsable reports whether this node has recently seen its cluster's data in the bucket, and a
+// leader has looked for the manifest's objects since the cluster or the partition was last resumed.
+func (r *localReplica) BucketUsable() bool {
+	status, m := r.machine().RemoteStatus(), r.applied.Manifest
+	return status.Usable(r.machine().Now) && m != nil && m.Verified == status.Resumed
+}
 
 // RemotePage returns a page's entries for retention, which runs only on the leader.
 func (r *localReplica) RemotePage(page *object.Entry) (object.Entries, bool) {

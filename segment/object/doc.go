@@ -16,7 +16,8 @@
 //
 //	object   [identity|base offset 8|first append time 8|blocks 2][block 28]...[zeros][crc][frames]...
 //	page     [identity|entries 2][entry]...[crc]
-//	manifest [version 1|flags 1|index 8|next offset 8|origins 2][origin]...[entries 2][entry]...
+//	manifest [version 1|flags 1|verified 8|index 8|next offset 8|origins 2][origin]...
+//	         [entries 2][entry]...
 //
 //	identity [magic 4|version 1|partition ID 8|name]
 //	name     [next offset 8|leader epoch 4|nonce 8]
@@ -25,6 +26,8 @@
 //	          first append time 8|last append time 8]
 //	origin   [cluster|next offset 8]
 //	cluster  [length 1|ID]; in an entry, length 0 repeats the previous entry's ID
+//
+// A manifest's flags are 1 if it offloads, 2 if it is fenced, and 4 if it has the field "verified".
 //
 // All integers are big-endian. The manifest has no checksum, because a frame or a state file always
 // contains it.

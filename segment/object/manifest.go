@@ -3,18 +3,34 @@ package object
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
 
-const manifestOffloads = 1
+// The flags of an encoded manifest.
+const (
+	manifestOffloads = 1 << iota
+	manifestFenced
+	manifestVerified // the field is present, because it is not 0
+
+	manifestFlags = manifestOffloads | manifestFenced | manifestVerified
+)
+
+// Unverified is the Manifest.Verified of a partition that has been fenced. No metadata epoch equals it.
+const Unverified = math.MaxUint64
 
 // Manifest lists a partition's objects. A manifest that has been shared never changes: Clone it
 // first.
 type Manifest struct {
 	// Offloads is set if replicas may delete their local copy of the uploaded records.
 	Offloads bool
+	// Fenced is set while the bucket has a restore point that is not from this log.
+	Fenced bool
+	// Verified is the metadata epoch of the last resume of the cluster after which a leader has looked
+	// for the objects. A resumed cluster may have an empty bucket, so nothing is offloaded until then.
+	Verified uint64
 	// Index and Next are the remote end: the log is uploaded up to and including the frame at Index,
 	// and below the offset Next. No entry ends after Next.
 	Index core.Index
@@ -95,7 +111,15 @@ func (m *Manifest) Append(b []byte) []byte {
 	if m.Offloads {
 		flags |= manifestOffloads
 	}
-	b = appendInt(appendInt(append(b, version, flags), m.Index), m.Next)
+	if m.Fenced {
+		flags |= manifestFenced
+	}
+	if m.Verified == 0 {
+		b = append(b, version, flags)
+	} else {
+		b = be.AppendUint64(append(b, version, flags|manifestVerified), m.Verified)
+	}
+	b = appendInt(appendInt(b, m.Index), m.Next)
 	b = be.AppendUint16(b, uint16(len(m.Origins)))
 	for _, o := range m.Origins {
 		b = appendInt(appendText(b, o.Cluster), o.Next)
@@ -107,10 +131,14 @@ func (m *Manifest) Append(b []byte) []byte {
 func ParseManifest(b []byte) (*Manifest, error) {
 	d := decoder{b: b}
 	v, flags := d.u8(), d.u8()
-	if !d.short && (v != version || flags&^manifestOffloads != 0) {
+	if !d.short && (v != version || flags&^manifestFlags != 0) {
 		return nil, fmt.Errorf("%w: %d, with flags %#x", ErrVersion, v, flags)
 	}
-	m := &Manifest{Offloads: flags != 0, Index: core.Index(d.u64()), Next: d.offset()}
+	m := &Manifest{Offloads: flags&manifestOffloads != 0, Fenced: flags&manifestFenced != 0}
+	if flags&manifestVerified != 0 {
+		m.Verified = d.u64()
+	}
+	m.Index, m.Next = core.Index(d.u64()), d.offset()
 	for n := d.u16(); n > 0; n-- {
 		o := Origin{Cluster: d.text(), Next: d.offset()}
 		if d.short || !ValidCluster(o.Cluster) {

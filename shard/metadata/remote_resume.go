@@ -40,7 +40,7 @@ func (r *remoteControl) alterRemote(request *mail.Request, body *proto.AlterRemo
 // the upload, so that the bucket always has a snapshot to restore from.
 func (d *round) resume() {
 	r := d.control
-	d.addToken(cluster.RemoteClaim, func() {
+	d.addToken(cluster.RemoteBeginResume, func() {
 		d.upload(func(c *cluster.RemoteSet) {
 			d.deleteAll(d.foreign, func() {
 				c.Action = cluster.RemoteResume

@@ -17,8 +17,30 @@ const pointKeysMax = 1000
 // log's history, the log has lost entries or another cluster writes to the bucket. Uploading or
 // deleting could then destroy the only copy of some records.
 type check struct {
-	takeover core.Index // the applied index when the session began
-	passed   bool       // the first check has passed
+	passed bool // the first check has passed
+}
+
+// takeOver notes how long the log was before this copy served. A single broker keeps its epoch across
+// a clean restart, so a fenced log may since have grown past the foreign restore point. No restore
+// point can be trusted then.
+func (p *Part) takeOver() {
+	if !p.tookOver && (p.Manifest == nil || !p.Manifest.Fenced) {
+		p.knownIndex = p.Replica.AppliedIndex()
+	}
+	p.tookOver = true
+}
+
+// storeFence records the fence in the manifest, which also stops every replica from offloading. If the
+// log is busy, its next entry causes another attempt.
+func (p *Part) storeFence() {
+	if p.isGroups() || !p.manifestApplied() || p.Manifest != nil && p.Manifest.Fenced {
+		return
+	}
+	m := p.Manifest.Clone()
+	m.Fenced, m.Verified = true, object.Unverified
+	if index, err := p.Replica.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync); err == nil {
+		p.manifestIndex = index
+	}
 }
 
 // checkFirst runs the check that precedes everything else in the bucket.
@@ -59,11 +81,10 @@ func (s *session) checkPoints(passed func([]object.PointName)) {
 	})
 }
 
-// isFromThisLog reports whether a restore point is the session's own, or is of an entry that the log
-// had when the session began.
+// isFromThisLog reports whether a restore point is this leader's own, or is of an entry that the log
+// had when the leader took over.
 func (s *session) isFromThisLog(p object.PointName) bool {
-	return p.Nonce == s.points.nonce ||
-		p.Index <= s.check.takeover && hasEntry(s.Replica.Epochs(), p.Epoch, p.Index)
+	return p.Index <= s.knownIndex && hasEntry(s.Replica.Epochs(), p.Epoch, p.Index)
 }
 
 // hasEntry reports whether the entry at an index has a term. If the table has forgotten the term of

@@ -2,7 +2,9 @@ package remote_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -272,10 +274,38 @@ func (b *broker) recordsIn(frames []byte) (records []proto.Record) {
 	return records
 }
 
+// readAll returns the records from the log start on. Offloaded records take several fetches.
+func (b *broker) readAll() (records []proto.Record) {
+	b.t.Helper()
+	for offset := b.parts().Log.StartOffset(); offset < b.end(); {
+		answers := b.Ask(b.FetchRequest(b.id, offset))
+		for before := offset; len(answers) > 0; answers = b.Answers() {
+			for _, a := range answers {
+				if a.Err != nil {
+					b.t.Fatalf("reading offset %d: %v", offset, a.Err)
+				}
+				if a.Batches == nil {
+					continue
+				}
+				for _, r := range shardtest.RecordsIn(b.t, a.Batches) {
+					if core.Offset(r.Offset) >= offset {
+						records, offset = append(records, r), core.Offset(r.Offset)+1
+					}
+				}
+				b.ReturnBatches(b.id, a.Batches)
+			}
+			if b.RunUntilIdle(); offset == before { // the offset has no record
+				offset++
+			}
+		}
+	}
+	return records
+}
+
 // wantProtected checks that a restore would bring back exactly the records that a consumer can read.
 func (b *broker) wantProtected() {
 	b.t.Helper()
-	got, want := b.restored(), b.ReadAll(b.id)
+	got, want := b.restored(), b.readAll()
 	if !slices.EqualFunc(got, want, func(a, b proto.Record) bool {
 		return a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 	}) {
@@ -302,4 +332,94 @@ func offsets(records []proto.Record) (list []int64) {
 		list = append(list, r.Offset)
 	}
 	return list
+}
+
+// plant stores a data key that no manifest lists.
+func (b *broker) plant(next core.Offset, epoch core.Term) string {
+	key := object.DataKey(b.cluster, b.id, object.Name{Next: next, Epoch: epoch, Nonce: 7})
+	b.Bucket.Store.Put(key, []byte("orphan"))
+	return key
+}
+
+func (b *broker) epoch() core.Term { return core.Term(b.parts().LeaderEpoch()) }
+
+func (b *broker) wantStored(want bool, keys ...string) {
+	b.t.Helper()
+	for _, key := range keys {
+		if _, got := b.Bucket.Store.Object(key); got != want {
+			b.t.Fatalf("the bucket has %s: %t, want %t", key, got, want)
+		}
+	}
+}
+
+// offload sets the local retention to nothing, and gives it time to take effect.
+func (b *broker) offload() {
+	b.set("local.retention.ms", "0")
+	b.idle()
+	b.wait(pointInterval) // offloading may have appended an entry
+}
+
+// idle lets retention and compaction take several turns, in less than a restore point's interval.
+func (b *broker) idle() {
+	for range 6 {
+		b.wait(20 * time.Second)
+	}
+}
+
+func (b *broker) localStart() core.Offset { return b.parts().Log.LocalStart() }
+
+// corrupt stops the broker, destroys the payloads of the frames that a function selects, and starts the
+// broker again. Large entries first push the frames out of the journal's reach.
+func (b *broker) corrupt(selects func(*format.FrameHeader) bool) {
+	b.t.Helper()
+	b.fillSegment()
+	b.Stop()
+	fs, count := b.Disks[0].Dir.FS, 0
+	var walk func(dir string)
+	walk = func(dir string) {
+		entries, _ := fs.List(dir)
+		for _, e := range entries {
+			name := path.Join(dir, e.Name)
+			if e.IsDir {
+				walk(name)
+				continue
+			}
+			file, err := fs.Open(name)
+			if err != nil {
+				b.t.Fatal(err)
+			}
+			data := make([]byte, min(e.Size, 1<<20))
+			_, _ = file.ReadAt(data, 0)
+			for at := range data {
+				if !bytes.HasPrefix(data[at:], format.FrameMagicBytes) {
+					continue
+				}
+				if h, payload, _ := format.ParseFrame(data[at:]); len(payload) > 0 && h.Partition == b.id && selects(&h) {
+					_, _ = file.WriteAt([]byte{^payload[0]}, int64(at+format.FrameHeaderBytes))
+					count++
+				}
+			}
+			if err := errors.Join(file.Sync(), file.Close()); err != nil {
+				b.t.Fatal(err)
+			}
+		}
+	}
+	if walk("topics"); count == 0 {
+		b.t.Fatal("no segment has the frame")
+	}
+	b.crash()
+}
+
+// fillSegment appends enough entries without records for a state file to be written.
+func (b *broker) fillSegment() {
+	for range 12 {
+		_, err := b.parts().Replica.AppendControl(format.FrameNoop, make([]byte, 100<<10), core.DurabilitySync)
+		if b.RunUntilIdle(); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+}
+
+func recordAt(offset core.Offset) func(*format.FrameHeader) bool {
+	return func(h *format.FrameHeader) bool { return h.Kind == format.FrameData && h.BaseOffset == offset }
 }

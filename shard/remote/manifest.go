@@ -37,6 +37,9 @@ func (s *session) stepManifest() {
 		return
 	}
 	m.announcing = m.announcing && m.dirty
+	if m.draft.Fenced && s.check.passed {
+		m.draft.Fenced, m.dirty = false, true
+	}
 	if !m.dirty || s.rewrites.running { // otherwise new pages could postpone the frame forever
 		s.addUploaded()
 	}
@@ -60,6 +63,10 @@ func (s *session) startDraft() {
 	if m.draft.Offloads != offloads && !s.hasOffloaded() {
 		m.draft = &object.Manifest{Offloads: offloads}
 	}
+	if len(m.draft.Entries) == 0 {
+		m.draft.Verified = s.resumed
+	}
+	s.sweeps.wantAudit = m.draft.Verified != s.resumed
 	m.dirty, m.announcing, m.needsPoint = true, true, true
 	s.objects.next = m.draft.Next
 }
@@ -91,13 +98,13 @@ func (s *session) addUploaded() {
 // tiering turned off, that is all of them unless they are offloaded.
 func (s *session) dropExpired() {
 	m, start := &s.manifest, s.Replica.LogStartOffset()
-	if p := s.points.waiting(); p != nil {
+	if p := s.points.next; p != nil && p.state != nil { // it goes back to waiting if its export fails
 		start = p.state.LogStart
 	}
 	switch d := m.draft; {
 	case s.mode == modeCleanUp && !s.hasOffloaded():
 		if d.Offloads || d.Next > 0 {
-			m.draft, m.dirty = &object.Manifest{}, true
+			m.draft, m.dirty = &object.Manifest{Fenced: d.Fenced}, true
 		}
 	case len(d.Entries) > 0 && d.Entries[0].Next <= start:
 		d.DropBelow(start)

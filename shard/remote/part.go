@@ -38,6 +38,12 @@ type Part struct {
 	// changedSince is the monotonic time of the first change that no saved state includes, or never.
 	changedSince int64
 
+	// knownIndex is the highest index that a restore point of this log can have: the applied index at
+	// the takeover, or that of a restore point that this copy has uploaded since.
+	knownIndex core.Index
+	tookOver   bool  // knownIndex is set
+	rewriteAt  int64 // monotonic; no rewrite starts before then
+
 	fencedBy  string // the key that has fenced the partition, or ""
 	resuming  bool   // an operator has asked to delete the keys that fence it
 	flushing  bool   // an operator has asked for a restore point
@@ -121,6 +127,9 @@ func (p *Part) step() {
 		p.mode, p.fencedBy, p.changedSince = mode, "", never
 	}
 	p.noteChange()
+	if p.fencedBy != "" {
+		p.storeFence()
+	}
 	// A session starts from the committed manifest, so that of the previous session must be applied.
 	if p.session == nil && p.mode != modeIdle && p.fencedBy == "" && p.manifestApplied() {
 		p.session = newSession(p)

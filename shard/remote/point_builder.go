@@ -79,7 +79,7 @@ func (b *pointBuilder) Exported(e *segment.Export) {
 	}
 	frameBytes := int64(len(b.frames))
 	budget.releaseBuffers(b.bufferBytes - frameBytes)
-	p.state = nil
+	p.state, s.knownIndex = nil, max(s.knownIndex, p.name.Index)
 	op := core.BucketOp{Kind: core.BucketPut, Key: object.PointKey(s.cluster, s.ID, p.name),
 		Data: [][]byte{b.encoded}}
 	s.send(&request{BucketOp: op, done: func(*core.BucketOp) { s.pointStored() }, release: func() {

@@ -17,6 +17,7 @@ type rewrites struct {
 	running bool // the draft is the new manifest, which must not be committed yet
 	holding bool // compaction is on hold
 	limit   core.Offset
+	repair  *repair // what the next rewrite keeps of a manifest that offloads
 
 	started      int    // counts the session's rewrites
 	compactionID uint64 // the log's CompactionID at the start of the last one
@@ -40,13 +41,15 @@ func (s *session) requestRewrite() {
 	s.wake()
 }
 
-// rewriteDue reports whether a manifest that doesn't offload should be replaced.
+// rewriteDue reports whether the manifest should be replaced.
 func (s *session) rewriteDue() bool {
 	r, d, o := &s.rewrites, s.manifest.draft, s.shared.options()
 	inherited := func(origin object.Origin) bool { return origin.Cluster != s.cluster }
 	switch {
-	case d.Offloads || len(d.Entries) == 0:
+	case !s.due(s.rewriteAt):
 		return false
+	case d.Offloads || len(d.Entries) == 0:
+		return r.repair != nil
 	case slices.ContainsFunc(d.Origins, inherited), s.missingObjects() > 0:
 		return true
 	case !s.compacts() || !s.due(r.checkAt):
@@ -76,8 +79,14 @@ func (s *session) stepRewrite() {
 	r.limit, r.compactionID = s.uploadLimit(), s.Replica.CompactionID()
 	r.wanted, r.running = false, true
 	r.started++
-	s.manifest.draft, s.manifest.dirty = &object.Manifest{}, true
-	s.objects.next, s.objects.exhausted = 0, 0
+	draft, from := &object.Manifest{}, core.Offset(0)
+	if r.repair != nil {
+		draft, from = s.manifest.draft, r.repair.from
+		draft.Entries, r.repair, s.sweeps.wantAudit = r.repair.kept, nil, true // to report what stays lost
+		draft.DropBelow(s.Replica.LogStartOffset())
+	}
+	s.manifest.draft, s.manifest.dirty, draft.Verified = draft, true, s.resumed
+	s.objects.next, s.objects.exhausted = from, 0
 	s.wake() // the log may be empty
 }
 
@@ -90,6 +99,20 @@ func (s *session) finishRewrite() bool {
 	s.rewrites.finishedAt, s.manifest.needsPoint = s.Shard.Now, true
 	s.sweeps.wantFull, s.verified.missing = true, missingObjects{}
 	return true
+}
+
+// rewriteWouldLose reports whether a running rewrite would lose the bucket's intact copy of a record
+// by skipping it.
+func (s *session) rewriteWouldLose(offset core.Offset) bool {
+	return s.rewrites.running && offset < s.Manifest.Next && offset >= s.verified.missing.next
+}
+
+// abandonRewrite goes back to the committed manifest, and postpones the next rewrite.
+func (s *session) abandonRewrite(cause error) {
+	s.Shard.Ports.Log.Error("cannot upload a partition again, because its log is corrupt; the bucket keeps its older objects",
+		s.logAttrs("error", cause)...)
+	s.rewriteAt = s.Shard.Now + int64(s.shared.options().RewriteInterval)
+	s.endSession()
 }
 
 func (s *session) endRewrite() {

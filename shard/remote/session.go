@@ -2,6 +2,7 @@ package remote
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -23,6 +24,7 @@ type session struct {
 	*Part
 	cluster string
 	epoch   core.Term
+	resumed uint64 // the metadata epoch of the cluster's last resume
 	ended   bool
 
 	requests []*request
@@ -50,7 +52,8 @@ type session struct {
 func newSession(p *Part) *session {
 	s := &session{Part: p, cluster: p.Shard.Ports.View().ClusterID(), epoch: core.Term(p.LeaderEpoch())}
 	s.timer.expire = p.wake
-	s.check.takeover = p.Replica.AppliedIndex()
+	s.resumed = p.shared.seen.resumed
+	p.takeOver()
 	s.points.nonce, s.points.dueAt = p.Shard.Ports.Nonce(), p.Shard.Now
 	s.objects.waitingSince, s.objects.countedFrom = never, -1
 	s.rewrites.finishedAt, s.rewrites.checkAt = p.Shard.Now, p.Shard.Now
@@ -141,6 +144,10 @@ func (s *session) exported(e *segment.Export) {
 		return
 	}
 	s.wake()
+	if e.Skipped.Next > 0 {
+		s.Shard.Ports.Log.Error("a tiered partition is uploaded without records that are corrupt on every replica",
+			s.logAttrs("offsets", fmt.Sprintf("[%d, %d)", e.Skipped.First, e.Skipped.Next))...)
+	}
 	if e.Err == nil {
 		if s.exportFailures > 0 {
 			s.lastError = nil
@@ -159,4 +166,7 @@ func (s *session) exported(e *segment.Export) {
 	}
 	s.exportFailures++
 	s.exportAt = s.retryTime(s.exportFailures)
+	if s.exportGaps >= gapTriesMin && s.rewriteWouldLose(s.uploadFrom()) {
+		s.abandonRewrite(e.Err)
+	}
 }

@@ -156,7 +156,7 @@ func (p *Part) Verify() *proto.Error {
 	if err := p.checkBucket(); err != nil {
 		return err
 	}
-	p.verified.requested = true
+	p.verified.requested, p.rewriteAt = true, 0
 	p.wake()
 	return nil
 }

@@ -15,6 +15,7 @@ type sweeps struct {
 	startedAt int64 // monotonic; of the last sweep, or of the session
 	fullAt    int64 // monotonic; when the next full sweep is due
 	wantFull  bool  // the next sweep is a full one
+	wantAudit bool  // a full sweep that deletes no objects is due now
 	// oldest is the lowest end of the objects that the last sweep has left or that were added since.
 	oldest core.Offset
 }
@@ -24,11 +25,13 @@ type sweeps struct {
 type sweep struct {
 	*session
 	full     bool
+	dry      bool // it deletes no objects
 	logStart core.Offset
 	basis    *object.Manifest
 
-	pages   []object.Entry               // not read yet
-	reached map[object.Name]reachedEntry // the objects and pages under this cluster's prefix
+	pages   []object.Entry                 // not read yet
+	reached map[object.Name]reachedEntry   // the objects and pages under this cluster's prefix
+	local   map[object.Name]object.Entries // the pages that list records which are still on the disk
 	missing missingObjects
 	err     error // why a page could not be read
 }
@@ -54,15 +57,16 @@ func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok boo
 }
 
 // stepSweep starts a sweep if one is due. The first one waits for an interval, which gives a cluster
-// time to notice that it has a clone.
+// time to notice that it has a clone. An audit deletes no objects, so it need not wait.
 func (s *session) stepSweep() {
 	q, o, now := &s.sweeps, s.shared.options(), s.Shard.Now
 	m, logStart, ok := s.sweepBasis()
 	if q.running != nil || !ok {
 		return
 	}
-	full := s.verified.requested || q.wantFull || s.due(q.fullAt)
-	if !s.verified.requested && (!full && logStart < q.oldest || !s.due(q.startedAt+int64(o.SweepInterval))) {
+	urgent := s.verified.requested || q.wantAudit
+	full := urgent || q.wantFull || s.due(q.fullAt)
+	if !urgent && (!full && logStart < q.oldest || !s.due(q.startedAt+int64(o.SweepInterval))) {
 		return
 	}
 	b := &s.shared.budget
@@ -70,10 +74,15 @@ func (s *session) stepSweep() {
 		return
 	}
 	b.sweeps++
-	w := &sweep{session: s, full: full, logStart: logStart, basis: m}
-	q.running, q.startedAt, q.oldest = w, now, math.MaxInt64
-	if full {
+	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, logStart: logStart, basis: m,
+		reached: map[object.Name]reachedEntry{}, local: map[object.Name]object.Entries{}}
+	if q.running, q.wantAudit = w, false; !w.dry {
+		q.startedAt, q.oldest = now, math.MaxInt64
+	}
+	if full && !w.dry {
 		q.wantFull, q.fullAt = false, now+int64(o.FullSweepInterval)
+	}
+	if full {
 		s.verified.start()
 	}
 	own := s.points.newest
@@ -101,7 +110,7 @@ func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
 		found = older
 	}
 	w.delete(w.pointKeys(found), func() {
-		if w.reached = map[object.Name]reachedEntry{}; w.full && w.basis != nil {
+		if w.full && w.basis != nil {
 			w.reach(w.basis.Entries)
 		}
 		w.readPages()
@@ -139,6 +148,9 @@ func (w *sweep) readPages() {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
 			w.reached[e.Name] = reachedEntry{size: -1} // counts as missing even if it is listed
 		}
+		if e.Next > w.Replica.LocalStart() {
+			w.local[e.Name] = entries
+		}
 		w.reach(entries)
 		w.readPages()
 	}})
@@ -162,6 +174,9 @@ func (w *sweep) deleteListed(keys []core.BucketKey, next func()) {
 			}
 		}
 	}
+	if w.dry {
+		obsolete = nil
+	}
 	w.delete(obsolete, next)
 }
 
@@ -183,6 +198,7 @@ func (w *sweep) finish() {
 		}
 		w.reportMissing(names)
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
+		w.finishAudit()
 	}
 	w.endSweep()
 }

@@ -1,0 +1,138 @@
+package remote_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/bucket/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func (b *broker) loseBucket() { b.Bucket.Store, b.damaged = &mem.Store{}, true }
+
+// readFrom returns how many records a consumer gets from an offset to the end of the log.
+func (b *broker) readFrom(offset core.Offset) int {
+	b.t.Helper()
+	b.trim(offset)
+	return len(b.readAll())
+}
+
+func TestAResumeInAnEmptyBucketUploadsTheLocalRecordsAgain(t *testing.T) {
+	for _, policy := range []string{"delete", "compact"} {
+		t.Run(policy, func(t *testing.T) {
+			b := uploaded(t, "cleanup.policy", policy)
+			b.loseBucket()
+			b.resumeCluster()
+			b.idle()
+			b.damaged = false
+			b.wantProtected()
+			if s := b.status(); s.MissingObjects != 0 || s.VerifyErr != nil && policy == "delete" {
+				t.Errorf("the status is %+v", s)
+			}
+		})
+	}
+}
+
+func TestNothingIsOffloadedAfterAResumeUntilItIsInTheBucketAgain(t *testing.T) {
+	for name, slow := range map[string]func(*core.BucketOp) bool{
+		"check":  matching(core.BucketList, "/point/"),
+		"audit":  matching(core.BucketList, "/data/"),
+		"repair": matching(core.BucketPut, "/data/00000000000000000007"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := uploaded(t)
+			b.loseBucket()
+			b.fail = failing(slow)
+			b.resumeCluster()
+			b.offload()
+			b.restart()
+			if b.idle(); b.localStart() != 0 || b.status().LastErr == nil {
+				t.Fatalf("the local start is %d, and the status is %+v", b.localStart(), b.status())
+			}
+			b.fail = nil
+			b.idle()
+			b.idle()
+			if b.damaged = false; b.localStart() == 0 {
+				t.Fatal("nothing is offloaded after the repair")
+			}
+			b.wantProtected()
+		})
+	}
+}
+
+func TestARepairKeepsAnErrorForTheRecordsThatAreLost(t *testing.T) {
+	for _, lost := range []string{"everything", "the objects", "the newest objects"} {
+		t.Run(lost, func(t *testing.T) {
+			b := newBroker(t, small)
+			b.produce(20)
+			b.flush()
+			b.offload()
+			b.set("local.retention.ms", "unlimited")
+			older, local := b.dataKeys(), b.localStart()
+			b.produce(70)
+			if b.flush(); local == 0 {
+				t.Fatal("nothing was offloaded")
+			}
+			b.damaged = true
+			for _, key := range b.dataKeys() {
+				data, _ := b.Bucket.Store.Object(key)
+				if lost == "everything" || len(data) > 4096 && (lost == "the objects" || key > older[len(older)-1]) {
+					b.Bucket.Store.Delete(key)
+				}
+			}
+			b.resumeCluster()
+			b.offload()
+			if b.restart(); b.localStart() < 80 {
+				t.Fatalf("the local start is still %d", b.localStart())
+			}
+			if lost == "the newest objects" {
+				b.damaged = false
+				b.wantProtected()
+				return
+			}
+			if b.verify(); b.status().MissingObjects == 0 {
+				t.Error("no object is reported as missing")
+			}
+			shardtest.WantCode(t, b.One(b.FetchRequest(b.id, local-1)).Err, proto.CodeStorageError)
+			b.wait(2 * time.Second)
+			if n := b.readFrom(local); n != 90-int(local) {
+				t.Errorf("%d records are readable from offset %d", n, local)
+			}
+			b.flush()
+			b.damaged = false
+			b.verify()
+			b.wantProtected()
+			b.wantNoGarbage()
+		})
+	}
+}
+
+func TestAResumeInAnIntactBucketUploadsAndDeletesNoObjects(t *testing.T) {
+	b := uploaded(t)
+	orphan, puts := b.plant(5, 0), b.count(core.BucketPut, "/data/")
+	b.resumeCluster()
+	if b.offload(); b.localStart() == 0 || b.count(core.BucketPut, "/data/") > puts {
+		t.Errorf("the local start is %d, and the requests were %v", b.localStart(), b.requests)
+	}
+	b.wantStored(true, orphan)
+}
+
+// The controller's upload is enough to make the empty bucket usable.
+func TestAResumeThatFailsAfterItsUploadStillCausesAnAudit(t *testing.T) {
+	b := uploaded(t)
+	b.loseBucket()
+	b.Bucket.Started = func(r *mem.Request) { r.Effect()() }
+	b.Bucket.Fail = failing(matching(core.BucketPut, "/metadata/"))
+	shardtest.WantCode(t, b.Admin(&proto.AlterRemoteRequest{Action: proto.RemoteActionResume}).Err,
+		proto.CodeStorageError)
+	b.Bucket.Fail = nil
+	b.restart()
+	if b.offload(); !strings.Contains(strings.Join(b.Bucket.Store.Keys(""), " "), "/point/") {
+		t.Fatal("the broker has not accepted the bucket")
+	}
+	b.damaged = false
+	b.wantProtected()
+}

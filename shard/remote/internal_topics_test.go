@@ -1,0 +1,79 @@
+package remote_test
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/segment/point"
+)
+
+func TestTheGroupsTopicHasRestorePointsButNoObjects(t *testing.T) {
+	b := newBroker(t, small)
+	b.Groups()
+	b.Join("billing", "m1", "", "t")
+	b.id, b.damaged = b.GroupRequest("billing", nil).Partition, true // the checks need a manifest
+	for _, change := range []func(){func() {}, b.restart, b.crash, b.loseBucketAndResume} {
+		change()
+		b.wait(pointInterval)
+		b.wait(sweepInterval)
+		keys := b.pointKeys()
+		if s := b.status(); len(keys) != 1 || len(b.dataKeys()) > 0 || s.Fenced || s.UnprotectedNanos != 0 {
+			t.Fatalf("the bucket has %v and %v, and the status is %+v", keys, b.dataKeys(), s)
+		}
+		name, _ := object.ParsePointKey(b.cluster, b.id, keys[0])
+		stored, _ := b.Bucket.Store.Object(keys[0])
+		r, err := point.NewReader(b.View.TopicByName(core.GroupsTopic), b.id, name, stored)
+		if err != nil || !bytes.Contains(r.State().Owner, []byte("billing")) {
+			t.Fatalf("the restore point lacks the group; the error is %v", err)
+		}
+	}
+}
+
+func (b *broker) loseBucketAndResume() {
+	b.loseBucket()
+	b.resumeCluster()
+}
+
+func TestTheTransactionsTopicIsNeverUploaded(t *testing.T) {
+	b := newBroker(t, small)
+	p := b.NewTransactionalProducer("billing")
+	p.Produce(b.id, 1)
+	p.Commit()
+	b.wait(pointInterval)
+	if keys := b.Bucket.Store.Keys(object.PartitionPrefix(b.cluster, p.Coordinator())); len(keys) > 0 {
+		t.Errorf("the bucket has %v", keys)
+	}
+}
+
+func TestAScheduleTopicIsUploadedWithItsTargetAndNeverOffloaded(t *testing.T) {
+	b := newBroker(t, small, "local.retention.ms", "0")
+	name := proto.ScheduleTopic("t")
+	b.One(mail.Request{Kind: mail.RequestAdmin, Body: &proto.MetadataRequest{Names: []string{name}}})
+	b.id = b.View.TopicByName(name).Partitions[0].ID
+	b.wait(time.Second)
+	for _, delay := range []time.Duration{time.Minute, 30 * core.Day} {
+		for range 20 {
+			b.must(b.ProduceAttributes(b.id, slices.Repeat([]proto.Attributes{{Delay: delay.Milliseconds()}}, 20)...).Err)
+		}
+		b.idle()
+		b.wait(2 * sweepInterval)
+	}
+	b.restart()
+	b.verify()
+	b.wantNoGarbage()
+	if m, n := b.manifest(), len(b.restored()); m.Offloads || len(m.Entries) == 0 || n < 400 ||
+		b.localStart() != b.parts().Log.StartOffset() {
+		t.Fatalf("the bucket has %d records, and the manifest is %+v", n, m)
+	}
+	b.set("remote.storage.enable", "false")
+	b.wait(2 * sweepInterval)
+	if len(b.dataKeys())+len(b.pointKeys()) > 0 {
+		t.Errorf("the bucket still has %v and %v", b.dataKeys(), b.pointKeys())
+	}
+}

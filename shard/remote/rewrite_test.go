@@ -1,0 +1,172 @@
+package remote_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+var compacted = []string{"cleanup.policy", "compact", "segment.ms", "1m"}
+
+// churn writes the same key again and again, with state files that let compaction reach the records.
+func (b *broker) churn() {
+	for range 4 {
+		b.produce(20)
+		b.fillSegment()
+		b.idle()
+	}
+}
+
+func (b *broker) compactions() uint64 { return b.parts().Log.CompactionID() }
+
+func TestARewriteRemovesCompactedRecordsFromTheBucket(t *testing.T) {
+	b := newBroker(t, small, append(compacted, "local.retention.ms", "0")...)
+	b.churn()
+	if n := len(b.readAll()); n == 80 || b.localStart() != 0 || b.manifest().Offloads {
+		t.Fatalf("the log has %d records from offset %d, and the manifest is %+v", n, b.localStart(), b.manifest())
+	}
+	b.wait(8 * core.Day)
+	b.wait(2 * sweepInterval)
+	b.wantProtected()
+	b.wantNoGarbage()
+	puts := b.count(core.BucketPut, "")
+	if b.wait(15 * core.Day); b.count(core.BucketPut, "") > puts {
+		t.Error("a log that has not changed was uploaded again")
+	}
+}
+
+func TestARewriteStartsWhenTheBucketHasTwiceTheLocalBytes(t *testing.T) {
+	b := newBroker(t, func(o *port.RemoteOptions) {}, compacted...)
+	for range 6 {
+		shardtest.ProduceN(b.Node, b.id, 20, 1, 100<<10)
+		b.idle()
+	}
+	b.wait(pointInterval)
+	b.idle()
+	b.idle()
+	if remote, local := b.manifest().Bytes(0), b.parts().Log.SizeBytes(); local > 6<<20 || remote >= 2*local {
+		t.Errorf("the manifest has %d bytes, and the log %d", remote, local)
+	}
+}
+
+func TestCompactionWaitsForTheUpload(t *testing.T) {
+	b := uploaded(t, compacted...)
+	b.idle()
+	end := b.manifest().Next
+	b.fail = failing(matching(core.BucketPut, "/data/"))
+	b.churn()
+	if n := len(b.readAll()); n < int(b.end()-end) {
+		t.Fatalf("only %d records are left, but %d are not in the bucket", n, b.end()-end)
+	}
+	b.fail = nil
+	b.churn()
+	if b.wait(time.Hour); len(b.readAll()) >= 80 {
+		t.Errorf("compaction has not caught up: %v %+v", offsets(b.readAll()), b.manifest())
+	}
+}
+
+func TestTheFirstUploadOfACompactedLogIsCommittedAsAWhole(t *testing.T) {
+	b := newBroker(t, small, "cleanup.policy", "compact", "remote.storage.enable", "false")
+	b.produce(70)
+	b.fail = failing(matching(core.BucketPut, "/data/00000000000000000042"))
+	b.set("remote.storage.enable", "true")
+	if b.idle(); !b.status().Rewriting || len(b.dataKeys()) < 4 || b.manifest().Next != 0 || len(b.pointKeys()) > 0 {
+		t.Fatalf("the manifest is %+v, and the bucket has %v and %v", b.manifest(), b.dataKeys(), b.pointKeys())
+	}
+	b.fail = nil
+	b.crash()
+	b.verify()
+	b.wantProtected()
+	b.wantNoGarbage()
+}
+
+// needsRewrite returns a compacted log that has lost an object, which the next full sweep will find.
+func needsRewrite(t *testing.T, settings ...string) *broker {
+	b := uploaded(t, append(settings, "cleanup.policy", "compact")...)
+	b.damaged = true
+	b.Bucket.Store.Delete(b.dataKeys()[0])
+	return b
+}
+
+func TestNoCompactionRunsDuringARewrite(t *testing.T) {
+	b := needsRewrite(t, "segment.ms", "1m")
+	b.Bucket.Hold = matching(core.BucketPut, "/data/")
+	b.verify()
+	before := b.compactions()
+	if b.churn(); !b.status().Rewriting || b.compactions() != before {
+		t.Fatalf("compaction has run, or the rewrite has not: %+v", b.status())
+	}
+	b.Bucket.Hold = nil
+	if b.churn(); b.compactions() == before {
+		t.Error("compaction has not continued")
+	}
+}
+
+// The objects of a rewrite end below the remote end, so an older restore point takes them for orphans.
+func TestASweepWaitsForTheRestorePointAfterARewrite(t *testing.T) {
+	b := needsRewrite(t)
+	b.fail = failing(matching(core.BucketPut, "/point/"))
+	b.verify()
+	b.verify()
+	b.wait(2 * sweepInterval)
+	b.objects("the committed manifest", b.manifest().Entries, 0)
+	if !b.status().Verifying {
+		t.Fatal("the sweep has not waited")
+	}
+	b.fail = nil
+	b.wait(time.Minute)
+	b.damaged = false
+	b.wantProtected()
+	b.wantNoGarbage()
+}
+
+func TestARewriteWaitsForARunningSweep(t *testing.T) {
+	b := newBroker(t, small, compacted...)
+	b.churn()
+	b.Bucket.Hold = matching(core.BucketList, "/data/")
+	b.verify()
+	b.wait(time.Hour)
+	puts := b.count(core.BucketPut, "/data/")
+	if b.wait(8 * core.Day); b.count(core.BucketPut, "/data/") > puts {
+		t.Fatal("a rewrite has started during a sweep")
+	}
+	b.Bucket.Hold = nil
+	if b.wait(time.Second); b.count(core.BucketPut, "/data/") == puts {
+		t.Fatal("no rewrite was due")
+	}
+	b.wantProtected()
+}
+
+func TestARewriteNeverReplacesAnIntactObjectWithAGap(t *testing.T) {
+	b := needsRewrite(t)
+	b.corrupt(recordAt(40))
+	before := b.manifest().Entries[0]
+	b.verify()
+	b.idle()
+	b.produce(20)
+	b.flush()
+	if m, s := b.manifest(), b.status(); m.Entries[0] != before || s.Rewriting || s.UnprotectedNanos != 0 {
+		t.Fatalf("the manifest is %+v, and the status is %+v", m, s)
+	}
+}
+
+func TestTurningTieringOffEmptiesTheManifestOfACompactedLog(t *testing.T) {
+	b := uploaded(t, "cleanup.policy", "compact")
+	b.Bucket.Hold = matching(core.BucketDelete, "/point/")
+	b.set("remote.storage.enable", "false")
+	before := b.dataKeys()
+	if b.wait(2 * sweepInterval); len(b.manifest().Entries) > 0 {
+		t.Fatalf("the manifest is %+v", b.manifest())
+	}
+	b.wantStored(true, before...) // the restore point still needs them
+	b.Bucket.Hold = nil
+	if b.wait(time.Second); len(b.dataKeys())+len(b.pointKeys()) > 0 || len(b.readAll()) != 70 {
+		t.Fatalf("the bucket still has %v and %v", b.dataKeys(), b.pointKeys())
+	}
+	b.set("remote.storage.enable", "true")
+	b.wait(time.Second)
+	b.wantProtected()
+}
