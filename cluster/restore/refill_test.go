@@ -91,8 +91,12 @@ func TestLostPartitionDoesNotTrustAnEmptyBucket(t *testing.T) {
 	for key := range all {
 		n.Bucket.Store.Delete(key)
 	}
+	// The node's own check of the bucket is slow, so the partition has to notice by itself.
+	metadata := object.MetadataPrefix(n.View.ClusterID())
+	n.Bucket.Hold = func(op *core.BucketOp) bool { return op.Key == metadata && op.Limit != 1 }
 	n.lose("t")
-	n.wantWaiting(id, "waits for its restore point")
+	n.wantWaiting(id, "the bucket has no metadata of this cluster")
+	n.Bucket.Hold = nil
 	n.pass(2 * time.Minute) // by now, the node has noticed too
 	n.wantWaiting(id, "waits for its restore point")
 
@@ -101,6 +105,20 @@ func TestLostPartitionDoesNotTrustAnEmptyBucket(t *testing.T) {
 	}
 	n.pass(2 * time.Minute)
 	n.wantRecords(id, want)
+}
+
+func TestWaitingPartitionStartsEmptyWhenTieringIsTurnedOff(t *testing.T) {
+	n, id := uploadedNode(t, "delete")
+	clusterOnly(t)
+	n.Bucket.Fail = func(*core.BucketOp) error { return errors.New("the network is down") }
+	n.lose("t")
+	n.wantWaiting(id, "the network is down")
+	if a := n.Admin(&proto.AlterTopicRequest{Name: "t",
+		Set: []proto.TopicConfig{{Key: "remote.storage.enable", Value: "false"}}}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	n.pass(time.Minute)
+	n.wantRecords(id, nil)
 }
 
 func TestLostPartitionWithoutARestorePointStartsEmpty(t *testing.T) {
