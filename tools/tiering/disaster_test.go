@@ -23,6 +23,8 @@ const (
 	// they go into objects. Later orders are small, which bounds the load.
 	orderBytes  = 16 << 10
 	largeOrders = 100
+	// billedOrders is how many orders the group "billing" consumes.
+	billedOrders = 50
 
 	adminPassword = "correct-horse-battery-staple"
 	tieredFlag    = " --config remote.storage.enable=true"
@@ -35,6 +37,14 @@ func order(partition uint32, offset int64) string {
 		return name
 	}
 	return name + strings.Repeat(".", orderBytes)
+}
+
+// objectOfOrders returns a partition's first orders, which are enough for an object.
+func objectOfOrders(partition uint32) (values []string) {
+	for offset := range int64(largeOrders + 5) {
+		values = append(values, order(partition, offset))
+	}
+	return values
 }
 
 // orderLoad produces to each partition of the topic "orders", one message at a time.
@@ -115,14 +125,23 @@ func (s *site) wantOrders(least, most [orderPartitions]int64) {
 	}
 }
 
-func (s *site) committedOffsets(client *pulsemq.Client, group string) (offsets []int64) {
+// billedOffsets returns the offsets that the group "billing" has committed. A response can omit a
+// partition whose leader is changing, so it waits until they account for all billed orders.
+func (s *site) billedOffsets(client *pulsemq.Client) (offsets [orderPartitions]int64) {
 	s.t.Helper()
-	list, err := client.Admin().GroupOffsets(s.t.Context(), group)
-	s.must(err)
-	for _, o := range list {
-		s.must(o.Err)
-		offsets = append(offsets, o.Committed)
-	}
+	s.await(func() error {
+		list, err := client.Admin().GroupOffsets(s.t.Context(), "billing")
+		offsets = [orderPartitions]int64{}
+		var sum int64
+		for _, o := range list {
+			offsets[o.Partition] = max(o.Committed, 0)
+			sum += offsets[o.Partition]
+		}
+		if err != nil || sum != billedOrders {
+			return fmt.Errorf("the group's offsets %+v don't add up to %d (error: %v)", list, billedOrders, err)
+		}
+		return nil
+	})
 	return offsets
 }
 
@@ -195,6 +214,7 @@ func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 		"topic create prices --partitions 1 --config cleanup.policy=compact" + tieredFlag,
 		"topic create jobs.dead --partitions 1" + tieredFlag,
 		"topic create jobs --partitions 1 --config dead.letter.topic=jobs.dead" + tieredFlag,
+		"topic create archive --partitions 1" + tieredFlag,
 		"topic create cache --partitions 1",
 		"user create shop --save " + shop,
 		"grant produce cache --to shop",
@@ -204,26 +224,29 @@ func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 	client := s.connect()
 	id, load := client.ClusterID(), s.startOrders(client)
 	s.ctl("produce cache", "not-tiered")
+	s.ctl("produce archive", objectOfOrders(0)...)
 	s.ctl("produce events --delay 1h", "pending")
 	s.work(client, "a")
 	s.awaitOrders(load, largeOrders)
-	s.ctl("consume orders -g billing -n 50")
-	positions, flushed := s.committedOffsets(client, "billing"), load.counts()
+	s.ctl(fmt.Sprint("consume orders -g billing -n ", billedOrders))
+	positions, flushed := s.billedOffsets(client), load.counts()
 	s.ctl("remote flush --wait")
 	s.awaitOrders(load, 10)
 
 	c = s.restoreCluster(c, id, load.stop)
 	client = s.connect()
-	if client.ClusterID() == id {
+	secondID := client.ClusterID()
+	if secondID == id {
 		t.Fatal("the restored cluster has no new ID")
 	}
 	s.wantOrders(flushed, load.counts())
-	if got := s.committedOffsets(client, "billing"); !slices.Equal(got, positions) {
+	if got := s.billedOffsets(client); got != positions {
 		t.Fatalf("the group is at %v, but was at %v", got, positions)
 	}
 	s.wantOutput("consume cache")
 	s.wantShopsGrants(shop)
 	s.work(client, "b")
+	s.ctl("produce archive", objectOfOrders(1)...)
 
 	// The new nodes have replicas of everything, so the restored node is no longer needed.
 	s.awaitThreeReplicas(client)
@@ -232,19 +255,18 @@ func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 	s.ctl("remote flush --wait")
 
 	// The second restore inherits objects from two clusters.
-	s.restoreCluster(c, client.ClusterID(), func() { _ = client.Close() })
+	s.restoreCluster(c, secondID, func() { _ = client.Close() })
 	client = s.connect()
 	s.wantOrders(flushed, load.counts())
 	s.ctl("produce events --id a", "duplicate")
 	s.work(client, "c")
 	s.wantOutput("consume prices", "price-a", "price-b", "price-c")
 	s.wantOutput("consume jobs.dead", "job-a", "job-b", "job-c")
-	if out := s.ctl("scheduled list events"); !strings.Contains(out, "pending") {
-		t.Fatalf("the scheduled message is gone:\n%s", out)
-	}
-	if out := s.ctl("remote status"); !strings.Contains(out, id) {
-		t.Fatalf("the status doesn't say that the first cluster's objects are in use:\n%s", out)
-	}
+	s.wantOutput("consume archive", slices.Concat(objectOfOrders(0), objectOfOrders(1))...)
+	s.wantShopsGrants(shop)
+	s.awaitOutput("scheduled list events", "pending")
+	s.awaitOutput("remote status archive", id+"/partitions/", secondID+"/partitions/")
+	s.ctl("remote verify archive")
 }
 
 // wantShopsGrants checks that the user "shop" may produce to one topic, and that strangers may not.
@@ -253,11 +275,11 @@ func (s *site) wantShopsGrants(secret string) {
 	shop, stranger := *s, *s
 	shop.login, stranger.login = []string{"--user", "shop", "--secret-file", secret}, nil
 	shop.ctl("produce cache", "allowed")
-	if _, err := shop.tryCtl("produce orders", "forbidden"); err == nil {
-		s.t.Fatal("a user can produce without a grant")
+	if _, err := shop.tryCtl("produce orders", "forbidden"); !strings.Contains(fmt.Sprint(err), "permission on topic") {
+		s.t.Fatalf("producing without a grant returns %v", err)
 	}
-	if _, err := stranger.tryCtl("produce cache", "forbidden"); err == nil {
-		s.t.Fatal("the restored cluster needs no authentication")
+	if _, err := stranger.tryCtl("produce cache", "forbidden"); !strings.Contains(fmt.Sprint(err), "Authentication is required") {
+		s.t.Fatalf("producing without a user returns %v", err)
 	}
 }
 

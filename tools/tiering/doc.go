@@ -1,3 +1,3 @@
 // Package tiering holds drills for tiered storage and disaster recovery, which run real brokers. They
-// use SeaweedFS if make remote has installed it, and otherwise a directory.
+// use SeaweedFS under make remote, and otherwise a directory.
 package tiering

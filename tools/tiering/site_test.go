@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -72,9 +73,7 @@ func (s *site) tryCtl(command string, lines ...string) (string, error) {
 // ctl runs pulsectl with lines as its input, and returns its output.
 func (s *site) ctl(command string, lines ...string) string {
 	s.t.Helper()
-	began := time.Now()
 	out, err := s.tryCtl(command, lines...)
-	s.t.Logf("pulsectl %s took %.1f s", command, time.Since(began).Seconds())
 	if err != nil {
 		s.t.Fatalf("pulsectl %s: %v\n%s", command, err, out)
 	}
@@ -87,6 +86,18 @@ func (s *site) wantOutput(command string, want ...string) {
 	if got := slices.Sorted(strings.FieldsSeq(s.ctl(command))); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		s.t.Fatalf("pulsectl %s prints %q, want %q", command, got, want)
 	}
+}
+
+// awaitOutput repeats a pulsectl command until it succeeds and prints each of some texts.
+func (s *site) awaitOutput(command string, want ...string) {
+	s.t.Helper()
+	s.await(func() error {
+		out, err := s.tryCtl(command)
+		if err != nil || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
+			return fmt.Errorf("pulsectl %s doesn't print %q (error: %v):\n%s", command, want, err, out)
+		}
+		return nil
+	})
 }
 
 // offline runs a pulsemq remote command, and decodes its JSON output.
