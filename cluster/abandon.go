@@ -27,6 +27,11 @@ const (
 // also depends on the current time, so two nodes that are force-recovered from the same metadata at
 // different times issue different producer IDs.
 func (m *Metadata) SkipAhead(now time.Time) {
+	if newest := m.remote.Newest(); newest.Token != 0 {
+		// End the newest token's epochs here. A later snapshot from the lost majority then fences the
+		// cluster, which would otherwise delete the topics that it doesn't know from the bucket.
+		m.remote.addToken(max(1, newest.Token+1), m.epoch+1)
+	}
 	m.epoch += metadataGap
 	m.ids.next += metadataGap
 	m.producerNext = max(m.producerNext+producerIDGap,

@@ -59,6 +59,11 @@ func (r Remote) Newest() RemoteToken {
 	return r.Tokens[len(r.Tokens)-1]
 }
 
+func (r *Remote) addToken(token, epoch uint64) {
+	kept := r.Tokens[max(0, len(r.Tokens)+1-remoteTokensMax):]
+	r.Tokens = append(slices.Clip(kept), RemoteToken{token, epoch})
+}
+
 // Remote returns the state of the cluster's bucket.
 func (m *Metadata) Remote() Remote { return m.remote }
 
@@ -141,8 +146,7 @@ func (m *Metadata) remoteSet(c *RemoteSet) *proto.Error {
 		return proto.CodeNotLeader.Errorf("another node has become the controller; try again")
 	}
 	if c.Token != 0 {
-		kept := r.Tokens[max(0, len(r.Tokens)+1-remoteTokensMax):]
-		r.Tokens = append(slices.Clip(kept), RemoteToken{c.Token, m.epoch})
+		r.addToken(c.Token, m.epoch)
 	}
 	if c.Uploaded > r.Uploaded {
 		r.Uploaded, r.UploadedAt = c.Uploaded, c.UploadedAt
@@ -150,6 +154,7 @@ func (m *Metadata) remoteSet(c *RemoteSet) *proto.Error {
 	switch {
 	case c.Action == RemoteFence:
 		r.Mode = RemoteFenced
+		m.ids.next += metadataGap // the other cluster may have uploaded partitions with the next IDs
 	case c.Action == RemoteRecord && r.Mode == RemoteUnused:
 		r.Mode = RemoteActive
 	case c.Action == RemoteResume:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -59,6 +60,25 @@ func TestNothingIsTieredBelowItsLevel(t *testing.T) {
 	}
 	if applyAll(t, m, &TopicDelete{topicID(1)}); m.Tiering() || m.PartitionsDeleted() != 1 {
 		t.Errorf("after the deletion, Tiering is %v with %d deleted partitions", m.Tiering(), m.PartitionsDeleted())
+	}
+}
+
+func TestAForcedControllerDoesNotOwnTheSnapshotsThatItMissed(t *testing.T) {
+	m := activeMetadata(t)
+	known := m.Epoch()
+	if m.SkipAhead(time.Time{}); !m.OwnsSnapshot(known, 7) || m.OwnsSnapshot(known+1, 7) {
+		t.Errorf("want only the snapshots up to epoch %d to be its own, with the tokens %v", known, m.Remote().Tokens)
+	}
+}
+
+// A restore would otherwise put the records of the other cluster's topic into the new one.
+func TestAFencedClusterSkipsThePartitionIDsOfItsClone(t *testing.T) {
+	clone, m := activeMetadata(t), activeMetadata(t)
+	applyAll(t, m, &RemoteSet{Action: RemoteFence, After: 7, Token: 8})
+	create(t, clone, "theirs", topicID(2), 1)
+	create(t, m, "ours", topicID(3), 1)
+	if id := m.View().TopicByName("ours").Partitions[0].ID; id == clone.View().TopicByName("theirs").Partitions[0].ID {
+		t.Errorf("both topics have the partition ID %d", id)
 	}
 }
 
