@@ -1,5 +1,7 @@
 package core
 
+import "strings"
+
 // Setting is a key and its unparsed value, with the source that they came from.
 type Setting struct {
 	Key    string
@@ -31,6 +33,9 @@ func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 		}
 		v, err := keys[at].parse(s.Value)
 		if err != nil {
+			if strings.Contains(s.Value, "://") && strings.ContainsAny(s.Value, "@?") {
+				s.Value = "" // the URL may contain a secret
+			}
 			errs = append(errs, ConfigError{s.Key, s.Value, s.Source, err.Error()})
 			invalid[s.Key] = true
 			continue

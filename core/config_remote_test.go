@@ -1,6 +1,9 @@
 package core
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestRemoteAddresses(t *testing.T) {
 	for text, valid := range map[string]bool{"s3://archive": true, "s3://archive/a/b/": true, "/mnt/archive": true,
@@ -17,6 +20,14 @@ func TestRemoteAddresses(t *testing.T) {
 		if problem := remoteEndpointProblem(text); (problem == "") != valid {
 			t.Errorf("remote.endpoint=%s: got %q, want valid=%v", text, problem, valid)
 		}
+	}
+}
+
+func TestErrorsLeaveOutCredentialsInURLs(t *testing.T) {
+	_, errs := ParseConfig([]Setting{{Key: "remote.url", Value: "s3://key:hunter2@archive"},
+		{Key: "remote.endpoint", Value: "https://s3.example.com?secret=hunter2"}}, testMachine)
+	if len(errs) != 2 || strings.Contains(errs.Error(), "hunter2") {
+		t.Errorf("got %v, want two errors without the secret", errs)
 	}
 }
 
