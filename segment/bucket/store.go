@@ -9,10 +9,12 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket/dir"
 	"github.com/pulsemq/pulsemq/segment/bucket/s3"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 // Store is a bucket. It is safe for concurrent use.
@@ -48,5 +50,17 @@ func Open(c *core.Config) (Store, error) {
 		return nil, ErrNotConfigured
 	}
 	// A directory that the operator names must exist, because it may be a volume that is not mounted.
-	return dir.Open(location, c.Remote.URL == ""), nil
+	store := dir.Open(location, c.Remote.URL == "")
+	store.Requires = requiredFor
+	return store, nil
+}
+
+// requiredFor lets objects be put only next to their cluster's metadata. A volume that is unmounted
+// leaves an empty directory, and objects put there would vanish when it is mounted again.
+func requiredFor(key string) string {
+	cluster, _, _ := strings.Cut(key, "/")
+	if id, ok := object.ParsePartitionKey(cluster, key); ok && strings.HasPrefix(key, object.DataPrefix(cluster, id)) {
+		return object.MetadataPrefix(cluster)
+	}
+	return ""
 }

@@ -33,7 +33,7 @@ var folderRules = []folderRule{
 		"segment/format", "segment/lookup", "segment/replay", "segment/scrub",
 		"segment/transfer", "segment/bulk", "segment/aborted", "segment/object"}, nil},
 	{"segment/aborted", []string{"core", "proto", "segment/format"}, nil},
-	{"segment/bucket", []string{"core", "segment/bucket/..."}, nil},
+	{"segment/bucket", []string{"core", "segment/bucket/...", "segment/object"}, nil},
 	{"segment/bucket/buckettest", []string{"core", "segment/bucket"}, nil},
 	{"segment/bucket/s3", []string{"core"}, []string{"github.com/minio/minio-go/v7"}},
 	{"segment/bulk", []string{"core"}, nil},

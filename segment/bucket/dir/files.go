@@ -2,6 +2,7 @@ package dir
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -31,7 +32,10 @@ func (s *Store) put(key string, data *payload) error {
 	if err != nil {
 		return err
 	}
-	if _, err = copyAll(file, data); err == nil {
+	if err = s.checkRequired(key); err == nil { // after the file is open, which keeps its volume mounted
+		_, err = copyAll(file, data)
+	}
+	if err == nil {
 		err = file.Sync()
 	}
 	if err = errors.Join(err, file.Close()); err == nil {
@@ -43,6 +47,18 @@ func (s *Store) put(key string, data *payload) error {
 	}
 	s.removeAbandoned(uploads)
 	return syncDir(filepath.Dir(target))
+}
+
+func (s *Store) checkRequired(key string) error {
+	if s.Requires == nil {
+		return nil
+	}
+	prefix := s.Requires(key)
+	_, err := os.Stat(s.path(prefix))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s is missing; check that the directory is mounted", core.ErrBucketDenied, prefix)
+	}
+	return err
 }
 
 // inDir makes sure that a directory exists, and then calls add to put a file in it.

@@ -12,13 +12,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// listTriesMax lets a list finish even while a sweep keeps deleting its keys.
+const listTriesMax = 3
+
 func (s *Store) list(op *core.BucketOp) core.BucketResult {
 	limit := min(cmp.Or(op.Limit, core.BucketListMax), core.BucketListMax)
-	l := lister{store: s, after: op.After, shallow: op.Shallow, wanted: limit + 1}
-	if err := l.walk(op.Key); err != nil {
-		return core.BucketResult{Err: err}
+	for try := 1; ; try++ {
+		l := lister{store: s, after: op.After, shallow: op.Shallow, wanted: limit + 1}
+		if err := l.walk(op.Key); err != nil {
+			return core.BucketResult{Err: err}
+		}
+		// A key that was deleted during the list may have a replacement that the list has missed.
+		if !l.sawDelete || try == listTriesMax {
+			return core.BucketResult{Keys: l.keys[:min(limit, len(l.keys))], More: len(l.keys) > limit}
+		}
 	}
-	return core.BucketResult{Keys: l.keys[:min(limit, len(l.keys))], More: len(l.keys) > limit}
 }
 
 // lister collects the first keys after a given one.
@@ -27,7 +35,9 @@ type lister struct {
 	after   string
 	shallow bool
 	wanted  int
-	keys    []core.BucketKey
+
+	keys      []core.BucketKey
+	sawDelete bool
 }
 
 // walk adds the keys under a prefix, in ascending order, until it has enough.
@@ -58,6 +68,7 @@ func (l *lister) add(key string) error {
 	}
 	info, err := os.Stat(l.store.path(key))
 	if errors.Is(err, fs.ErrNotExist) {
+		l.sawDelete = true
 		return nil
 	} else if err == nil {
 		l.keys = append(l.keys, core.BucketKey{Key: key, Size: info.Size(), Modified: info.ModTime().UnixMilli()})

@@ -21,6 +21,9 @@ const callsMax = 64
 
 // Store is a bucket in a directory.
 type Store struct {
+	// Requires, if set, returns a directory that must exist before a key can be put, or "".
+	Requires func(key string) (prefix string)
+
 	root   string
 	create bool
 	calls  chan struct{}
