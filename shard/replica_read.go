@@ -36,7 +36,7 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 	}
 	if q.Kind != mail.RequestDescribe && r.applied.Replica.LogStartOffset() <= q.Offset &&
 		q.Offset < r.applied.Replica.LocalStart() {
-		return r.notLeader() // only the leader reads from the bucket
+		return mail.ErrOffloadedOnFollower
 	}
 	if r.followerReads == nil {
 		from := r.applied

@@ -93,7 +93,7 @@ type fetchPart struct {
 	available int32 // bytes that count toward the minimum
 
 	follower   bool        // this node serves it as a follower
-	preferred  core.NodeID // the follower to redirect the client to, once its offset proves valid
+	preferred  core.NodeID // the replica to redirect the client to, once its offset proves valid
 	redirected bool
 	hint       leaderHint
 
@@ -141,8 +141,14 @@ func (f *fetch) begin(x *exchange) {
 // fail ends a part with an error. Overload and timeouts are reported as an empty result, because
 // clients do not expect those errors in a Fetch response.
 func (f *fetch) fail(p *fetchPart, e *proto.Error) {
-	f.session.reactor.Stats.Fail(e.Code)
 	p.state, f.due = partDone, true
+	if e == mail.ErrOffloadedOnFollower && p.partition.Leader != 0 {
+		// After NOT_LEADER_OR_FOLLOWER, librdkafka 2.0 keeps asking this follower for minutes, because
+		// the leader has not changed.
+		p.preferred, p.redirected = p.partition.Leader, true
+		return
+	}
+	f.session.reactor.Stats.Fail(e.Code)
 	if e.Code == proto.CodeOverloaded || e.Code == proto.CodeTimedOut {
 		f.throttleMs = max(f.throttleMs, e.WaitMs)
 		return

@@ -10,7 +10,8 @@ import (
 
 // A consumer that sets client.rack reads from a replica in that rack (KIP-392). The leader redirects
 // it to the follower, which serves the records that it knows to be committed. A follower that cannot
-// do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader.
+// do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader. For offloaded records,
+// the follower instead names the leader as the preferred replica.
 
 const (
 	// redirectCooldown is the minimum time between two redirects of a consumer to a follower. If

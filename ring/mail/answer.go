@@ -102,3 +102,8 @@ type Batches struct {
 	// Next links more Batches of the same shard, which are returned together with these.
 	Next *Batches
 }
+
+// ErrOffloadedOnFollower is a follower's error for a read of records that it has only in the bucket.
+// The reactor recognizes it by its address.
+var ErrOffloadedOnFollower = &proto.Error{Code: proto.CodeNotLeader,
+	Text: "these records are in tiered storage, which only the partition's leader reads"}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
@@ -20,9 +21,6 @@ type ColdReader interface {
 
 // ErrCorruptInBucket is in the chain of a segment.CorruptError for offloaded records.
 var ErrCorruptInBucket = errors.New("in tiered storage")
-
-var errOffloadedOnFollower = &proto.Error{Code: proto.CodeNotLeader,
-	Text: "these records are in tiered storage, which only the partition's leader reads"}
 
 // Offloaded reports whether this replica can read an offset only from the bucket.
 func (p *Partition) Offloaded(offset core.Offset) bool {
@@ -59,7 +57,7 @@ func (p *Partition) readTiered(r *segment.Read) bool {
 			return false
 		}
 		r.Reset()
-		r.Next, r.Err = r.Offset, errOffloadedOnFollower
+		r.Next, r.Err = r.Offset, mail.ErrOffloadedOnFollower
 		return true
 	case p.Offloaded(r.Offset):
 		p.readCold(r)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ import (
 
 // Every kind of reader gets exactly the committed records of a topic that is mostly in the bucket.
 func TestOffloadedRecords(t *testing.T) {
+	t.Parallel()
 	o := newOffloadedTopic(t)
 	t.Run("offsets", o.testOffsets)
 	t.Run("Kafka consumer", o.testKafkaConsumer)
@@ -41,6 +43,40 @@ func TestOffloadedRecords(t *testing.T) {
 			t.Errorf("the value of pulsemq_remote_%s_total does not match %s", name, want)
 		}
 	}
+}
+
+// A follower redirects a reader of offloaded records to the leader, and serves the others itself.
+func TestOffloadedRecordsOnAFollower(t *testing.T) {
+	t.Parallel()
+	nodes := startClusterWith(t, []string{"remote.url=" + t.TempDir(), "storage.retention-interval=100ms"},
+		[]string{"broker.rack=near"})
+	nodes[0].pulsectl("", "topic", "create", "orders", "--partitions", "1", "--config", "remote.storage.enable=true",
+		"--config", "local.retention.bytes=0")
+	producer := newClient(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	large := strings.Repeat("x", 600<<10)
+	sendTo(t, producer, 0, large, large)
+	leader, _, err := producer.PartitionLeader("orders", 0)
+	if must(t, err); leader == 3 {
+		leader = 1
+		transferLeader(t, nodes[0], "orders", 0, uint32(leader))
+	}
+	nodes[0].pulsectl("", "remote", "flush", "orders", "--wait")
+
+	follower := dial(t, nodes[2].kafka)
+	fetch := func(offset int64) kmsg.FetchResponseTopicPartition {
+		return follower.ask(&kmsg.FetchRequest{Version: 11, ReplicaID: -1, MaxBytes: 1, Rack: "near", SessionEpoch: -1,
+			Topics: []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{
+				{CurrentLeaderEpoch: -1, FetchOffset: offset, PartitionMaxBytes: 1}}}},
+		}).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	}
+	eventually(t, "a redirect to the leader", func() bool {
+		p := fetch(0)
+		return p.ErrorCode == 0 && p.PreferredReadReplica == leader
+	})
+	sendTo(t, producer, 0, "local") // any earlier, it could keep the uploaded segment on the disk
+	eventually(t, "the local record from the follower", func() bool { return len(fetch(2).RecordBatches) > 0 })
+	expectPolled(t, newClient(t, nodes[0], kgo.ConsumeTopics("orders"), kgo.Rack("near")), large, large, "local")
 }
 
 func (o *offloadedTopic) testOffsets(t *testing.T) {
