@@ -54,6 +54,13 @@ func TestLocalRetentionBySizeKeepsAtLeastTheLimit(t *testing.T) {
 	}
 }
 
+func TestSegmentsRollAtHalfTheLocalRetention(t *testing.T) {
+	o := LogOptions{Tiered: true, LocalRetentionBytes: 8 << 20, LocalRetentionNanos: 60e9}.withDefaults()
+	if o.SegmentBytes != 4<<20 || o.SegmentNanos != 30e9 {
+		t.Fatalf("segments roll at %d bytes and %d ns, want 4 MiB and 30 s", o.SegmentBytes, o.SegmentNanos)
+	}
+}
+
 // An idle log ends up with no local records, although it has left the cache and forgotten the age of
 // its segments in a restart.
 func TestLocalRetentionByAgeEmptiesAnIdleLog(t *testing.T) {
@@ -136,6 +143,21 @@ func TestOffloadWaitsForAStateFileWithTheManifest(t *testing.T) {
 	r.tick(2e9)
 	r.idle()
 	r.wantStarts("afterward", 0, 6)
+}
+
+func TestOffloadKeepsTheSegmentWithTheNewestState(t *testing.T) {
+	r := newTieredLeader(t, 8, tiered(-1, -1))
+	r.upload(8)
+	r.restart()
+	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics*.state.new", Count: -1})
+	r.lead(2)
+	r.configure(func(o *LogOptions) { o.LocalRetentionBytes = 0 })
+	r.idle()
+	r.wantStarts("while no later state can be written", 0, 6)
+	r.fs.ClearFaults()
+	r.tick(2e9)
+	r.idle()
+	r.wantStarts("afterward", 0, 8)
 }
 
 func TestOlderStateFileRecoversAnOffloadedLog(t *testing.T) {

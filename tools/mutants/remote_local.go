@@ -1,0 +1,142 @@
+package main
+
+import "github.com/pulsemq/pulsemq/tools/overlay"
+
+// remoteLocal holds the rules for removing uploaded records from a local disk, and for compacting a
+// tiered log.
+var remoteLocal = []mutant{
+	{
+		Name:  "remote-local-manifest-offloads",
+		Rule:  "A log keeps its segments unless its manifest offloads.",
+		Find:  "if m := l.manifest(); m != nil && m.Offloads {",
+		Put:   "if m := l.manifest(); m != nil {",
+		Tests: []string{"TestManifestThatDoesNotOffloadKeepsAllSegments"},
+	},
+	{
+		Name:  "remote-local-still-tiered",
+		Rule:  "A topic that is no longer tiered offloads nothing.",
+		Find:  "return l.options.Tiered && l.offloadLimit() > l.start &&",
+		Put:   "return l.offloadLimit() > l.start &&",
+		Tests: []string{"TestOffloadNeedsACommittedManifestAndTheBucket"},
+	},
+	{
+		Name:  "remote-local-sees-bucket",
+		Rule:  "A node that can't see the bucket offloads nothing.",
+		Find:  " && l.owner.(TieredOwner).BucketUsable()",
+		Put:   " && true",
+		Tests: []string{"TestOffloadNeedsACommittedManifestAndTheBucket"},
+	},
+	{
+		Name:  "remote-local-below-remote-end",
+		Rule:  "Only a segment that is entirely below the applied remote end is offloaded.",
+		Find:  "		if g.next > limit {\n			break",
+		Put:   "		if g.header.BaseOffset >= limit {\n			break",
+		Also:  []overlay.Edit{{Find: "l.segments[n].next <= g.stateOffloadLimit", Put: "l.segments[n].header.BaseOffset < g.stateOffloadLimit"}},
+		Tests: []string{"TestOffloadNeedsACommittedManifestAndTheBucket"},
+	},
+	{
+		Name:  "remote-local-state-has-manifest",
+		Rule:  "A segment is offloaded only after a state file's own manifest covers it.",
+		Find:  "for n < i && l.segments[n].next <= g.stateOffloadLimit {",
+		Put:   "for n < i {",
+		Tests: []string{"TestOffloadWaitsForAStateFileWithTheManifest"},
+	},
+	{
+		Name:  "remote-local-later-state",
+		Rule:  "The segment with the newest verified state file is never offloaded.",
+		Find:  "for n < i && l.segments[n].next",
+		Put:   "for n <= i && l.segments[n].next",
+		Tests: []string{"TestOffloadKeepsTheSegmentWithTheNewestState"},
+	},
+	{
+		Name:  "remote-local-oldest-first",
+		Rule:  "Each offloaded segment's removal is durable before the next begins.",
+		Find:  "ordered := l.offloadLimit() > 0",
+		Put:   "ordered := false",
+		Tests: []string{"TestPowerFailureWhileOffloading"},
+	},
+	{
+		Name:  "remote-local-keeps-bytes",
+		Rule:  "A replica keeps at least local.retention.bytes.",
+		Find:  "o.LocalRetentionBytes >= 0 && size >= o.LocalRetentionBytes",
+		Put:   "o.LocalRetentionBytes >= 0 && size+g.bytes() >= o.LocalRetentionBytes",
+		Tests: []string{"TestLocalRetentionBySizeKeepsAtLeastTheLimit"},
+	},
+	{
+		Name:  "remote-local-keeps-age",
+		Rule:  "A replica keeps the segments that are younger than local.retention.ms.",
+		Find:  "return s.age(g.appendLast) > ageMax\n}\n\n// ageWaiter",
+		Put:   "return true\n}\n\n// ageWaiter",
+		Tests: []string{"TestLocalRetentionByAgeEmptiesAnIdleLog"},
+	},
+	{
+		Name:  "remote-local-corrupt-segment",
+		Rule:  "An uploaded segment that is corrupt is offloaded early.",
+		Find:  "unwanted := i <= corrupt ||",
+		Put:   "unwanted := i <= min(corrupt, -1) ||",
+		Tests: []string{"TestCorruptSegmentIsOffloadedEarly"},
+	},
+	{
+		Name:  "remote-local-filling-disk",
+		Rule:  "A disk that is about to fill offloads early.",
+		Find:  "unwanted = unwanted || shortfall > 0 ||",
+		Put:   "unwanted = unwanted ||",
+		Tests: []string{"TestFillingDiskOffloadsJustEnough"},
+	},
+	{
+		Name:  "remote-local-rolls-by-size",
+		Rule:  "Segments roll at half of local.retention.bytes.",
+		Find:  "o.SegmentBytes = min(o.SegmentBytes, o.LocalRetentionBytes/2)",
+		Put:   "o.SegmentBytes = min(o.SegmentBytes, o.LocalRetentionBytes)",
+		Tests: []string{"TestSegmentsRollAtHalfTheLocalRetention"},
+	},
+	{
+		Name:  "remote-local-rolls-by-age",
+		Rule:  "Segments roll at half of local.retention.ms.",
+		Find:  "max(o.LocalRetentionNanos/2, 1e9)",
+		Put:   "max(o.LocalRetentionNanos, 1e9)",
+		Tests: []string{"TestSegmentsRollAtHalfTheLocalRetention"},
+	},
+	{
+		Name:  "remote-local-full-follower-sees-bucket",
+		Rule:  "A follower with a full disk gives up its records only if it sees the bucket.",
+		Find:  "l != nil && l.BucketUsable() && l.log.MostlyBefore(end.offset)",
+		Put:   "l != nil && l.log.MostlyBefore(end.offset)",
+		Tests: []string{"TestFullFollowerIsReplacedOnceItsRecordsAreUploaded"},
+	},
+	{
+		Name:  "remote-local-compacts-uploaded",
+		Rule:  "Compaction stays below the remote end.",
+		Find:  "n < len(segments) && segments[n].End.NextOffset <= m.Next",
+		Put:   "n < len(segments)",
+		Tests: []string{"TestCompactionStaysBelowTheRemoteEnd"},
+	},
+	{
+		Name:  "remote-local-compacts-after-upload",
+		Rule:  "A tiered log is not compacted before its first upload.",
+		Find:  "case !tiered && (m == nil || len(m.Entries) == 0):",
+		Put:   "case m == nil || !tiered && len(m.Entries) == 0:",
+		Tests: []string{"TestCompactionStaysBelowTheRemoteEnd"},
+	},
+	{
+		Name:  "remote-local-compacts-after-disabling",
+		Rule:  "Compaction stays below the remote end while the manifest has entries, even if tiering is off.",
+		Find:  "case !tiered && (m == nil || len(m.Entries) == 0):",
+		Put:   "case !tiered:",
+		Tests: []string{"TestCompactionStaysBelowTheRemoteEnd"},
+	},
+	{
+		Name:  "remote-local-offloaded-not-compacted",
+		Rule:  "A log whose manifest offloads is never compacted.",
+		Find:  "	case m == nil || m.Offloads:\n		return nil",
+		Put:   "	case m == nil:\n		return nil",
+		Tests: []string{"TestLogThatOffloadsIsNotCompacted"},
+	},
+	{
+		Name:  "remote-local-compaction-hold",
+		Rule:  "No compaction pass starts while a rewrite holds the log.",
+		Find:  "c.mono < l.compaction.at || l.compaction.held {",
+		Put:   "c.mono < l.compaction.at {",
+		Tests: []string{"TestCompactionStaysBelowTheRemoteEnd"},
+	},
+}
