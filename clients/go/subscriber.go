@@ -25,7 +25,11 @@ type subscriber struct {
 	// guards the consumer, its partitions and its subscriptions
 	mu            sync.Mutex
 	subscriptions map[uint32]*subscription // by node ID; only those that accept partitions
+	warnedAt      time.Time                // of a storage error
 }
+
+// storageWarningInterval is the shortest time between a consumer's warnings of storage errors.
+const storageWarningInterval = time.Minute
 
 // readPartition is a partition that a consumer reads. Its step asks the leader for records.
 type readPartition interface {
@@ -117,12 +121,18 @@ func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 // tryAgain handles a temporary error. If the leader has changed, it retries immediately when the
 // error names the new leader, and otherwise after a metadata refresh.
 func (r *subscriber) tryAgain(p readPartition, err error, refusal *proto.Error) {
-	r.retryLater(p, time.Now(), err)
+	b, now := p.base(), time.Now()
+	r.retryLater(p, now, err)
+	// A storage error, such as a missing object, may last until an operator fixes it.
+	if refusal.Code == ErrStorageError && now.Sub(r.warnedAt) >= storageWarningInterval {
+		r.warnedAt = now
+		r.client.config.warn("the broker cannot read a partition from its storage; retrying",
+			"topic", b.topic, "partition", b.number, "error", err)
+	}
 	if !staleMetadata(err) && refusal.Code != ErrPartitionUnavailable &&
 		refusal.Code != ErrShuttingDown {
 		return
 	}
-	b := p.base()
 	if r.client.cluster.LearnLeader(b.topic, b.id, b.number, refusal.Leader) {
 		b.notBefore = time.Time{}
 	} else {

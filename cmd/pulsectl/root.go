@@ -154,7 +154,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	client, err := s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
-		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))) // pulsectl prints its own
+		pulsemq.ClientLogger(slog.New(storageErrors{slog.DiscardHandler, s})))
 	if err == nil && strings.HasPrefix(s.brokers, "unix:") {
 		s.socketWarning.Do(func() { s.warnOfSocket(ctx, client) })
 	}
