@@ -3,6 +3,7 @@
 package s3test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -96,7 +97,8 @@ func write(t testing.TB, path, text string) {
 	}
 }
 
-// createBucket returns once the server has stored an object, which takes longer than to start.
+// createBucket returns once the server has stored two objects. A new server can take 20 seconds for
+// one of them, which would use up most of a broker's deadline.
 func (s *Server) createBucket() error {
 	client, err := minio.New(s.Address, &minio.Options{Region: "us-east-1", MaxRetries: 1,
 		Creds: credentials.NewStaticV4(accessKey, secretKey, "")})
@@ -105,14 +107,14 @@ func (s *Server) createBucket() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), startWait)
 	defer cancel()
-	for _, step := range []func() error{
-		func() error { return client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) },
-		func() error {
-			_, err := client.FPutObject(ctx, Bucket, "ready", s.Credentials, minio.PutObjectOptions{})
-			return err
-		},
-		func() error { return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{}) },
-	} {
+	create := func() error { return client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) }
+	put := func() error {
+		const size = 8 << 10
+		_, err := client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, size)), size, minio.PutObjectOptions{})
+		return err
+	}
+	remove := func() error { return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{}) }
+	for _, step := range []func() error{create, put, remove, put, remove} {
 		for err := step(); err != nil; err = step() {
 			if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
 				return err
