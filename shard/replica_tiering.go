@@ -10,7 +10,7 @@ import (
 func (r *localReplica) Manifest() *object.Manifest { return r.applied.Manifest }
 
 // BucketUsable reports whether this node has recently seen its cluster's data in the bucket, and a
-// leader has looked for the manifest's objects since the cluster or the partition was last resumed.
+// leader has verified the manifest since the cluster was last resumed.
 func (r *localReplica) BucketUsable() bool {
 	status, m := r.machine().RemoteStatus(), r.applied.Manifest
 	return status.Usable(r.machine().Now) && m != nil && m.Verified == status.Resumed

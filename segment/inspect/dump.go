@@ -283,6 +283,8 @@ func newFrameLine(name string, position int64, h *format.FrameHeader, payload []
 		}
 	case format.FrameMarker:
 		l.Detail = describeMarker(payload)
+	case format.FrameManifest:
+		l.Detail = describeManifest(payload)
 	case format.FrameCheckpoint:
 		n := 0
 		if err := format.ParseCheckpoints(payload, func(*format.Checkpoint) { n++ }); err != nil {

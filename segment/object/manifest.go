@@ -18,7 +18,8 @@ const (
 	manifestFlags = manifestOffloads | manifestFenced | manifestVerified
 )
 
-// Unverified is the Manifest.Verified of a partition that has been fenced. No metadata epoch equals it.
+// Unverified is the Manifest.Verified of a partition that has been fenced, or that lacks an object. No
+// metadata epoch equals it.
 const Unverified = math.MaxUint64
 
 // Manifest lists a partition's objects. A manifest that has been shared never changes: Clone it

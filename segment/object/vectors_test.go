@@ -3,6 +3,7 @@ package object_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -34,10 +35,31 @@ func sampleManifest() (*object.Manifest, object.Page) {
 	return m, pages[0]
 }
 
+// samplePointState has one other section, and a manifest with every flag.
+func samplePointState() []byte {
+	m, _ := sampleManifest()
+	m.Fenced, m.Verified = true, 17
+	return object.AppendPointManifest([]byte{0, 1, 2, 0, 0, 0, 3, 'a', 'b', 'c'}, m)
+}
+
+func TestPointManifestNeedsTheWholeSection(t *testing.T) {
+	state := samplePointState()
+	if m, err := object.PointManifest(state); err != nil || !m.Offloads || !m.Fenced || m.Verified != 17 ||
+		len(m.Entries) != 2 {
+		t.Fatalf("got %+v, %v", m, err)
+	}
+	for n := range len(state) {
+		if _, err := object.PointManifest(state[:n]); !errors.Is(err, object.ErrCorrupt) {
+			t.Errorf("the first %d bytes give the error %v", n, err)
+		}
+	}
+}
+
 func TestGoldenVectors(t *testing.T) {
 	_, data := sampleObject(t)
 	m, page := sampleManifest()
-	for name, b := range map[string][]byte{"object": data, "page": page.Data, "manifest": m.Append(nil)} {
+	for name, b := range map[string][]byte{"object": data, "page": page.Data, "manifest": m.Append(nil),
+		"point_state": samplePointState()} {
 		var text strings.Builder
 		fmt.Fprintf(&text, "size %d\n", len(b))
 		for at := 0; at < len(b); at += 32 {
@@ -92,6 +114,20 @@ func FuzzPage(f *testing.F) {
 		entries, err := object.ParsePage(seal(bytes.Clone(b)), partition, &page.Entry)
 		if err == nil && (entries.Find(page.Entry.Base) == nil || entries[0].IsPage()) {
 			t.Fatalf("accepted %+v", entries)
+		}
+	})
+}
+
+func FuzzPointManifest(f *testing.F) {
+	f.Add(samplePointState())
+	f.Fuzz(func(t *testing.T, state []byte) {
+		m, err := object.PointManifest(state)
+		if err != nil {
+			return
+		}
+		again, err := object.PointManifest(object.AppendPointManifest([]byte{0, 1}, m))
+		if err != nil || !reflect.DeepEqual(again, m) {
+			t.Fatalf("%+v became %+v, %v", m, again, err)
 		}
 	})
 }

@@ -7,30 +7,52 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
-// An audit is the first full sweep after an operator has resumed the cluster or the partition. Until
-// a manifest records its end in Verified, no replica offloads, so the local start stays where it is.
-//
-// Only an audit replaces the missing objects of a log that offloads. At other times, the operator may
-// be about to put them back, and a repair can cut off an entry whose older records are not on the disk.
+// An audit is a full sweep that runs while no replica offloads, because the manifest is not verified.
+// That is so after an operator has resumed the cluster or the partition, and after a sweep has missed
+// an object whose records are still on the disk. The local start therefore stays where it is until
+// those records are in the bucket again.
 
 // repair describes a rewrite of the part of an offloading log that is still on the leader's disk.
 type repair struct {
 	kept object.Entries // the entries below from
 	from core.Offset
+	// cuts is set if the last kept entry is the offloaded part of a missing one. It has another key, so
+	// putting the original back no longer helps.
+	cuts bool
 }
 
-// finishAudit lets the replicas offload again, or asks for a repair first. A log that doesn't offload
-// needs no repair, because any missing object causes a rewrite.
-func (w *sweep) finishAudit() {
-	m := &w.manifest
-	if w.mode != modeUpload || w.basis == nil || m.draft.Verified == w.resumed {
+// unverified reports whether the committed manifest keeps the replicas from offloading, and the next
+// one will too.
+func (s *session) unverified() bool {
+	return s.mode == modeUpload && !s.isGroups() && s.Manifest.Verified != s.resumed &&
+		s.manifest.draft.Verified != s.resumed
+}
+
+// actOnMissing stops offloading, asks for a repair or lets offloading continue, after a full sweep. A
+// log that doesn't offload needs no repair, because any missing object causes a rewrite.
+func (w *sweep) actOnMissing() {
+	if w.mode != modeUpload || w.isGroups() {
 		return
 	}
+	m := &w.manifest
+	var r *repair
 	if m.draft.Offloads {
-		w.rewrites.repair = w.findRepair(w.basis.Entries, w.Replica.LocalStart())
+		r = w.findRepair(w.basis.Entries, w.Replica.LocalStart())
+		w.rewrites.repair, w.rewrites.wanted = nil, false
 	}
-	if w.rewrites.repair == nil && (m.draft.Offloads || w.missing.count == 0) {
+	switch {
+	case !w.audit:
+		if r != nil {
+			m.draft.Verified, m.dirty, w.sweeps.wantAudit = object.Unverified, true, true
+		}
+	case r == nil:
 		m.draft.Verified, m.dirty = w.resumed, true
+	case r.cuts && m.draft.Verified == object.Unverified:
+		// Only a resume of the cluster gives the objects up. The operator may still put them back.
+		w.Shard.Ports.Log.Error("a tiered partition offloads nothing until its missing objects are put back or trimmed",
+			w.logAttrs("local_start", r.from)...)
+	default:
+		w.rewrites.repair = r
 	}
 }
 
@@ -48,7 +70,7 @@ func (w *sweep) findRepair(entries object.Entries, localStart core.Offset) *repa
 		default: // the lost offsets keep an entry, so that readers get an error and sweeps report it
 			e.RecordBytes = int64(float64(e.RecordBytes) * float64(localStart-e.Base) / float64(e.Next-e.Base))
 			e.Next = localStart
-			r = &repair{kept: object.Entries{e}, from: localStart}
+			r = &repair{kept: object.Entries{e}, from: localStart, cuts: localStart > w.Replica.LogStartOffset()}
 		}
 		if r != nil {
 			r.kept = slices.Concat(entries[:i], r.kept)

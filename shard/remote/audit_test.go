@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
+	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -63,23 +64,72 @@ func TestNothingIsOffloadedAfterAResumeUntilItIsInTheBucketAgain(t *testing.T) {
 	}
 }
 
+// partlyOffloaded returns a broker with 90 records, whose first page lists both offloaded and local
+// records. It also returns the keys that have only offloaded records.
+func partlyOffloaded(t *testing.T) (b *broker, offloaded []string) {
+	b = newBroker(t, small)
+	b.produce(20)
+	b.flush()
+	b.offload()
+	b.set("local.retention.ms", "unlimited")
+	offloaded = b.dataKeys()
+	b.produce(70)
+	if b.flush(); b.localStart() != 20 {
+		t.Fatalf("the local start is %d", b.localStart())
+	}
+	return b, offloaded
+}
+
+func TestASweepUploadsAMissingObjectAgainIfItsRecordsAreLocal(t *testing.T) {
+	b, offloaded := partlyOffloaded(t)
+	b.damaged = true
+	b.Bucket.Store.Delete(b.dataKeys()[len(offloaded)])
+	b.wait(sweepInterval)
+	b.damaged = false
+	if b.offload(); b.localStart() != 90 || b.status().MissingObjects != 0 {
+		t.Fatalf("the local start is %d, and the status is %+v", b.localStart(), b.status())
+	}
+	b.wantProtected()
+}
+
+func TestAMissingPageWithOffloadedRecordsStopsOffloadingUntilItIsBackOrTrimmed(t *testing.T) {
+	for _, fix := range []string{"put back", "trim"} {
+		t.Run(fix, func(t *testing.T) {
+			b, _ := partlyOffloaded(t)
+			key := b.manifest().Entries[0].Key(b.id)
+			page, _ := b.Bucket.Store.Object(key)
+			b.damaged = true
+			b.Bucket.Store.Delete(key)
+			b.verify()
+			b.offload()
+			b.restart()
+			if b.wait(2 * sweepInterval); b.localStart() != 20 || b.status().MissingKey != key {
+				t.Fatalf("the local start is %d, and the status is %+v", b.localStart(), b.status())
+			}
+			if fix == "trim" {
+				b.trim(20)
+			} else {
+				b.Bucket.Store.Put(key, page)
+			}
+			b.wait(sweepInterval)
+			b.damaged = false
+			if b.offload(); b.localStart() != 90 {
+				t.Fatalf("the local start is still %d", b.localStart())
+			}
+			b.wantProtected()
+		})
+	}
+}
+
 func TestARepairKeepsAnErrorForTheRecordsThatAreLost(t *testing.T) {
 	for _, lost := range []string{"everything", "the objects", "the newest objects"} {
 		t.Run(lost, func(t *testing.T) {
-			b := newBroker(t, small)
-			b.produce(20)
-			b.flush()
-			b.offload()
-			b.set("local.retention.ms", "unlimited")
-			older, local := b.dataKeys(), b.localStart()
-			b.produce(70)
-			if b.flush(); local == 0 {
-				t.Fatal("nothing was offloaded")
-			}
+			b, older := partlyOffloaded(t)
+			local := b.localStart()
 			b.damaged = true
 			for _, key := range b.dataKeys() {
 				data, _ := b.Bucket.Store.Object(key)
-				if lost == "everything" || len(data) > 4096 && (lost == "the objects" || key > older[len(older)-1]) {
+				if lost == "everything" || len(data) > object.HeaderBytes && (lost == "the objects" || key > older[len(older)-1]) {
 					b.Bucket.Store.Delete(key)
 				}
 			}

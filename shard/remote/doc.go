@@ -13,8 +13,8 @@
 //  4. It uploads a restore point at intervals, and then deletes the previous one (point.go).
 //  5. It deletes the objects that its own newest restore point doesn't need (sweep.go).
 //
-// After an operator has resumed the cluster or the partition, the bucket may lack anything. No replica
-// offloads until a session has looked, and has uploaded again what is still on its disk (audit.go).
+// While the bucket may lack objects, no replica offloads. A session looks for them, and uploads again
+// what is still on its disk (audit.go).
 //
 // If tiering is turned off, a session only deletes.
 //

@@ -84,6 +84,7 @@ func (s *session) stepRewrite() {
 		draft, from = s.manifest.draft, r.repair.from
 		draft.Entries, r.repair, s.sweeps.wantAudit = r.repair.kept, nil, true // to report what stays lost
 		draft.DropBelow(s.Replica.LogStartOffset())
+		s.rewriteAt = s.Shard.Now + int64(s.shared.options().SweepInterval) // the bucket may keep losing objects
 	}
 	s.manifest.draft, s.manifest.dirty, draft.Verified = draft, true, s.resumed
 	s.objects.next, s.objects.exhausted = from, 0

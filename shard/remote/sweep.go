@@ -26,6 +26,7 @@ type sweep struct {
 	*session
 	full     bool
 	dry      bool // it deletes no objects
+	audit    bool // no replica offloads while it runs
 	logStart core.Offset
 	basis    *object.Manifest
 
@@ -57,15 +58,15 @@ func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok boo
 }
 
 // stepSweep starts a sweep if one is due. The first one waits for an interval, which gives a cluster
-// time to notice that it has a clone. An audit deletes no objects, so it need not wait.
+// time to notice that it has a clone. A dry sweep need not wait.
 func (s *session) stepSweep() {
 	q, o, now := &s.sweeps, s.shared.options(), s.Shard.Now
 	m, logStart, ok := s.sweepBasis()
 	if q.running != nil || !ok {
 		return
 	}
-	urgent := s.verified.requested || q.wantAudit
-	full := urgent || q.wantFull || s.due(q.fullAt)
+	urgent := s.verified.requested || q.wantAudit && s.Manifest.Verified == s.manifest.draft.Verified
+	full := urgent || q.wantFull || s.unverified() || s.due(q.fullAt)
 	if !urgent && (!full && logStart < q.oldest || !s.due(q.startedAt+int64(o.SweepInterval))) {
 		return
 	}
@@ -74,9 +75,9 @@ func (s *session) stepSweep() {
 		return
 	}
 	b.sweeps++
-	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, logStart: logStart, basis: m,
-		reached: map[object.Name]reachedEntry{}, local: map[object.Name]object.Entries{}}
-	if q.running, q.wantAudit = w, false; !w.dry {
+	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, audit: s.unverified(),
+		logStart: logStart, basis: m, reached: map[object.Name]reachedEntry{}, local: map[object.Name]object.Entries{}}
+	if q.running, q.wantAudit = w, q.wantAudit && !urgent; !w.dry {
 		q.startedAt, q.oldest = now, math.MaxInt64
 	}
 	if full && !w.dry {
@@ -198,7 +199,7 @@ func (w *sweep) finish() {
 		}
 		w.reportMissing(names)
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
-		w.finishAudit()
+		w.actOnMissing()
 	}
 	w.endSweep()
 }

@@ -77,6 +77,7 @@ func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 	for _, fault := range []string{"missing", "corrupt"} {
 		t.Run(fault, func(t *testing.T) {
 			b := uploaded(t)
+			b.offload()
 			key := b.manifest().Entries[0].Key(b.id)
 			page, _ := b.Bucket.Store.Object(key)
 			if b.damaged = true; fault == "missing" {
@@ -102,6 +103,7 @@ func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 
 func TestVerifyReportsMissingAndTruncatedObjectsUntilTheyAreTrimmed(t *testing.T) {
 	b := uploaded(t)
+	b.offload()
 	keys := slices.DeleteFunc(b.dataKeys(), func(key string) bool {
 		data, _ := b.Bucket.Store.Object(key)
 		return len(data) < object.HeaderBytes

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -122,7 +123,8 @@ func TestARestorePointHasNoTransactionState(t *testing.T) {
 
 func TestALostMarkerCostsTheBucketOnlyItsTransaction(t *testing.T) {
 	b := newBroker(t, small)
-	b.fail = failing(matching(core.BucketPut, "/"))
+	b.fail = failing(matching(core.BucketList, "/point/"))
+	b.restart() // nothing is exported until the list succeeds
 	p := b.NewTransactionalProducer("billing")
 	p.Produce(b.id, 1)
 	// These two arrive together, so they would share a frame.
@@ -134,9 +136,7 @@ func TestALostMarkerCostsTheBucketOnlyItsTransaction(t *testing.T) {
 	b.Answers()
 	p.Abort()
 	b.produce(10)
-	for range 2000 { // these push the aborted range out of the partition's state
-		p.Produce(b.id, 1)
-		p.Commit()
+	for range aborted.RangesDefault { // these push the aborted range out of the partition's state
 		p.Produce(b.id, 1)
 		p.Abort()
 	}
@@ -145,9 +145,13 @@ func TestALostMarkerCostsTheBucketOnlyItsTransaction(t *testing.T) {
 	b.fail = nil
 	b.idle()
 	b.flush()
-	if got := offsets(b.restored()); len(got) < 2 || got[0] != 2 || got[1] != 3 {
-		t.Errorf("the bucket's records begin with the offsets %v", got[:min(5, len(got))])
+	if got := offsets(b.restored()); len(got) != 11 || got[0] != 2 {
+		t.Fatalf("the bucket has the offsets %v", got)
 	}
+	if b.offload(); b.localStart() < 3 {
+		t.Fatal("the transaction was not offloaded")
+	}
+	shardtest.WantCode(t, b.One(b.FetchRequest(b.id, 0)).Err, proto.CodeCorruptRecord)
 }
 
 func TestAnOnlyCopyIsUploadedWithItsGap(t *testing.T) {
