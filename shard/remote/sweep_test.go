@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -227,4 +228,35 @@ func TestTurningTieringOffAndOnContinuesTheManifest(t *testing.T) {
 	b.verify()
 	b.wantStored(true, before...)
 	b.wantNoGarbage()
+}
+
+func TestASweepLeavesInheritedObjectsAlone(t *testing.T) {
+	b := uploaded(t)
+	b.produce(7)
+	b.flush()
+	b.offload()
+	// Move the top-level objects to another cluster's prefix, as if this cluster had been restored.
+	m := b.manifest().Clone()
+	var inherited []string
+	for i := range m.Entries {
+		if e := &m.Entries[i]; !e.IsPage() {
+			data, _ := b.Bucket.Store.Object(e.Key(b.id))
+			e.Cluster = "older"
+			b.Bucket.Store.Put(e.Key(b.id), data)
+			inherited = append(inherited, e.Key(b.id))
+		}
+	}
+	_, err := b.parts().Replica.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync)
+	if b.RunUntilIdle(); err != nil || len(inherited) == 0 {
+		t.Fatalf("the manifest is %+v, and the error is %v", m, err)
+	}
+	b.restart()
+	if b.verify(); b.status().MissingObjects != 0 {
+		t.Errorf("the status is %+v", b.status())
+	}
+	b.wantProtected()
+	b.trim(b.end())
+	b.wait(2 * sweepInterval)
+	b.wantNoGarbage()
+	b.wantStored(true, inherited...)
 }

@@ -169,3 +169,20 @@ func TestAnOnlyCopyIsUploadedWithItsGap(t *testing.T) {
 	}
 	shardtest.WantCode(t, b.One(b.FetchRequest(b.id, 12)).Err, proto.CodeCorruptRecord)
 }
+
+func TestARestorePointFollowsTheLogStartWhileItWaits(t *testing.T) {
+	b := uploaded(t)
+	p := b.NewTransactionalProducer("billing")
+	p.Produce(b.id, 1)
+	b.flush()
+	b.trim(30)
+	b.produce(30)
+	p.Commit()
+	if piece, m := b.point(); piece.State.LogStart != 30 || piece.State.NextOffset != 71 || m.Next > 71 {
+		t.Fatalf("the restore point has the offsets [%d, %d), and its manifest ends at %d",
+			piece.State.LogStart, piece.State.NextOffset, m.Next)
+	}
+	if got := offsets(b.restored()); len(got) != 41 {
+		t.Errorf("the bucket has the offsets %v", got)
+	}
+}
