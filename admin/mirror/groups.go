@@ -36,6 +36,20 @@ func (m *Mirror) reached(c *checkpoint) bool {
 	return true
 }
 
+// outdated reports whether a checkpoint describes a log that the source no longer has. That is so if a
+// partition's watermark has fallen, or is unknown again because its topic was recreated. The caller
+// must check this after it updates the topics, and before it reads their watermarks.
+func (m *Mirror) outdated(c *checkpoint) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		if mark, known := c.watermarks[p.key]; known && p.watermark < mark {
+			return true
+		}
+	}
+	return false
+}
+
 // hasCopied reports whether the destination has the source's messages below an offset.
 func (p *partition) hasCopied(offset int64) bool {
 	return p.seen && p.tail == nil && p.next >= offset

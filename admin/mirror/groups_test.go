@@ -68,6 +68,33 @@ func TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup(t *testing.T) {
 	}
 }
 
+func TestOffsetsOfADeletedTopicDoNotReachItsSuccessor(t *testing.T) {
+	source, destination := startSite(t), startSite(t)
+	source.create("t", 1)
+	source.produce("t", 0, "old", "old")
+	source.commit("g", "t", 2)
+	source.create("slow", 1)
+	blocker := source.begin("slow", "open") // keeps the first offsets pending
+	m := runMirror(source, destination, Options{})
+	awaitCopy(source, destination, "t", 2)
+	m.awaitRounds(2)
+
+	_, err := source.admin.DeleteTopic(source.ctx, "t")
+	must(t, err)
+	m.awaitState("t", StateStopped, "the source has no such topic")
+	_, err = destination.admin.DeleteTopic(destination.ctx, "t")
+	must(t, err)
+	source.create("t", 1)
+	source.produce("t", 0, "new", "new", "new")
+	source.commit("later", "t", 1)
+	awaitCopy(source, destination, "t", 3)
+	must(t, blocker.EndTransaction(source.ctx, kgo.TryAbort))
+	destination.awaitCommitted("later", "t", 1)
+	if offset, _ := destination.committed("g", "t"); offset != -1 {
+		t.Errorf("the group is at offset %d in a topic that it has never read", offset)
+	}
+}
+
 // The mirror must notice a promotion before it acts, not at its next periodic check.
 func TestPromotedTopicIsLeftAlone(t *testing.T) {
 	source, destination := startSite(t), startSite(t)

@@ -72,9 +72,8 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 // problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
-	request, cancel := m.request(ctx)
-	topics, err := m.source.topics(request, m.options.Topics)
-	if cancel(); err != nil && ctx.Err() == nil {
+	topics, err := m.connect(ctx)
+	if err != nil && ctx.Err() == nil {
 		return err
 	}
 	if err == nil && len(topics) == 0 {
@@ -86,6 +85,19 @@ func (m *Mirror) Run(ctx context.Context) error {
 		sleep(ctx, m.options.Interval)
 	}
 	return nil
+}
+
+// connect returns the source's selected topics. It makes one attempt for each address, because the
+// client moves on to the next address by itself only after a quick failure, and not after a timeout.
+func (m *Mirror) connect(ctx context.Context) (topics []sourceTopic, err error) {
+	for range m.source.seeds {
+		request, cancel := m.request(ctx)
+		topics, err = m.source.topics(request, m.options.Topics)
+		if cancel(); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return topics, err
 }
 
 // round does the work that is not per partition. The package comment explains its order.
@@ -113,6 +125,9 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		complete = report("cannot read the groups' offsets; retrying", err)
 	}
 	complete = report("cannot update the topics; retrying", m.updateTopics(ctx, all)) && complete
+	if m.pending != nil && m.outdated(m.pending) {
+		m.pending = nil
+	}
 	m.assign(ctx)
 	c.watermarks, err = m.readWatermarks(ctx)
 	if report("cannot read the source's high watermarks; retrying", err) && complete {

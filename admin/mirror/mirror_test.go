@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -96,8 +97,9 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 		}
 		return err
 	})
+	m.awaitRounds(1) // the round that made the last change may not have logged it yet
 	before := m.logged()
-	if m.awaitRounds(checkRounds + 1); strings.Count(m.logged(), "settings") > strings.Count(before, "settings")+1 {
+	if m.awaitRounds(checkRounds + 1); strings.Count(m.logged(), "settings") > strings.Count(before, "settings") {
 		t.Error("the mirror keeps changing settings that are already equal")
 	}
 
@@ -144,6 +146,40 @@ func TestLogStartFollowsTheSource(t *testing.T) {
 		!strings.Contains(metrics.String(), "\npulsectl_mirror_missed_offsets_total 2\n") {
 		t.Errorf("want the log and the metrics to report two missed offsets, got\n%s", &metrics)
 	}
+}
+
+func TestTieredMirrorResumesFromTheBucket(t *testing.T) {
+	const far = 10_000_000_000 // the gap is wider than 32 bits
+	const large = "producer.max-batch-bytes=2MiB"
+	source := startSite(t, large)
+	destination := startSite(t, large, "remote.url="+t.TempDir(), "storage.retention-interval=100ms")
+	id := source.create("t", 1, "mirror=true")
+	first, second := batchOf(t, "a", "b"), batchOf(t, "c")
+	first.SetBaseOffset(0)
+	second.SetBaseOffset(far)
+	_, err := source.admin.MirrorBatches(source.ctx, "t", id, 0, append(appendGap([]proto.Batch{first}, 2, far), second))
+	must(t, err)
+	_, err = source.admin.AlterTopic(source.ctx, "t", pulsemq.TopicChange{Unset: []string{"mirror"}})
+	must(t, err)
+	must(t, source.begin("t", "aborted").EndTransaction(source.ctx, kgo.TryAbort))
+	source.awaitBounds("t", fmt.Sprint("0-", far+3))
+	source.produce("t", 0, strings.Repeat("d", 600<<10)) // over 1 MiB with its key, so it gets an object
+
+	m := runMirror(source, destination,
+		Options{Config: map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0"}})
+	destination.awaitBounds("t", fmt.Sprint("0-", far+4))
+	m.stop()
+	eventually(t, func() error {
+		topics, err := destination.admin.FlushRemote(destination.ctx, "t")
+		if err == nil && topics[0].Partitions[0].LocalStartOffset != far+4 {
+			err = fmt.Errorf("the topic is still on the local disk: %+v", topics[0])
+		}
+		return err
+	})
+	source.produce("t", 0, "e")
+	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	must(t, err)
+	awaitCopy(source, destination, "t", 5)
 }
 
 func TestRecreatedSourceStopsTheTopic(t *testing.T) {
@@ -250,6 +286,20 @@ func TestRestartsAndFailoversLoseAndDuplicateNothing(t *testing.T) {
 		}
 	}
 	awaitCopy(source, destination, "t", sent)
+}
+
+// The Kafka client begins with a random address, so only half of the runs try the silent one.
+func TestUnresponsiveAddressIsSkipped(t *testing.T) {
+	t.Parallel() // it may wait for the Kafka client's timeouts
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	source := startSite(t)
+	source.create("t", 1)
+	source.kafka = silent.Addr().String() + "," + source.kafka
+	if topics, err := newMirror(source, source, Options{}).connect(source.ctx); err != nil || len(topics) != 1 {
+		t.Errorf("want the topic from the other address, got %v and %v", topics, err)
+	}
 }
 
 func TestUnreachableSourceFailsAtTheStart(t *testing.T) {

@@ -109,10 +109,7 @@ func (p *Promotion) sortGroups() {
 // If it returns both a promotion and an error, some topics may have been promoted.
 func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, error) {
 	m.mode, m.options.KeepHistory = modePromote, true // it cannot know how Run was started
-	if err := m.updateTopics(ctx, true); err != nil {
-		return nil, err
-	}
-	if err := m.addOrphans(ctx); err != nil {
+	if err := m.findTopics(ctx); err != nil {
 		return nil, err
 	}
 	defer m.goroutines.Wait()

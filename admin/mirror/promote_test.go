@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // promptly returns options without a quiet period.
@@ -99,16 +101,32 @@ func TestPromotionCopiesTheRestItself(t *testing.T) {
 		t.Errorf("want a lag of 1, got %+v", topics)
 	}
 	writes := 3
-	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, promptly(func([]Obstacle) {
+	o := promptly(func([]Obstacle) {
 		if writes > 0 {
 			source.produce("t", 0, "late")
 			writes--
 		}
-	}))
+	})
+	o.Quiet = time.Nanosecond // the first attempt waits, even if the copy is already complete
+	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, o)
 	must(t, err)
 	if got := destination.records("t"); writes != 0 || len(got) != 6 {
 		t.Errorf("want all 6 messages, got %v with %d writes left", got, writes)
 	}
+}
+
+func TestPromotionDoesNotWaitForALastBatchThatCannotBeCompared(t *testing.T) {
+	source, destination := startMirrored(t)
+	_, err := source.admin.AppendBatch(source.ctx, "t", 0, kafkaBatch(t, 0, 1, -1, uint16(proto.CodecGzip), "not gzip"))
+	must(t, err)
+	m := runMirror(source, destination, Options{})
+	destination.awaitBounds("t", "0-3")
+	m.stop()
+	if end, err := m.readTail(source.ctx, partitionKey{"t", 0}, 0, 3); end != nil || err != nil {
+		t.Fatalf("want no tail to compare, got %+v and %v", end, err)
+	}
+	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	must(t, err)
 }
 
 func TestForcedPromotionNeedsNoSource(t *testing.T) {

@@ -40,8 +40,8 @@ var Mechanisms = []string{"scram-sha-256", "scram-sha-512", "plain"}
 
 // Source is a client of the source cluster. It speaks the Kafka protocol.
 type Source struct {
-	client  *kgo.Client
-	address string
+	client *kgo.Client
+	seeds  []string
 }
 
 // NewSource validates the configuration and returns a client, which connects on first use.
@@ -71,7 +71,7 @@ func NewSource(c SourceConfig) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{client, strings.Join(seeds, ",")}, nil
+	return &Source{client, seeds}, nil
 }
 
 // Close closes the connections.
@@ -166,5 +166,5 @@ func (s *Source) explain(err error) error {
 		strings.Contains(err.Error(), "correlation ID mismatch"): // the native port's response
 		hint = "; check that this is a Kafka port, and whether it needs TLS (kafkas://) or a password (--from-user)"
 	}
-	return fmt.Errorf("cannot read from the source %s: %w%s", s.address, err, hint)
+	return fmt.Errorf("cannot read from the source %s: %w%s", strings.Join(s.seeds, ","), err, hint)
 }

@@ -97,10 +97,7 @@ func (m *Mirror) Inspect(ctx context.Context) ([]TopicStatus, error) {
 
 // observe reads the state of both clusters without fetching messages.
 func (m *Mirror) observe(ctx context.Context) error {
-	if err := m.updateTopics(ctx, true); err != nil {
-		return err
-	}
-	if err := m.addOrphans(ctx); err != nil {
+	if err := m.findTopics(ctx); err != nil {
 		return err
 	}
 	// The destination was read first, so it cannot be ahead unless the source has lost messages.
@@ -115,6 +112,17 @@ func (m *Mirror) observe(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// findTopics connects to the source, and finds the selected topics of both clusters.
+func (m *Mirror) findTopics(ctx context.Context) error {
+	if _, err := m.connect(ctx); err != nil {
+		return err
+	}
+	if err := m.updateTopics(ctx, true); err != nil {
+		return err
+	}
+	return m.addOrphans(ctx)
 }
 
 // addOrphans adds the destination's selected mirrors that the source does not list.

@@ -57,7 +57,8 @@ func eachRecord(b proto.Batch, f func(*proto.Record)) {
 	}
 }
 
-// readTail reads the destination's tail within the offsets [start, next).
+// readTail reads the destination's tail within the offsets [start, next). It returns nil if there is
+// nothing to compare, because an idle source would never send the batch that ends the comparison.
 func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int64) (*tail, error) {
 	t := &tail{empty: next, next: next}
 	for n := 0; n < tailBatchesMax && t.empty > start; n++ {
@@ -78,6 +79,9 @@ func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int
 			}
 		})
 		break
+	}
+	if t.first() == next {
+		return nil, nil
 	}
 	return t, nil
 }

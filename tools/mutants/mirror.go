@@ -73,6 +73,20 @@ var mirroring = []mutant{
 		Tests: []string{"TestOffsetsNeverRunAheadOfTheData"},
 	},
 	{
+		Name:  "mirror-drops-outdated-offsets",
+		Rule:  "Groups' offsets from a deleted topic are not written to a new topic with its name.",
+		Find:  "m.pending != nil && m.outdated(m.pending)",
+		Put:   "false",
+		Tests: []string{"TestOffsetsOfADeletedTopicDoNotReachItsSuccessor"},
+	},
+	{
+		Name:  "mirror-skips-empty-tail",
+		Rule:  "A mirror does not wait to compare a tail that has no offsets.",
+		Find:  "if t.first() == next {",
+		Put:   "if false {",
+		Tests: []string{"TestPromotionDoesNotWaitForALastBatchThatCannotBeCompared"},
+	},
+	{
 		Name:  "mirror-keeps-moved-group",
 		Rule:  "A group that has moved to the destination is not set back.",
 		Find:  "has && offset > c.offset && c.offset >= previous[key].offset",
