@@ -94,10 +94,17 @@ func remoteNodes(ctx context.Context, a *pulsemq.Admin) ([]report.Remote, error)
 
 func remoteStatusOf(nodes []report.Remote, topics []pulsemq.RemoteTopic, withPartitions bool) RemoteStatus {
 	s := RemoteStatus{Nodes: nodes, Topics: []RemoteTopic{}, Inherited: []string{}}
+	untroubled := map[uint32]bool{}
 	for _, n := range nodes {
 		s.noteMode(n.Mode)
+		untroubled[n.Node] = n.Problem == "" && n.Error == ""
 	}
 	for i := range topics {
+		// A node can't use the bucket until its first check has finished, which is not a failure.
+		for j := range topics[i].Partitions {
+			p := &topics[i].Partitions[j]
+			p.BucketUsable = p.BucketUsable || untroubled[p.Leader]
+		}
 		t := remoteTopicOf(&topics[i])
 		for _, p := range topics[i].Partitions {
 			s.noteMode(p.Mode)

@@ -69,6 +69,14 @@ func TestANodesProblemIsNotRepeatedForEveryTopic(t *testing.T) {
 	}
 }
 
+func TestANodeThatIsStillCheckingTheBucketIsNotAProblem(t *testing.T) {
+	checking := func(p *pulsemq.RemotePartition) { p.BucketUsable, p.RestorePointIndex = false, 0 }
+	s := remoteStatusOf([]report.Remote{{Node: 1, Mode: report.RemoteActive}}, tiered(checking), true)
+	if len(s.Problems) > 0 || s.Topics[0].State != RemoteStarting {
+		t.Errorf("got %q with %q, want starting without a problem", s.Topics[0].State, s.Problems)
+	}
+}
+
 func TestFlushWaitsForTheIndexThatItFirstSaw(t *testing.T) {
 	for name, steps := range map[string][]func(*pulsemq.RemotePartition){
 		"producers continue":            {at(20, 10), at(30, 19), at(40, 20)},

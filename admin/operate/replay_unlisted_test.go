@@ -11,6 +11,7 @@ import (
 
 // Listing groups times out while any group coordinator is unavailable.
 func TestAReplayDoesNotNeedTheListOfGroups(t *testing.T) {
+	address := processtest.Start(t).Address // before the timeout starts, because it may build the broker
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	check := func(err error) {
@@ -19,7 +20,7 @@ func TestAReplayDoesNotNeedTheListOfGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	client, err := pulsemq.Connect(ctx, processtest.Start(t).Address)
+	client, err := pulsemq.Connect(ctx, address)
 	check(err)
 	defer client.Close()
 	_, err = client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: "t", Partitions: 1})
