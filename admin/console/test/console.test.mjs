@@ -522,7 +522,7 @@ test("a transaction is aborted after a confirmation, but not a later one with it
 });
 
 test("a tiered topic is flushed and verified, and a missing object is reported", async (t) => {
-  const broker = await startBroker();
+  const broker = await startBroker("storage.retention-interval=1s local.retention.bytes=0");
   broker.ctl("topic create events --config remote.storage.enable=true");
   broker.ctl("topic create copy --config mirror=true");
   for (let i = 0; i < 3; i++) {
@@ -538,7 +538,8 @@ test("a tiered topic is flushed and verified, and a missing object is reported",
   await press("Upload");
   await see("Flushed 1 partition.");
   await press("Close");
-  await page.getByRole("row", { name: /^0 ok .* 1\.4 MiB/ }).waitFor();
+  // The leader would upload a missing object again, so wait until all three messages are offloaded.
+  await page.getByRole("row", { name: /^0 ok 0 3 3 3 .* 1\.4 MiB/ }).waitFor();
   await accessible();
 
   const keys = readdirSync(`${broker.data}/remote`, { recursive: true });
