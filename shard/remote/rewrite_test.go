@@ -96,6 +96,7 @@ func TestNoCompactionRunsDuringARewrite(t *testing.T) {
 	b.Bucket.Hold = matching(core.BucketPut, "/data/")
 	b.verify()
 	before := b.compactions()
+	b.idle() // the segment rolls at the remote end, so only the hold keeps compaction from it
 	if b.churn(); !b.status().Rewriting || b.compactions() != before {
 		t.Fatalf("compaction has run, or the rewrite has not: %+v", b.status())
 	}

@@ -241,7 +241,8 @@ func TestASweepLeavesInheritedObjectsAlone(t *testing.T) {
 	for i := range m.Entries {
 		if e := &m.Entries[i]; !e.IsPage() {
 			data, _ := b.Bucket.Store.Object(e.Key(b.id))
-			e.Cluster = "older"
+			b.Bucket.Store.Delete(e.Key(b.id))
+			e.Cluster, b.damaged = "older", true
 			b.Bucket.Store.Put(e.Key(b.id), data)
 			inherited = append(inherited, e.Key(b.id))
 		}
@@ -251,6 +252,7 @@ func TestASweepLeavesInheritedObjectsAlone(t *testing.T) {
 		t.Fatalf("the manifest is %+v, and the error is %v", m, err)
 	}
 	b.restart()
+	b.damaged = false
 	if b.verify(); b.status().MissingObjects != 0 {
 		t.Errorf("the status is %+v", b.status())
 	}
