@@ -87,6 +87,13 @@ var remoteUpload = []mutant{
 		Tests: []string{"TestASweepDeletesNoOrphansUnlessItCanReadEveryPage"},
 	},
 	{
+		Name:  "remote-upload-sweep-inherited",
+		Rule:  "A sweep leaves out inherited entries.",
+		Find:  "if e.Cluster != w.cluster {",
+		Put:   "if false {",
+		Tests: []string{"TestASweepLeavesInheritedObjectsAlone"},
+	},
+	{
 		Name:  "remote-upload-fence-index",
 		Rule:  "A restore point that is ahead of the log fences the partition.",
 		Find:  "return p.Index <= s.knownIndex && hasEntry",
@@ -141,6 +148,13 @@ var remoteUpload = []mutant{
 		Find:  "if s.needsFirstRewrite() {",
 		Put:   "if false {",
 		Tests: []string{"TestTheFirstUploadOfACompactedLogIsCommittedAsAWhole"},
+	},
+	{
+		Name:  "remote-upload-rewrite-holds",
+		Rule:  "No compaction runs during a rewrite.",
+		Find:  "if r.holding = true; !s.Replica.HoldCompaction() {",
+		Put:   "if false {",
+		Tests: []string{"TestNoCompactionRunsDuringARewrite"},
 	},
 	{
 		Name:  "remote-upload-rewrite-after-sweep",
