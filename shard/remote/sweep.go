@@ -139,11 +139,19 @@ func (w *sweep) readPages() {
 	}
 	e := w.pages[len(w.pages)-1]
 	w.pages = w.pages[:len(w.pages)-1]
+	w.readPage(e, true)
+}
+
+// readPage reads a page and continues. A page is corrupt only if it is so in two downloads.
+func (w *sweep) readPage(e object.Entry, first bool) {
 	op := core.BucketOp{Kind: core.BucketGet, Key: e.Key(w.ID), Data: [][]byte{make([]byte, e.Size)}}
 	w.send(&request{BucketOp: op, done: func(op *core.BucketOp) {
 		entries, err := object.Entries(nil), op.Err
 		if err == nil {
-			entries, err = object.ParsePage(op.Data[0][:op.Bytes], w.ID, &e)
+			if entries, err = object.ParsePage(op.Data[0][:op.Bytes], w.ID, &e); err != nil && first {
+				w.readPage(e, false)
+				return
+			}
 		}
 		if err != nil {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
