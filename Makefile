@@ -88,6 +88,9 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) sim SEED=$(SEED) RUNS=1000 SIMFLAGS=-transactions
 	$(MAKE) sim SEED=$(SEED) RUNS=1000 NODES=3 SIMFLAGS=-transactions
 	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5 SIMFLAGS=-transactions
+	$(MAKE) sim SEED=$(SEED) RUNS=1000 SIMFLAGS=-tiering
+	$(MAKE) sim SEED=$(SEED) RUNS=1000 NODES=3 SIMFLAGS=-tiering
+	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5 SIMFLAGS=-tiering
 	$(MAKE) chaos SEED=$(SEED)
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants

@@ -243,6 +243,14 @@ func (s *Stepwise) Snapshots() []*shard.Snapshot {
 	return list
 }
 
+// Parts returns the components of a partition that the node serves. See shard.Machine.Parts.
+func (s *Stepwise) Parts(id core.PartitionID) shard.Parts {
+	return s.loops[core.ShardOf(id, len(s.loops))].machine.Parts(id)
+}
+
+// BucketUsable reports whether the node has recently seen its cluster in the bucket.
+func (s *Stepwise) BucketUsable() bool { return s.loops[0].machine.BucketUsable() }
+
 // End closes the drivers of a node that has stopped.
 func (s *Stepwise) End() error {
 	var failed error

@@ -131,6 +131,10 @@ func (c *cluster) runClients() {
 		c.runTransactions()
 		return
 	}
+	if c.tiering != nil {
+		c.tiering.run(c.world)
+		return
+	}
 	if c.orderRun {
 		c.runOrder()
 		return

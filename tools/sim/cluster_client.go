@@ -36,6 +36,15 @@ func (c *cluster) newClient(name string) *client {
 	return k
 }
 
+// disconnect closes the client's connections permanently.
+func (k *client) disconnect() {
+	for _, p := range k.peers {
+		if p != nil {
+			p.close()
+		}
+	}
+}
+
 // abandon drops the connection. Requests already sent on it may still arrive.
 func (p *peer) abandon() {
 	if p.wire != nil {

@@ -46,6 +46,10 @@ var clusterFaults = []clusterFault{
 	{"restore", single((*cluster).restore)},
 }
 
+func clusterFaultNamed(name string) clusterFault {
+	return clusterFaults[slices.IndexFunc(clusterFaults, func(f clusterFault) bool { return f.name == name })]
+}
+
 // chooseFaults enables a few fault kinds for a run. With all of them at once, too little would be
 // written to detect data loss.
 func (c *cluster) chooseFaults() {

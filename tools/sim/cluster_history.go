@@ -101,6 +101,17 @@ func (h *history) starts(offset int64) {
 	}
 }
 
+// maySkip reports whether a consumer may get no batch for a range of offsets. The bucket leaves out
+// aborted batches, as compaction does.
+func (h *history) maySkip(from, to int64) bool {
+	for offset := from; offset < to && !h.topic.compacted; offset++ {
+		if h.cluster.tiering == nil || h.at[offset] != nil {
+			return false
+		}
+	}
+	return true
+}
+
 // eachBatch calls do for each batch in a response.
 func (h *history) eachBatch(b []byte, do func(proto.Batch)) {
 	for len(b) > 0 && h.cluster.failed == nil {

@@ -59,13 +59,7 @@ func (t *clusterTopic) group() string { return "g-" + t.name }
 
 func (m *groupMember) vanish() {
 	m.gone = true
-	m.after(100e6, func() { // after its last step
-		for _, p := range m.peers {
-			if p != nil {
-				p.close()
-			}
-		}
-	})
+	m.after(100e6, m.disconnect) // after its last step
 }
 
 func (m *groupMember) beat() {

@@ -59,7 +59,7 @@ func (c *cluster) newStreamGroup(t *clusterTopic) {
 }
 
 func (g *streamGroup) give(m *groupMember, epoch int64) *ownership {
-	if other := g.owners[epoch]; other != nil && other != m {
+	if other := g.owners[epoch]; other != nil && other.join.MemberID != m.join.MemberID {
 		g.fail("%s and %s own it under epoch %d", other.join.MemberID, m.join.MemberID, epoch)
 	}
 	g.owners[epoch] = m

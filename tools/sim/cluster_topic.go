@@ -132,14 +132,17 @@ func (c *cluster) change() {
 			func(m proto.Message, _ *proto.Error) bool { return m != nil || t.deleted })
 	case roll == 1 && len(list) > len(t.partitions):
 		t.deleted = true
-		c.note("delete " + t.name)
-		c.admin.insist(&proto.DeleteTopicRequest{TopicID: t.id},
-			func(m proto.Message, e *proto.Error) bool {
-				return m != nil || e != nil && e.Code == proto.CodeUnknownTopic
-			})
+		c.deleteTopic(t)
 	case roll < 8:
 		c.trim(h)
 	}
+}
+
+func (c *cluster) deleteTopic(t *clusterTopic) {
+	c.note("delete " + t.name)
+	c.admin.insist(&proto.DeleteTopicRequest{TopicID: t.id}, func(m proto.Message, e *proto.Error) bool {
+		return m != nil || e != nil && e.Code == proto.CodeUnknownTopic
+	})
 }
 
 func (c *cluster) trim(h *history) { c.trimTo(h, c.between(0, h.end+1)) }

@@ -27,7 +27,11 @@ func (c *cluster) newWriter(h *history) *writer {
 	w := &writer{client: c.newClient("producer"), history: h, idempotent: !c.chance(4),
 		window: 1 + c.random.IntN(5)}
 	c.writers = append(c.writers, w)
-	c.every(pick[int64](c.world, 20e6, 100e6, 100e6, 200e6, 600e6), func() bool {
+	pace := pick[int64](c.world, 20e6, 100e6, 100e6, 200e6, 600e6)
+	if c.tiering != nil { // its tiny objects make each batch expensive
+		pace = max(pace, 100e6)
+	}
+	c.every(pace, func() bool {
 		for w.send() && c.chance(2) {
 		}
 		return !w.done()

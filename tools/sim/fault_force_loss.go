@@ -174,10 +174,6 @@ func (l *historyLoss) scheduleAndRead() {
 			len(missing), lossMessages, l.waiting.lastError)
 	})
 	for _, r := range readers { // a fetch must not outlive its partition
-		for _, p := range r.peers {
-			if p != nil {
-				p.close()
-			}
-		}
+		r.disconnect()
 	}
 }

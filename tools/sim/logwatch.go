@@ -56,6 +56,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.faults.injected.deletedReplicas++
 	case r.Message == copiedReplica && l.world.transactions != nil:
 		l.world.counts.transactions[eventReplicaCopy]++
+	case r.Message == copiedReplica && l.world.tiering != nil:
+		l.world.tiering.sawCopy()
 	case (r.Message == corruptLog || r.Message == corruptSegment) && l.world.transactions != nil:
 		l.world.counts.transactions[eventCorruptionFound] = 1
 	case r.Message == abortedInDoubt:

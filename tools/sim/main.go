@@ -31,6 +31,7 @@ func main() {
 	requests := flag.Bool("requests", false, "runs are about requests and their replies")
 	jobs := flag.Bool("jobs", false, "runs are about idle queue groups, retention, replays and snoozes")
 	transactions := flag.Bool("transactions", false, "runs test transactions")
+	tiering := flag.Bool("tiering", false, "runs test tiered storage, restores and clones")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
 	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
 	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
@@ -57,10 +58,13 @@ func main() {
 		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
 		os.Exit(2)
 	}
-	for _, name := range only {
-		if *transactions && !slices.Contains(transactionFaults, name) {
-			fmt.Fprintf(os.Stderr, "-transactions does not support the fault %q: use some of %s\n", name,
-				strings.Join(slices.Compact(slices.Clone(transactionFaults)), ","))
+	if *transactions {
+		requireFaults("-transactions", only, transactionFaults)
+	}
+	if *tiering {
+		requireFaults("-tiering", only, tieringFaults)
+		if *transactions || *attributes || *requests || *jobs || *scheduled || *order || *cut {
+			fmt.Fprintln(os.Stderr, "-tiering has its own workload: combine it only with -nodes and -faults")
 			os.Exit(2)
 		}
 	}
@@ -110,6 +114,9 @@ func main() {
 	if *transactions {
 		report.how += " -transactions"
 	}
+	if *tiering {
+		report.how += " -tiering"
+	}
 	if *nodes > 1 {
 		*workers = 1
 		report.how += fmt.Sprint(" -nodes ", *nodes)
@@ -118,11 +125,22 @@ func main() {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
 	r := runner{options: options{*loud, *grouped, *queued, *order, *withKafka, *cut, *nodes, only, *scheduled,
-		*attributes, *requests, *jobs, *transactions}, first: first,
+		*attributes, *requests, *jobs, *transactions, *tiering}, first: first,
 		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()
 	if report.failed > 0 {
 		os.Exit(1)
+	}
+}
+
+// requireFaults exits unless a kind of run supports all the chosen faults.
+func requireFaults(kind string, chosen, supported []string) {
+	for _, name := range chosen {
+		if !slices.Contains(supported, name) {
+			fmt.Fprintf(os.Stderr, "%s does not support the fault %q: use some of %s\n", kind, name,
+				strings.Join(slices.Compact(slices.Clone(supported)), ","))
+			os.Exit(2)
+		}
 	}
 }

@@ -131,6 +131,7 @@ func (n *node) start() {
 	n.join(&options)
 	w.load.configure(&n.config, &options)
 	w.transactions.configure(&n.config, &options)
+	w.tiering.configure(n, &options)
 	step, err := reactor.StartStepwise(options)
 	if err != nil {
 		w.note("start failed: "+err.Error(), int64(n.id), int64(n.life))

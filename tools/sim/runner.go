@@ -26,6 +26,7 @@ type options struct {
 	jobs       bool // runs test idle queue groups, retention, replays and snoozes
 
 	transactions bool // runs test transactions
+	tiering      bool // runs test tiered storage
 }
 
 // runner runs several worlds in parallel, each on one goroutine.
@@ -153,6 +154,9 @@ func (r *report) end() {
 	if t.transactions != (transactionCounts{}) {
 		fmt.Fprintf(r.out, "transactions: %s\n", &t.transactions)
 	}
+	if t.tiering != (tieringCounts{}) {
+		fmt.Fprintf(r.out, "tiering: %s\n", &t.tiering)
+	}
 	fmt.Fprintf(r.out, "injected: %s\n", r.faults.String())
 	if r.last {
 		fmt.Fprintf(r.out, "trace %016x\n", r.digest)
@@ -181,4 +185,5 @@ func (c *counts) add(o *counts) {
 	c.settled += o.settled
 	c.letters += o.letters
 	c.transactions.add(&o.transactions)
+	c.tiering.add(&o.tiering)
 }

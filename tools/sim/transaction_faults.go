@@ -31,7 +31,7 @@ func (r *transactionRun) chooseTransactionFaults() {
 	}
 	for range 1 + r.random.IntN(4) {
 		name := pick(r.world, names...)
-		f := clusterFaults[slices.IndexFunc(clusterFaults, func(f clusterFault) bool { return f.name == name })]
+		f := clusterFaultNamed(name)
 		if name == "flip" || name == "replace" {
 			r.factorMin = 3
 		}

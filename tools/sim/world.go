@@ -17,8 +17,8 @@ type world struct {
 	random *rand.Rand
 	plan   plan
 	clock  *clock
-	agenda agenda
-	trace  trace
+	agenda *agenda // a clone shares these with its original
+	trace  *trace
 	only   []string // fault kinds allowed in a cluster; nil allows all
 
 	attributes bool // the run tests deduplication and expiry
@@ -37,6 +37,7 @@ type world struct {
 	messages     *messages        // nil if messages between shards are reliable
 	cluster      *cluster         // nil: there is one node
 	transactions *transactionPlan // nil unless the run tests transactions
+	tiering      *tieringRun      // nil unless the run tests tiered storage
 	load         *loadRun         // nil in a run with faults
 
 	builder  proto.BatchBuilder
@@ -58,11 +59,12 @@ type counts struct {
 	kafkaAcks, kafkaCommits, kafkaSetReads                          int
 	leased, settled, letters                                        int // records, of queue groups
 	transactions                                                    transactionCounts
+	tiering                                                         tieringCounts
 }
 
 func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
-		ids: map[int64]bool{}, orderRun: o.ordered, kafkaRun: o.kafka}
+		agenda: &agenda{}, trace: &trace{}, ids: map[int64]bool{}, orderRun: o.ordered, kafkaRun: o.kafka}
 	w.trace.loud, w.attributes, w.requestRun = o.loud, o.attributes, o.requests
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
@@ -85,6 +87,9 @@ func newWorld(seed uint64, o options) *world {
 	}
 	if o.transactions {
 		w.transactions = w.planTransactions()
+	}
+	if o.tiering {
+		w.tiering = w.planTiering()
 	}
 	return w
 }
@@ -185,6 +190,11 @@ func (w *world) run() (failed error) {
 		w.runTransactions()
 		return w.failed
 	}
+	if w.tiering != nil {
+		defer w.replaceEntropy()()
+		w.tiering.run(w)
+		return w.failed
+	}
 	if w.orderRun {
 		w.runOrder()
 		return w.failed
@@ -256,7 +266,7 @@ func (w *world) stoppedClean(n *node) {
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
 		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun || w.transactions != nil ||
-			w.cluster != nil) &&
+			w.tiering != nil || w.cluster != nil) &&
 			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsInFlight(i) > 0)
 		if s.MemoryPending != 0 && !mayHoldBatches ||
 			s.MemoryAnswers != under && s.Store.ReadsInFlight == 0 && !making {

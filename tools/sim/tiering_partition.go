@@ -1,0 +1,128 @@
+package main
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+)
+
+// tieredPartition follows a partition's leader, and checks the bucket against its manifest.
+type tieredPartition struct {
+	*history
+	run    *tieringRun
+	tiered *tieredTopic
+	id     core.PartitionID
+
+	// These are from the newest leader that has served.
+	epoch             core.LeaderEpoch
+	leader            *node
+	manifest          *object.Manifest
+	start, localStart core.Offset
+
+	stream *streamGroup // nil until the topic has such a group
+	queue  *workGroup
+	// protected is the progress that a restore must bring back.
+	protected progressMark
+	// unsureJobs are the jobs that were unfinished near a disaster. Their dead letters may be lost or
+	// duplicated.
+	unsureJobs map[int64]bool
+}
+
+// progressMark is a partition's progress at some time.
+type progressMark struct {
+	end, trimmed int64
+	committed    int64 // by its consumer group
+	low          int64 // of its queue group
+	deleted      bool
+}
+
+// alwaysProtected reports whether the partition must keep a restore point once it has one.
+func (p *tieredPartition) alwaysProtected() bool { return !p.topic.deleted && p.tiered.enabledAt == 0 }
+
+// followLeader reads the committed manifest and the log start from the leader, if there is one.
+func (p *tieredPartition) followLeader() {
+	r := p.run
+	for _, n := range r.nodes {
+		if n.step == nil {
+			continue
+		}
+		parts := n.step.Parts(p.id)
+		if parts.Partition == nil || parts.Log == nil || parts.Retired {
+			continue
+		}
+		// A single broker may return to an epoch if it has written nothing in a later one.
+		if n != p.leader && parts.LeaderEpoch() < p.epoch {
+			continue
+		}
+		start, localStart := parts.Log.StartOffset(), parts.Log.LocalStart()
+		if n == p.leader && localStart > max(start, p.localStart) {
+			r.count(eventOffload)
+		}
+		if start > p.start {
+			p.checkRetention(int64(start))
+			if start < localStart {
+				r.count(eventRemoteTrim)
+			}
+		}
+		if rewritten(p.manifest, parts.Manifest) {
+			r.count(eventRewrite)
+		}
+		p.epoch, p.leader, p.manifest = parts.LeaderEpoch(), n, parts.Manifest
+		p.start, p.localStart = start, localStart
+	}
+}
+
+// rewritten reports whether a compacted log's manifest has been replaced by a smaller one.
+func rewritten(before, after *object.Manifest) bool {
+	return before != nil && after != nil && before != after && !after.Offloads && len(after.Entries) > 0 &&
+		after.Bytes(0) < before.Bytes(0)
+}
+
+// nodeSkewMax is more than the clocks of two nodes differ.
+const nodeSkewMax = 500e6
+
+// checkRetention checks that the log start has passed no record that is too young.
+func (p *tieredPartition) checkRetention(start int64) {
+	p.starts(start)
+	if b := p.at[start-1]; b != nil && p.topic.forgets && start > p.trimAsked &&
+		p.run.clock.monotonic-b.made < p.tiered.retention-nodeSkewMax {
+		p.fail("lost: retention has removed %v after %d ms", b, (p.run.clock.monotonic-b.made)/1e6)
+	}
+}
+
+// checkBucket checks that the bucket has everything that the committed manifest and the highest restore
+// point need.
+func (p *tieredPartition) checkBucket() {
+	if p.followLeader(); p.topic.deleted {
+		return
+	}
+	contents := p.run.bucket.contents
+	if p.manifest != nil {
+		err := contents.walk(p.id, p.manifest.Entries, p.start, func(_ *object.Entry, d *storedData) { d.listed = true })
+		if err != nil {
+			p.fail("lost: the manifest of %v starts at %d, and %v", p.leader, p.start, err)
+		}
+	}
+	// No sweep protects the point of a topic that is not tiered, or the point of a clone.
+	point := contents.highestPoint(p.id)
+	if point == nil || point.manifest == nil || point.byClone || point.startedAt < p.tiered.enabledAt {
+		return
+	}
+	if err := contents.walk(p.id, point.manifest.Entries, point.start, func(*object.Entry, *storedData) {}); err != nil {
+		p.fail("lost: the restore point %s starts at %d, and %v", point.key, point.start, err)
+	}
+}
+
+// cold reports whether the leader has an offset only in the bucket.
+func (p *tieredPartition) cold(offset int64) bool {
+	return int64(p.start) <= offset && offset < int64(p.localStart)
+}
+
+// sawCopy counts a copy that a node has installed, if it has left older records in the bucket.
+func (r *tieringRun) sawCopy() {
+	for _, p := range r.partitions {
+		if p.start < p.localStart {
+			r.count(eventRemoteCopy)
+			return
+		}
+	}
+}
