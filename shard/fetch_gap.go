@@ -32,9 +32,10 @@ func isFinalGap(r *segment.Read, end core.Offset) bool {
 }
 
 // showFinalGap gives a native consumer an empty batch if compaction has removed the batches that
-// transactions left at the end of the partition. Its position would otherwise never reach the end.
+// transactions left at the end of the partition. Its position would otherwise never reach the end. A
+// partition that was restored from the bucket can have such a gap without any transaction state.
 func showFinalGap(p *port.Partition, r *segment.Read) {
-	if p.Transactions != nil && !p.Retired && isFinalGap(r, p.StableOffset()) {
+	if (p.Transactions != nil || p.Manifest != nil) && !p.Retired && isFinalGap(r, p.StableOffset()) {
 		epoch := epochAt(p, r.Next-1)
 		r.Replace(proto.AppendEmptyBatch(nil, int64(r.Offset), int64(r.Next), int32(epoch)))
 		r.Term = core.Term(epoch)

@@ -167,6 +167,24 @@ func TestScheduledMessagesSurviveARestore(t *testing.T) {
 	}
 }
 
+func TestConsumerPassesAbortedRecordsAtTheEndOfARestoredLog(t *testing.T) {
+	n := newNode(t)
+	id := n.tiered("t", "cleanup.policy", "compact")
+	p := n.NewTransactionalProducer("app")
+	p.Produce(id, 3)
+	p.Abort()
+	n.upload()
+	n.restore()
+	got := n.Ask(n.FetchRequest(id, 0))
+	if len(got) != 1 || got[0].Batches == nil {
+		t.Fatalf("got %+v, want an empty batch", got)
+	}
+	if next := proto.Batch(got[0].Batches.Slices[0]).NextOffset(); next != 3 {
+		t.Errorf("the batch ends at %d, want 3", next)
+	}
+	n.ReturnBatches(id, got[0].Batches)
+}
+
 func TestRestoreEndsNoTransactionHalfway(t *testing.T) {
 	n := newNode(t)
 	id := n.tiered("t")
