@@ -1,0 +1,19 @@
+package main
+
+// remoteSimulated holds the rules of tiered storage whose absence the simulator found.
+var remoteSimulated = []mutant{
+	{
+		Name:  "remote-restored-gap-is-shown",
+		Rule:  "A consumer reaches the end of a restored log whose last records were aborted.",
+		Find:  "(p.Transactions != nil || p.Manifest != nil) && !p.Retired",
+		Put:   "p.Transactions != nil && !p.Retired",
+		Tests: []string{"TestConsumerPassesAbortedRecordsAtTheEndOfARestoredLog"},
+	},
+	{
+		Name:  "remote-sweep-downloads-twice",
+		Rule:  "A sweep reports a page as missing only if two downloads of it are corrupt.",
+		Find:  "w.readPage(e, true)",
+		Put:   "w.readPage(e, false)",
+		Tests: []string{"TestSweepRepeatsACorruptDownloadOfAPage"},
+	},
+}
