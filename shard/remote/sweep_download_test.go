@@ -15,16 +15,20 @@ func TestSweepRepeatsACorruptDownloadOfAPage(t *testing.T) {
 		t.Fatalf("the manifest has no page: %+v", b.manifest())
 	}
 	page, _ := b.Bucket.Store.Object(top.Key(b.id))
-	downloads := 0
+	downloads, lists := 0, 0
 	b.damaged, b.fail = true, func(op *core.BucketOp) error {
 		if op.Kind == core.BucketGet && op.Key == top.Key(b.id) {
 			downloads++
 			page[len(page)-1] ^= 1 // the second download undoes this
 		}
+		if op.Kind == core.BucketList && downloads == 1 {
+			lists++ // the sweep has continued without the page
+		}
 		return nil
 	}
 	b.verify()
-	if s := b.status(); downloads != 2 || s.MissingObjects != 0 {
-		t.Fatalf("after %d downloads, the status is %+v; want 2 downloads and no missing object", downloads, s)
+	if s := b.status(); downloads != 2 || lists != 0 || s.MissingObjects != 0 {
+		t.Fatalf("%d downloads with %d lists in between gave the status %+v; want 2, 0 and no missing object",
+			downloads, lists, s)
 	}
 }
