@@ -140,6 +140,7 @@ func TestLogStartFollowsTheSource(t *testing.T) {
 	awaitCopy(source, destination, "t", 1)
 	archive.awaitBounds("t", fmt.Sprintf("%d-%d", start+1, start+7))
 	m.stop()
+	keeper.stop()
 	var metrics strings.Builder
 	must(t, m.WriteMetrics(&metrics))
 	if !strings.Contains(m.logged(), fmt.Sprintf("first_offset=%d last_offset=%d", start+4, start+5)) ||

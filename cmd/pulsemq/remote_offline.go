@@ -105,5 +105,5 @@ func (b *offlineBucket) explain(err error) error {
 	if err == nil || b.reached.Load() {
 		return err
 	}
-	return fmt.Errorf("cannot read %s: %w\nCheck remote.url, remote.endpoint and remote.credentials.", b.location, err)
+	return fmt.Errorf("cannot read %s: %w\nCheck remote.url, remote.endpoint and remote.credentials", b.location, err)
 }

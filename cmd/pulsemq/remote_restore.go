@@ -124,7 +124,7 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 			}
 		}})
 	if err != nil {
-		return nil, fmt.Errorf("%w\nThe restore is incomplete. No broker will start on %s until you run it again.", err, dir)
+		return nil, fmt.Errorf("%w\nThe restore is incomplete, and no broker will start on %s until you run it again", err, dir)
 	}
 	report.clusterContents = describeContents(plan) // a live cluster may have replaced restore points
 	return report, nil
