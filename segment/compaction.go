@@ -115,7 +115,7 @@ func (l *Log) compactable() []compact.Segment {
 // maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
-	segments := c.withoutRecent(l, c.onlyUploaded(l, l.compactable()))
+	segments := c.withoutRecent(l, l.onlyUploaded(l.compactable(), c.ports.Level))
 	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
@@ -301,3 +301,13 @@ func (j *swapJob) Done() {
 
 // postponeCompaction prevents a pass from starting before a monotonic time.
 func (l *Log) postponeCompaction(until int64) { l.compaction.at = max(l.compaction.at, until) }
+
+// HoldCompaction keeps new compaction passes over a log from starting until ReleaseCompaction. It
+// reports whether no pass is running. From then on, the log's records stay as they are.
+func (s *Store) HoldCompaction(l *Log) (idle bool) {
+	l.compaction.held = true
+	return s.compactor.target != l
+}
+
+// ReleaseCompaction undoes HoldCompaction.
+func (l *Log) ReleaseCompaction() { l.compaction.held = false }

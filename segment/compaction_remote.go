@@ -9,9 +9,9 @@ import (
 // must be below the remote end. Otherwise a tombstone could be dropped before it reaches the bucket,
 // and a restore would bring back its key. A log whose manifest offloads is never compacted, because
 // a pass would not see the older values in the bucket.
-func (c *compactor) onlyUploaded(l *Log, segments []compact.Segment) []compact.Segment {
+func (l *Log) onlyUploaded(segments []compact.Segment, level func() core.Level) []compact.Segment {
 	m := l.manifest()
-	tiered := l.options.Tiered && (c.ports.Level == nil || c.ports.Level() >= core.LevelTiering)
+	tiered := l.options.Tiered && (level == nil || level() >= core.LevelTiering)
 	switch {
 	case !tiered && (m == nil || len(m.Entries) == 0):
 		return segments
@@ -24,16 +24,6 @@ func (c *compactor) onlyUploaded(l *Log, segments []compact.Segment) []compact.S
 	}
 	return segments[:n]
 }
-
-// HoldCompaction keeps new compaction passes over a log from starting until ReleaseCompaction. It
-// reports whether no pass is running. From then on, the log's records stay as they are.
-func (s *Store) HoldCompaction(l *Log) (idle bool) {
-	l.compaction.held = true
-	return s.compactor.target != l
-}
-
-// ReleaseCompaction undoes HoldCompaction.
-func (l *Log) ReleaseCompaction() { l.compaction.held = false }
 
 // CompactionID returns a number that changes whenever compaction rewrites a part of this replica's
 // log, and that survives a restart. It is 0 if no segment has been compacted.
