@@ -59,6 +59,7 @@ type broker struct {
 	data    string
 	client  *pulsemq.Client
 	topic   pulsemq.TopicID // "scapegoat"
+	mirror  pulsemq.TopicID // "mirror", the only topic that accepts MIRROR
 
 	rssMost atomic.Int64
 }
@@ -104,6 +105,7 @@ func startBroker(t *testing.T) *broker {
 	}
 	t.Cleanup(func() { b.client.Close() })
 	b.topic = b.create(t, "scapegoat", nil)
+	b.mirror = b.create(t, "mirror", map[string]string{"mirror": "true"})
 	return b
 }
 

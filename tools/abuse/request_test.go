@@ -25,6 +25,9 @@ func (b *broker) requests(t *testing.T) (all []request) {
 		}
 		m := proto.NewRequest(info.Command)
 		b.fill(t, reflect.ValueOf(m).Elem(), "")
+		if mirror, ok := m.(*proto.MirrorRequest); ok {
+			mirror.TopicID = b.mirror
+		}
 		// A write is sent both in a transaction and without one.
 		if field := reflect.ValueOf(m).Elem().FieldByName("Transaction"); field.Kind() == reflect.Pointer {
 			if p, ok := m.(*proto.ProduceRequest); ok {
