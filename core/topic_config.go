@@ -215,10 +215,10 @@ var topicKeys = []TopicKey{
 		"How often each partition of a tiered topic uploads a restore point, if it has changed. A restore from the bucket loses what happened after the last restore point.",
 		func(c *TopicConfig) any { return &c.Remote.RestorePointTime }},
 	{"mirror", "", Domain{Kind: KindBool},
-		"Make the topic a copy of a topic in another cluster. Only `pulsectl mirror` can write to it, until `pulsectl mirror promote` turns this setting off.",
+		"Make the topic a copy of a topic in another cluster. Only pulsectl mirror can write to it, until pulsectl mirror promote turns this setting off.",
 		func(c *TopicConfig) any { return &c.Mirror }},
 	{"mirror.source.id", "", Domain{Kind: KindText, Noun: "topic ID", Check: mirrorSourceProblem},
-		"The ID of the topic that a mirror copies. `pulsectl mirror` sets it, and stops copying if the source topic is recreated or belongs to the wrong cluster.",
+		"The ID of the topic that a mirror copies. pulsectl mirror sets it, and stops copying if the source topic is recreated or belongs to the wrong cluster.",
 		func(c *TopicConfig) any { return &c.MirrorSource }},
 }
 
