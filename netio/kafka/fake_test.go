@@ -161,6 +161,7 @@ type bench struct {
 	waiting    []mail.Request        // fetches
 	unreturned int                   // that are out
 	failing    *proto.Error          // what produces are answered with
+	refusal    *proto.Error          // the response to a fetch of one partition
 	epoch      uint64                // of the metadata; that of the view is 0
 	moves      []proto.PartitionMove // that are pending
 
@@ -268,6 +269,10 @@ func (b *bench) serve(q *mail.Request) {
 			b.fetch(&waiting[i], false)
 		}
 	case mail.RequestFetch:
+		if b.refusal != nil {
+			b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: b.refusal})
+			break
+		}
 		b.fetch(q, q.BytesMin == 0 || q.Wait == 0)
 	case mail.RequestFetchSet:
 		b.fetchSet(q)

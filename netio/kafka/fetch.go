@@ -92,7 +92,7 @@ type fetchPart struct {
 	watch     int32 // index in watches.all
 	available int32 // bytes that count toward the minimum
 
-	follower   bool        // this node serves it as a follower
+	follower   bool        // the client reads from this node as a follower
 	preferred  core.NodeID // the replica to redirect the client to, once its offset proves valid
 	redirected bool
 	hint       leaderHint
@@ -142,9 +142,9 @@ func (f *fetch) begin(x *exchange) {
 // clients do not expect those errors in a Fetch response.
 func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	p.state, f.due = partDone, true
-	if e == mail.ErrOffloadedOnFollower && p.partition.Leader != 0 {
-		// After NOT_LEADER_OR_FOLLOWER, librdkafka 2.0 keeps asking this follower for minutes, because
-		// the leader has not changed.
+	if p.follower && e.Code == proto.CodeNotLeader && p.partition.Leader != 0 && fetchHint(p, e) == (leaderHint{}) {
+		// After NOT_LEADER_OR_FOLLOWER, librdkafka 2.0 keeps asking this follower for minutes, unless
+		// the leader has changed.
 		p.preferred, p.redirected = p.partition.Leader, true
 		return
 	}

@@ -10,8 +10,7 @@ import (
 
 // A consumer that sets client.rack reads from a replica in that rack (KIP-392). The leader redirects
 // it to the follower, which serves the records that it knows to be committed. A follower that cannot
-// do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader. For offloaded records,
-// the follower instead names the leader as the preferred replica.
+// do so names the leader as the preferred replica, and the consumer goes back there.
 
 const (
 	// redirectCooldown is the minimum time between two redirects of a consumer to a follower. If
@@ -75,11 +74,12 @@ func (f *fetch) route(p *fetchPart, rack []byte) {
 		if len(rack) > 0 && !r.inRack(own, rack) && f.session.redirects.allow(p.partition.ID, r.Uptime()) {
 			p.preferred = r.followerIn(rack, p.partition)
 		}
-	case len(rack) == 0 || !r.inRack(own, rack) || !slices.Contains(p.partition.Voters, own) ||
-		epoch >= 0 && epoch != p.partition.LeaderEpoch:
+	case len(rack) == 0 || !r.inRack(own, rack) || epoch >= 0 && epoch != p.partition.LeaderEpoch:
 		f.fail(p, r.CheckLeader(p.partition))
 	default:
-		p.follower = true
+		if p.follower = true; !slices.Contains(p.partition.Voters, own) { // its replica has moved away
+			f.fail(p, r.CheckLeader(p.partition))
+		}
 	}
 }
 

@@ -101,6 +101,29 @@ func TestFollowerServesOnlyItsRack(t *testing.T) {
 	}
 }
 
+// librdkafka 2.0 would keep asking the follower after NOT_LEADER_OR_FOLLOWER.
+func TestFollowerThatCannotServeRedirectsToTheLeader(t *testing.T) {
+	notLeader := func(node uint32, epoch int32) *proto.Error {
+		return &proto.Error{Code: proto.CodeNotLeader, Leader: &proto.LeaderHint{NodeID: node, LeaderEpoch: epoch}}
+	}
+	for name, change := range map[string]func(*bench){
+		"it lags":               func(b *bench) { b.refusal = notLeader(2, 5) },
+		"it has offloaded":      func(b *bench) { b.refusal = mail.ErrOffloadedOnFollower },
+		"its replica has moved": func(b *bench) { b.view.topics[0].Partitions[0].Voters = []core.NodeID{2, 3} },
+	} {
+		b := newRackedBench(t, 2)
+		change(b)
+		if _, p := fetchInRack(b, 11, "a", -1); p.ErrorCode != 0 || p.PreferredReadReplica != 2 {
+			t.Errorf("%s: got %+v, want the preferred replica 2", name, p)
+		}
+	}
+	b := newRackedBench(t, 2)
+	b.refusal = notLeader(3, 6)
+	if _, p := fetchInRack(b, 16, "a", 5); p.ErrorCode != int16(codeNotLeader) || p.CurrentLeader.LeaderID != 3 {
+		t.Errorf("after an election: got %+v, want NOT_LEADER with node 3 as the leader", p)
+	}
+}
+
 func TestResponsesNameTheNewLeader(t *testing.T) {
 	b := newRackedBench(t, 2)
 	r, p := fetchInRack(b, 16, "", 4)

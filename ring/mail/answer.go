@@ -104,6 +104,6 @@ type Batches struct {
 }
 
 // ErrOffloadedOnFollower is a follower's error for a read of records that it has only in the bucket.
-// The reactor recognizes it by its address.
+// The reader must go to the leader.
 var ErrOffloadedOnFollower = &proto.Error{Code: proto.CodeNotLeader,
 	Text: "these records are in tiered storage, which only the partition's leader reads"}
