@@ -15,6 +15,9 @@ import (
 // listTriesMax lets a list finish even while a sweep keeps deleting its keys.
 const listTriesMax = 3
 
+// readDirEntries is the number of directory entries that a list reads at a time.
+const readDirEntries = 4096
+
 func (s *Store) list(op *core.BucketOp) core.BucketResult {
 	limit := min(cmp.Or(op.Limit, core.BucketListMax), core.BucketListMax)
 	for try := 1; ; try++ {
@@ -66,7 +69,7 @@ func (l *lister) add(key string) error {
 	case isDir:
 		return l.walk(key)
 	}
-	info, err := os.Stat(l.store.path(key))
+	info, err := l.store.stat(l.store.path(key))
 	if errors.Is(err, fs.ErrNotExist) {
 		l.sawDelete = true
 		return nil
@@ -77,7 +80,8 @@ func (l *lister) add(key string) error {
 }
 
 // nextEntries returns the first entries of a directory that sort after last and may hold wanted
-// keys. A directory's key ends in "/". Its memory does not grow with the directory.
+// keys. A directory's key ends in "/". It reads the whole directory, but its memory does not grow
+// with it.
 func (l *lister) nextEntries(prefix, last string) (keys []string, err error) {
 	dir, err := os.Open(l.store.path(prefix))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -87,13 +91,17 @@ func (l *lister) nextEntries(prefix, last string) (keys []string, err error) {
 	}
 	defer dir.Close()
 	for {
-		entries, err := dir.ReadDir(4096)
+		entries, err := dir.ReadDir(readDirEntries)
 		if err == io.EOF || errors.Is(err, fs.ErrNotExist) { // it may have been removed meanwhile
 			return keys, nil
 		} else if err != nil {
 			return nil, err
 		}
+		full := len(keys) == l.wanted
 		for _, entry := range entries {
+			if full && entry.Name() > keys[l.wanted-1][len(prefix):] {
+				continue
+			}
 			key := prefix + entry.Name()
 			if entry.IsDir() {
 				key += "/"

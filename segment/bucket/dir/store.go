@@ -27,6 +27,7 @@ type Store struct {
 	root   string
 	create bool
 	calls  chan struct{}
+	stat   func(path string) (fs.FileInfo, error) // of a listed file; tests replace it
 
 	// dirs is held while directories are created or removed, so that a put never uses a directory
 	// whose name another put has not yet synced.
@@ -38,7 +39,7 @@ type Store struct {
 // Open returns the bucket in a directory. If create is set, a missing directory is an empty bucket
 // and the first put creates it. Otherwise every request fails while it is missing.
 func Open(root string, create bool) *Store {
-	return &Store{root: filepath.Clean(root), create: create, calls: make(chan struct{}, callsMax)}
+	return &Store{root: filepath.Clean(root), create: create, calls: make(chan struct{}, callsMax), stat: os.Stat}
 }
 
 // Do runs a request and sets its result. A system call can't be interrupted, so the work runs on

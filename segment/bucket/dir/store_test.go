@@ -3,8 +3,10 @@ package dir
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -83,5 +85,48 @@ func TestAbandonedPayloadIsNotTouched(t *testing.T) {
 	_, writeErr := p.Write([]byte("lost"))
 	if _, readErr := p.Read(make([]byte, 4)); writeErr == nil || readErr == nil || string(memory) != "kept" {
 		t.Errorf("the memory is %q; write: %v; read: %v", memory, writeErr, readErr)
+	}
+}
+
+// A leader uploads a restore point and then deletes the previous one, so a list must never find neither.
+func TestListFindsTheReplacementOfAVanishedKey(t *testing.T) {
+	s := Open(t.TempDir(), false)
+	err := do(s, core.BucketPut, "c/point/1")
+	s.stat = func(path string) (os.FileInfo, error) {
+		s.stat = os.Stat
+		err = errors.Join(err, do(s, core.BucketPut, "c/point/2"), do(s, core.BucketDelete, "c/point/1"))
+		return os.Stat(path)
+	}
+	op := core.BucketOp{Kind: core.BucketList, Key: "c/point/"}
+	if s.Do(context.Background(), &op); err != nil || len(op.Keys) != 1 || op.Keys[0].Key != "c/point/2" {
+		t.Errorf("got %+v, want only c/point/2 (%v)", op.BucketResult, err)
+	}
+
+	lists := 0
+	s.stat = func(string) (os.FileInfo, error) { lists++; return nil, os.ErrNotExist }
+	if s.Do(context.Background(), &op); op.Err != nil || len(op.Keys) > 0 || lists != listTriesMax {
+		t.Errorf("while keys keep vanishing: got %+v after %d tries", op.BucketResult, lists)
+	}
+}
+
+func TestListPagesThroughALargeDirectory(t *testing.T) {
+	root := t.TempDir()
+	var want, got []string
+	for i := range 2*readDirEntries + 1 {
+		want = append(want, fmt.Sprintf("%05d", i))
+		if err := os.WriteFile(filepath.Join(root, want[i]), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for op := (core.BucketOp{Kind: core.BucketList}); op.After == "" || op.More; op.After = got[len(got)-1] {
+		if Open(root, false).Do(context.Background(), &op); len(op.Keys) == 0 {
+			t.Fatalf("after %q: got %+v", op.After, op.BucketResult)
+		}
+		for _, k := range op.Keys {
+			got = append(got, k.Key)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %d keys, want all %d in order", len(got), len(want))
 	}
 }

@@ -111,6 +111,11 @@ func (s *Store) Do(ctx context.Context, op *core.BucketOp) {
 func classify(kind core.BucketOpKind, err error) error {
 	var response minio.ErrorResponse
 	if !errors.As(err, &response) {
+		if request, ok := err.(*url.Error); ok { // its URL would repeat the key
+			if err = request.Err; strings.HasPrefix(err.Error(), "Connection closed by foreign host") {
+				return errors.New("the server closed the connection")
+			}
+		}
 		if errors.As(err, new(x509.UnknownAuthorityError)) {
 			return fmt.Errorf("%w; set remote.ca to the server's certificate authority", err)
 		}

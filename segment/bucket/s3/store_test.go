@@ -60,6 +60,13 @@ func TestErrorsSayWhetherARetryCanHelp(t *testing.T) {
 	}
 }
 
+func TestAConnectionErrorNamesTheKeyOnce(t *testing.T) {
+	err := get(serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	if err == nil || strings.Count(err.Error(), "key") != 1 {
+		t.Errorf("got %v, want an error that has the key once", err)
+	}
+}
+
 func TestWrongOrMissingBytesAreAnError(t *testing.T) {
 	for want, contentRange := range map[string]string{"interrupted": "bytes 10-19/100",
 		"does not support ranges": "", "invalid Content-Range": "bytes */100"} {
