@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 func TestConsecutiveAbortedBatchesBecomeOneEmptyBatch(t *testing.T) {
@@ -130,6 +131,28 @@ func TestATrimDuringTheSearchDoesNotExposeAbortedRecords(t *testing.T) {
 	x.until("the read", func() bool { return r.done })
 	if _, ok := errors.AsType[*RangeError](r.Err); !ok || r.Bytes > 0 {
 		t.Errorf("the read returns %d bytes and error %v, want an offset out of range", r.Bytes, r.Err)
+	}
+}
+
+func TestOffloadingDuringTheSearchMakesTheReadStartOver(t *testing.T) {
+	x, _ := abortedLongAgo(t, tinySegments)
+	r := x.startRead(0, 1)
+	x.until("the search", func() bool { return r.Bytes > 0 })
+	held := x.workers.jobs
+	if x.workers.jobs = nil; len(held) == 0 {
+		t.Fatal("the search is not waiting for an index")
+	}
+	x.manifest = &object.Manifest{Offloads: true, Next: x.log.end}
+	o := x.logOptions()
+	o.Tiered, o.LocalRetentionNanos, o.LocalRetentionBytes = true, -1, 0
+	x.store.SetOptions(x.log, o)
+	if x.idle(); x.log.LocalStart() == 0 {
+		t.Fatal("the read's segment was not offloaded")
+	}
+	x.workers.jobs = append(x.workers.jobs, held...)
+	x.until("the read", func() bool { return r.done })
+	if !errors.Is(r.Err, ErrStoreBusy) || r.Bytes > 0 {
+		t.Errorf("the read returns %d bytes and error %v, want it to be retried", r.Bytes, r.Err)
 	}
 }
 

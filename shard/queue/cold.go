@@ -11,14 +11,30 @@ import (
 // A group whose next jobs are only in the bucket waits for their download. It keeps waiting if the
 // bucket fails, so no attempt is counted and no job is skipped.
 
-// awaitDownload holds back the group's deliveries until a download ends.
+// awaitDownload holds back the group's deliveries until a download ends. A retry holds back only the
+// offloaded jobs, if the group has reached the local ones. Workers get no error then, because they
+// would back off.
 func (g *grant) awaitDownload(d *port.Download) {
-	q := g.consumer.queue
+	q, v := g.consumer.queue, g.level
+	_, _, attempts := v.window.Claimed(g.span.Tag, g.span.Base, g.span.Next)
+	if attempts > 0 && v.window.High() >= int64(q.partition.OffloadedEnd()) && q.partition.Offloaded(g.Read.Offset) {
+		v.retryDownload.Await(d, q)
+		g.drop()
+		return
+	}
 	q.download.Await(d, q)
 	g.drop()
 	if d.Failure != nil {
 		q.failIdleConsumers(d.Failure)
 	}
+}
+
+// claimStart returns the offset below which jobs must wait for a download, or 0.
+func (v *level) claimStart() int64 {
+	if !v.retryDownload.Waiting() {
+		return 0
+	}
+	return int64(v.queue.partition.OffloadedEnd())
 }
 
 // Downloaded resumes the deliveries.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -42,7 +43,8 @@ type level struct {
 	served      int64             // records delivered in the current round of levels
 	expiredRun  int               // length of the current streak of expired records
 
-	expiries jobExpiries
+	expiries      jobExpiries
+	retryDownload port.DownloadWait // holds back the offloaded jobs
 }
 
 // loadLevels syncs the levels with the group's windows in the cursor table.
@@ -50,6 +52,7 @@ func (q *queueGroup) loadLevels() {
 	windows := q.partition.Cursors.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
 		v.scanner, v.removed = nil, true
+		v.retryDownload.Cancel()
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]
 	for i := len(q.levels); i < len(windows); i++ {
@@ -159,7 +162,7 @@ func (v *level) claimLimits(records int64) window.ClaimLimits {
 		room = v.window.Records() + max(0, grow)
 	}
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		End: int64(p.RecordsEnd()), WindowMax: room, AttemptsMax: q.attemptsMax(),
+		Start: v.claimStart(), End: int64(p.RecordsEnd()), WindowMax: room, AttemptsMax: q.attemptsMax(),
 		Now: p.shard.Now}
 }
 

@@ -22,6 +22,7 @@ func addRange(list []Range, o int64) []Range {
 // ClaimLimits bounds the records that one delivery may claim.
 type ClaimLimits struct {
 	Records     int    // maximum number of records
+	Start       int64  // records in the window below this offset are passed over
 	End         int64  // end of the offsets that workers may see
 	WindowMax   int    // maximum records from low to high; lowering it evicts nothing
 	AttemptsMax uint16 // maximum deliveries per record; 0 means unlimited
@@ -58,21 +59,34 @@ func (w *Window) fits(limits *ClaimLimits) bool {
 	return w.gate == nil && w.High() < limits.End && int(w.high-w.low) < limits.WindowMax
 }
 
+// startAt returns the first slot at or after i that the limits don't pass over.
+func (w *Window) startAt(i slot, limits *ClaimLimits) slot {
+	if limits.Start == 0 {
+		return i
+	}
+	return max(i, min(w.slotOf(limits.Start), w.high))
+}
+
+// hasReady reports whether the window has a ready record that the limits don't pass over.
+func (w *Window) hasReady(limits *ClaimLimits) bool {
+	return w.readyCount > 0 && (limits.Start == 0 || w.nextReady(w.startAt(w.first, limits)) < w.high)
+}
+
 // Claimable reports whether Claim would find a record.
 func (w *Window) Claimable(limits *ClaimLimits) bool {
 	if limits.Holder == 0 {
-		return w.readyCount > 0 || w.fits(limits)
+		return w.hasReady(limits) || w.fits(limits)
 	}
 	fits := w.fits(limits)
 	if fits && !limits.isFinalAttempt(0) {
 		return true
 	}
-	for i := w.nextReady(w.first); i < w.high; i = w.nextReady(i + 1) {
+	for i := w.nextReady(w.startAt(w.first, limits)); i < w.high; i = w.nextReady(i + 1) {
 		if !limits.isFinalAttempt(w.at(i).attempts) {
 			return true
 		}
 	}
-	return (fits || w.readyCount > 0) && w.finalAttemptsLeft(limits) > 0
+	return (fits || w.hasReady(limits)) && w.finalAttemptsLeft(limits) > 0
 }
 
 // LeastAttempts returns the lowest attempt count among claimable records, or AttemptsMax if there
@@ -82,7 +96,7 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 		return 0
 	}
 	least := AttemptsMax
-	for i := w.nextReady(w.first); i < w.high && least > 0; i = w.nextReady(i + 1) {
+	for i := w.nextReady(w.startAt(w.first, limits)); i < w.high && least > 0; i = w.nextReady(i + 1) {
 		least = min(least, int(w.at(i).attempts))
 	}
 	return least
@@ -121,7 +135,7 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 		}
 		return last == s.FinalAttempts
 	}
-	from := w.claimFrom(limits)
+	from := w.startAt(w.claimFrom(limits), limits)
 	lowest := from == w.first
 	for i := from; s.Records < limits.Records; {
 		i = w.nextReady(i)

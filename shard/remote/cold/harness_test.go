@@ -118,10 +118,13 @@ func (b *broker) firstObject() (string, []byte) {
 }
 
 // corrupt flips a bit in the payload of the frame at a low offset.
-func (b *broker) corrupt(offset int) {
+func (b *broker) corrupt(offset int) { b.corruptAt(offset, 500) }
+
+// corruptAt flips a bit at a position in the frame at a low offset. The frame's header has 64 bytes.
+func (b *broker) corruptAt(offset, position int) {
 	_, data := b.firstObject()
 	frameBytes := 64 + len(b.Batch(shardtest.BatchSpec{Records: 1, Value: valueBytes}))
-	data[object.HeaderBytes+offset*frameBytes+500] ^= 1
+	data[object.HeaderBytes+offset*frameBytes+position] ^= 1
 }
 
 // take returns the offsets of a response's records, and hands its memory back.

@@ -3,6 +3,7 @@ package cold
 import (
 	"container/list"
 	"errors"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -175,9 +176,12 @@ func (c *Cache) fail(it *item, cause error) {
 	c.warn(it, "offloaded records cannot be read from the bucket", cause)
 	c.free(it)
 	c.setState(it, failed)
+	text := cause.Error()
+	if key := it.entry.Key(it.partition); !strings.Contains(text, key) { // a driver's errors have it
+		text = key + ": " + text
+	}
 	it.download.Failure = proto.CodeStorageError.Errorf(
-		"cannot read offsets [%d, %d) from tiered storage: %s: %v", it.entry.Base, it.entry.Next,
-		it.entry.Key(it.partition), cause)
+		"cannot read offsets [%d, %d) from tiered storage: %s", it.entry.Base, it.entry.Next, text)
 	c.moveTo(&c.other, it)
 	if it.wantedUntil == 0 {
 		c.expireSoon(it)

@@ -45,6 +45,18 @@ func TestABadBucketCostsAJobNoAttempt(t *testing.T) {
 	}
 }
 
+func TestAWorkerThatHoldsJobsGetsNoStorageError(t *testing.T) {
+	b := offloaded(t, 10, "queue.ack.timeout.ms", "1h")
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	shardtest.WantRecords(t, "the first block", w.Credit(4), shardtest.Records(1, 0, 4))
+	b.failWith(core.ErrObjectMissing)
+	w.Credit(4)
+	if w.Wait(time.Minute); b.cache().ColdFailures == 0 || len(w.Errors) > 0 {
+		t.Fatalf("after %d failed downloads, the worker has the errors %v", b.cache().ColdFailures, w.Errors)
+	}
+}
+
 func TestOnlyTheCorruptJobFails(t *testing.T) {
 	b := offloaded(t, 4)
 	b.corrupt(1)
@@ -88,4 +100,50 @@ func TestOffloadedJobsExpireWithoutAWorker(t *testing.T) {
 	if n := len(b.ReadAll(b.View.TopicByName("dead").Partitions[0].ID)); n != 20 {
 		t.Errorf("got %d dead letters, want 20", n)
 	}
+}
+
+func TestAnOffloadedRetryDoesNotHoldBackLocalJobs(t *testing.T) {
+	for _, priorities := range []string{"1", "2"} {
+		for name, spoil := range map[string]func(*broker){
+			"held":    (*broker).hold,
+			"timeout": func(b *broker) { b.failWith(mem.ErrTimeout) },
+			"missing": func(b *broker) { b.failWith(core.ErrObjectMissing) },
+		} {
+			t.Run(name+priorities, func(t *testing.T) {
+				b := newBroker(t, scaled, "queue.priorities", priorities, "queue.ack.timeout.ms", "1h")
+				b.produce(2)
+				w := b.Worker(b.id, 1)
+				w.Lease(0)
+				w.Credit(100)
+				w.Ack(1, 1, 2)
+				b.offload()
+				spoil(b)
+				w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+				for offset := int64(2); offset < 6; offset++ {
+					got := w.Wait(time.Minute)
+					w.Take(b.Ask(b.ProduceRequest(b.id, shardtest.BatchSpec{Records: 1, Value: valueBytes, Producer: -1})))
+					shardtest.WantRecords(t, "without the bucket", append(got, w.NewDeliveries()...),
+						shardtest.Records(1, offset, offset+1))
+					w.Ack(1, offset, offset+1)
+				}
+				if b.gets == 0 || len(w.Errors) > 0 {
+					t.Fatalf("after %d requests, the worker has the errors %v", b.gets, w.Errors)
+				}
+				b.heal()
+				shardtest.WantRecords(t, "after the bucket is back", slices.Concat(w.Wait(10*time.Second),
+					w.Wait(10*time.Second)), shardtest.Records(2, 0, 1))
+			})
+		}
+	}
+}
+
+func TestLocalJobsDoNotOvertakeAnOffloadedBacklog(t *testing.T) {
+	b := offloaded(t, 2)
+	b.produce(2)
+	b.hold()
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	got := w.Credit(10)
+	b.heal()
+	shardtest.WantRecords(t, "in order", append(got, w.Wait(time.Second)...), shardtest.Records(1, 0, 4))
 }

@@ -2,7 +2,9 @@ package cold_test
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,8 +92,11 @@ func TestTimeoutsAreRetriedOnlyWhileAReaderWaits(t *testing.T) {
 
 func TestAnUnusableObjectIsNeverSkipped(t *testing.T) {
 	for name, spoil := range map[string]func(b *broker, key string, data []byte){
-		"missing":        func(b *broker, key string, _ []byte) { b.Bucket.Store.Delete(key) },
-		"denied":         func(b *broker, _ string, _ []byte) { b.failWith(core.ErrBucketDenied) },
+		"missing": func(b *broker, key string, _ []byte) { b.Bucket.Store.Delete(key) },
+		"denied": func(b *broker, key string, _ []byte) {
+			b.failWith(fmt.Errorf("get %q: %w", key, core.ErrBucketDenied))
+		},
+		"no remote.url":  func(b *broker, _ string, _ []byte) { b.Owner(b.id).Ports.Bucket = nil },
 		"truncated":      func(b *broker, key string, data []byte) { b.Bucket.Store.Put(key, data[:5000]) },
 		"corrupt header": func(_ *broker, _ string, data []byte) { data[100] ^= 1 },
 		"other frames": func(_ *broker, _ string, data []byte) {
@@ -102,14 +107,20 @@ func TestAnUnusableObjectIsNeverSkipped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := offloaded(t, 10)
 			key, data := b.firstObject()
-			intact := bytes.Clone(data)
+			intact, bucket := bytes.Clone(data), b.Owner(b.id).Ports.Bucket
 			spoil(b, key, data)
-			b.wantError(b.fetch(0), proto.CodeStorageError)
+			a := b.fetch(0)
+			if b.wantError(a, proto.CodeStorageError); strings.Count(a.Err.Text, key) != 1 {
+				t.Errorf("got %q, want the key once", a.Err.Text)
+			}
+			b.Clock.Advance(200 * time.Millisecond)
+			b.RunUntilIdle()
 			gets := b.gets
 			if b.wantError(b.fetch(0), proto.CodeStorageError); b.gets != gets {
 				t.Error("the failure was not cached")
 			}
 			b.Bucket.Store.Put(key, intact)
+			b.Owner(b.id).Ports.Bucket = bucket
 			b.heal()
 			b.wait(time.Second)
 			b.want(b.replay(0), 0, 10)
@@ -135,6 +146,53 @@ func TestAFrameIsCorruptOnlyAfterTwoDownloads(t *testing.T) {
 		t.Errorf("got %+v, want only offset 1", a.Err.Damage)
 	}
 	b.want(b.replay(2), 2, 10)
+}
+
+func TestACorruptFrameHeaderLosesTheRestOfItsBlock(t *testing.T) {
+	b := offloaded(t, 10)
+	b.corruptAt(5, 20)
+	b.want(b.take(b.fetch(4).Batches), 4, 5)
+	for offset := core.Offset(5); offset < 8; offset++ {
+		a := b.fetch(offset)
+		if b.wantError(a, proto.CodeCorruptRecord); *a.Err.Damage != (proto.DamagedRange{BaseOffset: 5, NextOffset: 8}) {
+			t.Errorf("offset %d: got %+v, want the offsets [5, 8)", offset, a.Err.Damage)
+		}
+	}
+	b.want(b.replay(8), 8, 10)
+}
+
+func TestABadDownloadIsRepeated(t *testing.T) {
+	for name, spoil := range map[string]func(b *broker, data []byte){
+		"object header": func(_ *broker, data []byte) { data[100] ^= 1 },
+		"frame header":  func(b *broker, _ []byte) { b.corruptAt(0, 20) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := offloaded(t, 10)
+			_, data := b.firstObject()
+			spoil(b, data)
+			if answers := b.Ask(b.FetchRequest(b.id, 0)); len(answers) > 0 || b.gets == 0 {
+				t.Fatalf("after %d requests: %+v", b.gets, answers)
+			}
+			spoil(b, data) // undoes it
+			b.wait(200 * time.Millisecond)
+			b.want(b.take(b.Answers()[0].Batches), 0, 4)
+		})
+	}
+}
+
+func TestTwoDownloadsMustAgreeOnTheCorruptFrame(t *testing.T) {
+	b := offloaded(t, 10)
+	b.corrupt(2)
+	b.Ask(b.FetchRequest(b.id, 1))
+	b.corrupt(2) // undoes it
+	b.corrupt(1)
+	for i := 0; b.gets < 3 && i < 100; i++ {
+		b.Clock.Advance(10 * time.Millisecond)
+		b.RunUntilIdle()
+	}
+	b.corrupt(1)
+	b.wait(400 * time.Millisecond)
+	b.want(b.take(b.Answers()[0].Batches), 1, 4)
 }
 
 // A consumer that reads to a fixed end stops at an empty chunk, so a response must not promise another
