@@ -432,6 +432,10 @@ func (p *queuePart) refused(err error) {
 	case refusal.Code == ErrUnknownTopic, refusal.Code == ErrInvalidPartition,
 		refusal.Code == ErrStaleEpoch, refusal.Code == ErrUnknownGroup:
 		p.unknown(time.Now())
+	case refusal.Code == ErrStorageError:
+		// It follows a successful LEASE, which has reset the backoff.
+		p.failures = max(p.failures, storageErrorFailures)
+		q.tryAgain(p, err, refusal)
 	case refusal.Code.Retriable():
 		q.tryAgain(p, err, refusal)
 	default:
