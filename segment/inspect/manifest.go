@@ -24,6 +24,12 @@ func describeManifest(payload []byte) string {
 	if m.Verified == object.Unverified {
 		b.WriteString(", unverified")
 	}
+	if m.MissingNext > 0 {
+		fmt.Fprintf(&b, ", objects missing below offset %d", m.MissingNext)
+	}
+	for _, g := range m.Gaps {
+		fmt.Fprintf(&b, ", gap at offsets [%d, %d)", g.First, g.Next)
+	}
 	for _, e := range m.Entries {
 		kind := "object"
 		if e.IsPage() {

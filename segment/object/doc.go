@@ -16,7 +16,8 @@
 //
 //	object   [identity|base offset 8|first append time 8|blocks 2][block 28]...[zeros][crc][frames]...
 //	page     [identity|entries 2][entry]...[crc]
-//	manifest [version 1|flags 1|verified 8|index 8|next offset 8|origins 2][origin]...
+//	manifest [version 1|flags 1|verified 8|missing 8|awaited 16|gaps]
+//	         [index 8|next offset 8|origins 2][origin]...
 //	         [entries 2][entry]...
 //
 //	identity [magic 4|version 1|partition ID 8|name]
@@ -24,10 +25,13 @@
 //	block    [next offset 8|end position 4|max timestamp 8|last append time 8]
 //	entry    [level 1|cluster|name|base offset 8|size 4|record bytes 8|max timestamp 8|
 //	          first append time 8|last append time 8]
+//	awaited  [index 8|time 8]
+//	gaps     [count 1][first offset 8|next offset 8]...
 //	origin   [cluster|next offset 8]
 //	cluster  [length 1|ID]; in an entry, length 0 repeats the previous entry's ID
 //
-// A manifest's flags are 1 if it offloads, 2 if it is fenced, and 4 if it has the field "verified".
+// A manifest's flags are 1 if it offloads and 2 if it is fenced. The flags 4, 8, 16 and 32 say that it
+// has the optional fields "verified", "missing", "awaited" and "gaps".
 //
 // All integers are big-endian. The manifest has no checksum, because a frame or a state file always
 // contains it.

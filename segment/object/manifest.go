@@ -7,16 +7,24 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // The flags of an encoded manifest.
 const (
 	manifestOffloads = 1 << iota
 	manifestFenced
-	manifestVerified // the field is present, because it is not 0
+	// Each of the remaining flags says that a field is present, because it is not 0.
+	manifestVerified
+	manifestMissing
+	manifestAwaited
+	manifestGaps
 
-	manifestFlags = manifestOffloads | manifestFenced | manifestVerified
+	manifestFlags = 1<<iota - 1
 )
+
+// GapsMax limits Manifest.Gaps.
+const GapsMax = 64
 
 // Unverified is the Manifest.Verified of a partition that has been fenced, or that lacks an object. No
 // metadata epoch equals it.
@@ -32,6 +40,16 @@ type Manifest struct {
 	// Verified is the metadata epoch of the last resume of the cluster after which a leader has looked
 	// for the objects. A resumed cluster may have an empty bucket, so nothing is offloaded until then.
 	Verified uint64
+	// MissingNext is the end of the newest records that the bucket is known to lack, and that the leader
+	// cannot upload again. A replica that still has older records keeps them.
+	MissingNext core.Offset
+	// Leaders have been trying to upload a restore point that includes the entry at AwaitedIndex since
+	// AwaitedSince, in Unix nanoseconds. Only the bucket shows whether one of them has succeeded.
+	AwaitedIndex core.Index
+	AwaitedSince int64
+	// Gaps lists the first GapsMax ranges of offsets that the objects leave out, because the records were
+	// corrupt when they were uploaded.
+	Gaps []format.OffsetRange
 	// Index and Next are the remote end: the log is uploaded up to and including the frame at Index,
 	// and below the offset Next. No entry ends after Next.
 	Index core.Index
@@ -63,7 +81,7 @@ func (m *Manifest) Clone() *Manifest {
 		return &Manifest{}
 	}
 	c := *m
-	c.Origins, c.Entries = slices.Clone(m.Origins), slices.Clone(m.Entries)
+	c.Gaps, c.Origins, c.Entries = slices.Clone(m.Gaps), slices.Clone(m.Origins), slices.Clone(m.Entries)
 	return &c
 }
 
@@ -94,6 +112,7 @@ func (m *Manifest) Add(e Entry, index core.Index, p Paging) (pages []Page) {
 // DropBelow removes the entries that end at or below the log start. It doesn't move the remote end.
 func (m *Manifest) DropBelow(start core.Offset) {
 	m.Entries = m.Entries.From(start)
+	m.Gaps = slices.DeleteFunc(m.Gaps, func(g format.OffsetRange) bool { return g.Next <= start })
 	m.Origins = slices.DeleteFunc(m.Origins, func(o Origin) bool { return o.Next <= start })
 }
 
@@ -108,17 +127,32 @@ func (m *Manifest) Bytes(start core.Offset) int64 {
 
 // Append appends the manifest's encoding.
 func (m *Manifest) Append(b []byte) []byte {
-	flags := byte(0)
+	b = append(b, version, 0)
+	flags := len(b) - 1
 	if m.Offloads {
-		flags |= manifestOffloads
+		b[flags] |= manifestOffloads
 	}
 	if m.Fenced {
-		flags |= manifestFenced
+		b[flags] |= manifestFenced
 	}
-	if m.Verified == 0 {
-		b = append(b, version, flags)
-	} else {
-		b = be.AppendUint64(append(b, version, flags|manifestVerified), m.Verified)
+	if m.Verified != 0 {
+		b[flags] |= manifestVerified
+		b = be.AppendUint64(b, m.Verified)
+	}
+	if m.MissingNext != 0 {
+		b[flags] |= manifestMissing
+		b = appendInt(b, m.MissingNext)
+	}
+	if m.AwaitedIndex != 0 || m.AwaitedSince != 0 {
+		b[flags] |= manifestAwaited
+		b = appendInt(appendInt(b, m.AwaitedIndex), m.AwaitedSince)
+	}
+	if len(m.Gaps) > 0 {
+		b[flags] |= manifestGaps
+		b = append(b, byte(len(m.Gaps)))
+		for _, g := range m.Gaps {
+			b = appendInt(appendInt(b, g.First), g.Next)
+		}
 	}
 	b = appendInt(appendInt(b, m.Index), m.Next)
 	b = be.AppendUint16(b, uint16(len(m.Origins)))
@@ -138,6 +172,17 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	m := &Manifest{Offloads: flags&manifestOffloads != 0, Fenced: flags&manifestFenced != 0}
 	if flags&manifestVerified != 0 {
 		m.Verified = d.u64()
+	}
+	if flags&manifestMissing != 0 {
+		m.MissingNext = d.offset()
+	}
+	if flags&manifestAwaited != 0 {
+		m.AwaitedIndex, m.AwaitedSince = core.Index(d.u64()), d.i64()
+	}
+	if flags&manifestGaps != 0 {
+		for n := d.u8(); n > 0; n-- {
+			m.Gaps = append(m.Gaps, format.OffsetRange{First: d.offset(), Next: d.offset()})
+		}
 	}
 	m.Index, m.Next = core.Index(d.u64()), d.offset()
 	for n := d.u16(); n > 0; n-- {

@@ -35,11 +35,32 @@ func sampleManifest() (*object.Manifest, object.Page) {
 	return m, pages[0]
 }
 
-// samplePointState has one other section, and a manifest with every flag.
+// samplePointState has one other section, and a manifest that is fenced and verified.
 func samplePointState() []byte {
 	m, _ := sampleManifest()
 	m.Fenced, m.Verified = true, 17
 	return object.AppendPointManifest([]byte{0, 1, 2, 0, 0, 0, 3, 'a', 'b', 'c'}, m)
+}
+
+// sampleFullManifest has every optional field.
+func sampleFullManifest() *object.Manifest {
+	m, _ := sampleManifest()
+	m.Verified, m.MissingNext, m.AwaitedIndex, m.AwaitedSince = 17, 2, 13, 1_700_000_000e9
+	m.Gaps = []format.OffsetRange{{First: 3, Next: 4}, {First: 6, Next: 8}}
+	return m
+}
+
+func TestManifestKeepsItsOptionalFields(t *testing.T) {
+	want := sampleFullManifest()
+	b := want.Clone().Append(nil)
+	if got, err := object.ParseManifest(b); err != nil || !reflect.DeepEqual(got, want) {
+		t.Fatalf("%+v became %+v, %v", want, got, err)
+	}
+	for n := range len(b) {
+		if _, err := object.ParseManifest(b[:n]); !errors.Is(err, object.ErrCorrupt) {
+			t.Errorf("the first %d bytes give the error %v", n, err)
+		}
+	}
 }
 
 func TestPointManifestNeedsTheWholeSection(t *testing.T) {
@@ -59,7 +80,7 @@ func TestGoldenVectors(t *testing.T) {
 	_, data := sampleObject(t)
 	m, page := sampleManifest()
 	for name, b := range map[string][]byte{"object": data, "page": page.Data, "manifest": m.Append(nil),
-		"point_state": samplePointState()} {
+		"point_state": samplePointState(), "manifest_full": sampleFullManifest().Append(nil)} {
 		var text strings.Builder
 		fmt.Fprintf(&text, "size %d\n", len(b))
 		for at := 0; at < len(b); at += 32 {
@@ -135,6 +156,7 @@ func FuzzPointManifest(f *testing.F) {
 func FuzzManifest(f *testing.F) {
 	m, _ := sampleManifest()
 	f.Add(m.Append(nil))
+	f.Add(sampleFullManifest().Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := object.ParseManifest(b)
 		if err != nil {
