@@ -33,16 +33,19 @@ type Export struct {
 	From, Limit core.Offset
 	// BytesMax is about how much the sink accepts. The export may end early after that much.
 	BytesMax int64
-	// SkipLost makes the export continue after records that are lost.
-	SkipLost bool
+	// SkipLost, if set, reports whether the export may continue after records that are lost. It is
+	// called on a worker.
+	SkipLost func(format.OffsetRange) bool
 	// Hint is from the log's previous export. The export updates it.
 	Hint ExportHint
 	Sink ExportSink
 
 	// Bytes is the size of the accepted frames, including their aborted batches.
 	Bytes int64
-	// Skipped spans the first and the last offset that SkipLost has left out. It is empty if there are none.
-	Skipped format.OffsetRange
+	// Skipped lists the offsets that SkipLost has left out, in order.
+	Skipped []format.OffsetRange
+	// Gap has the lost records at which the export has stopped with ErrExportGap.
+	Gap format.OffsetRange
 	// Complete is set if the sink has accepted every frame up to Limit.
 	Complete bool
 	// Err may be set although the sink has accepted frames. Every error is temporary, except that
@@ -103,7 +106,7 @@ func (l *Log) segmentsFrom(offset core.Offset) []*segment {
 // exportEnd returns an offset up to which the log has plenty of data for an export, so that a long
 // backlog doesn't make the export pin more than it reads.
 func (l *Log) exportEnd(e *Export) core.Offset {
-	if e.SkipLost {
+	if e.SkipLost != nil {
 		return e.Limit
 	}
 	left, memory := 4*e.BytesMax, l.memoryStart() // state frames and padding are not exported
@@ -246,11 +249,11 @@ func (j *exportJob) Done() {
 		s.removals.removeIfUnused(f.segment)
 	}
 	s.stats.ReadBytes += uint64(j.readBytes)
-	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.gap.Next > l.LocalStart() {
+	if errors.Is(j.Err, ErrExportGap) && l.state != logDropped && j.Gap.Next > l.LocalStart() {
 		if j.lostMarker != 0 {
 			s.recordLostMarker(l, j.lostMarker)
 		} else if !j.unreadable {
-			_ = s.recordMissing(l, j.gap.First, j.gap.Next, errNoFrame)
+			_ = s.recordMissing(l, j.Gap.First, j.Gap.Next, errNoFrame)
 		}
 	}
 	j.Sink.Exported(j.Export)

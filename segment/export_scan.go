@@ -32,9 +32,8 @@ type exportScan struct {
 	stopped   bool
 	readBytes int64
 
-	gap        format.OffsetRange // the lost records at which the scan has stopped
-	lostMarker core.Offset        // if not 0, the gap has intact records whose marker was lost here
-	unreadable bool               // a disk read has failed, so the gap may be temporary
+	lostMarker core.Offset // if not 0, the gap has intact records whose marker was lost here
+	unreadable bool        // a disk read has failed, so the gap may be temporary
 }
 
 // Run passes the frames to the sink.
@@ -127,20 +126,24 @@ func (j *exportJob) add(h format.FrameHeader, payload []byte) {
 	}
 }
 
-// skipTo moves the scan to an offset. If that would skip records and SkipLost is not set, it stops
-// the scan and returns false.
+// skipTo moves the scan to an offset. If that would skip records and SkipLost doesn't allow it, it
+// stops the scan and returns false.
 func (j *exportJob) skipTo(offset core.Offset) bool {
-	if offset > j.next && !j.SkipLost {
-		j.gap, j.stopped = format.OffsetRange{First: j.next, Next: offset}, true
-		j.Err = fmt.Errorf("offsets [%d, %d): %w", j.next, offset, ErrExportGap)
+	if offset <= j.next {
+		return true
+	}
+	gap := format.OffsetRange{First: j.next, Next: offset}
+	if j.SkipLost == nil || !j.SkipLost(gap) {
+		j.Gap, j.stopped = gap, true
+		j.Err = fmt.Errorf("offsets [%d, %d): %w", gap.First, gap.Next, ErrExportGap)
 		return false
 	}
-	if offset > j.next {
-		if j.Skipped.Next == 0 {
-			j.Skipped.First = j.next
-		}
-		j.next, j.Skipped.Next = offset, offset
+	if n := len(j.Skipped); n > 0 && j.Skipped[n-1].Next == gap.First {
+		j.Skipped[n-1].Next = gap.Next
+	} else {
+		j.Skipped = append(j.Skipped, gap)
 	}
+	j.next = offset
 	return true
 }
 

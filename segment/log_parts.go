@@ -59,6 +59,7 @@ type logRetention struct {
 
 	pages       []openedPage    // by level, starting at 1
 	lastRemoval *orderedRemoval // the newest one that has not finished
+	missingNext core.Offset     // the manifest's MissingNext that was last logged
 }
 
 // expiryPoint is where the last search for expired frames ended. Everything before it may be

@@ -11,6 +11,9 @@ import (
 
 // offload removes the uploaded segments that this replica should no longer keep.
 func (s *Store) offload(l *Log) {
+	if l.options.Tiered && l.following && l.HasMissingRecords() {
+		s.reportMissingRecords(l)
+	}
 	if len(l.segments) == 0 || !l.MayOffload() || s.compactor.target == l {
 		return
 	}
@@ -33,6 +36,15 @@ func (s *Store) offload(l *Log) {
 	}
 	if min(wanted, last) > saved {
 		s.saveState(l)
+	}
+}
+
+// reportMissingRecords logs once why a follower offloads nothing. A leader reports that in its audit.
+func (s *Store) reportMissingRecords(l *Log) {
+	if next := l.manifest().MissingNext; next != l.retention.missingNext {
+		l.retention.missingNext = next
+		s.log.Error("a follower offloads nothing, because it has records that are missing from the bucket",
+			"log", l.id.String(), "local_start", l.LocalStart(), "missing_end", next)
 	}
 }
 

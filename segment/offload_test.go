@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 func TestOffloadNeedsACommittedManifestAndTheBucket(t *testing.T) {
@@ -31,6 +32,23 @@ func TestOffloadNeedsACommittedManifestAndTheBucket(t *testing.T) {
 	r.restart()
 	r.wantStarts("after a restart", 0, 3)
 	r.verify()
+}
+
+func TestReplicaKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
+	r := newTieredLeader(t, 14, tiered(-1, 0))
+	r.manifest = &object.Manifest{MissingNext: 4}
+	r.upload(10)
+	r.idle()
+	r.wantStarts("with missing records", 0, 0)
+	r.restart()
+	r.lead(2)
+	r.idle()
+	r.wantStarts("after a restart", 0, 0)
+	if err := r.store.Trim(r.log, 4); err != nil {
+		t.Fatal(err)
+	}
+	r.idle()
+	r.wantStarts("after a trim", 4, 10)
 }
 
 func TestManifestThatDoesNotOffloadKeepsAllSegments(t *testing.T) {

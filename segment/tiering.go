@@ -42,9 +42,17 @@ func (l *Log) offloadLimit() core.Offset {
 }
 
 // MayOffload reports whether this replica may give up local records that are in the bucket. That
-// requires the topic to be tiered still, and this node to see the bucket.
+// requires the topic to be tiered still, this node to see the bucket, and the bucket to have them all.
 func (l *Log) MayOffload() bool {
-	return l.options.Tiered && l.offloadLimit() > l.start && l.owner.(TieredOwner).BucketUsable()
+	return l.options.Tiered && l.offloadLimit() > l.start && l.owner.(TieredOwner).BucketUsable() &&
+		!l.HasMissingRecords()
+}
+
+// HasMissingRecords reports whether this replica may have records that the bucket is known to lack.
+// Replicas offload at different times, so a follower can have some that the leader could not upload again.
+func (l *Log) HasMissingRecords() bool {
+	m := l.manifest()
+	return m != nil && l.LocalStart() < m.MissingNext
 }
 
 // LocalStart returns the first offset that this replica can read from its own disk. The offsets from

@@ -99,7 +99,8 @@ func (r *Replicator) handleLogStart(c *peer, start logStart) {
 // manifest that would let it offload. If most of its records are in the bucket, it replaces the
 // replica with an empty one, which copies only the rest.
 func (r *Replicator) handleRemoteEnd(c *peer, end logStart) {
-	if l := r.fullFollower(c, end); l != nil && l.BucketUsable() && l.log.MostlyBefore(end.offset) {
+	if l := r.fullFollower(c, end); l != nil && l.BucketUsable() && l.log.MostlyBefore(end.offset) &&
+		!l.log.HasMissingRecords() {
 		r.recreate(l, end)
 	}
 }

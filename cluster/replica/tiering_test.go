@@ -16,8 +16,13 @@ func (s *stored) upload(localBytes int64) {
 		n.store.SetOptions(n.log, segment.LogOptions{Durability: core.DurabilitySync, SegmentBytes: 1 << 20,
 			Tiered: true, LocalRetentionNanos: -1, LocalRetentionBytes: localBytes})
 	}
+	s.commitManifest(0)
+}
+
+func (s *stored) commitManifest(missingNext core.Offset) {
 	leader := s.nodes[0]
-	m := object.Manifest{Offloads: true, Index: leader.log.LastIndex(), Next: leader.log.EndOffset()}
+	m := object.Manifest{Offloads: true, Index: leader.log.LastIndex(), Next: leader.log.EndOffset(),
+		MissingNext: missingNext}
 	appender := leader.Replica()
 	index, err := appender.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync)
 	s.must(err)
@@ -92,4 +97,25 @@ func TestFullFollowerIsReplacedOnceItsRecordsAreUploaded(t *testing.T) {
 	}
 	follower.bucketHidden = false
 	s.until("the replacement", func() bool { return strings.Contains(s.heard(), "outdated") })
+}
+
+func TestFullFollowerKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
+	s := newStored(t, Voters{1})
+	leader, follower := s.nodes[0], s.nodes[1]
+	follower.bucketHidden = true
+	s.planLearner()
+	s.produce(20)
+	s.until("replication", s.same)
+	s.upload(2 << 20)
+	s.produce(2)
+	s.until("offloading", func() bool { return leader.log.LocalStart() > 2 })
+	s.commitManifest(2)
+	s.until("the follower's manifest", follower.log.HasMissingRecords)
+	s.silent, follower.bucketHidden = false, false
+	s.pass(3e9)
+	s.fill(follower)
+	s.produce(2)
+	if s.pass(3e9); strings.Contains(s.heard(), "outdated") || follower.log.LocalStart() != 0 {
+		t.Fatal("the follower has given up records that only it has")
+	}
 }

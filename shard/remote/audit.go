@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -11,6 +12,9 @@ import (
 // That is so after an operator has resumed the cluster or the partition, and after a sweep has missed
 // an object whose records are still on the disk. The local start therefore stays where it is until
 // those records are in the bucket again.
+//
+// A leader cannot upload records that it has offloaded, but a follower may still have some of them. The
+// manifest's MissingNext makes that follower keep them. If it becomes the leader, it starts an audit.
 
 // repair describes a rewrite of the part of an offloading log that is still on the leader's disk.
 type repair struct {
@@ -31,16 +35,17 @@ func (s *session) unverified() bool {
 // actOnMissing stops offloading, asks for a repair or lets offloading continue, after a full sweep. A
 // log that doesn't offload needs no repair, because any missing object causes a rewrite.
 func (w *sweep) actOnMissing() {
-	if w.mode != modeUpload || w.isGroups() {
-		return
-	}
 	m := &w.manifest
 	var r *repair
-	if m.draft.Offloads {
+	if m.draft.Offloads && w.mode == modeUpload {
 		r = w.findRepair(w.basis.Entries, w.Replica.LocalStart())
 		w.rewrites.repair, w.rewrites.wanted = nil, false
 	}
+	if m.draft.Offloads {
+		w.recordMissing(r)
+	}
 	switch {
+	case w.mode != modeUpload || w.isGroups():
 	case !w.audit:
 		if r != nil {
 			m.draft.Verified, m.dirty, w.sweeps.wantAudit = object.Unverified, true, true
@@ -56,12 +61,23 @@ func (w *sweep) actOnMissing() {
 	}
 }
 
+// recordMissing notes in the manifest which records stay missing after a repair, which may be nil.
+func (w *sweep) recordMissing(r *repair) {
+	m, limit := &w.manifest, core.Offset(math.MaxInt64)
+	if r != nil {
+		limit = r.from
+	}
+	if next := w.missing.offsets.endBelow(limit); next != m.draft.MissingNext {
+		m.draft.MissingNext, m.dirty = next, true
+	}
+}
+
 // findRepair cuts entries off at the first missing record at or after the local start. It returns nil
 // if there is no such record.
 func (w *sweep) findRepair(entries object.Entries, localStart core.Offset) *repair {
 	for i, e := range entries {
 		var r *repair
-		switch found, reached := w.reached[e.Name]; {
+		switch found, reached := w.reached[keyOf(e)]; {
 		case e.Next <= localStart || !reached:
 		case found.listed:
 			r = w.findRepair(w.local[e.Name], localStart)

@@ -186,3 +186,75 @@ func TestAResumeThatFailsAfterItsUploadStillCausesAnAudit(t *testing.T) {
 	b.damaged = false
 	b.wantProtected()
 }
+
+// A follower may have offloaded less than the leader, and learns from the manifest what to keep.
+func TestTheManifestSaysWhichRecordsStayMissing(t *testing.T) {
+	t.Run("after a resume", func(t *testing.T) {
+		b, _ := partlyOffloaded(t)
+		b.fail = failing(matching(core.BucketList, "/point/"))
+		b.loseBucketAndResume()
+		b.fail = func(*core.BucketOp) error {
+			if m := b.manifest(); m.Verified != 0 && m.MissingNext != 20 {
+				t.Fatalf("replicas may offload with the manifest %+v", m)
+			}
+			return nil
+		}
+		if b.idle(); b.manifest().Verified == 0 || b.manifest().MissingNext != 20 {
+			t.Fatalf("the manifest is %+v", b.manifest())
+		}
+	})
+	t.Run("after a sweep", func(t *testing.T) {
+		b, offloaded := partlyOffloaded(t)
+		data, _ := b.Bucket.Store.Object(offloaded[0])
+		name, _ := object.ParseDataKey(b.cluster, b.id, offloaded[0])
+		b.damaged = true
+		b.Bucket.Store.Delete(offloaded[0])
+		if b.verify(); b.manifest().MissingNext != name.Next {
+			t.Fatalf("%s is missing, and the manifest is %+v", offloaded[0], b.manifest())
+		}
+		b.Bucket.Store.Put(offloaded[0], data)
+		if b.verify(); b.manifest().MissingNext != 0 {
+			t.Fatalf("nothing is missing, but the manifest is %+v", b.manifest())
+		}
+	})
+}
+
+func TestANewLeaderUploadsTheMissingRecordsThatItHasKept(t *testing.T) {
+	b := uploaded(t)
+	key := b.dataKeys()[0]
+	name, _ := object.ParseDataKey(b.cluster, b.id, key)
+	b.damaged = true
+	b.Bucket.Store.Delete(key)
+	m := b.manifest().Clone()
+	m.MissingNext = name.Next // as a leader that had offloaded the object would report it
+	b.commitManifest(m)
+	b.restart()
+	b.damaged = false
+	if b.offload(); b.localStart() == 0 {
+		t.Fatalf("nothing is offloaded, and the manifest is %+v", b.manifest())
+	}
+	b.wantProtected()
+}
+
+func TestObjectsThatGoMissingWhileTieringIsOffAreUploadedBeforeOffloadingContinues(t *testing.T) {
+	b := uploaded(t)
+	b.set("remote.storage.enable", "false")
+	b.damaged = true
+	b.Bucket.Store.Delete(b.dataKeys()[0])
+	b.verify()
+	b.set("remote.storage.enable", "true")
+	if b.offload(); b.localStart() == 0 {
+		t.Fatalf("nothing is offloaded, and the manifest is %+v", b.manifest())
+	}
+	b.damaged = false
+	b.wantProtected()
+}
+
+func TestANodeThatHasLostSightOfTheBucketOffloadsNothing(t *testing.T) {
+	b := uploaded(t)
+	b.loseBucket()
+	b.restart()
+	if b.offload(); b.localStart() != 0 {
+		t.Fatalf("the local start is %d", b.localStart())
+	}
+}

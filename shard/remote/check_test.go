@@ -77,6 +77,22 @@ func TestAForeignRestorePointFencesThePartitionUntilItIsResumed(t *testing.T) {
 	}
 }
 
+// A deposed leader sees its successor's restore points.
+func TestOnlyAConfirmedLeaderFencesThePartition(t *testing.T) {
+	b := uploaded(t)
+	foreign, orphan := b.plantPoint(1, 10), b.plant(5, 0)
+	p := b.parts().Partition
+	round := p.Confirmations.Round + 1
+	p.Confirmations.Start = func() uint32 { return round }
+	if b.verify(); b.status().Fenced || b.manifest().Fenced || p.Confirmations.Len() != 1 {
+		t.Fatalf("without a quorum, the status is %+v", b.status())
+	}
+	b.wantStored(true, foreign, orphan)
+	p.Confirmations.Round = round
+	p.AdvanceConfirmations()
+	b.wantFenced(foreign)
+}
+
 func TestARestorePointOfAnotherEpochFencesThePartition(t *testing.T) {
 	b := uploaded(t)
 	foreign := b.plantPoint(5, 0)

@@ -169,6 +169,15 @@ func (b *broker) set(key, value string) {
 	b.must(b.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: key, Value: value}}}).Err)
 }
 
+// commitManifest replaces the manifest. Only the next session notices that.
+func (b *broker) commitManifest(m *object.Manifest) {
+	b.t.Helper()
+	_, err := b.parts().Replica.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync)
+	if b.RunUntilIdle(); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // restart stops the broker cleanly and starts it again.
 func (b *broker) restart() {
 	b.Stop()

@@ -57,6 +57,8 @@ func (s *session) stepManifest() {
 func (s *session) startDraft() {
 	m := &s.manifest
 	if m.draft = s.Manifest.Clone(); s.mode != modeUpload || s.isGroups() {
+		m.dirty = m.draft.AwaitedIndex != 0
+		m.draft.AwaitedIndex, m.draft.AwaitedSince = 0, 0
 		return
 	}
 	offloads := !s.isSchedule() && !s.Topic.Config.Cleanup.Compacts()
@@ -66,7 +68,8 @@ func (s *session) startDraft() {
 	if len(m.draft.Entries) == 0 {
 		m.draft.Verified = s.resumed
 	}
-	s.sweeps.wantAudit = m.draft.Verified != s.resumed
+	s.sweeps.wantAudit = m.draft.Verified != s.resumed || s.Replica.LocalStart() < m.draft.MissingNext
+	s.awaitPoint()
 	m.dirty, m.announcing, m.needsPoint = true, true, true
 	s.objects.next = m.draft.Next
 }
@@ -84,6 +87,7 @@ func (s *session) addUploaded() {
 	for queue.Len() > 0 && (*queue.Front()).stored {
 		u := queue.Pop()
 		m.dirty = true
+		m.addGaps(u)
 		s.sweeps.oldest = min(s.sweeps.oldest, u.entry.Next)
 		for _, page := range m.draft.Add(u.entry, u.lastIndex, object.Paging{Partition: s.ID,
 			Entries: s.shared.options().PageEntries, Nonce: s.Shard.Ports.Nonce}) {

@@ -107,6 +107,7 @@ type upload struct {
 
 	entry     object.Entry
 	lastIndex core.Index
+	skipped   []format.OffsetRange
 	stored    bool
 }
 
@@ -155,7 +156,7 @@ func (u *upload) Exported(e *segment.Export) {
 	}
 	var data [][]byte
 	u.entry, data = u.builder.Finish(s.cluster, s.epoch, s.Shard.Ports.Nonce())
-	u.lastIndex = u.builder.Last.Index
+	u.lastIndex, u.skipped = u.builder.Last.Index, e.Skipped
 	u.keepSlabs(len(data))
 	o.uploads.Push(u)
 	o.next, o.countedFrom, o.waitingSince = u.entry.Next, u.entry.Next, never

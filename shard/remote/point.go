@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
@@ -58,6 +59,19 @@ func (s *session) adoptPoints(found []object.PointName) {
 		s.points.newest = &storedPoint{name: found[n-1], wall: s.Shard.WallMillis()}
 		s.changedSince = never
 	}
+}
+
+// awaitPoint records in the draft manifest since when leaders have been trying to upload a restore
+// point. If the previous leader never succeeded, its time still counts. Otherwise frequent leader
+// changes would hide that the partition is unprotected.
+func (s *session) awaitPoint() {
+	d := s.manifest.draft
+	if d.AwaitedIndex == 0 ||
+		slices.ContainsFunc(s.points.obsolete, func(p object.PointName) bool { return p.Index >= d.AwaitedIndex }) {
+		d.AwaitedIndex, d.AwaitedSince = s.Replica.LastIndex()+1, s.Shard.Stamp
+		return
+	}
+	s.changedSince = min(s.changedSince, s.Shard.Now-s.Shard.Age(d.AwaitedSince))
 }
 
 // stepPoint moves the next restore point along.

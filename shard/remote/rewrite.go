@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
@@ -79,10 +80,12 @@ func (s *session) stepRewrite() {
 	r.limit, r.compactionID = s.uploadLimit(), s.Replica.CompactionID()
 	r.wanted, r.running = false, true
 	r.started++
-	draft, from := &object.Manifest{}, core.Offset(0)
+	old := s.manifest.draft
+	draft, from := &object.Manifest{AwaitedIndex: old.AwaitedIndex, AwaitedSince: old.AwaitedSince}, core.Offset(0)
 	if r.repair != nil {
-		draft, from = s.manifest.draft, r.repair.from
+		draft, from = old, r.repair.from
 		draft.Entries, r.repair, s.sweeps.wantAudit = r.repair.kept, nil, true // to report what stays lost
+		draft.Gaps = slices.DeleteFunc(draft.Gaps, func(g format.OffsetRange) bool { return g.Next > from })
 		draft.DropBelow(s.Replica.LogStartOffset())
 		s.rewriteAt = s.Shard.Now + int64(s.shared.options().SweepInterval) // the bucket may keep losing objects
 	}
@@ -100,12 +103,6 @@ func (s *session) finishRewrite() bool {
 	s.rewrites.finishedAt, s.manifest.needsPoint = s.Shard.Now, true
 	s.sweeps.wantFull, s.verified.missing = true, missingObjects{}
 	return true
-}
-
-// rewriteWouldLose reports whether a running rewrite would lose the bucket's intact copy of a record
-// by skipping it.
-func (s *session) rewriteWouldLose(offset core.Offset) bool {
-	return s.rewrites.running && offset < s.Manifest.Next && offset >= s.verified.missing.next
 }
 
 // abandonRewrite goes back to the committed manifest, and postpones the next rewrite.

@@ -154,6 +154,67 @@ func TestARewriteNeverReplacesAnIntactObjectWithAGap(t *testing.T) {
 	}
 }
 
+// withGap returns a compacted log whose only copy was uploaded without offset 12.
+func withGap(t *testing.T) *broker {
+	b := newBroker(t, small, "cleanup.policy", "compact", "remote.storage.enable", "false")
+	b.produce(70)
+	b.corrupt(recordAt(12))
+	b.damaged = true
+	b.set("remote.storage.enable", "true")
+	if b.idle(); len(b.restored()) != 69 {
+		t.Fatalf("the bucket has the offsets %v", offsets(b.restored()))
+	}
+	return b
+}
+
+func TestARewriteKeepsAGapThatTheBucketHasToo(t *testing.T) {
+	b := withGap(t)
+	for range 2 { // the rewrite must record the gap again
+		b.Bucket.Store.Delete(b.dataKeys()[0])
+		b.restart()
+		b.verify()
+		b.idle()
+		b.verify()
+		if s := b.status(); s.MissingObjects != 0 || len(b.restored()) != 69 {
+			t.Fatalf("the status is %+v", s)
+		}
+		b.wantNoGarbage()
+	}
+}
+
+func TestARewriteSkipsOnlyWhatTheBucketLacks(t *testing.T) {
+	b := withGap(t)
+	b.corrupt(recordAt(14)) // the export that skips offset 12 gets here too
+	last := b.manifest().Entries.Find(60)
+	data, _ := b.Bucket.Store.Object(last.Key(b.id))
+	b.Bucket.Store.Delete(last.Key(b.id))
+	before := b.manifest().Entries[0]
+	b.verify()
+	if b.idle(); b.manifest().Entries[0] != before || b.status().Rewriting || last.Base <= 14 {
+		t.Fatalf("the manifest is %+v, and the status is %+v", b.manifest(), b.status())
+	}
+	if b.Bucket.Store.Put(last.Key(b.id), data); len(b.restored()) != 69 {
+		t.Fatalf("the bucket has the offsets %v", offsets(b.restored()))
+	}
+}
+
+func TestARewriteSkipsRecordsThatAreBothCorruptAndMissing(t *testing.T) {
+	b := needsRewrite(t)
+	b.corrupt(recordAt(2))
+	b.verify()
+	if b.idle(); b.status().MissingObjects != 0 || len(b.restored()) != 69 {
+		t.Fatalf("the status is %+v", b.status())
+	}
+}
+
+func TestARestoredCompactedLogIsUploadedAgain(t *testing.T) {
+	b := uploaded(t, "cleanup.policy", "compact")
+	for _, key := range b.inherit() {
+		b.Bucket.Store.Delete(key)
+	}
+	b.wantProtected()
+}
+
 func TestTurningTieringOffEmptiesTheManifestOfACompactedLog(t *testing.T) {
 	b := uploaded(t, "cleanup.policy", "compact")
 	b.Bucket.Hold = matching(core.BucketDelete, "/point/")

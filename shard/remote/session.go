@@ -124,7 +124,9 @@ func (s *session) mayExport() bool {
 func (s *session) export(e *segment.Export) {
 	s.exporting = true
 	s.shared.budget.exports++
-	e.Hint, e.SkipLost = s.hint, s.exportGaps >= gapTriesMin && !s.HasHealthyReplica()
+	if e.Hint = s.hint; s.exportGaps >= gapTriesMin && !s.HasHealthyReplica() {
+		e.SkipLost = s.skippable().contain
+	}
 	s.Replica.Export(e)
 }
 
@@ -144,9 +146,9 @@ func (s *session) exported(e *segment.Export) {
 		return
 	}
 	s.wake()
-	if e.Skipped.Next > 0 {
+	if n := len(e.Skipped); n > 0 {
 		s.Shard.Ports.Log.Error("a tiered partition is uploaded without records that are corrupt on every replica",
-			s.logAttrs("offsets", fmt.Sprintf("[%d, %d)", e.Skipped.First, e.Skipped.Next))...)
+			s.logAttrs("offsets", fmt.Sprintf("[%d, %d)", e.Skipped[0].First, e.Skipped[n-1].Next))...)
 	}
 	if e.Err == nil {
 		if s.exportFailures > 0 {
@@ -166,7 +168,7 @@ func (s *session) exported(e *segment.Export) {
 	}
 	s.exportFailures++
 	s.exportAt = s.retryTime(s.exportFailures)
-	if s.exportGaps >= gapTriesMin && s.rewriteWouldLose(s.uploadFrom()) {
+	if s.exportGaps >= gapTriesMin && !s.skippable().contain(e.Gap) {
 		s.abandonRewrite(e.Err)
 	}
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"errors"
+	"math"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -19,8 +20,8 @@ type Status struct {
 	PointTime         int64
 	// PointIntervalNanos is the time between two restore points.
 	PointIntervalNanos int64
-	// UnprotectedNanos is the age of the oldest change that no restore point includes, or 0. It starts
-	// over when the leader changes.
+	// UnprotectedNanos is the age of the oldest change that no restore point includes, or 0. After a
+	// leader change, it counts from the takeover of the first leader that has uploaded none.
 	UnprotectedNanos int64
 	// PendingBytes estimates the size of the records after the remote end.
 	PendingBytes int64
@@ -54,7 +55,7 @@ type verification struct {
 type missingObjects struct {
 	count    int
 	firstKey string
-	next     core.Offset // the end of the last one
+	offsets  offsetRanges
 }
 
 func (v *verification) start() { v.running, v.restart, v.requested = true, v.requested, false }
@@ -78,7 +79,7 @@ func (v *verification) abort(err error) {
 
 // missingObjects returns how many objects are missing, or 0 once the log start has passed them all.
 func (p *Part) missingObjects() int {
-	if p.verified.missing.next <= p.Replica.LogStartOffset() {
+	if p.verified.missing.offsets.endBelow(math.MaxInt64) <= p.Replica.LogStartOffset() {
 		return 0
 	}
 	return p.verified.missing.count

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
@@ -31,13 +32,23 @@ type sweep struct {
 	basis    *object.Manifest
 
 	pages   []object.Entry                 // not read yet
-	reached map[object.Name]reachedEntry   // the objects and pages under this cluster's prefix
+	reached map[dataKey]reachedEntry       // the objects and pages that the basis needs
 	local   map[object.Name]object.Entries // the pages that list records which are still on the disk
+	origins []string                       // the other clusters whose objects are reached, and not listed yet
 	missing missingObjects
 	err     error // why a page could not be read
 }
 
+// dataKey identifies an object or a page, which may be inherited from another cluster.
+type dataKey struct {
+	cluster string
+	object.Name
+}
+
+func keyOf(e object.Entry) dataKey { return dataKey{e.Cluster, e.Name} }
+
 type reachedEntry struct {
+	base   core.Offset
 	size   int64
 	listed bool
 }
@@ -76,7 +87,7 @@ func (s *session) stepSweep() {
 	}
 	b.sweeps++
 	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, audit: s.unverified(),
-		logStart: logStart, basis: m, reached: map[object.Name]reachedEntry{}, local: map[object.Name]object.Entries{}}
+		logStart: logStart, basis: m, reached: map[dataKey]reachedEntry{}, local: map[object.Name]object.Entries{}}
 	if q.running, q.wantAudit = w, q.wantAudit && !urgent; !w.dry {
 		q.startedAt, q.oldest = now, math.MaxInt64
 	}
@@ -118,14 +129,13 @@ func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
 	})
 }
 
-// reach records the entries that the sweep must keep. Inherited objects belong to another cluster,
-// and so does everything in an inherited page.
+// reach records the entries that the sweep must keep and look for.
 func (w *sweep) reach(entries object.Entries) {
 	for _, e := range entries.From(w.logStart) {
-		if e.Cluster != w.cluster {
-			continue
+		if e.Cluster != w.cluster && !slices.Contains(w.origins, e.Cluster) {
+			w.origins = append(w.origins, e.Cluster)
 		}
-		if w.reached[e.Name] = (reachedEntry{size: e.Size}); e.IsPage() {
+		if w.reached[keyOf(e)] = (reachedEntry{base: e.Base, size: e.Size}); e.IsPage() {
 			w.pages = append(w.pages, e)
 		}
 	}
@@ -134,7 +144,7 @@ func (w *sweep) reach(entries object.Entries) {
 // readPages reads the pages one by one, and then lists the objects.
 func (w *sweep) readPages() {
 	if len(w.pages) == 0 {
-		w.list(object.DataPrefix(w.cluster, w.ID), "", w.deleteListed, w.finish)
+		w.list(object.DataPrefix(w.cluster, w.ID), "", w.deleteListed, w.listInherited)
 		return
 	}
 	e := w.pages[len(w.pages)-1]
@@ -155,7 +165,7 @@ func (w *sweep) readPage(e object.Entry, first bool) {
 		}
 		if err != nil {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
-			w.reached[e.Name] = reachedEntry{size: -1} // counts as missing even if it is listed
+			w.reached[keyOf(e)] = reachedEntry{base: e.Base, size: -1} // counts as missing even if it is listed
 		}
 		if e.Next > w.Replica.LocalStart() {
 			w.local[e.Name] = entries
@@ -170,14 +180,13 @@ func (w *sweep) deleteListed(keys []core.BucketKey, next func()) {
 	var obsolete []string
 	for _, k := range keys {
 		name, ok := object.ParseDataKey(w.cluster, w.ID, k.Key)
-		switch e, reached := w.reached[name]; {
+		switch _, reached := w.reached[dataKey{w.cluster, name}]; {
 		case !ok: // not a key that a broker wrote
 		case name.Next <= w.logStart, !reached && w.isOrphan(name):
 			obsolete = append(obsolete, k.Key)
 		default:
-			if w.sweeps.oldest = min(w.sweeps.oldest, name.Next); reached {
-				w.reached[name] = reachedEntry{size: e.size, listed: k.Size == e.size}
-			}
+			w.sweeps.oldest = min(w.sweeps.oldest, name.Next)
+			w.markListed(dataKey{w.cluster, name}, k.Size)
 			if !w.full { // the remaining keys end even later
 				next = w.finish
 			}
@@ -187,6 +196,31 @@ func (w *sweep) deleteListed(keys []core.BucketKey, next func()) {
 		obsolete = nil
 	}
 	w.delete(obsolete, next)
+}
+
+func (w *sweep) markListed(key dataKey, size int64) {
+	if e, reached := w.reached[key]; reached {
+		e.listed = size == e.size
+		w.reached[key] = e
+	}
+}
+
+// listInherited looks for the objects of other clusters, and then finishes. It deletes nothing there.
+func (w *sweep) listInherited() {
+	if len(w.origins) == 0 {
+		w.finish()
+		return
+	}
+	origin := w.origins[0]
+	w.origins = w.origins[1:]
+	w.list(object.DataPrefix(origin, w.ID), "", func(keys []core.BucketKey, next func()) {
+		for _, k := range keys {
+			if name, ok := object.ParseDataKey(origin, w.ID, k.Key); ok {
+				w.markListed(dataKey{origin, name}, k.Size)
+			}
+		}
+		next()
+	}, w.listInherited)
 }
 
 // isOrphan reports whether a key that the manifest doesn't reach can never be listed in a later one.
@@ -199,28 +233,26 @@ func (w *sweep) isOrphan(name object.Name) bool {
 // finish reports the objects that a full sweep has not found.
 func (w *sweep) finish() {
 	if w.full {
-		var names []object.Name
-		for name, e := range w.reached {
-			if !e.listed {
-				names = append(names, name)
-			}
-		}
-		w.reportMissing(names)
+		w.reportMissing()
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
 		w.actOnMissing()
 	}
 	w.endSweep()
 }
 
-func (w *sweep) reportMissing(names []object.Name) {
-	if len(names) == 0 {
+func (w *sweep) reportMissing() {
+	var keys []string
+	var offsets []format.OffsetRange
+	for key, e := range w.reached {
+		if !e.listed {
+			keys = append(keys, object.DataKey(key.cluster, w.ID, key.Name))
+			offsets = append(offsets, format.OffsetRange{First: e.base, Next: key.Next})
+		}
+	}
+	if len(keys) == 0 {
 		return
 	}
-	keys := make([]string, len(names))
-	for i, name := range names {
-		keys[i], w.missing.next = object.DataKey(w.cluster, w.ID, name), max(w.missing.next, name.Next)
-	}
-	w.missing.count, w.missing.firstKey = len(keys), slices.Min(keys)
+	w.missing = missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets)}
 	w.Shard.Ports.Log.Error("objects of a tiered partition are missing from the bucket or have the wrong size",
 		w.logAttrs("count", w.missing.count, "key", w.missing.firstKey)...)
 }

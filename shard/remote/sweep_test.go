@@ -2,12 +2,12 @@ package remote_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
-	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -230,35 +230,71 @@ func TestTurningTieringOffAndOnContinuesTheManifest(t *testing.T) {
 	b.wantNoGarbage()
 }
 
-func TestASweepLeavesInheritedObjectsAlone(t *testing.T) {
-	b := uploaded(t)
-	b.produce(7)
-	b.flush()
-	b.offload()
-	// Move the top-level objects to another cluster's prefix, as if this cluster had been restored.
-	m := b.manifest().Clone()
-	var inherited []string
-	for i := range m.Entries {
-		if e := &m.Entries[i]; !e.IsPage() {
+// inherit moves all objects and pages to another cluster's prefix, as if this cluster had been restored
+// from that one. It returns their keys, each page after its objects.
+func (b *broker) inherit() (keys []string) {
+	old, m := b.manifest(), b.manifest().Clone()
+	m.Entries, m.Origins, b.damaged = nil, nil, true
+	put := func(e object.Entry, data []byte) {
+		b.Bucket.Store.Put(e.Key(b.id), data)
+		keys = append(keys, e.Key(b.id))
+	}
+	nonce := uint64(0)
+	paging := object.Paging{Partition: b.id, Entries: 2, Nonce: func() uint64 { nonce++; return nonce }}
+	var move func(object.Entries)
+	move = func(entries object.Entries) {
+		for _, e := range entries {
 			data, _ := b.Bucket.Store.Object(e.Key(b.id))
-			b.Bucket.Store.Delete(e.Key(b.id))
-			e.Cluster, b.damaged = "older", true
-			b.Bucket.Store.Put(e.Key(b.id), data)
-			inherited = append(inherited, e.Key(b.id))
+			if b.Bucket.Store.Delete(e.Key(b.id)); e.IsPage() {
+				page, _ := object.ParsePage(data, b.id, &e)
+				move(page)
+				continue
+			}
+			e.Cluster = "older"
+			put(e, data)
+			for _, page := range m.Add(e, old.Index, paging) {
+				put(page.Entry, page.Data)
+			}
 		}
 	}
-	_, err := b.parts().Replica.AppendControl(format.FrameManifest, m.Append(nil), core.DurabilitySync)
-	if b.RunUntilIdle(); err != nil || len(inherited) == 0 {
-		t.Fatalf("the manifest is %+v, and the error is %v", m, err)
-	}
+	move(old.Entries)
+	b.commitManifest(m)
 	b.restart()
 	b.damaged = false
+	return keys
+}
+
+func TestASweepLeavesInheritedObjectsAlone(t *testing.T) {
+	b := uploaded(t)
+	b.offload()
+	inherited := b.inherit()
+	unlisted := object.DataKey("older", b.id, object.Name{Next: 5, Nonce: 7})
+	b.Bucket.Store.Put(unlisted, nil)
 	if b.verify(); b.status().MissingObjects != 0 {
 		t.Errorf("the status is %+v", b.status())
 	}
 	b.wantProtected()
 	b.trim(b.end())
 	b.wait(2 * sweepInterval)
+	b.verify()
 	b.wantNoGarbage()
-	b.wantStored(true, inherited...)
+	b.wantStored(true, append(inherited, unlisted)...)
+}
+
+func TestVerifyReportsMissingInheritedObjects(t *testing.T) {
+	b := uploaded(t)
+	b.offload()
+	for _, key := range b.inherit() {
+		data, _ := b.Bucket.Store.Object(key)
+		b.damaged = true
+		b.Bucket.Store.Delete(key)
+		b.Bucket.Store.Put(strings.Replace(key, "older", b.cluster, 1), data) // readers don't look there
+		if b.verify(); b.status().MissingObjects != 1 || b.status().MissingKey != key {
+			t.Fatalf("%s is missing, and the status is %+v", key, b.status())
+		}
+		b.Bucket.Store.Put(key, data)
+	}
+	if b.verify(); b.status().MissingObjects != 0 {
+		t.Errorf("the status is %+v", b.status())
+	}
 }

@@ -88,10 +88,10 @@ var remoteUpload = []mutant{
 	},
 	{
 		Name:  "remote-upload-sweep-inherited",
-		Rule:  "A sweep leaves out inherited entries.",
-		Find:  "if e.Cluster != w.cluster {",
-		Put:   "if false {",
-		Tests: []string{"TestASweepLeavesInheritedObjectsAlone"},
+		Rule:  "A full sweep looks for inherited objects.",
+		Find:  "\t\tif e.Cluster != w.cluster && !slices",
+		Put:   "\t\tif e.Cluster != w.cluster {\n\t\t\tcontinue\n\t\t}\n\t\tif e.Cluster != w.cluster && !slices",
+		Tests: []string{"TestVerifyReportsMissingInheritedObjects"},
 	},
 	{
 		Name:  "remote-upload-fence-index",
@@ -173,8 +173,8 @@ var remoteUpload = []mutant{
 	{
 		Name:  "remote-upload-rewrite-gap",
 		Rule:  "A rewrite never replaces an intact object with a gap.",
-		Find:  "if s.exportGaps >= gapTriesMin && s.rewriteWouldLose(s.uploadFrom()) {",
-		Put:   "if false {",
+		Find:  "\tif !s.rewrites.running {\n\t\treturn offsetRanges",
+		Put:   "\tif true {\n\t\treturn offsetRanges",
 		Tests: []string{"TestARewriteNeverReplacesAnIntactObjectWithAGap"},
 	},
 	{

@@ -1,0 +1,76 @@
+package remote_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestRestorePointsFollowChangesAtTheirInterval(t *testing.T) {
+	b := uploaded(t)
+	before := b.pointKeys()
+	b.produce(1)
+	if b.wait(pointInterval / 2); !slices.Equal(before, b.pointKeys()) {
+		t.Fatal("a restore point was uploaded early")
+	}
+	b.wait(pointInterval / 2)
+	b.wantProtected()
+	b.wantStored(false, before...)
+	puts := b.count(core.BucketPut, "")
+	if b.wait(3 * pointInterval); b.count(core.BucketPut, "") > puts {
+		t.Error("a log that has not changed got another restore point")
+	}
+}
+
+func TestThePreviousRestorePointStaysUntilTheNextIsStored(t *testing.T) {
+	b := uploaded(t)
+	before := b.pointKeys()
+	b.fail = failing(matching(core.BucketPut, "/point/"))
+	b.produce(1)
+	b.flush()
+	b.wantStored(true, before...)
+	b.restart()
+	b.wantStored(true, before...)
+}
+
+func TestARestorePointStartsOverIfTheLogStartPassesItsState(t *testing.T) {
+	b := uploaded(t)
+	b.fail = failing(matching(core.BucketPut, "/data/"))
+	b.produce(10)
+	b.flush()
+	b.produce(2)
+	b.trim(81)
+	b.fail = nil
+	puts := b.count(core.BucketPut, "/point/")
+	b.wait(time.Minute)
+	if b.wantProtected(); b.count(core.BucketPut, "/point/") != puts+1 {
+		t.Errorf("expected one restore point, but the requests were %v", b.requests)
+	}
+}
+
+func TestTheUnprotectedTimeOutlastsLeadersThatUploadNoRestorePoint(t *testing.T) {
+	b := uploaded(t)
+	b.wait(core.Day)
+	b.fail = failing(matching(core.BucketPut, "/point/"))
+	want := func(d time.Duration) {
+		t.Helper()
+		if got := time.Duration(b.status().UnprotectedNanos); got < d || got > d+time.Minute {
+			t.Fatalf("the unprotected time is %v, want about %v", got, d)
+		}
+	}
+	for i, takeOver := range []func(){b.restart, b.crash, b.restart, b.crash} {
+		takeOver()
+		b.produce(1)
+		b.wait(pointInterval)
+		want(time.Duration(i+1) * pointInterval)
+	}
+	b.set("remote.storage.enable", "false")
+	b.wait(time.Hour)
+	b.set("remote.storage.enable", "true")
+	want(0)
+	b.fail = nil
+	b.wait(time.Minute)
+	b.wantProtected()
+}
