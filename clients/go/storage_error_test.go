@@ -1,9 +1,11 @@
 package pulsemq
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
@@ -36,4 +38,33 @@ func TestStorageErrorIsRetriedAndLoggedOnce(t *testing.T) {
 			t.Errorf("the error is logged %d times, want once", n)
 		}
 	})
+}
+
+func TestAWorkerPausesAfterAStorageError(t *testing.T) {
+	c := fake(t, 1)
+	client := connect(t, c)
+	queued(t, c, client, "jobs", 1, 1)
+	var refusedAt atomic.Pointer[time.Time]
+	c.SetFault(func(m proto.Message) fakebroker.Fault {
+		if r, ok := m.(*proto.LeaseRequest); ok && len(r.Add) > 0 && refusedAt.CompareAndSwap(nil, new(time.Now())) {
+			return fakebroker.Fault{Refuse: proto.CodeStorageError.Errorf("no such object")}
+		}
+		return fakebroker.Fault{}
+	})
+	q, err := client.NewQueueConsumer("mails", QueueTopics("jobs"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer q.Close(within(t))
+	ctx, stop := context.WithCancel(within(t))
+	defer stop()
+	var pause time.Duration
+	err = q.Handle(ctx, func(context.Context, *QueueMessage) error {
+		pause = time.Since(*refusedAt.Load())
+		stop()
+		return nil
+	})
+	if pause < 500*time.Millisecond {
+		t.Errorf("the job arrives %v after the error (%v), want about a second", pause, err)
+	}
 }

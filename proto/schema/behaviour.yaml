@@ -37,7 +37,7 @@ refusals:
     retriable: retry
     final: stop
     rules:
-      - {action: retry, doc: 'Retry from the same offset.'}
+      - {action: retry, doc: 'Retry from the same offset. Log STORAGE_ERROR, because it can last until an operator steps in.'}
       - {action: look up the topic, codes: [UNKNOWN_TOPIC, INVALID_PARTITION], doc: 'Look up the name with METADATA. Retry if the ID is the same and the partition exists. Otherwise stop, because offsets do not carry over to a recreated topic.'}
       - {action: reset, codes: [OFFSET_OUT_OF_RANGE], doc: 'Apply the reset policy. The default is to stop. The other policies notify the application and continue at a timestamp, or at the error''s earliest or latest offset. A consumer that was told to start at the earliest record and has read nothing yet silently continues at the earliest offset.'}
       - {action: rewind, codes: [LOG_TRUNCATED], doc: 'Discard prefetched records and continue at the error''s end offset. Notify the application if it has already received records from that offset on.'}
@@ -76,7 +76,7 @@ refusals:
     retriable: retry
     final: stop
     rules:
-      - {action: retry, doc: 'Add the partition to the subscription again.'}
+      - {action: retry, doc: 'Add the partition to the subscription again. Log STORAGE_ERROR, and keep backing off even if LEASE succeeds in between.'}
       - {action: refresh and retry, codes: [UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, UNKNOWN_GROUP], doc: 'Refresh the metadata and add the partition again. The next heartbeat shows whether the partition is still assigned.'}
       - {action: set the start offset, codes: [OFFSET_OUT_OF_RANGE], doc: 'The group has no position in the partition yet. Add it again with the application''s start offset.'}
       - {action: stop, doc: 'Report the error and stop leasing from the partition.'}

@@ -55,6 +55,7 @@ export class Cluster {
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
   private readonly lookups = new Map<string, Promise<Topic>>();
+  private quietUntil = 0; // no storage error is reported before this time
 
   constructor(
     private readonly seeds: Address[],
@@ -171,6 +172,15 @@ export class Cluster {
       if (e instanceof PulseError) this.learn(place, e);
       throw e;
     }
+  }
+
+  /** Reports a read's storage error, at most once a minute. It may need an operator. */
+  warnOfStorageError({ topic, partition }: Place, e: PulseError): void {
+    if (e.code !== 'STORAGE_ERROR' || performance.now() < this.quietUntil) return;
+    this.quietUntil = performance.now() + 60_000;
+    const warning = new PulseError(e.code, '', e);
+    warning.message = `${e.message}; retrying topic "${topic}" partition ${partition}`;
+    this.settings.onError(warning);
   }
 
   private learn(place: Place, e: PulseError): void {

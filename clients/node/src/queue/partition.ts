@@ -59,6 +59,10 @@ export class LeasedPartition {
         if (this.stopped) return;
         if (e.code === 'OFFSET_OUT_OF_RANGE' && begun) {
           begun = false; // the group has not begun in the partition
+        } else if (e.code === 'STORAGE_ERROR') {
+          // It follows a successful LEASE, which has reset the backoff.
+          cluster.warnOfStorageError(this.place, e);
+          await new Backoff(1000).wait(e, this.running.signal);
         } else if (e.retriable || waitedOut.has(e.code)) {
           await this.backoff.wait(e, this.running.signal);
         } else {

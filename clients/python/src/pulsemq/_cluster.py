@@ -29,7 +29,7 @@ from pulsemq._protocol.metadata import (
     MetadataTopic,
     TopicSelection,
 )
-from pulsemq._tasks import Closing, shared
+from pulsemq._tasks import Closing, log, shared
 from pulsemq._wire import Message
 from pulsemq.errors import Closed, Code, Error, Refused, Unreachable
 from pulsemq.options import Start
@@ -75,6 +75,7 @@ class Cluster:
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
+        self._quiet_until = 0.0  # no storage error is logged before this time
 
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one from another process or event loop."""
@@ -177,6 +178,14 @@ class Cluster:
         except Error as e:
             self._learn(place, e)
             raise
+
+    def warn_of_storage_error(self, place: Place, e: Exception) -> None:
+        """Log a read's storage error, at most once a minute. It may need an operator."""
+        if isinstance(e, Error) and e.code == Code.STORAGE_ERROR:
+            now = monotonic()
+            if now >= self._quiet_until:
+                self._quiet_until = now + 60
+                log.warning("%s; retrying topic %r partition %d", e, place.topic, place.number)
 
     def _learn(self, place: Place, e: Error) -> None:
         topic = self.topics.get(place.topic)

@@ -65,6 +65,10 @@ class LeasedPartition:
                 self.attached = False
                 if e.code == Code.OFFSET_OUT_OF_RANGE and not new:
                     new = True  # the group has not begun in the partition
+                elif e.code == Code.STORAGE_ERROR:
+                    # It follows a successful LEASE, which has reset the backoff.
+                    self._queue._cluster.warn_of_storage_error(self.place, e)
+                    await Backoff(1.0).wait(e)
                 elif e.retriable or e.code in _WAIT or e.code == Code.OFFSET_OUT_OF_RANGE:
                     await backoff.wait(e)
                 else:

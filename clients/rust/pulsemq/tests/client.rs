@@ -1,9 +1,12 @@
 //! What the conformance kit does not reach: the examples, dropping, streams and hooks.
 
 use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
 
 use futures_core::Stream;
 use pulsemq::testing::{Broker, Recorder};
@@ -358,4 +361,81 @@ async fn handler_that_ignores_an_abort_has_its_job_retried() -> Result<()> {
         ended = worker.handle_jobs(handler) => panic!("the worker stopped: {ended:?}"),
         checked = tokio::time::timeout(std::time::Duration::from_secs(60), check) => checked.unwrap(),
     }
+}
+
+/// Counts the warnings of storage errors.
+struct StorageWarnings(AtomicUsize);
+
+impl log::Log for StorageWarnings {
+    fn enabled(&self, _: &log::Metadata) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record) {
+        let warning = record.args().to_string().ends_with("retrying topic \"tiered\" partition 0");
+        self.0.fetch_add(warning.into(), SeqCst);
+    }
+
+    fn flush(&self) {}
+}
+
+fn first_object(path: &Path) -> Option<PathBuf> {
+    if path.parent()?.ends_with("data") {
+        return Some(path.into());
+    }
+    path.read_dir().ok()?.flatten().filter_map(|entry| first_object(&entry.path())).min()
+}
+
+#[tokio::test]
+async fn a_missing_object_is_logged_and_not_skipped() -> Result<()> {
+    static WARNINGS: StorageWarnings = StorageWarnings(AtomicUsize::new(0));
+    log::set_logger(&WARNINGS).unwrap();
+    log::set_max_level(log::LevelFilter::Warn);
+    let bucket = std::env::temp_dir().join(format!("pulsemq-bucket-{}", std::process::id()));
+    std::fs::create_dir(&bucket).unwrap();
+    let url = format!("remote.url={}", bucket.display());
+    let broker = Broker::start(&[&url, "storage.retention-interval=100ms"]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    let config = &[("remote.storage.enable", "true"), ("local.retention.bytes", "0")];
+    client.admin().create_topic("tiered", TopicOptions { config, ..TOPIC }).await?;
+    let (producer, value) = (client.producer(Default::default())?, "x".repeat(900_000));
+    for _ in 0..20 {
+        producer.send(Message::new("tiered", &value)).await?; // fills an object
+    }
+    let pause = || tokio::time::sleep(std::time::Duration::from_millis(50));
+    while first_object(&bucket).is_none() {
+        pause().await;
+    }
+    let (object, hidden) = (first_object(&bucket).unwrap(), bucket.join("hidden"));
+    std::fs::rename(&object, &hidden).unwrap();
+
+    // Each client warns once. Reads succeed until the broker has deleted its local copy.
+    let other = Client::connect(broker.address()).await?;
+    let stream = async {
+        while WARNINGS.0.load(SeqCst) < 2 {
+            let mut consumer = client.consumer(&["tiered"], Default::default()).await?;
+            assert_eq!(next(&mut consumer).await?.offset, 0);
+        }
+        Ok(())
+    };
+    let queue = async {
+        for group in (0..).take_while(|_| WARNINGS.0.load(SeqCst) < 2) {
+            let mut queue =
+                other.queue_consumer(&format!("q{group}"), &["tiered"], Default::default())?;
+            assert_eq!(next(&mut queue).await?.offset, 0);
+        }
+        Ok(())
+    };
+    let restore = async {
+        while WARNINGS.0.load(SeqCst) < 2 {
+            pause().await;
+        }
+        std::fs::rename(&hidden, &object).unwrap();
+        Ok::<_, Error>(())
+    };
+    tokio::try_join!(stream, queue, restore)?;
+    assert_eq!(WARNINGS.0.load(SeqCst), 2);
+    drop(broker);
+    std::fs::remove_dir_all(bucket).unwrap();
+    Ok(())
 }

@@ -30,6 +30,7 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
                     cluster.Loop.Warn($"retrying the read from {partition}", e);
                 }
 
+                cluster.WarnOfStorageError(partition, e);
                 await Task.Delay(cluster.Metadata.Recover(partition, e, cursor.Backoff));
             }
             catch (MqException e)

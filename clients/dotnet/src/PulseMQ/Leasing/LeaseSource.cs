@@ -115,6 +115,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                     break;
                 }
 
+                cluster.WarnOfStorageError(partition, e);
                 await Task.Delay(cluster.Metadata.Recover(partition, e, backoff));
             }
         }

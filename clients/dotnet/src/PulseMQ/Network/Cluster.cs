@@ -11,6 +11,7 @@ internal sealed class Cluster
 
     private readonly Dictionary<object, Func<Deadline, Task>> children = [];
     private bool closed;
+    private long quietUntil;
 
     public Cluster(Address[] seeds, ClientOptions options)
     {
@@ -38,6 +39,18 @@ internal sealed class Cluster
         return topic.Has(partition.Number)
             ? (topic.Id, await Node(topic.Leaders[partition.Number].Node, lane))
             : throw topic.Lacks(partition.Number);
+    }
+
+    /// <summary>
+    /// Logs a read's storage error, at most once a minute. It may need an operator.
+    /// </summary>
+    public void WarnOfStorageError(Partition partition, MqException failure)
+    {
+        if (failure.Code == Code.StorageError && Environment.TickCount64 >= quietUntil)
+        {
+            quietUntil = Environment.TickCount64 + 60_000;
+            Loop.Warn($"retrying the read from {partition}", failure);
+        }
     }
 
     public Task<Connection> Node(uint node, Lane lane) =>

@@ -40,6 +40,7 @@ pub async fn run(shared: Arc<Shared>, id: PartitionId, place: Place, next: Posit
             _ = fetcher.tell(e, None);
             return;
         }
+        shared.cluster.warn_of_storage_error(place, &e);
         fetcher.backoff.wait(&e).await;
     }
 }

@@ -73,6 +73,7 @@ struct State {
     brokers: HashMap<u32, Address>,
     topics: HashMap<Arc<str>, Arc<Topic>>,
     limits: Limits,
+    warned_at: Option<Instant>, // of a storage error
 }
 
 pub struct Cluster {
@@ -250,6 +251,22 @@ impl Cluster {
             work(self.node(role, topic.partition(place.name.partition)?.leader).await?).await
         };
         attempt.await.map_err(|e| self.learn(place, e))
+    }
+
+    /// Logs a read's storage error, at most once a minute. It may need an operator.
+    pub fn warn_of_storage_error(&self, place: &Place, e: &Error) {
+        let mut state = self.state.lock();
+        if e.code() == Code::STORAGE_ERROR
+            && state.warned_at.is_none_or(|at| at.elapsed() >= Duration::from_secs(60))
+        {
+            state.warned_at = Some(Instant::now());
+            drop(state);
+            log::warn!(
+                "{e}; retrying topic {:?} partition {}",
+                place.name.topic,
+                place.name.partition
+            );
+        }
     }
 
     fn learn(&self, place: &Place, mut e: Error) -> Error {

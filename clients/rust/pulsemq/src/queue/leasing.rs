@@ -145,13 +145,15 @@ impl Subscriber {
             };
             let Err(e) = attempt.await;
             match self.partition(|p| std::mem::take(&mut p.attached)) {
-                Ok(true) => backoff.reset(),
-                Ok(false) => {}
+                // A storage error follows a successful LEASE, and may last.
+                Ok(true) if e.code() != Code::STORAGE_ERROR => backoff.reset(),
+                Ok(_) => {}
                 Err(_) => return,
             }
             if e.code() == Code::OFFSET_OUT_OF_RANGE && begun {
                 begun = false; // the group has not begun in the partition
             } else if e.retriable() || e.topic_gone() || WAITED_OUT.contains(&e.code()) {
+                cluster.warn_of_storage_error(place, &e);
                 backoff.wait(&e).await;
             } else {
                 return self.queue.leases.update(|leases| {

@@ -282,6 +282,7 @@ final class Fetcher {
       LOG.log(
           Level.WARNING, "{1}; retrying the read from {0}", cursor.partition, failure.getMessage());
     }
+    cluster.warnOfStorageError(cursor.partition, failure);
     loop.after(
         cluster.metadata().recover(cursor.partition, failure, cursor.backoff),
         () -> connect(cursor));

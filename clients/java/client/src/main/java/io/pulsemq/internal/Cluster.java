@@ -15,6 +15,8 @@ import io.pulsemq.protocol.ListOffsetsItem;
 import io.pulsemq.protocol.ListOffsetsRequest;
 import io.pulsemq.protocol.ListOffsetsResponse;
 import io.pulsemq.protocol.OffsetKind;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -33,11 +35,14 @@ public final class Cluster {
   /** In place of a leader epoch. */
   public static final int NO_EPOCH = -1;
 
+  private static final Logger LOG = System.getLogger(Cluster.class.getName());
+
   private final ClientSettings settings;
   private final ConnectionPool pool;
   private final Metadata metadata;
   private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
   private volatile boolean closed;
+  private volatile Deadline quietUntil = Deadline.after(Duration.ZERO);
 
   /** A connection to a partition's leader, and the id that the topic has now. */
   public record Route(UUID topicId, Connection connection) {}
@@ -63,6 +68,14 @@ public final class Cluster {
   /** Says that something has to succeed within this time, although a connection may be dead. */
   public void fitKeepalive(Duration limit) {
     pool.fitKeepalive(limit);
+  }
+
+  /** Logs a read's storage error, about once a minute at most. It may need an operator. */
+  public void warnOfStorageError(Partition partition, MqException failure) {
+    if (failure.code() == Code.STORAGE_ERROR && quietUntil.passed()) {
+      quietUntil = Deadline.after(Duration.ofMinutes(1));
+      LOG.log(Level.WARNING, "{1}; retrying the read from {0}", partition, failure.getMessage());
+    }
   }
 
   /** A connection to any broker. */

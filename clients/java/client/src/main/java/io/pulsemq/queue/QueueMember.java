@@ -256,6 +256,7 @@ final class QueueMember implements Membership.Listener {
     } else if (failure.retriable()
         || AWAITED.contains(failure.code())
         || notBegun && !(context.settings().start() instanceof Position.Offset)) {
+      context.cluster().warnOfStorageError(source.partition(), failure);
       source.notBefore =
           Deadline.after(
               context.cluster().metadata().recover(source.partition(), failure, source.backoff));
