@@ -180,6 +180,9 @@ func (c *Cache) fail(it *item, cause error) {
 	if key := it.entry.Key(it.partition); !strings.Contains(text, key) { // a driver's errors have it
 		text = key + ": " + text
 	}
+	if errors.Is(cause, core.ErrObjectMissing) { // which doesn't mean that it is lost
+		text += "; check that remote.url is correct and mounted"
+	}
 	it.download.Failure = proto.CodeStorageError.Errorf(
 		"cannot read offsets [%d, %d) from tiered storage: %s", it.entry.Base, it.entry.Next, text)
 	c.moveTo(&c.other, it)
