@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/remote"
 )
@@ -28,13 +29,13 @@ func (s *partitionState) PointState() []byte {
 	if s.kind == kindGroups {
 		return committed.AppendState(nil)
 	}
-	cleaned := committed.withoutTransactions()
+	cleaned := committed.withoutTransactions(s.Replica.AppliedOffset())
 	b := binary.BigEndian.AppendUint16(nil, stateVersion)
 	for _, p := range committed.parts {
 		switch partTypes[p.order].section {
-		case sectionManifest, sectionIntents:
+		case sectionManifest:
 			continue
-		case sectionProducers, sectionCursors, sectionQueues:
+		case sectionIntents, sectionProducers, sectionCursors, sectionQueues:
 			p.Part = cleaned.part(p.order)
 		}
 		b = p.appendSection(b)
@@ -43,8 +44,9 @@ func (s *partitionState) PointState() []byte {
 }
 
 // withoutTransactions returns a state whose producers, offsets and queues are as if every open
-// transaction had been aborted and its producer forgotten. The result may be s itself.
-func (s *partitionState) withoutTransactions() *partitionState {
+// transaction had been aborted and its producer forgotten. Of the transaction state, it keeps only the
+// gap before the log's end. The result may be s itself.
+func (s *partitionState) withoutTransactions(end core.Offset) *partitionState {
 	if s.intents == nil {
 		return s
 	}
@@ -64,6 +66,7 @@ func (s *partitionState) withoutTransactions() *partitionState {
 			holder.EndIntent(id, false)
 		}
 	}
+	cleaned.transactions().KeepFinalGap(s.intents, end)
 	return cleaned
 }
 

@@ -181,6 +181,17 @@ func TestSnapshotOfACloneNeedsTheOperatorsChoice(t *testing.T) {
 	n.restore(func(o *restore.Options) { o.Snapshot = own })
 }
 
+func TestURLThatIncludesTheClustersIDHasNoClusters(t *testing.T) {
+	n, _ := uploadedNode(t, "delete")
+	prefix, inside := object.ClusterPrefix(n.View.ClusterID()), newNode(t).Bucket.Store
+	for key, b := range n.objects(prefix) {
+		inside.Put(strings.TrimPrefix(key, prefix), []byte(b))
+	}
+	if ids, err := restore.Clusters(t.Context(), inside); len(ids) > 0 || err != nil {
+		t.Errorf("found the clusters %v, with the error %v", ids, err)
+	}
+}
+
 func TestCorruptRestorePointNeedsTheOperatorsChoice(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	want, older := n.ReadAll(id), n.point(id)

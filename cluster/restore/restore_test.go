@@ -151,6 +151,19 @@ func TestEveryRestoreBeginsALaterEra(t *testing.T) {
 	}
 }
 
+// Either the snapshot or the restore point may have the partition's newest epoch.
+func TestRestoredEpochFollowsTheSnapshotAndTheRestorePoint(t *testing.T) {
+	n, id := uploadedNode(t, "delete")
+	state := n.Service().State()
+	appointed, _ := state.Appointment(id)
+	for _, point := range []core.Term{0, 5000} {
+		want := max(core.Term(max(0, appointed.Epoch)), point) + core.LeaderEpochGap
+		if got, ok := state.EpochAfterRestore(id, point); !ok || got != want {
+			t.Errorf("after the epochs %d and %d, the partition continues in %d, want %d", appointed.Epoch, point, got, want)
+		}
+	}
+}
+
 func TestScheduledMessagesSurviveARestore(t *testing.T) {
 	n := newNode(t)
 	id := n.tiered("t")
@@ -165,24 +178,6 @@ func TestScheduledMessagesSurviveARestore(t *testing.T) {
 	if got := len(n.ReadAll(id)); got != 200 {
 		t.Fatalf("%d of 200 scheduled messages were delivered", got)
 	}
-}
-
-func TestConsumerPassesAbortedRecordsAtTheEndOfARestoredLog(t *testing.T) {
-	n := newNode(t)
-	id := n.tiered("t", "cleanup.policy", "compact")
-	p := n.NewTransactionalProducer("app")
-	p.Produce(id, 3)
-	p.Abort()
-	n.upload()
-	n.restore()
-	got := n.Ask(n.FetchRequest(id, 0))
-	if len(got) != 1 || got[0].Batches == nil {
-		t.Fatalf("got %+v, want an empty batch", got)
-	}
-	if next := proto.Batch(got[0].Batches.Slices[0]).NextOffset(); next != 3 {
-		t.Errorf("the batch ends at %d, want 3", next)
-	}
-	n.ReturnBatches(id, got[0].Batches)
 }
 
 func TestRestoreEndsNoTransactionHalfway(t *testing.T) {

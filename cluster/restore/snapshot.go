@@ -35,11 +35,17 @@ type Snapshot struct {
 func Clusters(ctx context.Context, store Store) (ids []string, _ error) {
 	keys, err := list(ctx, store, "", true)
 	for _, k := range keys {
-		if id, isDir := strings.CutSuffix(k.Key, "/"); isDir && object.ValidCluster(id) {
+		if id, isDir := strings.CutSuffix(k.Key, "/"); isDir && object.ValidCluster(id) && !insideCluster(k.Key) {
 			ids = append(ids, id)
 		}
 	}
 	return ids, err
+}
+
+// insideCluster reports whether a directory is one of a cluster's own. The bucket's root has those if
+// remote.url includes the cluster's ID.
+func insideCluster(dir string) bool {
+	return "/"+dir == object.MetadataPrefix("") || "/"+dir == object.PartitionsPrefix("")
 }
 
 // ReadSnapshot downloads the snapshot that the options select.

@@ -3,12 +3,13 @@ package object
 import "fmt"
 
 // A restore point is an encoded transfer.Piece with a state. The owner's part of that state is a list
-// of sections, the last of which is the manifest. Package shard defines the other sections.
+// of sections, the last of which is the manifest. Package shard defines the other sections. The topic's
+// ID comes last, and is removed before the state is installed.
 //
-//	state   [version 2][section]...
+//	state   [version 2][section]...[topic ID 16]
 //	section [kind 1|length 4|bytes]
 //
-// The restore points of the groups topic have no sections and no manifest.
+// The restore points of the groups topic have the coordinator's state instead of the sections.
 const (
 	// ManifestSection is the kind of the manifest's section, in restore points and state files.
 	ManifestSection = 8

@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	topic = &core.Topic{Name: "orders"}
+	topic = &core.Topic{Name: "orders", ID: core.TopicID{0xa}}
 	name  = object.PointName{Epoch: epoch, Index: 2}
 )
 
@@ -53,8 +53,9 @@ func sample(t testing.TB, offloads bool) (piece *transfer.Piece, data []byte) {
 	entry, buffers := b.Finish("0123456789abcdef0123456789abcdef", epoch, 0xabc)
 	manifest := &object.Manifest{Offloads: offloads}
 	manifest.Add(entry, 1, object.Paging{Partition: partition, Entries: 64})
+	owner := append(object.AppendPointManifest(make([]byte, 2), manifest), topic.ID[:]...)
 	return &transfer.Piece{First: transfer.Point{Index: 2, Offset: 1}, Compacted: true, Frames: frame(t, 1),
-		State: &format.State{Index: 2, NextOffset: 2, Owner: object.AppendPointManifest(make([]byte, 2), manifest),
+		State: &format.State{Index: 2, NextOffset: 2, Owner: owner,
 			Epochs: format.EpochTable{Starts: []format.EpochStart{{Term: epoch, Index: 1}}}}}, slices.Concat(buffers...)
 }
 

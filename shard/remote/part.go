@@ -13,7 +13,7 @@ import (
 // Host connects a serving Part to the partition's other parts.
 type Host interface {
 	// PointState returns the committed state for a restore point, without the manifest and without
-	// anything that transactions have left in it.
+	// any open or aborted transactions.
 	PointState() []byte
 	// OldestTransaction returns the ID of the transaction that holds back the stable offset, or "" if
 	// it is not known.

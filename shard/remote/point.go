@@ -91,7 +91,8 @@ func (s *session) stepPoint() {
 	}
 	p.sealed, p.logStart, p.manifest, p.rewrites = true, p.state.LogStart, s.Manifest, s.rewrites.started
 	s.export(&segment.Export{From: s.uploadFrom(), Limit: p.state.NextOffset, BytesMax: tailBytes,
-		Sink: &pointBuilder{session: s, point: p, partition: s.ID, stamp: s.Shard.Stamp, bufferBytes: tailBytes}})
+		Sink: &pointBuilder{session: s, point: p, topic: s.Topic.ID, partition: s.ID, stamp: s.Shard.Stamp,
+			bufferBytes: tailBytes}})
 }
 
 // saveState saves the committed state for a restore point, if one is due.

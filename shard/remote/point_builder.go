@@ -16,6 +16,7 @@ import (
 type pointBuilder struct {
 	session     *session
 	point       *point
+	topic       core.TopicID
 	partition   core.PartitionID
 	stamp       int64
 	bufferBytes int64 // reserved for the frames
@@ -57,6 +58,7 @@ func (b *pointBuilder) Finish(e *segment.Export) {
 		first = transfer.Point{Index: min(m.Index+1, state.Index), Offset: m.Next}
 		state.Owner = object.AppendPointManifest(slices.Clip(state.Owner), m)
 	}
+	state.Owner = slices.Concat(state.Owner, b.topic[:])
 	if state.LogStart > first.Offset {
 		first = transfer.Point{Index: b.first.Index, Offset: min(b.first.BaseOffset, state.LogStart)}
 	}

@@ -208,8 +208,8 @@ var remoteUpload = []mutant{
 	{
 		Name:  "remote-upload-point-intents",
 		Rule:  "A restore point has no runs or aborted ranges.",
-		Find:  "case sectionManifest, sectionIntents:",
-		Put:   "case sectionManifest:",
+		Find:  "case sectionIntents, sectionProducers,",
+		Put:   "case sectionProducers,",
 		Tests: []string{"TestARestorePointHasNoTransactionState"},
 	},
 	{

@@ -197,6 +197,15 @@ func (s *State) GapStart(stable core.Offset) core.Offset {
 	return min(stable, max(s.gapStart, s.Replica.LogStartOffset()))
 }
 
+// KeepFinalGap copies the gap at the end of another state's log, if there is one, to an empty state.
+// After a restore, a group that has read every record would otherwise lag by the size of that gap.
+func (s *State) KeepFinalGap(from *State, end core.Offset) {
+	if from.stable == end && from.gapStart < end {
+		s.Activate(end)
+		s.stable, s.gapStart, s.tail.committedEnd = end, from.gapStart, from.gapStart
+	}
+}
+
 // Aborted returns the most recent aborted ranges.
 func (s *State) Aborted() *aborted.Table { return &s.aborted }
 
