@@ -156,3 +156,72 @@ func TestResumeDeletesOnlyKeysThatHaveFencedTheCluster(t *testing.T) {
 	}
 	wantState(t, n, port.RemoteActive, true)
 }
+
+// A copy of a running broker's disk has the token under which the original continues to upload.
+func TestOldCopyIsFencedAlthoughItHasGrownBeforeItsFirstCheck(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster's epoch rises before it has a controller")
+	original := tieredNode(t)
+	files := original.Disks[0].Dir.FS.Kill(1)
+	// Kill has stopped the original, so the test uploads its next snapshot.
+	remote := original.Service().State().Remote()
+	later := object.MetadataKey(original.View.ClusterID(),
+		object.MetadataName{Epoch: remote.Uploaded + 2, Token: remote.Newest().Token})
+	original.Bucket.Store.Put(later, nil)
+
+	old := shardtest.New(t, len(original.Machines))
+	old.Bucket.Store, old.Bucket.Nonces, *old.Clock = original.Bucket.Store, 1<<32, *original.Clock
+	old.Bucket.Fail = func(*core.BucketOp) error { return mem.ErrTimeout }
+	old.Restart(files)
+	for range 70 { // enough to forget the original's token, if each restart added one
+		old.Admin(&proto.AlterTopicRequest{Name: "tiered", Set: []proto.TopicConfig{{Key: "retention.ms", Value: "1h"}}})
+		restart(old)
+	}
+	old.Bucket.Fail = nil
+	pass(2*time.Hour, old)
+	if wantState(t, old, port.RemoteFenced, false); !exists(old, later) {
+		t.Error("the original's snapshot was deleted")
+	}
+}
+
+func TestControllerChecksBeforeEachUpload(t *testing.T) {
+	n := tieredNode(t)
+	n.Bucket.Store.Put(object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7}), nil)
+	n.Create("later", 1)
+	pass(11*time.Second, n) // the next periodic check is not due yet
+	wantState(t, n, port.RemoteFenced, false)
+}
+
+func TestFencedClusterKeepsItsSnapshots(t *testing.T) {
+	n := tieredNode(t)
+	n.Bucket.Store.Put(object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7}), nil)
+	before := snapshots(n)
+	pass(2*time.Hour, n)
+	if wantState(t, n, port.RemoteFenced, false); len(snapshots(n)) != len(before)+1 {
+		t.Errorf("the snapshots went from %v to %v, want one more", before, snapshots(n))
+	}
+}
+
+func TestResumedClusterRemovesTheTopicsOfItsClone(t *testing.T) {
+	original := tieredNode(t)
+	clone := startClone(t, original)
+	next := clone.View.TopicByName("tiered").Partitions[0].ID + 1 // the ID of the clone's next partition
+	key := object.PartitionPrefix(clone.View.ClusterID(), next) + "other/key"
+	clone.Bucket.Store.Put(key, nil)
+	pass(3*time.Minute, original, clone)
+	if err := resume(original); err != nil {
+		t.Fatal(err)
+	}
+	if pass(62*time.Minute, original); exists(original, key) {
+		t.Errorf("%s is still in the bucket", key)
+	}
+}
+
+func TestFenceOutlastsTheForeignKey(t *testing.T) {
+	n := tieredNode(t)
+	key := object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7})
+	n.Bucket.Store.Put(key, nil)
+	pass(2*time.Minute, n)
+	n.Bucket.Store.Delete(key)
+	pass(2*time.Minute, n)
+	wantState(t, n, port.RemoteFenced, false)
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 	"github.com/pulsemq/pulsemq/segment/object"
@@ -58,6 +59,43 @@ func TestPurgeWaitsForTheSnapshotWithTheDeletion(t *testing.T) {
 	}
 	if pass(3*time.Minute, n); exists(n, key) {
 		t.Error("the key was not deleted")
+	}
+}
+
+// A new controller may be a clone, so it waits for its own hour.
+func TestNewControllerRemovesWhatItsPredecessorsHaveDeleted(t *testing.T) {
+	n := tieredNode(t)
+	key := putData(n, "tiered")
+	deleteTopic(t, n, "tiered")
+	for range 3 {
+		pass(50*time.Minute, n)
+		restart(n)
+	}
+	if pass(59*time.Minute, n); !exists(n, key) {
+		t.Fatal("the key was deleted within an hour of the takeover")
+	}
+	if pass(3*time.Minute, n); exists(n, key) {
+		t.Error("the key was not deleted")
+	}
+}
+
+func TestPurgeStopsWhenAnotherTokenIsTheNewest(t *testing.T) {
+	n := tieredNode(t)
+	key := putData(n, "tiered")
+	deleteTopic(t, n, "tiered")
+	n.Bucket.Hold = func(op *core.BucketOp) bool { return op.Shallow }
+	if pass(62*time.Minute, n); len(n.Bucket.Pending) != 1 {
+		t.Fatalf("%d requests are pending, want the scan", len(n.Bucket.Pending))
+	}
+	// The node doesn't get to check the bucket, so only the token shows that it has a successor.
+	n.Bucket.Hold = func(op *core.BucketOp) bool { return isSnapshot(op, core.BucketList) }
+	state := n.Service().State()
+	if _, err := state.Apply(&cluster.RemoteSet{Action: cluster.RemoteClaim, After: state.Remote().Newest().Token,
+		Token: 77}); err != nil {
+		t.Fatal(err)
+	}
+	if n.RunUntilIdle(); !exists(n, key) {
+		t.Error("the deposed controller deleted a key")
 	}
 }
 

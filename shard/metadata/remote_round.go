@@ -60,7 +60,25 @@ func (r *remoteControl) startRound() {
 		d.fail(errNoBucket)
 		return
 	}
-	d.list(object.MetadataPrefix(d.clusterID), false, d.classify, d.decide)
+	check := func() { d.list(object.MetadataPrefix(d.clusterID), false, d.classify, d.decide) }
+	if !r.mustRetireToken() {
+		check()
+		return
+	}
+	d.addToken(cluster.RemoteClaim, func() {
+		r.token = 0 // the token for uploads is claimed after the check, as usual
+		check()
+	})
+}
+
+// mustRetireToken reports whether a single broker has just started, and its previous process's token is
+// still the newest. If this is an old copy, the original may have uploaded later epochs under that
+// token. They would look like the broker's own once its epoch has caught up, which can happen while the
+// bucket is unavailable. A newer token keeps them foreign, even across restarts.
+func (r *remoteControl) mustRetireToken() bool {
+	remote := r.service.state.Remote()
+	return r.token == 0 && !r.service.state.Clustered() && remote.Mode == cluster.RemoteActive &&
+		remote.Uploaded >= remote.Newest().Epoch
 }
 
 // classify sorts listed keys into own and foreign ones. It ignores keys that no cluster has written.
