@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -131,7 +132,10 @@ type testView struct {
 	epoch  uint64
 	level  core.Level // 0 for the newest
 	topics []*core.Topic
+	policy *access.Policy
 }
+
+func (v *testView) Access() *access.Policy { return v.policy }
 
 func (v *testView) Epoch() uint64                               { return v.epoch }
 func (v *testView) ClusterID() string                           { return "test-cluster" }
@@ -478,6 +482,10 @@ type benchOptions struct {
 	settings func(*Settings)
 
 	requestMemory int
+
+	// These two are set together, to require authentication.
+	security *netio.Security
+	policy   *access.Policy
 }
 
 func testSettings() Settings {
@@ -495,7 +503,7 @@ func newBench(t tb, o benchOptions) *bench {
 	o.shards, o.ring = max(o.shards, 1), max(o.ring, 256)
 	b := &bench{
 		t: t, clock: &testClock{}, views: &mail.Views{},
-		view: &testView{epoch: 5, topics: []*core.Topic{testTopic(topicA, "alpha", 8, 16),
+		view: &testView{epoch: 5, policy: o.policy, topics: []*core.Topic{testTopic(topicA, "alpha", 8, 16),
 			testTopic(topicB, "beta", 1, 100)}},
 	}
 	b.clock.now.Store(1e9)
@@ -520,8 +528,8 @@ func newBench(t tb, o benchOptions) *bench {
 			SlowReaderTimeout: settings.SlowReaderTimeout,
 			Requests:          core.MemoryBudget{Max: o.requestMemory},
 			SmallRequests:     core.MemoryBudget{Max: o.requestMemory},
-			BatchRecordsMax:   settings.BatchRecordsMax},
-		Clock: b.clock, Views: b.views, Links: b.links,
+			BatchRecordsMax:   settings.BatchRecordsMax, UnauthenticatedMax: 16},
+		Clock: b.clock, Views: b.views, Links: b.links, Security: o.security,
 	}), settings, nil)
 	return b
 }

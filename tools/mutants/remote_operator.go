@@ -3,6 +3,13 @@ package main
 // remoteOperator are the rules of the commands with which operators control tiered storage.
 var remoteOperator = []mutant{
 	{
+		Name:  "remote-resume-permission",
+		Rule:  "Only a manager of the cluster resumes a fenced topic.",
+		Find:  "if resume || m.Topic == \"\" {",
+		Put:   "if m.Topic == \"\" {",
+		Tests: []string{"TestResumeNeedsThePermissionToManageTheCluster"},
+	},
+	{
 		Name:  "remote-flush-index",
 		Rule:  "A flush is done only when a restore point covers the log as it was at the start.",
 		Find:  "p.RestorePointIndex < min(target, p.Index)",
