@@ -213,7 +213,7 @@ func TestRestoredClusterNeverWritesToTheOriginalsPrefix(t *testing.T) {
 	n.restore()
 	own := object.ClusterPrefix(n.View.ClusterID())
 	n.Bucket.Fail = func(op *core.BucketOp) error {
-		if op.Kind != core.BucketGet && !strings.HasPrefix(op.Key, own) {
+		if op.Kind != core.BucketGet && op.Kind != core.BucketList && !strings.HasPrefix(op.Key, own) {
 			t.Errorf("the restored cluster sends a %v for %s", op.Kind, op.Key)
 		}
 		return nil
