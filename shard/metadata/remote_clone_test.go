@@ -97,6 +97,14 @@ func TestCloneDeletesNothingOfTheOriginal(t *testing.T) {
 	}
 }
 
+func TestCloneIsNoticedAlthoughItChangesNothing(t *testing.T) {
+	original := tieredNode(t)
+	clone := startClone(t, original)
+	pass(3*time.Minute, original, clone)
+	wantState(t, original, port.RemoteFenced, false)
+	wantState(t, clone, port.RemoteFenced, false)
+}
+
 func TestOldCopyFencesItselfBeforeItWrites(t *testing.T) {
 	original := tieredNode(t)
 	files := copyDisk(original)

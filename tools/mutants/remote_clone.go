@@ -11,7 +11,7 @@ var remoteClone = []mutant{
 		Find:  "return !state.Uploaded() || !r.ownsToken()",
 		Put:   "return !state.Uploaded()",
 		Also:  []overlay.Edit{{Find: "if !r.mustRetireToken() {", Put: "if true {"}},
-		Tests: []string{"TestCloneDeletesNothingOfTheOriginal"},
+		Tests: []string{"TestCloneIsNoticedAlthoughItChangesNothing"},
 	},
 	{
 		Name:  "remote-clone-random-token",
