@@ -61,6 +61,22 @@ func committedBatches(data []byte, aborted []abortedTransaction) (batches []prot
 	}
 }
 
+// droppedBatches returns the transaction markers and the aborted batches in data that committedBatches
+// has parsed up to the offset next. It has made all other batches plain.
+func droppedBatches(data []byte, next int64) (dropped []proto.Batch) {
+	for end := int64(0); end < next; {
+		size, _ := proto.BatchBytes(data)
+		b := proto.Batch(data[:size])
+		// PulseMQ ends any gap with a marker that has no timestamp, also after compaction or expiry.
+		filler := b.IsControl() && b.MaxTimestamp() == 0
+		if b.Count() > 0 && b.IsTransactional() && !filler {
+			dropped = append(dropped, b)
+		}
+		data, end = data[size:], b.NextOffset()
+	}
+	return dropped
+}
+
 // checkSourceBatch checks what committedBatches relies on. The batch may still be too short.
 func checkSourceBatch(b proto.Batch, from int64) error {
 	switch {

@@ -135,6 +135,9 @@ func fetchRequest(partitions []*partition, wait time.Duration) *kmsg.FetchReques
 // fetch sends one request and starts to copy what it returns. Every claim ends in a release.
 func (f *fetcher) fetch(ctx context.Context, claimed []*partition, request *kmsg.FetchRequest) {
 	parts, failure := f.send(ctx, request)
+	if failure != nil {
+		f.repositionAll()
+	}
 	var copying atomic.Int64
 	copying.Store(1)
 	copied := make(chan struct{})
@@ -159,6 +162,16 @@ func (f *fetcher) fetch(ctx context.Context, claimed []*partition, request *kmsg
 	select {
 	case <-copied:
 	case <-time.After(busyWait):
+	}
+}
+
+// repositionAll makes all partitions compare their tails again, because the broker may have restarted
+// and lost messages. That includes the partitions that were left out of the failed fetch.
+func (f *fetcher) repositionAll() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range f.partitions {
+		p.positioned = false
 	}
 }
 

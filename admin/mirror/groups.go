@@ -13,8 +13,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// metadataBytesMax is the longest metadata that a native commit can have.
-const metadataBytesMax = 1024
+const (
+	// metadataBytesMax is the longest metadata that a native commit can have.
+	metadataBytesMax = 1024
+	// parallelGroupsMax limits the groups that are copied at the same time. Each waits for two fsyncs,
+	// which it shares with the others.
+	parallelGroupsMax = 64
+	// copyAttemptsMax limits the attempts to copy a group whose offsets another process is changing.
+	copyAttemptsMax = 3
+)
+
+// errSuperseded means that the source has raised an offset again that a checkpoint would lower.
+var errSuperseded = errors.New("the source has newer offsets")
 
 // checkpoint is the groups' offsets, and the source's high watermarks from a later moment.
 type checkpoint struct {
@@ -73,17 +83,22 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	var results []GroupResult
 	confirm := m.confirmOnce(ctx)
 	previous, current := m.copied, map[string]map[partitionKey]commit{}
-	err := inParallel(c.groups, func(g *sourceGroup) (err error) {
+	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		if result.Partitions = len(commits); len(commits) > 0 && (all || !maps.Equal(commits, previous[g.name])) {
-			result.Ahead, err = m.copyGroup(ctx, g, commits, previous[g.name], confirm)
+			for range copyAttemptsMax {
+				result.Ahead, err = m.copyGroup(ctx, g, commits, previous[g.name], confirm)
+				if !errors.Is(err, pulsemq.ErrStaleEpoch) {
+					break
+				}
+			}
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if current[g.name] = commits; err != nil || g.err != nil {
 			current[g.name] = previous[g.name]
 		}
-		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse {
+		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse || errors.Is(err, errSuperseded) {
 			err = nil
 		}
 		if result.Partitions > 0 {
@@ -129,53 +144,76 @@ func (m *Mirror) confirmOnce(ctx context.Context) func(topic string) error {
 // copyGroup writes a group's offsets. A group that has moved to the destination may be without members
 // for a moment, and must not be set back then. So an offset is lowered only if it was lowered at the
 // source since the previous copy. copyGroup returns how many higher offsets it has kept.
+//
+// A promotion or another mirror may write newer offsets at any time. The write fails with
+// ErrStaleEpoch if that has happened since the read.
 func (m *Mirror) copyGroup(ctx context.Context, g *sourceGroup, commits, previous map[partitionKey]commit,
 	confirm func(topic string) error) (ahead int, err error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	offsets, err := m.admin.GroupOffsets(ctx, g.name)
+	partitions := map[string][]uint32{}
+	for key := range commits {
+		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
+	}
+	offsets, err := m.admin.ReadGroupOffsets(ctx, g.name, partitions)
 	if err != nil {
 		return 0, err
 	}
-	stored := map[partitionKey]int64{}
-	for _, o := range offsets {
-		if o.Err != nil {
-			return 0, o.Err
-		}
-		stored[partitionKey{o.Topic, int32(o.Partition)}] = o.Committed
-	}
 	var changes []pulsemq.GroupOffset
-	started := map[string]bool{}
-	for key, c := range commits {
-		switch offset, has := stored[key]; {
-		case has && offset == c.offset:
-		case has && offset > c.offset && c.offset >= previous[key].offset:
+	started, lowered := map[string]bool{}, map[partitionKey]int64{}
+	for _, o := range offsets {
+		key := partitionKey{o.Topic, int32(o.Partition)}
+		switch c := commits[key]; {
+		case o.Committed == c.offset:
+		case o.Committed > c.offset && c.offset >= previous[key].offset:
 			ahead++
 		default:
 			if err := confirm(key.topic); err != nil {
 				return 0, err
 			}
-			if g.queue && !has && !started[key.topic] {
+			if g.queue && o.Committed < 0 && o.OwnerEpoch < 0 && !started[key.topic] {
 				// Setting offsets alone would create a consumer group, which no worker can join.
 				if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name}); err != nil {
 					return 0, err
 				}
 				started[key.topic] = true
 			}
-			changes = append(changes, pulsemq.GroupOffset{Topic: key.topic, Partition: uint32(key.number),
-				Committed: c.offset, Metadata: c.metadata})
+			if o.Committed > c.offset {
+				lowered[key] = o.Committed
+			}
+			o.Committed, o.Metadata = c.offset, c.metadata
+			changes = append(changes, o)
 		}
 	}
 	if len(changes) == 0 {
 		return ahead, nil
 	}
-	err = m.admin.SetGroupOffsets(ctx, g.name, changes)
+	if err := m.confirmLowered(ctx, g, lowered); err != nil {
+		return 0, err
+	}
+	err = m.admin.ReplaceGroupOffsets(ctx, g.name, changes)
 	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // the destination's retention has moved its log start
 		for _, change := range changes {
 			m.repositionSoon(partitionKey{change.Topic, int32(change.Partition)})
 		}
 	}
 	return ahead, err
+}
+
+// confirmLowered checks that the source is still below the destination's offsets that are about to be
+// lowered. Otherwise, a promotion may have copied them after the checkpoint was read.
+func (m *Mirror) confirmLowered(ctx context.Context, g *sourceGroup, stored map[partitionKey]int64) error {
+	if len(stored) == 0 {
+		return nil
+	}
+	now := &sourceGroup{name: g.name}
+	m.source.readCommits(ctx, []*sourceGroup{now}, false)
+	for key, offset := range stored {
+		if now.commits[key].offset >= offset {
+			return errSuperseded
+		}
+	}
+	return now.err
 }
 
 func (m *Mirror) repositionSoon(key partitionKey) {

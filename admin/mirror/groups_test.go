@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -115,6 +116,36 @@ func TestPromotedTopicIsLeftAlone(t *testing.T) {
 	}
 	if err := m.trim(source.ctx, m.topics["t"].partitions[0], 2); err == nil {
 		t.Error("the mirror deleted messages from a promoted topic")
+	}
+}
+
+func TestRunningMirrorKeepsThePromotionsOffsets(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.produce("t", 0, "c", "d")
+	source.commit("copied", "t", 1)
+	m := runMirror(source, destination, Options{})
+	destination.awaitCommitted("copied", "t", 1)
+	m.stop()
+	at := func(offset int64) map[partitionKey]commit { return map[partitionKey]commit{{"t", 0}: {offset: offset}} }
+
+	// The promotion copies each group between the mirror's read and its write.
+	for _, group := range []string{"copied", "new"} {
+		source.commit(group, "t", 4)
+		_, err := m.copyGroup(source.ctx, &sourceGroup{name: group}, at(2), nil, func(string) error {
+			_, err := m.copyGroup(source.ctx, &sourceGroup{name: group}, at(4), nil, func(string) error { return nil })
+			return err
+		})
+		if offset, _ := destination.committed(group, "t"); offset != 4 || !errors.Is(err, pulsemq.ErrStaleEpoch) {
+			t.Errorf("group %s is at offset %d after the error %v, want 4 and a rejected write", group, offset, err)
+		}
+	}
+
+	// The mirror's checkpoint has a reset from 3 to 2, after which the group continued at the source.
+	m.copied = map[string]map[partitionKey]commit{"copied": at(3)}
+	_, err := m.copyOffsets(source.ctx, &checkpoint{watermarks: map[partitionKey]int64{{"t", 0}: 4},
+		groups: []*sourceGroup{{name: "copied", commits: at(2)}}}, false)
+	if offset, _ := destination.committed("copied", "t"); offset != 4 || err != nil {
+		t.Errorf("an outdated reset left the group at offset %d with the error %v, want 4 and none", offset, err)
 	}
 }
 

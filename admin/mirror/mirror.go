@@ -20,7 +20,7 @@ const (
 	// checkRounds is the number of rounds between two checks of all topics and groups. These find
 	// changed settings, and changes at the destination.
 	checkRounds = 30
-	// parallelMax limits the topics or groups that are handled at the same time.
+	// parallelMax limits the topics that are handled at the same time.
 	parallelMax = 8
 	// warnInterval is how long a warning is not repeated.
 	warnInterval = time.Minute
@@ -92,7 +92,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 func (m *Mirror) connect(ctx context.Context) (topics []sourceTopic, err error) {
 	for range m.source.seeds {
 		request, cancel := m.request(ctx)
-		topics, err = m.source.topics(request, m.options.Topics)
+		topics, err = m.source.topics(request, &m.options)
 		if cancel(); err == nil || ctx.Err() != nil {
 			break
 		}
@@ -228,12 +228,12 @@ func lasting(err error) bool {
 		ok && !code.Retriable() && code != proto.CodeUnknownTopic && code != proto.CodeStaleEpoch
 }
 
-// inParallel calls f for each item, and returns one of the errors.
-func inParallel[T any](items []T, f func(T) error) error {
+// inParallel calls f for each item, at most limit at a time, and returns one of the errors.
+func inParallel[T any](limit int, items []T, f func(T) error) error {
 	var all sync.WaitGroup
 	var next atomic.Int64
 	var failure atomic.Pointer[error]
-	for range min(len(items), parallelMax) {
+	for range min(len(items), limit) {
 		all.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(items)); i = next.Add(1) - 1 {
 				if err := f(items[i]); err != nil {

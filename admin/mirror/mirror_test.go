@@ -130,6 +130,9 @@ func TestLogStartFollowsTheSource(t *testing.T) {
 	awaitCopy(source, destination, "t", 2)
 	m.stop()
 	keeper.stop()
+	if topics, _ := m.Status(); topics[0].Problem != "" {
+		t.Errorf("stopping the mirror caused the problem %q", topics[0].Problem)
+	}
 	if _, totals := m.Status(); totals.Missed != 0 {
 		t.Errorf("%d offsets count as missed, although they were gone before the mirror started", totals.Missed)
 	}
@@ -212,7 +215,7 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 	data, backup := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "data")
 	source, broker := startSiteIn(t, data)
 	destination := startSite(t)
-	topics := []string{"shorter", "rewritten", "intact"}
+	topics := []string{"shorter", "rewritten", "aborted", "intact"}
 	for _, topic := range topics {
 		source.create(topic, 1)
 		source.produce(topic, 0, "kept")
@@ -220,7 +223,7 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 	must(t, errors.Join(broker.Terminate(), os.CopyFS(backup, os.DirFS(data))))
 	source, _ = startSiteIn(t, data)
 	m := runMirror(source, destination, Options{})
-	for _, topic := range topics[:2] {
+	for _, topic := range topics[:3] {
 		source.produce(topic, 0, "lost")
 		source.produce(topic, 0, "lost too")
 		awaitCopy(source, destination, topic, 3)
@@ -229,10 +232,13 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 
 	source, _ = startSiteIn(t, backup)
 	source.produce("rewritten", 0, "other", "other", "other")
+	must(t, source.begin("aborted", "other").EndTransaction(source.ctx, kgo.TryAbort))
+	source.awaitBounds("aborted", "0-3") // with the marker
 	source.produce("intact", 0, "new")
 	m = runMirror(source, destination, Options{})
 	m.awaitState("shorter", StateStopped, "the source ends at offset 1, but the destination ends at 3")
 	m.awaitState("rewritten", StateStopped, "differ at offset 2")
+	m.awaitState("aborted", StateStopped, "no message at offset 2")
 	destination.awaitBounds("rewritten", "0-3")
 	awaitCopy(source, destination, "intact", 2)
 	if _, err := newMirror(source, destination, Options{Topics: Select([]string{"rewritten"}, nil)}).
@@ -300,6 +306,15 @@ func TestUnresponsiveAddressIsSkipped(t *testing.T) {
 	source.kafka = silent.Addr().String() + "," + source.kafka
 	if topics, err := newMirror(source, source, Options{}).connect(source.ctx); err != nil || len(topics) != 1 {
 		t.Errorf("want the topic from the other address, got %v and %v", topics, err)
+	}
+}
+
+func TestClusterIsNotMirroredIntoItself(t *testing.T) {
+	s := startSite(t)
+	s.create("t", 1)
+	_, err := newMirror(s, s, Options{ClusterID: s.client.ClusterID()}).Inspect(s.ctx)
+	if err == nil || !strings.Contains(err.Error(), "are the same cluster") {
+		t.Errorf("want an error that names the mistake, got %v", err)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 // Options configures a Mirror.
 type Options struct {
 	Topics, Groups Selection
+	// ClusterID is the destination's ID. A source with the same ID is refused.
+	ClusterID string
 
 	// Config has settings for the destination's topics, which replace those of the source.
 	Config map[string]string

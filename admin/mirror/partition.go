@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,18 +125,15 @@ func (m *Mirror) destinationBounds(ctx context.Context, key partitionKey) (start
 // copy writes a partition's part of a fetch response to the destination.
 func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResponseTopicPartition) error {
 	if err := kerr.ErrorForCode(fetched.ErrorCode); errors.Is(err, kerr.OffsetOutOfRange) {
-		return m.outOfRange(ctx, p)
+		return cmp.Or(m.checkSourceEnd(ctx, p), errors.New("the source no longer has the offset that the mirror needs"))
 	} else if err != nil {
 		return fmt.Errorf("cannot fetch from the source: %w", err)
 	}
 	batches, next, invalid := committedBatches(fetched.RecordBatches, fetched.AbortedTransactions)
-	if p.tail != nil && (next > 0 || fetched.HighWatermark < p.next) {
-		if err := p.tail.compare(batches, p.topic.lossy.Load()); err != nil {
+	if p.tail != nil {
+		if err := m.compareTail(ctx, p, fetched, batches, next); err != nil {
 			return err
 		}
-		m.mu.Lock()
-		p.tail = nil
-		m.mu.Unlock()
 	}
 	covering, err := cover(batches, p.next, next)
 	if err != nil {
@@ -161,22 +159,11 @@ func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartit
 	return min(fetched.LogStartOffset, p.next)
 }
 
-// outOfRange finds out on which side of the source's log the fetch offset lies.
-func (m *Mirror) outOfRange(ctx context.Context, p *partition) error {
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	marks, err := m.source.offsets(ctx, highWatermark, p.key)
-	if err != nil {
-		return err
-	}
-	if end := marks[p.key]; end < p.fetchOffset() {
-		return truncated(end, p.next)
-	}
-	return errors.New("the source no longer has the offset that the mirror needs")
-}
-
 // release ends a claim on a partition. After an error, the partition is positioned again.
 func (m *Mirror) release(ctx context.Context, p *partition, err error) {
+	if ctx.Err() != nil && !errors.As(err, &permanent{}) {
+		err = nil // the mirror is exiting, which has interrupted its requests
+	}
 	m.mu.Lock()
 	p.busy, p.err = false, err
 	if err == nil {

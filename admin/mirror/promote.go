@@ -193,7 +193,7 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 
 // execute makes the topics writable.
 func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
-	err := inParallel(p.Topics, func(t TopicStatus) error {
+	err := inParallel(parallelMax, p.Topics, func(t TopicStatus) error {
 		ctx, cancel := m.request(ctx)
 		defer cancel()
 		_, err := m.admin.AlterTopic(ctx, t.Topic,

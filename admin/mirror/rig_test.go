@@ -152,8 +152,10 @@ func (s *site) begin(topic, value string) *kgo.Client {
 // commit sets a group's offset in partition 0.
 func (s *site) commit(group, topic string, offset int64) {
 	s.t.Helper()
-	must(s.t, s.admin.SetGroupOffsets(s.ctx, group,
-		[]pulsemq.GroupOffset{{Topic: topic, Committed: offset, Metadata: fmt.Sprint("at ", offset)}}))
+	offsets, err := s.admin.ReadGroupOffsets(s.ctx, group, map[string][]uint32{topic: {0}})
+	must(s.t, err)
+	offsets[0].Committed, offsets[0].Metadata = offset, fmt.Sprint("at ", offset)
+	must(s.t, s.admin.ReplaceGroupOffsets(s.ctx, group, offsets))
 }
 
 // committed returns a group's offset in partition 0, or -1.

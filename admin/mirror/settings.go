@@ -66,6 +66,12 @@ func wantedSettings(source map[string]string, o *Options) map[string]string {
 	return wanted
 }
 
+// removesRecords reports whether a source topic's settings let compaction or a TTL remove records.
+func removesRecords(source map[string]string) bool {
+	ttl, has := wantedSettings(source, &Options{})["message.ttl.ms"]
+	return strings.Contains(source["cleanup.policy"], "compact") || has && ttl != "unlimited"
+}
+
 // changedSettings returns the wanted settings that the topic does not have yet.
 func changedSettings(wanted map[string]string, d *pulsemq.TopicDescription) map[string]string {
 	changed := maps.Clone(wanted)

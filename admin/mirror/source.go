@@ -30,14 +30,17 @@ type sourceTopic struct {
 type leader struct{ broker, epoch int32 }
 
 // topics returns the selected topics, except the source's internal ones.
-func (s *Source) topics(ctx context.Context, selected Selection) ([]sourceTopic, error) {
+func (s *Source) topics(ctx context.Context, o *Options) ([]sourceTopic, error) {
 	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.client)
 	if err != nil {
 		return nil, s.explain(err)
 	}
+	if id := response.ClusterID; id != nil && *id != "" && *id == o.ClusterID {
+		return nil, fmt.Errorf("the source and the destination are the same cluster (ID %s); give the source in --from and the destination in --brokers", *id)
+	}
 	var topics []sourceTopic
 	for _, t := range response.Topics {
-		if t.Topic == nil || t.IsInternal || core.TopicReserved(*t.Topic) || !selected.Has(*t.Topic) {
+		if t.Topic == nil || t.IsInternal || core.TopicReserved(*t.Topic) || !o.Topics.Has(*t.Topic) {
 			continue
 		}
 		topic := sourceTopic{name: *t.Topic, id: t.TopicID, err: kerr.ErrorForCode(t.ErrorCode),

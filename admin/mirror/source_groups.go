@@ -39,13 +39,23 @@ func (s *Source) groups(ctx context.Context, selected Selection, stable bool) ([
 		return nil, fmt.Errorf("cannot list the source's groups: %w", err)
 	}
 	var groups []*sourceGroup
-	byName := map[string]*sourceGroup{}
+	seen := map[string]bool{}
 	for _, g := range listed.Groups {
-		if selected.Has(g.Group) && byName[g.Group] == nil {
-			byName[g.Group] = &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share",
-				commits: map[partitionKey]commit{}, err: errors.New("the response omits the group")}
-			groups = append(groups, byName[g.Group])
+		if selected.Has(g.Group) && !seen[g.Group] {
+			seen[g.Group] = true
+			groups = append(groups, &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share"})
 		}
+	}
+	s.readCommits(ctx, groups, stable)
+	return groups, nil
+}
+
+// readCommits sets each group's commits or its error.
+func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable bool) {
+	byName := map[string]*sourceGroup{}
+	for _, g := range groups {
+		g.commits, g.err = map[partitionKey]commit{}, errors.New("the response omits the group")
+		byName[g.name] = g
 	}
 	for chunk := range slices.Chunk(groups, groupsPerRequestMax) {
 		request := kmsg.NewPtrOffsetFetchRequest()
@@ -59,7 +69,6 @@ func (s *Source) groups(ctx context.Context, selected Selection, stable bool) ([
 			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err)
 		}
 	}
-	return groups, nil
 }
 
 // noteOffsets stores one coordinator's response in its groups.

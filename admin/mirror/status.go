@@ -132,7 +132,7 @@ func (m *Mirror) addOrphans(ctx context.Context) error {
 	if cancel(); err != nil {
 		return err
 	}
-	return inParallel(topics, func(t pulsemq.Topic) error {
+	return inParallel(parallelMax, topics, func(t pulsemq.Topic) error {
 		m.mu.Lock()
 		known := m.topics[t.Name] != nil
 		m.mu.Unlock()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/maphash"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -23,6 +25,12 @@ type tail struct {
 	records []fingerprint // the last ones, in order
 	// The offsets [empty, next) have no records, and next is the end of the log.
 	empty, next int64
+	// mayExpire is set if the records have attributes, which may include a TTL.
+	mayExpire bool
+
+	// The comparison can take several responses.
+	compared int64 // the source's log has been compared below this offset
+	lastSeen bool  // a committed batch of the source has had the last record's offset
 }
 
 // fingerprint identifies the content of a record.
@@ -73,6 +81,7 @@ func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int
 			t.empty = max(start, b.BaseOffset())
 			continue
 		}
+		t.mayExpire = b.HasAttributes()
 		eachRecord(b, func(r *proto.Record) {
 			if r.Offset >= start && r.Offset < next {
 				t.records = append(t.records[max(0, len(t.records)+1-tailRecordsMax):], fingerprintOf(r))
@@ -89,9 +98,79 @@ func (m *Mirror) readTail(ctx context.Context, key partitionKey, start, next int
 // first returns the offset from which the source must be fetched for compare.
 func (t *tail) first() int64 {
 	if len(t.records) > 0 {
-		return t.records[0].offset
+		return max(t.compared, t.records[0].offset)
 	}
-	return t.empty
+	return max(t.compared, t.empty)
+}
+
+// compareTail compares a response with the partition's tail, and drops the tail once all of it has
+// been compared. batches and next are the results of committedBatches for that response.
+func (m *Mirror) compareTail(ctx context.Context, p *partition, fetched *kmsg.FetchResponseTopicPartition,
+	batches []proto.Batch, next int64) error {
+	t := p.tail
+	if fetched.HighWatermark < p.next {
+		if err := m.checkSourceEnd(ctx, p); err != nil {
+			return err
+		}
+	}
+	if err := t.compare(batches, p.topic.lossy.Load()); err != nil {
+		return err
+	}
+	if err := t.compareDropped(droppedBatches(fetched.RecordBatches, next)); err != nil {
+		return err
+	}
+	if t.compared = max(t.compared, next); t.compared < t.next {
+		return nil
+	}
+	if len(t.records) > 0 && !t.lastSeen && !t.mayExpire {
+		// The destination's settings can't decide this, because --config may override them.
+		ctx, cancel := m.request(ctx)
+		defer cancel()
+		settings, err := m.source.settings(ctx, p.key.topic)
+		if err != nil {
+			return err
+		}
+		if !removesRecords(settings) {
+			return diverged("the source has no message at offset %d, but the destination has one", t.last())
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p.tail = nil
+	return nil
+}
+
+// last returns the offset of the last record, or -1.
+func (t *tail) last() int64 {
+	if len(t.records) == 0 {
+		return -1
+	}
+	return t.records[len(t.records)-1].offset
+}
+
+// checkSourceEnd fails if the source's log ends before the destination's. It doesn't rely on the high
+// watermark of a fetch response, which can lag after a leader change.
+func (m *Mirror) checkSourceEnd(ctx context.Context, p *partition) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	marks, err := m.source.offsets(ctx, highWatermark, p.key)
+	if end := marks[p.key]; err == nil && end < p.next {
+		return truncated(end, p.next)
+	}
+	return err
+}
+
+// compareDropped returns an error if the source has a transaction marker or an aborted record at the
+// offset of one of the tail's records. Compaction and expiry can't cause that.
+func (t *tail) compareDropped(dropped []proto.Batch) error {
+	for _, b := range dropped {
+		for _, f := range t.records {
+			if b.BaseOffset() <= f.offset && f.offset < b.NextOffset() {
+				return diverged("the source and the destination differ at offset %d", f.offset)
+			}
+		}
+	}
+	return nil
 }
 
 // compare returns an error if the source's batches contradict the tail. The source may lack records,
@@ -105,6 +184,7 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 		if b.BaseOffset() >= t.next || err != nil {
 			break
 		}
+		t.lastSeen = t.lastSeen || b.BaseOffset() <= t.last() && t.last() < b.NextOffset()
 		mayExpire := lossy || b.HasAttributes()
 		eachRecord(b, func(r *proto.Record) {
 			hash, stored := hashes[r.Offset]

@@ -37,7 +37,7 @@ var (
 // set. An error means that some topic may have partitions that are not running yet.
 func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 	request, cancel := m.request(ctx)
-	sources, err := m.source.topics(request, m.options.Topics)
+	sources, err := m.source.topics(request, &m.options)
 	cancel()
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 			m.mu.Unlock()
 		}
 	}
-	return inParallel(sources, func(s sourceTopic) error {
+	return inParallel(parallelMax, sources, func(s sourceTopic) error {
 		err := s.err
 		if err == nil && (all || m.changed(s)) {
 			err = m.checkTopic(ctx, s)

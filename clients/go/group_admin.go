@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -306,12 +307,12 @@ func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[
 	force bool) error {
 	var commits []commit
 	for number, offset := range offsets {
-		commits = append(commits, commit{key: partKey{topic, number}, offset: offset, epoch: -1})
+		commits = append(commits, commit{key: partKey{topic, number}, owner: math.MaxInt64, offset: offset, epoch: -1})
 	}
 	return a.seek(ctx, group, commits, force)
 }
 
-// seek fences a group, and commits offsets with the new epoch.
+// seek fences a group, and commits offsets with the new epoch, or with their own if it is lower.
 func (a *Admin) seek(ctx context.Context, group string, commits []commit, force bool) error {
 	fence, err := askCoordinator[proto.FenceGroupResponse](ctx, a.client, group,
 		&proto.FenceGroupRequest{Group: group, Force: force})
@@ -319,7 +320,7 @@ func (a *Admin) seek(ctx context.Context, group string, commits []commit, force 
 		return err
 	}
 	for i := range commits {
-		commits[i].owner = fence.Epoch
+		commits[i].owner = min(commits[i].owner, fence.Epoch)
 	}
 	var failed []error
 	for _, o := range a.client.commitOffsets(ctx, group, commits, true) {

@@ -97,14 +97,72 @@ func (a *Admin) ReadBatch(ctx context.Context, topic string, partition uint32,
 	return batch, err
 }
 
-// SetGroupOffsets is like [Admin.SeekGroup], but covers several topics and also sets each commit's
-// metadata. It uses the fields Topic, Partition, Committed and Metadata. The group must have no
-// members.
-func (a *Admin) SetGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
+// ReadGroupOffsets is like [Admin.GroupOffsets] for the given partitions, by topic. It doesn't list
+// the cluster's topics. Committed and OwnerEpoch are -1 in a partition that the group has never used.
+func (a *Admin) ReadGroupOffsets(ctx context.Context, group string,
+	partitions map[string][]uint32) ([]GroupOffset, error) {
+	var topics []string
+	var keys []partKey
+	for topic, numbers := range partitions {
+		topics = append(topics, topic)
+		for _, number := range numbers {
+			keys = append(keys, partKey{topic, number})
+		}
+	}
+	return retried(ctx, a.client, func() (all []GroupOffset, err error) {
+		leaders := byLeader(ctx, a.client, keys, func(k partKey) partKey { return k },
+			func(_ partKey, failure error) { err = failure })
+		if err != nil {
+			return nil, err
+		}
+		for leader, list := range leaders {
+			offsets, err := a.readOffsetsFrom(ctx, leader, group, list)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, offsets...)
+		}
+		return all, nil
+	}, topics...)
+}
+
+// readOffsetsFrom reads a group's offsets in partitions that one broker leads.
+func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string,
+	keys []partKey) ([]GroupOffset, error) {
+	request := &proto.FetchOffsetsRequest{Group: group}
+	for _, k := range keys {
+		t, err := a.client.cluster.Topic(ctx, k.topic)
+		if err != nil {
+			return nil, err
+		}
+		request.Items = append(request.Items, proto.FetchOffsetsItem{TopicID: t.ID, Partition: k.number, OwnerEpoch: -1})
+	}
+	answer, err := askNode[proto.FetchOffsetsResponse](ctx, a, leader, request)
+	if err != nil {
+		return nil, err
+	}
+	if len(answer.Items) != len(keys) {
+		return nil, ErrInternal.Errorf("the broker returned %d results for %d partitions", len(answer.Items), len(keys))
+	}
+	offsets := make([]GroupOffset, len(keys))
+	for i, k := range keys {
+		if offsets[i] = groupOffset(&answer.Items[i]); offsets[i].Err != nil {
+			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.answeredBy(leader, offsets[i].Err))
+		}
+		offsets[i].Topic = k.topic
+	}
+	return offsets, nil
+}
+
+// ReplaceGroupOffsets stores results of [Admin.ReadGroupOffsets] in which the caller has changed
+// Committed and Metadata. The group must have no members. A partition fails with [ErrStaleEpoch] if
+// its offset has been reset or replaced since it was read, or if a consumer has taken it over.
+func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
 	commits := make([]commit, len(offsets))
 	for i, o := range offsets {
-		commits[i] = commit{key: partKey{o.Topic, o.Partition}, offset: o.Committed, epoch: -1,
-			metadata: o.Metadata}
+		// A seek needs a higher epoch than the partition has, and each of those events raises that epoch.
+		commits[i] = commit{key: partKey{o.Topic, o.Partition}, owner: o.OwnerEpoch + 1, offset: o.Committed,
+			epoch: -1, metadata: o.Metadata}
 	}
 	return a.seek(ctx, group, commits, false)
 }

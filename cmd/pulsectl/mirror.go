@@ -93,7 +93,7 @@ func (s *session) withMirror(ctx context.Context, f *mirrorFlags, useSource bool
 	defer client.Close()
 	o := f.options
 	o.Topics, o.Groups = mirror.Select(f.topics, f.excludedTopics), mirror.Select(f.groups, f.excludedGroups)
-	o.Timeout, o.Log = s.timeout, s.mirrorLog()
+	o.ClusterID, o.Timeout, o.Log = client.ClusterID(), s.timeout, s.mirrorLog()
 	return do(mirror.New(source, client.Admin(), o))
 }
 
