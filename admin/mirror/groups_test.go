@@ -162,4 +162,11 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 	if g, err := destination.admin.DescribeGroup(destination.ctx, "workers"); err != nil || g.Kind != pulsemq.GroupQueue {
 		t.Errorf("want a queue group, got %+v and %v", g, err)
 	}
+	worker, err := destination.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
+	must(t, err)
+	defer worker.Close(destination.ctx)
+	job, err := worker.Poll(destination.ctx)
+	if must(t, err); job.Offset != 2 {
+		t.Errorf("a worker got the job at offset %d, want the unfinished one at 2", job.Offset)
+	}
 }
