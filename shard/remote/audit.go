@@ -32,6 +32,15 @@ func (s *session) unverified() bool {
 		s.manifest.draft.Verified != s.resumed
 }
 
+// pointInDoubt reports whether the newest restore point may list missing objects that the leader is
+// about to look for or to upload again.
+func (s *session) pointInDoubt() bool {
+	r, w := &s.rewrites, s.sweeps.running
+	repairable := r.repair != nil || !s.manifest.draft.Offloads && s.missingObjects() > 0
+	return s.sweeps.wantAudit || w != nil && w.audit ||
+		repairable && s.rewriteAt <= s.Shard.Now || s.points.newest.rewrites < r.lastRepair
+}
+
 // actOnMissing stops offloading, asks for a repair or lets offloading continue, after a full sweep. A
 // log that doesn't offload needs no repair, because any missing object causes a rewrite.
 func (w *sweep) actOnMissing() {

@@ -64,6 +64,36 @@ func TestNothingIsOffloadedAfterAResumeUntilItIsInTheBucketAgain(t *testing.T) {
 	}
 }
 
+func TestAFlushAfterAResumeWaitsUntilTheLocalRecordsAreInTheBucketAgain(t *testing.T) {
+	for _, policy := range []string{"delete", "compact"} {
+		for _, stage := range []string{"audit", "repair", "point"} {
+			t.Run(policy+"/"+stage, func(t *testing.T) {
+				b := uploaded(t, "cleanup.policy", policy)
+				b.loseBucket()
+				repaired := false
+				b.fail = failing(func(op *core.BucketOp) bool {
+					object := matching(core.BucketPut, "/data/")(op)
+					repaired = repaired || object
+					return stage == "audit" && matching(core.BucketList, "/data/")(op) || stage == "repair" && object ||
+						stage == "point" && repaired && matching(core.BucketPut, "/point/")(op)
+				})
+				b.resumeCluster()
+				b.idle()
+				if s := b.status(); len(b.pointKeys()) == 0 || s.LastErr == nil || s.PointIndex != 0 {
+					t.Fatalf("the status is %+v with the restore points %q, want one that doesn't count", s, b.pointKeys())
+				}
+				b.fail = nil
+				b.idle()
+				if s := b.status(); s.PointIndex < s.Index {
+					t.Fatalf("the flush does not finish: %+v", s)
+				}
+				b.damaged = false
+				b.wantProtected()
+			})
+		}
+	}
+}
+
 // partlyOffloaded returns a broker with 90 records, whose first page lists both offloaded and local
 // records. It also returns the keys that have only offloaded records.
 func partlyOffloaded(t *testing.T) (b *broker, offloaded []string) {

@@ -21,6 +21,7 @@ type rewrites struct {
 	repair  *repair // what the next rewrite keeps of a manifest that offloads
 
 	started      int    // counts the session's rewrites
+	lastRepair   int    // the count at the last one that replaced missing objects
 	compactionID uint64 // the log's CompactionID at the start of the last one
 	finishedAt   int64  // monotonic; the start of the session before the first rewrite
 	checkAt      int64  // monotonic; when to look at the effect of compaction again
@@ -82,6 +83,9 @@ func (s *session) stepRewrite() {
 	r.started++
 	old := s.manifest.draft
 	draft, from := &object.Manifest{AwaitedIndex: old.AwaitedIndex, AwaitedSince: old.AwaitedSince}, core.Offset(0)
+	if r.repair != nil || s.missingObjects() > 0 {
+		r.lastRepair = r.started
+	}
 	if r.repair != nil {
 		draft, from = old, r.repair.from
 		draft.Entries, r.repair, s.sweeps.wantAudit = r.repair.kept, nil, true // to report what stays lost

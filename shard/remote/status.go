@@ -16,6 +16,7 @@ type Status struct {
 	Rewriting bool // its whole log is being uploaded again
 	// Index is the newest entry that a restore point has to cover. PointIndex is that of this leader's
 	// newest restore point, and PointTime is when its state was saved. Both are 0 before the first.
+	// They are also 0 while the leader looks for lost objects or replaces them, so that a flush waits.
 	Index, PointIndex core.Index
 	PointTime         int64
 	// PointIntervalNanos is the time between two restore points.
@@ -104,7 +105,7 @@ func (p *Part) Status() Status {
 	since := p.changedSince
 	if s := p.session; s != nil {
 		status.Rewriting = s.rewrites.running
-		if newest := s.points.newest; newest != nil {
+		if newest := s.points.newest; newest != nil && !s.pointInDoubt() {
 			status.PointIndex, status.PointTime = newest.name.Index, newest.wall
 		}
 		if next := s.points.next; next != nil {
