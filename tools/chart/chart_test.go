@@ -3,11 +3,15 @@ package chart
 import (
 	"crypto/x509"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
@@ -93,6 +97,29 @@ func TestScalingWithCertManagerSecrets(t *testing.T) {
 		}
 	}
 	r.expect(r.get(0, "/config"), "invalid token")
+}
+
+func TestTheBrokerUsesTheBucketsSecret(t *testing.T) {
+	r := newRelease(t, "remote.url=s3://archive/mq", "remote.secret=s3")
+	var signed atomic.Bool
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if strings.HasPrefix(q.URL.Path, "/archive") && strings.Contains(q.Header.Get("Authorization"), "=chart-key/") {
+			signed.Store(true)
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer bucket.Close()
+	// The kubelet makes a Secret's files readable by the pod's group.
+	check(os.Chmod(r.write("secrets/s3/credentials",
+		"[default]\naws_access_key_id = chart-key\naws_secret_access_key = chart-secret\n"), 0o440))
+	r.upgrade("remote.endpoint=" + bucket.URL)
+	ctl := r.createAdministrator("--brokers", service+":9090")
+	ctl("", "topic create events --config remote.storage.enable=true")
+	for deadline := time.Now().Add(waitMax); !signed.Load(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the bucket gets no request with the Secret's key:\n%s", r.pods[0].Said())
+		}
+	}
 }
 
 // Tools that use helm template can't be stopped from raising replicas in one step. The new pods wait
