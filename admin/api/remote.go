@@ -58,11 +58,12 @@ func verifyTopicRemote(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body RemoteWait
 }) (RemoteVerified, error) {
-	progress, err := in.Body.run(ctx, c, (&operate.RemoteVerification{Topic: in.Topic}).Step)
+	verification := operate.RemoteVerification{Topic: in.Topic}
+	progress, err := in.Body.run(ctx, c, verification.Step)
 	if err != nil {
 		return RemoteVerified{}, err
 	}
-	status, err := operate.GetRemoteStatus(ctx, c.Admin(), in.Topic)
+	status, err := verification.Status(ctx, c.Admin())
 	return RemoteVerified{progress, status}, err
 }
 

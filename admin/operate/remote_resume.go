@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,10 +84,7 @@ func ResumeRemote(ctx context.Context, a *pulsemq.Admin, topic string, execute b
 
 func (s *RemoteStatus) resumePlan(topic string) (RemoteResume, error) {
 	r := RemoteResume{Topic: topic, Fences: []RemoteFence{}}
-	var controller report.Remote
-	if i := slices.IndexFunc(s.Nodes, func(n report.Remote) bool { return n.Controller }); i >= 0 {
-		controller = s.Nodes[i]
-	}
+	controller := cmp.Or(controllerOf(s.Nodes), &report.Remote{})
 	cluster := []RemoteFence{{Keys: controller.Foreign, Problem: controller.Problem}}
 	switch fenced := s.Mode == report.RemoteFenced; {
 	case fenced && topic != "":
@@ -95,6 +93,8 @@ func (s *RemoteStatus) resumePlan(topic string) (RemoteResume, error) {
 		return RemoteResume{Fences: cluster, Warning: resumeClusterWarning}, nil
 	case topic == "" && controller.Problem != "":
 		return RemoteResume{Fences: cluster, Warning: resumeEmptyWarning}, nil
+	case topic == "" && !controller.Controller:
+		return r, pulsemq.ErrNotLeader.Errorf("cannot find out whether the cluster is fenced, because no controller has responded")
 	}
 	for _, t := range s.Topics {
 		if topic == "" && t.State == RemoteFenced {
@@ -108,13 +108,32 @@ func (s *RemoteStatus) resumePlan(topic string) (RemoteResume, error) {
 			}
 		}
 	}
+	if len(r.Fences) == 0 {
+		return r, s.unknownFence()
+	}
 	return r, nil
 }
 
+// unknownFence returns an error if a partition of the requested topic has not said whether it is fenced.
+func (s *RemoteStatus) unknownFence() error {
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			if p.Error != "" {
+				return pulsemq.ErrPartitionUnavailable.Errorf("cannot find out whether %v is fenced: %s",
+					remotePartitionName{t.Topic, p.Partition}, p.Error)
+			}
+		}
+	}
+	return nil
+}
+
 // StillFenced reports whether a topic has a fenced partition, or whether the cluster is fenced if topic
-// is "".
+// is "". It fails if a partition of the topic is unavailable.
 func StillFenced(ctx context.Context, a *pulsemq.Admin, topic string) (bool, error) {
 	s, err := GetRemoteStatus(ctx, a, topic)
+	if err == nil {
+		err = s.unknownFence()
+	}
 	return s.Mode == report.RemoteFenced ||
 		topic != "" && slices.ContainsFunc(s.Topics, func(t RemoteTopic) bool { return t.State == RemoteFenced }), err
 }

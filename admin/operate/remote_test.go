@@ -1,12 +1,14 @@
 package operate
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -115,13 +117,75 @@ func TestFlushWaitsForTheMetadata(t *testing.T) {
 	}
 }
 
+func TestFlushDoesNotTrustADeposedOrBlindController(t *testing.T) {
+	deposed := report.Remote{Controller: true, Epoch: 6, UploadedEpoch: 5}
+	for name, nodes := range map[string][]report.Remote{
+		"its successor has not uploaded": {deposed, {Controller: true, Epoch: 9, UploadedEpoch: 5, Pending: true}},
+		"its successor did not respond":  {deposed, {Epoch: 9, UploadedEpoch: 5, Pending: true}},
+		"its snapshot is gone":           {{Controller: true, Epoch: 6, UploadedEpoch: 5, Problem: "no snapshot"}},
+	} {
+		progress := RemoteProgress{Partitions: 1}
+		if new(RemoteFlush).checkNodes(&progress, nodes); progress.Done {
+			t.Errorf("%s: the flush is done", name)
+		}
+	}
+}
+
+func TestFlushWaitsUntilTheGroupsTopicUploads(t *testing.T) {
+	groups := tiered(func(p *pulsemq.RemotePartition) { p.Mode, p.Uploading = report.RemoteUnused, false })
+	groups[0].Name, groups[0].Enabled = core.GroupsTopic, false
+	if progress, err := new(RemoteFlush).check(append(tiered(healthy), groups...)); err != nil || progress.Pending != 1 {
+		t.Errorf("got %+v and %v, want one pending partition", progress, err)
+	}
+}
+
+func TestFlushWaitsForAGroupsTopicThatNoNodeLists(t *testing.T) {
+	for name, leader := range map[string]func(*pulsemq.RemotePartition){"down": noLeader, "just started": healthy} {
+		topics, err := withGroupsTopic(t.Context(), tiered(healthy),
+			func(_ context.Context, topic string, _ ...uint32) ([]pulsemq.RemoteTopic, error) {
+				return []pulsemq.RemoteTopic{{Name: topic, Partitions: tiered(leader)[0].Partitions}}, nil
+			})
+		var f RemoteFlush
+		if progress, _ := f.check(topics); err != nil || progress.Pending != 1 || f.asked {
+			t.Errorf("its leader is %s: got %+v and %v, want one pending partition that is asked again", name, progress, err)
+		}
+	}
+}
+
+func TestAWarningListsOnlyTheFirstTopics(t *testing.T) {
+	if got := someTopics(slices.Repeat([]string{"t"}, 10_000)); got != "t, t, t, t, t, t, t, t, t, t and 9990 more" {
+		t.Errorf("got %.100q", got)
+	}
+}
+
+func TestVerificationAsksAgainAfterARestartInTheSameEpoch(t *testing.T) {
+	var v RemoteVerification
+	for i, verifying := range []bool{true, false} {
+		progress, err := v.check(tiered(func(p *pulsemq.RemotePartition) { p.Verifying, p.VerifiedMs = verifying, -1 }))
+		if err != nil || progress.Done || v.asked != verifying {
+			t.Errorf("step %d returns %+v and %v with asked = %v", i, progress, err, v.asked)
+		}
+	}
+}
+
+func TestResumeDoesNotCallTheUnknownUnfenced(t *testing.T) {
+	s := remoteStatusOf([]report.Remote{{Mode: report.RemoteActive}}, tiered(noLeader, healthy), true)
+	for topic, want := range map[string]string{"t": "topic t partition 0", "": "no controller"} {
+		if _, err := s.resumePlan(topic); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("resuming %q returns %v, want an error with %q", topic, err, want)
+		}
+	}
+}
+
 func TestVerificationAsksANewLeaderAgain(t *testing.T) {
 	var v RemoteVerification
 	for i, c := range []struct {
 		epoch                  int32
 		verifying, asked, done bool
 	}{{1, true, true, false}, {2, false, false, false}, {2, true, true, false}, {2, false, true, true}} {
-		progress, err := v.check(tiered(func(p *pulsemq.RemotePartition) { p.LeaderEpoch, p.Verifying = c.epoch, c.verifying }))
+		progress, err := v.check(tiered(func(p *pulsemq.RemotePartition) {
+			p.LeaderEpoch, p.Verifying, p.VerifiedMs = c.epoch, c.verifying, 1
+		}))
 		if err != nil || progress.Done != c.done || v.asked != c.asked {
 			t.Errorf("step %d returns %+v and %v with asked = %v, want %+v", i, progress, err, v.asked, c)
 		}

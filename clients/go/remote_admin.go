@@ -103,7 +103,11 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 		return nil, explainRemote(err)
 	}
 	found := map[string]*RemoteTopic{}
+	var responded []uint32 // a node that hangs must not delay every topic that is asked for again
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
+		if answers[node].err == nil {
+			responded = append(responded, node)
+		}
 		for i := range answers[node].answer {
 			t := &answers[node].answer[i]
 			if found[t.Name] == nil {
@@ -118,7 +122,7 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 		// A node leaves a topic out of a list if it is not tiered and none of the node's partitions uses
 		// the bucket. Those partitions are missing here, although they have a leader.
 		if topic == "" && !t.Enabled && slices.ContainsFunc(t.Partitions, RemotePartition.unanswered) {
-			again, _ := a.DescribeRemote(ctx, name, nodes...)
+			again, _ := a.DescribeRemote(ctx, name, responded...)
 			if i := slices.IndexFunc(again, func(t RemoteTopic) bool { return t.Name == name }); i >= 0 {
 				t = again[i]
 			}

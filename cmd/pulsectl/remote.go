@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -52,10 +53,14 @@ func newRemoteFlush(s *session) *cobra.Command {
 		Long: `Uploads a restore point for each partition of TOPIC, or of all tiered topics, without waiting
 for remote.restore.point.ms.
 
-With --wait, the command returns once a restore would include everything that was stored
-before the command started. Use it before a planned move, after stopping the clients.
+With --wait, the command returns once a restore would include everything that these topics
+stored before the command started. Use it before a planned move, after stopping the clients.
+Without TOPIC, it needs the operate and manage permissions on the cluster, and it lists the
+topics that are not tiered. A restore brings those back empty.
 
-` + remoteWaitHelp,
+` + remoteWaitHelp + `
+
+Exits with 3 if an object is known to be missing from the bucket.`,
 		Example:           "  pulsectl remote flush --wait\n  pulsectl remote flush orders",
 		Args:              optionalTopic,
 		ValidArgsFunction: s.topicNames,
@@ -71,6 +76,9 @@ before the command started. Use it before a planned move, after stopping the cli
 			default:
 				_, err = fmt.Fprintf(s.out, "flushing %s; run pulsectl remote status to see the progress\n",
 					counted(progress.Partitions, "partition"))
+			}
+			if err == nil && progress.MissingObjects > 0 {
+				return errFindings
 			}
 			return err
 		},
@@ -102,7 +110,7 @@ Exits with 3 if an object is missing.`,
 				return err
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				status, err := operate.GetRemoteStatus(ctx, a, args[0])
+				status, err := verification.Status(ctx, a)
 				if err != nil {
 					return err
 				}
@@ -126,9 +134,6 @@ func (s *session) printVerified(status *operate.RemoteStatus) (err error) {
 	var missing [][]string
 	for _, t := range status.Topics {
 		for _, p := range t.Partitions {
-			if p.Error != "" {
-				return fmt.Errorf("the result of topic %s partition %d is unknown: %s", t.Topic, p.Partition, p.Error)
-			}
 			all = append(all, verifiedRemote{t.Topic, p.Partition, p.RemoteBytes, p.MissingObjects, p.MissingKey})
 			if p.MissingObjects > 0 {
 				missing = append(missing, []string{t.Topic, fmt.Sprint(p.Partition), fmt.Sprint(p.MissingObjects), p.MissingKey})
@@ -164,15 +169,23 @@ func (s *session) runRemote(ctx context.Context, wait bool,
 		p := latest.Load()
 		return fmt.Sprintf("%d of %s done", p.Partitions-p.Pending, counted(p.Partitions, "partition"))
 	})()
-	noted, calm := false, time.Now()
+	noted, calm, fewest := false, time.Now(), math.MaxInt
 	for began := calm; ; {
 		short, cancel := context.WithTimeout(ctx, s.timeout)
 		p, err := step(short, client.Admin())
 		cancel()
-		latest.Store(&p)
+		// Among thousands of partitions, some request is always being retried.
+		if latest.Store(&p); p.Pending < fewest {
+			fewest, calm = p.Pending, time.Now()
+		}
 		switch {
-		case err != nil || p.Done:
+		case err != nil:
 			return p, err
+		case p.Done:
+			for _, warning := range p.Warnings {
+				fmt.Fprintf(s.err, "pulsectl: %s\n", printable(warning))
+			}
+			return p, nil
 		case p.Trouble && (!wait || time.Since(calm) > s.timeout):
 			return p, errors.New(printable(p.Waiting))
 		case !wait:

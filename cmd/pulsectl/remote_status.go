@@ -130,9 +130,13 @@ func (s *session) remotePartitionTable(topics []operate.RemoteTopic) error {
 			if !p.RestorePoint.IsZero() {
 				point = p.RestorePoint.Format(time.RFC3339)
 			}
+			local, remote := "-", "-"
+			if p.Error == "" {
+				local, remote = words.Bytes(float64(p.LocalBytes)), words.Bytes(float64(p.RemoteBytes))
+			}
 			rows = append(rows, []string{t.Topic, fmt.Sprint(p.Partition), offsetCell(p.LogStart), offsetCell(p.LocalStart),
-				offsetCell(p.RemoteEnd), offsetCell(p.LogEnd), words.Bytes(float64(p.LocalBytes)),
-				words.Bytes(float64(p.RemoteBytes)), point, unprotectedCell(p.State, p.UnprotectedSeconds), p.State})
+				offsetCell(p.RemoteEnd), offsetCell(p.LogEnd), local, remote, point,
+				unprotectedCell(p.State, p.UnprotectedSeconds), p.State})
 			if p.BlockingTransaction != "" {
 				blocked = append(blocked, printable(p.BlockingTransaction))
 			}

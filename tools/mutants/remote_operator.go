@@ -23,4 +23,18 @@ var remoteOperator = []mutant{
 		Put:   "false",
 		Tests: []string{"TestFlushWaitsForTheMetadata"},
 	},
+	{
+		Name:  "remote-flush-repair",
+		Rule:  "A flush is not done while the leader looks for lost objects or uploads them again.",
+		Find:  "newest != nil && !s.pointInDoubt()",
+		Put:   "newest != nil",
+		Tests: []string{"TestAFlushAfterAResumeWaitsUntilTheLocalRecordsAreInTheBucketAgain"},
+	},
+	{
+		Name:  "remote-flush-groups",
+		Rule:  "A flush of all topics waits for the groups' topic, even if no node uploads it yet.",
+		Find:  "!t.Enabled && !p.Uploading && !groups",
+		Put:   "!t.Enabled && !p.Uploading && (!groups || p.Err == nil)",
+		Tests: []string{"TestFlushWaitsUntilTheGroupsTopicUploads"},
+	},
 }

@@ -26,6 +26,10 @@ function notices(s: RemoteStatus): TemplateResult {
   return html`${problems.map((text) => html`<p class="notice act">${withCode(text)}</p>`)}`;
 }
 
+function warnings(list: string[] = []): unknown {
+  return list.map((text) => html`<p class="notice watch">${text}</p>`);
+}
+
 function inherited(s: RemoteStatus): unknown {
   if (s.inherited.length === 0) return nothing;
   return section(
@@ -43,8 +47,8 @@ function flush(topic?: string): void {
       : call("flushRemote", { body }));
     const text = p.done
       ? `Flushed ${counted(p.partitions, "partition")}.`
-      : `The upload continues in the background. ${p.waiting ?? ""}`;
-    show({ title: "Upload restore points", body: html`<p>${text}</p>` });
+      : `The upload has not finished. It continues in the background. ${p.waiting ?? ""}`;
+    show({ title: "Upload restore points", body: html`<p>${text}</p>${warnings(p.warnings)}` });
   };
   show({
     title: "Upload restore points",
@@ -58,8 +62,9 @@ function verify(topic: string): void {
   const run = async (): Promise<void> => {
     const v = await call("verifyTopicRemote", { topic, body: { wait: true } });
     const missing = v.status.topics.some((t) => t.partitions?.some((p) => p.missing_objects));
-    const text = v.done ? "No objects are missing." : "The check continues in the background.";
-    show({ title: "Verify objects", body: missing ? notices(v.status) : html`<p>${text}</p>` });
+    const text = v.done ? "No objects are missing." : `The check has not finished. ${v.waiting ?? ""}`;
+    const result = missing ? notices(v.status) : html`<p>${text}</p>`;
+    show({ title: "Verify objects", body: html`${result}${warnings(v.warnings)}` });
   };
   show({
     title: "Verify objects",
