@@ -2511,6 +2511,10 @@ components:
       properties:
         done:
           type: boolean
+        missing_objects:
+          description: "Once done: the number of objects that are known to be missing from the bucket."
+          format: int64
+          type: integer
         partitions:
           description: The number of partitions that take part.
           format: int64
@@ -2522,6 +2526,11 @@ components:
         waiting:
           description: What the operation is waiting for, if that is more than its own work.
           type: string
+        warnings:
+          description: "Once done: what the operation did not cover."
+          items:
+            type: string
+          type: array
       required:
         - partitions
         - pending
@@ -2641,6 +2650,10 @@ components:
       properties:
         done:
           type: boolean
+        missing_objects:
+          description: "Once done: the number of objects that are known to be missing from the bucket."
+          format: int64
+          type: integer
         partitions:
           description: The number of partitions that take part.
           format: int64
@@ -2655,6 +2668,11 @@ components:
         waiting:
           description: What the operation is waiting for, if that is more than its own work.
           type: string
+        warnings:
+          description: "Once done: what the operation did not cover."
+          items:
+            type: string
+          type: array
       required:
         - status
         - partitions

@@ -774,9 +774,11 @@ export interface RemotePartition {
 
 export interface RemoteProgress {
   done: boolean;
+  missing_objects?: number;
   partitions: number;
   pending: number;
   waiting?: string;
+  warnings?: string[];
 }
 
 export interface RemoteResume {
@@ -808,10 +810,12 @@ export interface RemoteTopic {
 
 export interface RemoteVerified {
   done: boolean;
+  missing_objects?: number;
   partitions: number;
   pending: number;
   status: RemoteStatus;
   waiting?: string;
+  warnings?: string[];
 }
 
 export interface RemoteWait {

@@ -27,7 +27,7 @@ function notices(s: RemoteStatus): TemplateResult {
 }
 
 function warnings(list: string[] = []): unknown {
-  return list.map((text) => html`<p class="notice watch">${text}</p>`);
+  return list.map((text) => html`<p class="notice">${text}</p>`);
 }
 
 function inherited(s: RemoteStatus): unknown {
@@ -62,7 +62,9 @@ function verify(topic: string): void {
   const run = async (): Promise<void> => {
     const v = await call("verifyTopicRemote", { topic, body: { wait: true } });
     const missing = v.status.topics.some((t) => t.partitions?.some((p) => p.missing_objects));
-    const text = v.done ? "No objects are missing." : `The check has not finished. ${v.waiting ?? ""}`;
+    const text = v.done
+      ? "No objects are missing."
+      : `The check has not finished. ${v.waiting ?? ""}`;
     const result = missing ? notices(v.status) : html`<p>${text}</p>`;
     show({ title: "Verify objects", body: html`${result}${warnings(v.warnings)}` });
   };
