@@ -30,7 +30,7 @@ const resumeClusterWarning = `Another cluster with this cluster's ID has written
 clone of this cluster's disks, or this cluster was started from an old copy of its disks.
 
 Resuming declares this cluster the owner. It deletes the other cluster's metadata from the
-bucket, and later every object that this cluster does not need. Records that only the other
+bucket, and later every object that this cluster does not need. Messages that only the other
 cluster has uploaded are then lost permanently.
 
 First make sure that this is the cluster to keep, and that the other one is stopped or has
@@ -40,19 +40,19 @@ data.`
 const resumeEmptyWarning = `The controller cannot use the bucket. If the cause is temporary, such as an outage, a wrong
 remote.url or a file system that is not mounted, fix it. Uploads then continue automatically.
 
-Resume only if the bucket was lost, or if you have moved it. The cluster then continues in
-the place that remote.url names, even if that is empty. Offloaded records whose objects are
-not there cannot be read.`
+Resume only if the bucket was lost, or if you have moved it. Check remote.url for typos first:
+the cluster continues in that bucket even if it is empty. Offloaded messages whose objects
+are not there cannot be read.`
 
 const resumeTopicWarning = `The bucket has a restore point that is ahead of the partition's log. The log has lost
 entries, for example in an unclean election or because the broker was started from an old
 copy of its disk.
 
-Resuming deletes that restore point, and later every object that only it refers to. Records
+Resuming deletes that restore point, and later every object that only it refers to. Messages
 that the bucket has and the log lacks are then lost permanently.
 
 To save them, first restore the bucket to a separate broker with pulsemq remote restore, and
-copy the records from there.`
+copy the messages from there.`
 
 // ResumeRemote finds what is fenced in a topic, or whether the cluster is fenced if topic is "". With
 // execute, it asks the broker to resume. The partitions are resumed once [GetRemoteStatus] no longer
@@ -93,7 +93,7 @@ func (s *RemoteStatus) resumePlan(topic string) (RemoteResume, error) {
 		return RemoteResume{Fences: cluster, Warning: resumeClusterWarning}, nil
 	case topic == "" && controller.Problem != "":
 		return RemoteResume{Fences: cluster, Warning: resumeEmptyWarning}, nil
-	case topic == "" && !controller.Controller:
+	case topic == "" && s.Mode == report.RemoteActive && !controller.Controller:
 		return r, pulsemq.ErrNotLeader.Errorf("cannot find out whether the cluster is fenced, because no controller has responded")
 	}
 	for _, t := range s.Topics {

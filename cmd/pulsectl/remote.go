@@ -94,9 +94,11 @@ func newRemoteVerify(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify TOPIC",
 		Short: "Check that a topic's objects are in the bucket",
-		Long: `Lists the topic's objects in the bucket and reports any that are missing. It also deletes
-objects that are no longer needed. The broker does the same once a week. Objects are not
-downloaded: their checksums are verified whenever they are read.
+		Long: `Lists the topic's objects in the bucket and reports any that are missing or have the wrong
+size. It also deletes objects that are no longer needed. The broker does the same once a week.
+
+Objects are not downloaded, so this command doesn't find corrupt ones. Their checksums are
+verified whenever a consumer reads them.
 
 ` + remoteWaitHelp + `
 
@@ -199,7 +201,7 @@ func (s *session) runRemote(ctx context.Context, wait bool,
 		}
 		select {
 		case <-ctx.Done():
-			return p, context.Cause(ctx)
+			return p, ctx.Err()
 		case <-time.After(operate.RemotePoll):
 		}
 	}

@@ -85,7 +85,7 @@ func (s *session) printResume(r *operate.RemoteResume) (err error) {
 		}
 		rows = append(rows, []string{fenced, cmp.Or(strings.Join(f.Keys, " "), "-"), cmp.Or(f.Problem, "-")})
 	}
-	if err := s.table([]string{"STOPPED", "FOREIGN KEYS", "ERROR"}, rows); err != nil {
+	if err := s.table([]string{"TO RESUME", "FOREIGN KEYS", "ERROR"}, rows); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(s.out, "\n%s\n\nnothing was changed; add --execute to resume %s\n", r.Warning, subject)
