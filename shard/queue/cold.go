@@ -2,6 +2,7 @@ package queue
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -11,27 +12,63 @@ import (
 // A group whose next jobs are only in the bucket waits for their download. It keeps waiting if the
 // bucket fails, so no attempt is counted and no job is skipped.
 
-// awaitDownload holds back the group's deliveries until a download ends. A retry holds back only the
-// offloaded jobs, if the group has reached the local ones. Workers get no error then, because they
-// would back off.
-func (g *grant) awaitDownload(d *port.Download) {
-	q, v := g.consumer.queue, g.level
-	_, _, attempts := v.window.Claimed(g.span.Tag, g.span.Base, g.span.Next)
-	if attempts > 0 && v.window.High() >= int64(q.partition.OffloadedEnd()) && q.partition.Offloaded(g.Read.Offset) {
-		v.retryDownload.Await(d, q)
-		g.drop()
-		return
+// retryDownloadTime is how long local jobs wait for the download of an earlier job's retry. If they
+// passed it immediately, they could keep the workers busy until the cache has evicted it, every time.
+const retryDownloadTime = int64(time.Second)
+
+// deliveryDownload is the download that a group's next delivery waits for.
+type deliveryDownload struct {
+	queue    *queueGroup
+	download *port.Download
+	wait     port.DownloadWait
+	timer    port.Timer
+	retry    bool // the job has been delivered before, and the group has reached the local jobs
+	late     bool // no download has succeeded for retryDownloadTime
+}
+
+// holdsAll reports whether all of the group's deliveries must wait, including those of local jobs.
+func (w *deliveryDownload) holdsAll() bool { return w.wait.Waiting() && !(w.retry && w.late) }
+
+// Expire lets local jobs pass.
+func (w *deliveryDownload) Expire() {
+	w.late = true
+	w.queue.Downloaded()
+}
+
+// Downloaded resumes the deliveries after an attempt at the download.
+func (w *deliveryDownload) Downloaded() {
+	if w.download.Ended && w.download.Failure == nil {
+		w.late = false
+		w.queue.shard().Wheel.Disarm(&w.timer)
 	}
-	q.download.Await(d, q)
+	w.download = nil
+	w.queue.Downloaded()
+}
+
+// awaitDownload holds back the group's deliveries until a download ends. Workers get no error for a
+// retry, because they would back off from the local jobs too.
+func (g *grant) awaitDownload(d *port.Download) {
+	q, v, w := g.consumer.queue, g.level, &g.consumer.queue.download
+	_, _, attempts := v.window.Claimed(g.span.Tag, g.span.Base, g.span.Next)
+	w.queue, w.download = q, d
+	w.retry = attempts > 0 && v.reachedLocalJobs() && q.partition.Offloaded(g.Read.Offset)
+	w.wait.Await(d, w)
 	g.drop()
-	if d.Failure != nil {
+	switch {
+	case w.retry && !w.late && !w.timer.Armed:
+		q.shard().Wheel.Arm(&w.timer, w, q.shard().Now+retryDownloadTime)
+	case !w.retry && d.Failure != nil:
 		q.failIdleConsumers(d.Failure)
 	}
 }
 
+func (v *level) reachedLocalJobs() bool {
+	return v.window.High() >= int64(v.queue.partition.OffloadedEnd())
+}
+
 // claimStart returns the offset below which jobs must wait for a download, or 0.
 func (v *level) claimStart() int64 {
-	if !v.retryDownload.Waiting() {
+	if w := &v.queue.download; !w.wait.Waiting() || w.holdsAll() || !v.reachedLocalJobs() {
 		return 0
 	}
 	return int64(v.queue.partition.OffloadedEnd())

@@ -83,8 +83,8 @@ type queueGroup struct {
 	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
 
-	download  port.DownloadWait // holds back deliveries
-	sweeper   *sweeper          // nil until it is needed
+	download  deliveryDownload
+	sweeper   *sweeper // nil until it is needed
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
 	stalled   bool  // paused until the timer fires
@@ -128,7 +128,8 @@ func (q *queueGroup) release() {
 	q.dropped = true
 	q.endPermits()
 	q.endSweep()
-	q.download.Cancel()
+	q.download.wait.Cancel()
+	q.shard().Wheel.Disarm(&q.download.timer)
 	m, p := q.shard(), q.partition
 	m.Wheel.Disarm(&q.timer)
 	delete(p.byName, q.name)
@@ -176,7 +177,7 @@ func (q *queueGroup) enqueue() {
 // onHold reports whether deliveries are blocked, even if records are available.
 func (q *queueGroup) onHold() bool {
 	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
-		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.Waiting()
+		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll()
 }
 
 // claimable reports whether any record can be leased now.

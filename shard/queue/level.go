@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -43,8 +42,7 @@ type level struct {
 	served      int64             // records delivered in the current round of levels
 	expiredRun  int               // length of the current streak of expired records
 
-	expiries      jobExpiries
-	retryDownload port.DownloadWait // holds back the offloaded jobs
+	expiries jobExpiries
 }
 
 // loadLevels syncs the levels with the group's windows in the cursor table.
@@ -52,7 +50,6 @@ func (q *queueGroup) loadLevels() {
 	windows := q.partition.Cursors.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
 		v.scanner, v.removed = nil, true
-		v.retryDownload.Cancel()
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]
 	for i := len(q.levels); i < len(windows); i++ {

@@ -173,15 +173,22 @@ var remoteRead = []mutant{
 	{
 		Name:  "remote-read-retry-blocks-nothing",
 		Rule:  "A retry that waits for the bucket doesn't hold back local jobs.",
-		Find:  "if attempts > 0 && v.window.High() >=",
-		Put:   "if false && attempts > 0 && v.window.High() >=",
+		Find:  "w.retry = attempts > 0 &&",
+		Put:   "w.retry = false && attempts > 0 &&",
 		Tests: []string{"TestAnOffloadedRetryDoesNotHoldBackLocalJobs"},
+	},
+	{
+		Name:  "remote-read-retry-first",
+		Rule:  "Once the bucket responds again, local jobs wait for a retry's download, so that they cannot starve it.",
+		Find:  "		w.late = false\n",
+		Put:   "",
+		Tests: []string{"TestLocalJobsCannotStarveAnOffloadedRetry"},
 	},
 	{
 		Name:  "remote-read-backlog-in-order",
 		Rule:  "Local jobs don't overtake offloaded jobs that were never delivered.",
-		Find:  "if attempts > 0 && v.window.High() >=",
-		Put:   "if attempts >= 0 && v.window.High() >=",
+		Find:  "w.retry = attempts > 0 &&",
+		Put:   "w.retry = attempts >= 0 &&",
 		Tests: []string{"TestLocalJobsDoNotOvertakeAnOffloadedBacklog"},
 	},
 	{

@@ -120,7 +120,7 @@ func TestAnOffloadedRetryDoesNotHoldBackLocalJobs(t *testing.T) {
 				spoil(b)
 				w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 				for offset := int64(2); offset < 6; offset++ {
-					got := w.Wait(time.Minute)
+					got := slices.Concat(w.Wait(time.Minute), w.Wait(time.Minute))
 					w.Take(b.Ask(b.ProduceRequest(b.id, shardtest.BatchSpec{Records: 1, Value: valueBytes, Producer: -1})))
 					shardtest.WantRecords(t, "without the bucket", append(got, w.NewDeliveries()...),
 						shardtest.Records(1, offset, offset+1))
@@ -143,7 +143,27 @@ func TestLocalJobsDoNotOvertakeAnOffloadedBacklog(t *testing.T) {
 	b.hold()
 	w := b.Worker(b.id, 1)
 	w.Lease(0)
-	got := w.Credit(10)
+	got := slices.Concat(w.Credit(10), w.Wait(time.Minute))
 	b.heal()
 	shardtest.WantRecords(t, "in order", append(got, w.Wait(time.Second)...), shardtest.Records(1, 0, 4))
+}
+
+// The worker takes one job at a time, and each takes longer than the cache keeps an unused block.
+func TestLocalJobsCannotStarveAnOffloadedRetry(t *testing.T) {
+	b := newBroker(t, scaled, "queue.ack.timeout.ms", "1h")
+	b.produce(1)
+	w := b.Worker(b.id, 1)
+	w.Lease(0)
+	w.Credit(1)
+	b.offload()
+	w.Take(b.Ask(b.ProduceRequest(b.id, shardtest.BatchSpec{Records: 3, Value: valueBytes, Producer: -1})))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+	w.Wait(time.Minute)
+	b.hold()
+	shardtest.WantRecords(t, "without the bucket", slices.Concat(w.Credit(1), w.Wait(2*time.Second)),
+		shardtest.Records(1, 1, 2))
+	b.heal()
+	w.Wait(90 * time.Second)
+	shardtest.WantRecords(t, "with the bucket", slices.Concat(w.Credit(1), w.Wait(time.Second)),
+		shardtest.Records(2, 0, 1))
 }
