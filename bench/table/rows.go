@@ -100,7 +100,7 @@ func rows() []Row {
 		{Name: "restart",
 			workload: "recovery time after kill -9, until all 2,000 partitions accept writes and reads",
 			measure:  measureRestart, ownBroker: true},
-	}, clusterRows()...)
+	}, append(clusterRows(), tieredRows()...)...)
 }
 
 // paired returns a row that alternates between the no-op server and the broker.
@@ -115,7 +115,8 @@ func with(args []string, more ...string) []string {
 	return append(args[:len(args):len(args)], more...)
 }
 
-// Rows looks up rows by name. No names selects all rows, and "cluster" selects the three-node rows.
+// Rows looks up rows by name. No names selects all rows, "cluster" selects the three-node rows,
+// and "tiered" selects those of tiered storage.
 func Rows(names []string) ([]Row, error) {
 	all := rows()
 	if len(names) == 0 {
@@ -123,8 +124,12 @@ func Rows(names []string) ([]Row, error) {
 	}
 	var chosen []Row
 	for _, name := range names {
-		if name == clusterRowsName {
+		switch name {
+		case clusterRowsName:
 			chosen = append(chosen, clusterRows()...)
+			continue
+		case tieredRowsName:
+			chosen = append(chosen, tieredRows()...)
 			continue
 		}
 		found := false

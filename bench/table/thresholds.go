@@ -39,6 +39,13 @@ const (
 	figureKill     = "kill -9"
 	figureSilent   = "silent node"
 	figureTransfer = "planned transfer"
+
+	figureOfUntiered     = "ratio to untiered"
+	figureOfLocal        = "ratio to a local replay"
+	figureOfDownloads    = "ratio to four parallel GETs"
+	figureOfShortHistory = "ratio to the short history"
+	figureP99Slowdown    = "p99, ratio to alone"
+	figureRequestsPerGiB = "requests per GiB"
 )
 
 // threshold is a regression threshold for the median of a row's figure.
@@ -105,6 +112,16 @@ var thresholds = []threshold{
 	{"cluster-rebuild", figureSlowdown, report.AtMost(3)},
 	{"cluster-threads", figureCPUPerMessage, report.AtMost(6)},
 	{"cluster-replication", figureBusiestShare, report.AtMost(0.30)},
+	{"tiered-upload", figureOfUntiered, report.AtLeast(0.30)},
+	{"tiered-upload", figureRequestsPerGiB, report.AtMost(75)},
+	{"tiered-replay", figureOfLocal, report.AtLeast(0.50)},
+	{"tiered-replay", figureRequestsPerGiB, report.AtMost(400)},
+	{"tiered-distant", figureOfDownloads, report.AtLeast(0.70)},
+	{"tiered-distant", figureRequestsPerGiB, report.AtMost(400)},
+	{"tiered-latency", figureP99Slowdown, report.AtMost(2)},
+	{"tiered-outage", figureP99Slowdown, report.AtMost(1.1)},
+	{"tiered-replica", figureOfShortHistory, report.AtMost(1.5)},
+	{"tiered-restore", figureOfShortHistory, report.AtMost(1.5)},
 }
 
 // thresholdOf returns the threshold for a row's figure, or nil.

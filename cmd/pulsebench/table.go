@@ -91,7 +91,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"log `size` for the rows fetch-cold, fetch-sdk, mixed-cold, group and objects; mixed-compaction and cluster-rebuild use 1/4 of this size, and queue uses 1/16")
+		"log `size` for the rows fetch-cold, fetch-sdk, mixed-cold, group, objects, tiered-upload and tiered-replay; mixed-compaction, cluster-rebuild, tiered-distant, tiered-replica and tiered-restore use 1/4 of this size, and queue uses 1/16")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
 		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,

@@ -1,0 +1,214 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+
+	"github.com/pulsemq/pulsemq/bench/fakes3"
+	"github.com/pulsemq/pulsemq/bench/ledger"
+	"github.com/pulsemq/pulsemq/bench/load"
+	"github.com/pulsemq/pulsemq/bench/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// outageReaders is the number of consumers that wait for the hung bucket.
+const outageReaders = 100
+
+// tenthOfHighest returns a tenth of the rate at which an untiered topic can be written, in records
+// per second.
+func (s *site) tenthOfHighest(ctx context.Context) (int64, error) {
+	run := s.filling(s.newTopic(), s.FetchBytes)
+	run.args, run.keep = with(run.args, "--partitions="+number(tieredPartitions)), false
+	result, err := s.measure(ctx, run)
+	if err != nil {
+		return 0, err
+	}
+	return max(int64(result.RecordsPerSecond/10), 1000), nil
+}
+
+// pacedProducer creates a topic, and returns a run that writes to it at a rate.
+func (s *site) pacedProducer(ctx context.Context, config map[string]string, rate int64) (runSpec, error) {
+	topic := pulsemq.TopicSpec{Name: s.newTopic(), Partitions: tieredPartitions, Config: config}
+	args := []string{"produce", "--topic=" + topic.Name, "--record-size=256", "--batch-records=100",
+		"--connections=1", "--in-flight=256", "--rate=" + number(rate)}
+	return runSpec{server: s.server, keep: true, countOnly: true, args: with(args, durationArgs(s.Duration)...)},
+		s.create(ctx, topic)
+}
+
+// latencyBeside measures a producer while readers run, and stops them when it has finished.
+func (s *site) latencyBeside(ctx context.Context, producer runSpec, readers ...load.ReadingSpec) (*report.Latency, error) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(mixedProcs, runtime.GOMAXPROCS(0))))
+	produce, err := s.prepare(ctx, producer)
+	if err != nil {
+		return nil, err
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	during, stop := context.WithCancelCause(ctx)
+	defer stop(load.ErrEnough)
+	errs := make([]error, len(readers))
+	for i, spec := range readers {
+		reading, err := load.OpenReading(ctx, spec)
+		if err != nil {
+			return nil, err
+		}
+		running.Go(func() {
+			defer reading.Close()
+			if err := reading.Run(during); !errors.Is(err, load.ErrEnough) {
+				errs[i] = err
+			}
+		})
+	}
+	result, err := produce(ctx)
+	stop(load.ErrEnough)
+	running.Wait()
+	if err = errors.Join(err, errors.Join(errs...)); err != nil {
+		return nil, err
+	}
+	return result.Latency, nil
+}
+
+// reader describes a consumer that starts at a fraction of each of a topic's partitions.
+func (s *site) reader(ctx context.Context, name string, fraction float64) (load.ReadingSpec, error) {
+	topic, err := load.OpenTopic(ctx, s.server.Address, core.Version, load.TopicSpec{Name: name})
+	if err != nil {
+		return load.ReadingSpec{}, err
+	}
+	from, err := topic.Offsets(ctx, core.Version, proto.OffsetKindLatest)
+	for p := range from {
+		from[p] = int64(float64(from[p]/fillBatchRecords)*fraction) * fillBatchRecords
+	}
+	return load.ReadingSpec{Topic: topic, Version: core.Version, Connections: 1, InFlight: 1, From: from,
+		Account: ledger.NewSurvey(), Clock: load.NewClock()}, err
+}
+
+// measureTieredLatency measures a producer alone, next to a local replay, and with tiered storage for
+// both. The second shows how much of the slowdown any replay causes.
+func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error {
+	var alone, local, remote []*report.Latency
+	var rates []float64
+	for i := range t.Runs {
+		err := t.onSite(ctx, nil, func(s *site) error {
+			rate, err := s.tenthOfHighest(ctx)
+			if err != nil {
+				return err
+			}
+			bytes := int64(1.25 * float64(rate*fetchRecordBytes) * t.Duration.Seconds()) // enough for a run
+			if err := s.createHistory(ctx, tieredPartitions, bytes); err != nil {
+				return err
+			}
+			err = s.createFilled(ctx, pulsemq.TopicSpec{Name: fetchTopic, Partitions: tieredPartitions}, bytes)
+			if err = errors.Join(err, s.server.DropCaches()); err != nil {
+				return err
+			}
+			rates = append(rates, float64(rate))
+			for _, step := range []struct {
+				config map[string]string
+				replay string
+				into   *[]*report.Latency
+			}{{nil, "", &alone}, {nil, fetchTopic, &local}, {tieredDefaults, historyTopic, &remote}} {
+				latency, err := s.latencyWithReplay(ctx, step.config, step.replay, rate)
+				if err != nil {
+					return err
+				}
+				*step.into = append(*step.into, latency)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		t.progress(row, i, "p99 %.2f ms alone, %.2f ms with a local replay, %.2f ms with tiered storage",
+			alone[i].P99, local[i].P99, remote[i].P99)
+	}
+	addLatencies(row, alone, remote, rates)
+	row.Add("p99 untiered, with a local replay", report.UnitMillis, p99s(local), nil)
+	return nil
+}
+
+// latencyWithReplay measures a producer while a topic, unless it is "", is read at the same rate.
+func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, topic string, rate int64) (*report.Latency, error) {
+	producer, err := s.pacedProducer(ctx, config, rate)
+	if err != nil {
+		return nil, err
+	}
+	if topic == "" {
+		return s.latencyBeside(ctx, producer)
+	}
+	reader, err := s.reader(ctx, topic, 0)
+	if err != nil {
+		return nil, err
+	}
+	reader.Rate = float64(rate)
+	return s.latencyBeside(ctx, producer, reader)
+}
+
+// measureOutageLatency compares an untiered producer with a tiered one whose bucket hangs.
+func measureOutageLatency(ctx context.Context, t *Table, row *report.Row) error {
+	var alone, hung []*report.Latency
+	var rates []float64
+	for i := range t.Runs {
+		err := t.onFakeS3(ctx, fakes3.Speed{}, func(s *site, bucket *fakes3.Server) error {
+			rate, err := s.tenthOfHighest(ctx)
+			if err != nil {
+				return err
+			}
+			if err := s.createHistory(ctx, 1, min(t.FetchBytes, 2*outageReaders<<20)); err != nil {
+				return err
+			}
+			readers := make([]load.ReadingSpec, outageReaders)
+			for n := range readers {
+				// They start in the older half, which is offloaded, and ask the broker to wait.
+				if readers[n], err = s.reader(ctx, historyTopic, float64(n)/outageReaders/2); err != nil {
+					return err
+				}
+				readers[n].Follow = true
+			}
+			baseline, err := s.latencyWithReplay(ctx, nil, "", rate)
+			if err != nil {
+				return err
+			}
+			producer, err := s.pacedProducer(ctx, tieredDefaults, rate)
+			if err != nil {
+				return err
+			}
+			bucket.Hung.Store(true)
+			latency, err := s.latencyBeside(ctx, producer, readers...)
+			alone, hung, rates = append(alone, baseline), append(hung, latency), append(rates, float64(rate))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		t.progress(row, i, "p99 %.2f ms alone, %.2f ms with the hung bucket", alone[i].P99, hung[i].P99)
+	}
+	addLatencies(row, alone, hung, rates)
+	return nil
+}
+
+func addLatencies(row *report.Row, alone, loaded []*report.Latency, rates []float64) {
+	p50s := func(latencies []*report.Latency) (values []float64) {
+		for _, l := range latencies {
+			values = append(values, l.P50)
+		}
+		return values
+	}
+	addRowCommand(row)
+	addChecked(row, figureP99Slowdown, report.UnitShare, ratios(p99s(loaded), p99s(alone)))
+	row.Add("producer", report.UnitRecords, rates, nil)
+	row.Add("p50", report.UnitMillis, p50s(loaded), nil)
+	row.Add("p50 alone", report.UnitMillis, p50s(alone), nil)
+	row.Add(figureP99, report.UnitMillis, p99s(loaded), nil)
+	row.Add("p99 alone", report.UnitMillis, p99s(alone), nil)
+}
+
+func p99s(latencies []*report.Latency) (values []float64) {
+	for _, l := range latencies {
+		values = append(values, l.P99)
+	}
+	return values
+}
