@@ -97,7 +97,7 @@ func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error 
 			if err != nil {
 				return err
 			}
-			bytes := int64(1.25 * float64(rate*fetchRecordBytes) * t.Duration.Seconds()) // enough for a run
+			bytes := int64(2.2 * float64(rate*fetchRecordBytes) * t.Duration.Seconds()) // for a warmup and a run
 			if err := s.createHistory(ctx, tieredPartitions, bytes); err != nil {
 				return err
 			}
@@ -130,8 +130,10 @@ func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error 
 	return nil
 }
 
-// latencyWithReplay measures a producer while a topic, unless it is "", is read at the same rate.
-func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, topic string, rate int64) (*report.Latency, error) {
+// latencyWithReplay measures a producer while a topic, unless it is "", is read at the same rate. The
+// warmup reads the first half of that topic, and the run reads the second half.
+func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, topic string,
+	rate int64) (latency *report.Latency, err error) {
 	producer, err := s.pacedProducer(ctx, config, rate)
 	if err != nil {
 		return nil, err
@@ -139,12 +141,17 @@ func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, 
 	if topic == "" {
 		return s.latencyBeside(ctx, producer)
 	}
-	reader, err := s.reader(ctx, topic, 0)
-	if err != nil {
-		return nil, err
+	for _, fraction := range []float64{0, 0.5} {
+		reader, err := s.reader(ctx, topic, fraction)
+		if err != nil {
+			return nil, err
+		}
+		reader.Rate = float64(rate)
+		if latency, err = s.latencyBeside(ctx, producer, reader); err != nil {
+			return nil, err
+		}
 	}
-	reader.Rate = float64(rate)
-	return s.latencyBeside(ctx, producer, reader)
+	return latency, nil
 }
 
 // measureOutageLatency compares an untiered producer with a tiered one whose bucket hangs.
@@ -177,6 +184,9 @@ func measureOutageLatency(ctx context.Context, t *Table, row *report.Row) error 
 				return err
 			}
 			bucket.Hung.Store(true)
+			if _, err := s.latencyBeside(ctx, producer, readers...); err != nil { // the warmup
+				return err
+			}
 			latency, err := s.latencyBeside(ctx, producer, readers...)
 			alone, hung, rates = append(alone, baseline), append(hung, latency), append(rates, float64(rate))
 			return err
