@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -16,9 +17,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// hashing limits the checksums that are computed at once. Each takes a CPU for tens of milliseconds, so a
+// burst of uploads could otherwise keep the shards and reactors from running.
+var hashing = make(chan struct{}, max(runtime.NumCPU()/2, 1))
+
 // checksum returns the value of the Content-MD5 header. Of the checksums that S3 defines, it is the
 // only one that all compatible servers verify.
 func checksum(data [][]byte) string {
+	hashing <- struct{}{}
+	defer func() { <-hashing }()
 	hash := md5.New()
 	for _, part := range data {
 		hash.Write(part)
