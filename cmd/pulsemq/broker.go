@@ -19,6 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bucket"
+	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
@@ -33,6 +34,7 @@ type broker struct {
 	layout   layout
 	folder   *disk.Dir
 	bucket   *bucket.Driver // nil on a cluster node without remote.url
+	device   *bulk.Device   // nil without a bucket
 	progress *startProgress
 	node     *reactor.Node
 	nodes    *peer.Nodes      // nil without a cluster
@@ -78,6 +80,8 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	}
 	defer b.security.close()
 	if store, err := bucket.Open(b.config); err == nil {
+		b.device = bulk.NewDevice(b.config.Storage.QueueDelayMax)
+		bucket.ShareDisk(store, b.config, func() bool { return b.device.Limited(b.clock.Monotonic()) })
 		b.bucket = bucket.NewDriver(store, &b.config.Remote)
 		defer b.bucket.Close()
 	} else if !errors.Is(err, bucket.ErrNotConfigured) {
@@ -145,7 +149,7 @@ func (b *broker) start(ctx context.Context) error {
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
 	}
 	if b.bucket != nil {
-		options.Bucket = b.bucket
+		options.Bucket, options.Device = b.bucket, b.device
 	}
 	node, err := b.startNode(ctx, options)
 	if err != nil {

@@ -55,6 +55,14 @@ func Open(c *core.Config) (Store, error) {
 	return store, nil
 }
 
+// ShareDisk makes a store that is a directory on the broker's own disk give way to producers whenever
+// limited returns true. It has no effect on other stores.
+func ShareDisk(store Store, c *core.Config, limited func() bool) {
+	if s, ok := store.(*dir.Store); ok {
+		s.Disk = &dir.SharedDisk{Dir: c.Storage.DataDir, Limited: limited}
+	}
+}
+
 // requiredFor lets objects be put only next to their cluster's metadata. A volume that is unmounted
 // leaves an empty directory, and objects put there would vanish when it is mounted again.
 func requiredFor(key string) string {

@@ -40,5 +40,5 @@ func (d *Device) Protect(now int64) {
 	}
 }
 
-// limited reports whether bulk I/O is limited at a monotonic time.
-func (d *Device) limited(now int64) bool { return now < d.limitedUntil.Load() }
+// Limited reports whether bulk I/O is limited at a monotonic time.
+func (d *Device) Limited(now int64) bool { return now < d.limitedUntil.Load() }

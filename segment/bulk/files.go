@@ -46,7 +46,7 @@ func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
 
 // requestBytes returns the size limit of a read, and of the writes between two fsyncs.
 func (s *workerFS) requestBytes() int {
-	if !s.device.limited(s.clock.Monotonic()) {
+	if !s.device.Limited(s.clock.Monotonic()) {
 		return dirtyBytesMax
 	}
 	share := workerBytesMax / max(s.device.workerFiles.Load(), 1)

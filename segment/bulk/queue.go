@@ -75,7 +75,7 @@ func NewQueue(device *Device, disk core.Disk, clock core.Clock) *Queue {
 
 // Submit is like core.Disk.Submit, for a chain of operations on open files.
 func (q *Queue) Submit(kind Class, op *core.DiskOp) bool {
-	if transferBytes(op, 0) < windowMin || q.waiting == 0 && !q.device.limited(q.clock.Monotonic()) {
+	if transferBytes(op, 0) < windowMin || q.waiting == 0 && !q.device.Limited(q.clock.Monotonic()) {
 		return q.disk.Submit(op)
 	}
 	var c *chain
@@ -103,7 +103,7 @@ func (q *Queue) Flush() {
 		q.ReleaseWrites()
 	}
 	limit, probing := int64(math.MaxInt64), false
-	if q.device.limited(now) {
+	if q.device.Limited(now) {
 		limit, probing = q.window.limit(now)
 	}
 	for q.waiting > 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -41,7 +40,6 @@ type Node struct {
 	budget   budget
 	slots    slots
 	pool     *Pool
-	device   *bulk.Device
 	wakers   []waker
 	nodes    *mail.Nodes                  // nil without a cluster
 	messages [][]*ring.SPSC[mail.Message] // [from][to]

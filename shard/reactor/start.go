@@ -50,6 +50,8 @@ type Options struct {
 	Stop <-chan struct{}
 	// Bucket is nil if the node has no bucket for tiered topics.
 	Bucket core.BucketDriver
+	// Device lets the bucket's driver share the disk with the shards. If it is nil, the node has its own.
+	Device *bulk.Device
 	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
 }
@@ -128,12 +130,14 @@ func newNode(o Options) *Node {
 		clock = &core.ClusterClock{Machine: o.Clock, SkewMax: o.Config.Cluster.ClockSkewMax}
 		o.Clock = clock
 	}
+	if o.Device == nil {
+		o.Device = bulk.NewDevice(o.Config.Storage.QueueDelayMax)
+	}
 	return &Node{
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
 		budget:   planBudget(o.Config), slots: planSlots(o.Config),
 		topicIDs: randomTopicID, spacing: groupSpacing,
-		device: bulk.NewDevice(o.Config.Storage.QueueDelayMax),
 	}
 }
 

@@ -35,6 +35,7 @@ var folderRules = []folderRule{
 	{"segment/aborted", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/bucket", []string{"core", "segment/bucket/...", "segment/object"}, nil},
 	{"segment/bucket/buckettest", []string{"core", "segment/bucket"}, nil},
+	{"segment/bucket/dir", []string{"core"}, []string{"golang.org/x/sys"}},
 	{"segment/bucket/s3", []string{"core"}, []string{"github.com/minio/minio-go/v7"}},
 	{"segment/bulk", []string{"core"}, nil},
 	{"segment/compact", []string{"core", "proto", "segment/aborted", "segment/format"}, nil},

@@ -3,7 +3,6 @@ package dir
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -33,7 +32,7 @@ func (s *Store) put(key string, data *payload) error {
 		return err
 	}
 	if err = s.checkRequired(key); err == nil { // after the file is open, which keeps its volume mounted
-		_, err = copyAll(file, data)
+		err = newTransfer(file).write(data, s.Disk)
 	}
 	if err == nil {
 		err = file.Sync()
@@ -123,8 +122,8 @@ func (s *Store) get(op *core.BucketOp, data *payload) core.BucketResult {
 	} else if info.IsDir() {
 		return core.BucketResult{Err: core.ErrObjectMissing}
 	}
-	n, err := copyAll(data, io.NewSectionReader(file, op.Position, data.size()))
-	return core.BucketResult{Err: err, Bytes: int(n), Size: info.Size()}
+	n, err := newTransfer(file).read(data, op.Position, min(op.Position+data.size(), info.Size()))
+	return core.BucketResult{Err: err, Bytes: n, Size: info.Size()}
 }
 
 // delete removes a file, and the directories that this leaves empty. If another node is just

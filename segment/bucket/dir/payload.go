@@ -6,11 +6,6 @@ import (
 	"sync"
 )
 
-// copyBytes is the size of the buffer between a request's data and a file.
-const copyBytes = 256 << 10
-
-var copyBuffers = sync.Pool{New: func() any { return new([copyBytes]byte) }}
-
 var errAbandoned = errors.New("the request was abandoned")
 
 // payload is a request's data. System calls never get that memory directly, because one may hang
@@ -66,12 +61,4 @@ func (p *payload) advance(b []byte, move func(part, b []byte) int) (total int, e
 		}
 	}
 	return total, nil
-}
-
-// copyAll is io.Copy with a pooled buffer.
-func copyAll(to io.Writer, from io.Reader) (int64, error) {
-	buffer := copyBuffers.Get().(*[copyBytes]byte)
-	defer copyBuffers.Put(buffer)
-	// The wrappers hide the methods of os.File that would bypass the buffer.
-	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, buffer[:])
 }

@@ -23,6 +23,8 @@ const callsMax = 64
 type Store struct {
 	// Requires, if set, returns a directory that must exist before a key can be put, or "".
 	Requires func(key string) (prefix string)
+	// Disk is nil outside a broker.
+	Disk *SharedDisk
 
 	root   string
 	create bool
