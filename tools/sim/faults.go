@@ -16,6 +16,8 @@ type faults struct {
 	rules []*mem.Fault
 
 	injected injected
+	// stalledUntil is when the delayed disk operations that healing has found will have ended.
+	stalledUntil int64
 }
 
 // begin plans the faults of a run.
@@ -215,7 +217,9 @@ func (f *faults) count() {
 		case mem.FaultTear:
 			f.injected.diskTears += hits
 		case mem.FaultDelay:
-			f.injected.diskDelays += hits
+			if f.injected.diskDelays += hits; hits > 0 {
+				f.stalledUntil = max(f.stalledUntil, f.world.clock.monotonic+rule.Delay)
+			}
 		case mem.FaultFlip:
 			f.injected.diskFlips += hits
 		}

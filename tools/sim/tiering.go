@@ -2,6 +2,7 @@ package main
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -160,6 +161,34 @@ func (r *tieringRun) recover() {
 	r.await(clusterHealTime, r.changed)
 	r.awaitWrites(clusterHealTime, 1)
 	r.writeAfter = math.MaxInt64
+}
+
+// recoverFully also waits for the faults that outlast healing. The loss bound and the detection of a
+// clone both require a cluster that doesn't hang.
+func (r *tieringRun) recoverFully() {
+	r.recover()
+	r.await(clusterHealTime, func() string {
+		hangs := func(n *node) bool { return n.pausedUntil > r.clock.monotonic }
+		if r.clock.monotonic < r.faults.stalledUntil || slices.ContainsFunc(r.nodes, hangs) {
+			return "a disk or a node still hangs"
+		}
+		return r.bucketUnusable()
+	})
+}
+
+// bucketUnusable describes why the cluster cannot use the bucket, or returns "".
+func (r *tieringRun) bucketUnusable() string {
+	problem := "there is no controller"
+	for _, n := range r.nodes {
+		switch {
+		case n.leaves:
+		case n.state != nodeUp || !n.step.BucketUsable():
+			return n.String() + " cannot use the bucket"
+		case n.step.RemoteStatus.Load().Controller:
+			problem = ""
+		}
+	}
+	return problem
 }
 
 // leaderNode returns the node that leads a destination according to the newest metadata, or any node.

@@ -11,7 +11,7 @@ import (
 // original's clients continue, and its checks stay in force. An operator then stops the clone and
 // resumes the original.
 func (r *tieringRun) startCloneAndDelete() {
-	if r.recover(); r.failed != nil {
+	if r.recoverFully(); r.failed != nil {
 		return
 	}
 	r.count(eventClone)

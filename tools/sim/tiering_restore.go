@@ -46,7 +46,7 @@ func (r *tieringRun) destroyAndRestore(protect bool) {
 
 // protect heals the cluster, marks its progress, and lets it run for the loss bound.
 func (r *tieringRun) protect() {
-	r.recover()
+	r.recoverFully()
 	r.settleTiering(true)
 	for _, p := range r.partitions {
 		p.protected = progressMark{end: p.end, trimmed: p.trimDone, committed: -1, deleted: p.topic.deleted}

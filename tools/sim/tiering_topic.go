@@ -70,14 +70,7 @@ func (r *tieringRun) createTopics() {
 	r.timers.findTopic()
 	r.learnIDs()
 	// A wrong URL is harmless only once the cluster has used the right one.
-	r.await(clusterHealTime, func() string {
-		for _, n := range r.nodes {
-			if n.state != nodeUp || !n.step.BucketUsable() {
-				return n.String() + " cannot use the bucket"
-			}
-		}
-		return ""
-	})
+	r.await(clusterHealTime, r.bucketUnusable)
 }
 
 // learnIDs finds the partitions' IDs.
