@@ -37,8 +37,6 @@ func (a *attempt) String() string {
 
 // forge builds a unique batch.
 func (w *world) forge(l *plog, client int64) *attempt {
-	w.attempts++
-	a := &attempt{number: w.attempts, log: l, producer: -1, client: client, made: w.clock.monotonic}
 	records, size := 1+w.random.IntN(4), 8+w.random.IntN(200)
 	switch w.random.IntN(30) {
 	case 0, 1:
@@ -51,6 +49,13 @@ func (w *world) forge(l *plog, client int64) *attempt {
 	if w.transactions != nil || w.plan.light && records*size > 2<<10 && !w.chance(10) {
 		records, size = 1, 200
 	}
+	return w.forgeSized(l, client, records, size)
+}
+
+// forgeSized builds a unique batch whose values have a size.
+func (w *world) forgeSized(l *plog, client int64, records, size int) *attempt {
+	w.attempts++
+	a := &attempt{number: w.attempts, log: l, producer: -1, client: client, made: w.clock.monotonic}
 	codec := proto.CodecNone
 	if w.random.IntN(5) == 0 {
 		codec = proto.Codec(1 + w.random.IntN(4))

@@ -23,6 +23,11 @@ type history struct {
 	rejectedAt          int64        // when a producer last got STORAGE_FULL
 	lastError           *proto.Error // for the report of a run that is stuck
 
+	// The bucket leaves out aborted batches. skipped has the offsets that were left out, and abortable
+	// counts the offsets of transactional batches that are not known to be committed.
+	skipped   map[int64]bool
+	abortable int64
+
 	inspect func(proto.Batch) // checks batches that no writer created
 }
 
@@ -69,7 +74,14 @@ func (h *history) place(b *sentBatch, base int64) {
 	if b.refused {
 		h.fail("aborted read: %v was refused as not stored, and is at %d", b, base)
 	}
-	if !h.strict() || b.base == base {
+	if h.strict() {
+		h.placeDurably(b, base)
+	}
+}
+
+// placeDurably records that a batch is at an offset, and that no fault may remove it.
+func (h *history) placeDurably(b *sentBatch, base int64) {
+	if b.base == base {
 		return
 	}
 	if b.base >= 0 {
@@ -78,6 +90,9 @@ func (h *history) place(b *sentBatch, base int64) {
 	for offset := base; offset < base+b.span; offset++ {
 		if other := h.at[offset]; other != nil {
 			h.fail("inconsistent offsets: %d holds %v and held %v", offset, b, other)
+		}
+		if h.skipped[offset] {
+			h.fail("lost: %v is at %d, and that offset was left out as aborted", b, offset)
 		}
 		h.at[offset] = b
 	}
@@ -101,11 +116,14 @@ func (h *history) starts(offset int64) {
 	}
 }
 
-// maySkip reports whether a consumer may get no batch for a range of offsets. The bucket leaves out
-// aborted batches, as compaction does.
-func (h *history) maySkip(from, to int64) bool {
+// skip records that a consumer or an object has no batch for a range of offsets, and reports whether
+// compaction or aborted transactions can explain that.
+func (h *history) skip(from, to int64) bool {
 	for offset := from; offset < to && !h.topic.compacted; offset++ {
-		if h.cluster.tiering == nil || h.at[offset] != nil {
+		if h.skipped == nil {
+			h.skipped = map[int64]bool{}
+		}
+		if h.skipped[offset] = true; h.at[offset] != nil || int64(len(h.skipped)) > h.abortable {
 			return false
 		}
 	}

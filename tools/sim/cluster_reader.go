@@ -107,13 +107,13 @@ func (r *reader) subscribe() {
 func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 	h, from := r.history, r.next
 	h.eachBatch(batches, func(b proto.Batch) {
-		if !h.maySkip(r.next, b.BaseOffset()) || b.NextOffset() <= r.next ||
+		if !h.skip(r.next, b.BaseOffset()) || b.NextOffset() <= r.next ||
 			b.NextOffset() > highWatermark || b.LeaderEpoch() < r.epoch && b.Count() > 0 {
 			h.fail("a consumer at %d of epoch %d is given [%d, %d) of epoch %d by %v, whose high watermark is %d",
 				r.next, r.epoch, b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), p.node,
 				highWatermark)
 		}
-		if b.Count() == 0 && r.tiering != nil && !h.maySkip(max(r.next, b.BaseOffset()), b.NextOffset()) {
+		if b.Count() == 0 && r.tiering != nil && !h.skip(max(r.next, b.BaseOffset()), b.NextOffset()) {
 			h.fail("lost: %v gives a consumer an empty batch for [%d, %d)", p.node, b.BaseOffset(), b.NextOffset())
 		}
 		r.take(b)

@@ -13,6 +13,8 @@ type writer struct {
 	history    *history
 	idempotent bool
 	window     int
+	valueBytes int // of each batch's only record; 0 for batches of any size
+	stopped    bool
 
 	id       *proto.InitProducerResponse
 	sequence int32
@@ -39,7 +41,9 @@ func (c *cluster) newWriter(h *history) *writer {
 	return w
 }
 
-func (w *writer) done() bool { return w.history.topic.deleted || w.calm && len(w.waiting) == 0 }
+func (w *writer) done() bool {
+	return w.history.topic.deleted || w.stopped || w.calm && len(w.waiting) == 0
+}
 
 // send sends one batch, if it may.
 func (w *writer) send() bool {
@@ -47,7 +51,7 @@ func (w *writer) send() bool {
 	if w.flying == 0 {
 		w.on, w.broken = w.leaderOf(h), false
 	}
-	if w.on == nil || w.broken {
+	if w.on == nil || w.broken || w.stopped {
 		return false
 	}
 	if w.idempotent && w.id == nil {
@@ -92,7 +96,12 @@ func (w *writer) askForID() {
 }
 
 func (w *writer) next() *sentBatch {
-	b := &sentBatch{attempt: w.forge(nil, 0), history: w.history, base: -1}
+	b := &sentBatch{history: w.history, base: -1}
+	if w.valueBytes > 0 {
+		b.attempt = w.forgeSized(nil, 0, 1, w.valueBytes)
+	} else {
+		b.attempt = w.forge(nil, 0)
+	}
 	if w.idempotent {
 		b.producer, b.sequence = w.id.ProducerID, w.sequence
 		b.batch.SetProducer(b.producer, w.id.ProducerEpoch, b.sequence)

@@ -206,6 +206,7 @@ func (n *node) turn(id core.ShardID) {
 	}
 	n.work()
 	n.watchView()
+	w.tiering.afterTurn(n)
 	if ended {
 		n.stopped[id] = true
 		w.note("shard stopped", int64(n.id), int64(id))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -31,6 +32,7 @@ type tieringRun struct {
 	mayFence   bool     // from the start of a clone until the operator has resumed everything
 	bootstraps bool     // the restored node has no other nodes to ask for its cluster
 	operating  bool     // the operator changes topics
+	corruptAt  int64    // when a cluster last had a leader that knew of flipped bits in its log
 }
 
 // The intervals of a run, in nanoseconds.
@@ -41,6 +43,10 @@ const (
 	// each other within this time.
 	deleteDelay = 1e9
 )
+
+// tinyMemoryBytes gives the block cache an arena that holds slabs of only one size at a time. The cache
+// is therefore full whenever a reader needs a block of another size.
+const tinyMemoryBytes = 4 << 20
 
 // tieringFaults are the cluster faults of tiering runs. Those that depose a leader quickly are listed
 // twice.
@@ -68,6 +74,9 @@ func (w *world) planTiering() *tieringRun {
 		CacheTime: 50e6, FailureTime: 100e6,
 		SnapshotInterval: 100e6, CheckInterval: checkInterval, PurgeDelay: deleteDelay, PurgeInterval: 500e6,
 	}
+	if w.chance(4) {
+		r.options.MemoryBytes = tinyMemoryBytes
+	}
 	r.bucket = newBucket(r, w)
 	return r
 }
@@ -84,7 +93,7 @@ func (r *tieringRun) configure(n *node, o *reactor.StepOptions) {
 		o.Cluster.Bootstrap = r.bootstraps
 	}
 	o.Adjust = func(o *port.Options) {
-		r.options.MemoryBytes = o.Remote.MemoryBytes
+		r.options.MemoryBytes = cmp.Or(r.options.MemoryBytes, o.Remote.MemoryBytes)
 		o.Remote, o.AbortedRangesMax = r.options, 2
 		o.Rules.GroupsPartitions = 1 // idle partitions would only make a run slower
 	}
@@ -113,6 +122,8 @@ func (r *tieringRun) run(w *world) {
 		r.destroyAndRestoreTwice()
 	case 2:
 		r.startCloneAndDelete()
+	case abandonTurn:
+		r.abandonPartition()
 	case 7:
 		r.startCloneAndDelete()
 		r.destroyAndRestore(true)
@@ -131,6 +142,9 @@ func (r *tieringRun) chooseTieringFaults(names []string) {
 		if r.kinds = append(r.kinds, f); f.name == "flip" || f.name == "replace" {
 			r.factorMin = 3
 		}
+	}
+	if r.clustered && r.seed%8 == abandonTurn { // the other topics must survive the loss of a node
+		r.factorMin = 3
 	}
 }
 

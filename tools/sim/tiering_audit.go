@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -27,7 +28,7 @@ func (r *tieringRun) auditTiering() {
 		}
 		return cmp.Or(r.written(), r.consumed(), r.timers.missing())
 	})
-	r.await(cleanupTime, r.unprotected)
+	r.await(cleanupTime, func() string { return cmp.Or(r.unprotected(), r.oversized()) })
 	r.await(cleanupTime, func() string {
 		if len(r.bucket.pending) > 0 {
 			return r.bucket.pending[0].key + " is still being changed"
@@ -37,7 +38,7 @@ func (r *tieringRun) auditTiering() {
 	for _, p := range r.partitions {
 		if r.failed == nil && !p.topic.deleted && !p.topic.letters {
 			start, _, records := p.readLog()
-			p.audit(start, records)
+			p.auditLog(start, records)
 		}
 		if r.failed == nil && p.queue != nil {
 			p.auditJobs()
@@ -70,6 +71,11 @@ func (r *tieringRun) settleTiering(on bool) {
 
 // unprotected describes a tiered partition whose restore point lacks records.
 func (r *tieringRun) unprotected() string {
+	for _, id := range r.partitionIDs(core.GroupsTopic) {
+		if r.bucket.contents.highestPoint(id) == nil {
+			return core.GroupsTopic + " has no restore point"
+		}
+	}
 	for _, p := range r.partitions {
 		point := r.bucket.contents.highestPoint(p.id)
 		if p.tiered.enabled && !p.topic.deleted && (point == nil || int64(point.next) < p.end) {
@@ -86,4 +92,23 @@ func (p *tieredPartition) readLog() (start, end int64, records []record) {
 	p.run.readAll([]*reader{k})
 	k.disconnect()
 	return k.start, k.next, records
+}
+
+// auditLog compares a full read of the log with all that is known about it. Of a topic without sync,
+// that is only what it has uploaded.
+func (p *tieredPartition) auditLog(start int64, records []record) {
+	if p.audit(start, records); p.strict() {
+		return
+	}
+	found := map[int64]*sentBatch{}
+	for _, r := range records {
+		found[r.offset] = r.batch
+	}
+	for offset := start; offset < p.end; offset++ {
+		if b := p.at[offset]; b != nil && found[offset] != b {
+			p.fail("lost: %v was uploaded at %d, and the log has %v there", b, offset, found[offset])
+		} else if b != nil && b.base == offset {
+			p.run.count(eventWeakUpload)
+		}
+	}
 }

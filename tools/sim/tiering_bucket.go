@@ -127,11 +127,13 @@ func (d *bucketDriver) write(op *core.BucketOp, wait int64, err error) {
 	if op.Kind == core.BucketPut {
 		c.body, late = bytes.Join(op.Data, nil), eventLatePut
 	}
-	switch {
+	switch _, p, _ := d.contents.locate(op.Key); {
 	case d.wrong:
 		d.fail("%v sends a %v of %s to a bucket without its cluster", d.node, op.Kind, op.Key)
 	case !strings.HasPrefix(op.Key, d.run.clusterPrefix()):
 		d.fail("%v sends a %v of %s, which is outside its prefix", d.node, op.Kind, op.Key)
+	case p != nil && p.tiered.untiered:
+		p.fail("%v sends a %v of %s, and the topic is not tiered", d.node, op.Kind, op.Key)
 	case err == core.ErrBucketDenied, err != nil && d.chance(2):
 		return
 	case err == mem.ErrTimeout && !d.chance(3):
@@ -205,13 +207,17 @@ func (b *bucket) beginFaults() {
 		n := pick(b.world, b.nodes...)
 		if b.chance(4) {
 			b.mislead(n)
-			return
+		} else {
+			b.interrupt(pick(b.world, n, nil))
 		}
-		b.run.count(eventOutage)
-		b.outages = append(b.outages, bucketOutage{of: pick(b.world, n, nil),
-			until: b.clock.monotonic + b.between(100e6, 1500e6),
-			err:   pick(b.world, mem.ErrTimeout, errBucketBusy, core.ErrBucketDenied)})
 	})
+}
+
+// interrupt makes the bucket unavailable for a while, to a node or to all of them if n is nil.
+func (b *bucket) interrupt(n *node) {
+	b.run.count(eventOutage)
+	b.outages = append(b.outages, bucketOutage{of: n, until: b.clock.monotonic + b.between(100e6, 1500e6),
+		err: pick(b.world, mem.ErrTimeout, errBucketBusy, core.ErrBucketDenied)})
 }
 
 // mislead restarts a node with a wrong remote.url, and later with the right one.
@@ -224,8 +230,23 @@ func (b *bucket) mislead(n *node) {
 
 func (b *bucket) correct(n *node) {
 	if b.misled[n] {
+		b.checkMisled()
 		delete(b.misled, n)
 		n.kill()
+	}
+}
+
+// checkMisled checks that no node with a wrong URL has offloaded a segment since its start.
+func (b *bucket) checkMisled() {
+	for _, n := range b.nodes {
+		if !b.misled[n] || n.state != nodeUp {
+			continue
+		}
+		for _, s := range n.step.Snapshots() {
+			if s.Store.OffloadedBytes > 0 {
+				b.fail("%v has a wrong URL, and has offloaded %d bytes", n, s.Store.OffloadedBytes)
+			}
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ func (r *tieringRun) startCloneAndDelete() {
 	}
 	twin.admin = twin.newClient("admin of the clone")
 	victim := pick(r.world, r.tieredTopics...)
-	if _, internal := proto.ScheduledFor(victim.name); internal || victim.deleted || victim.letters {
+	if _, internal := proto.ScheduledFor(victim.name); internal || victim.deleted || victim.letters || victim.untiered {
 		victim = r.events
 	}
 	twin.deleteTopic(victim.clusterTopic)

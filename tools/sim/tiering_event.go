@@ -18,17 +18,20 @@ const (
 	eventColdLookup
 	eventColdKafkaRead
 	eventColdJob
+	eventTinyCacheRead
 	eventSwept
 	eventOrphanSwept
 	eventPurged
 	eventRewrite
 	eventRemoteCopy
 	eventRemoteTrim
+	eventRetentionBytes
 	eventTurnedOff
 	eventTransactionCommit
 	eventTransactionAbort
 	eventJobInTransaction
 	eventTombstoneRemoved
+	eventWeakUpload
 	eventRequestFailed
 	eventLatePut
 	eventLateDelete
@@ -41,6 +44,8 @@ const (
 	eventInheritedRead
 	eventTimerRestored
 	eventTruncatedReader
+	eventUntieredRestored
+	eventRefill
 	eventClone
 	eventClusterFenced
 	eventPartitionFenced
@@ -57,17 +62,20 @@ var tieringEventNames = [tieringEvents]string{
 	eventColdLookup:        "cold lookups by time",
 	eventColdKafkaRead:     "cold reads by Kafka consumers",
 	eventColdJob:           "cold jobs",
+	eventTinyCacheRead:     "cold reads through a tiny cache",
 	eventSwept:             "objects swept",
 	eventOrphanSwept:       "orphans swept",
 	eventPurged:            "keys of deleted topics removed",
 	eventRewrite:           "rewrites",
 	eventRemoteCopy:        "copies from the remote end",
 	eventRemoteTrim:        "log starts moved in the bucket",
+	eventRetentionBytes:    "log starts moved by retention.bytes",
 	eventTurnedOff:         "topics with tiering turned off",
 	eventTransactionCommit: "commits",
 	eventTransactionAbort:  "aborts",
 	eventJobInTransaction:  "jobs acked in transactions",
 	eventTombstoneRemoved:  "tombstones removed",
+	eventWeakUpload:        "uploaded batches of topics without sync",
 	eventRequestFailed:     "failed requests",
 	eventLatePut:           "late puts",
 	eventLateDelete:        "late deletes",
@@ -80,6 +88,8 @@ var tieringEventNames = [tieringEvents]string{
 	eventInheritedRead:     "reads of inherited objects",
 	eventTimerRestored:     "scheduled messages that outlived their cluster",
 	eventTruncatedReader:   "consumers ahead of a restore",
+	eventUntieredRestored:  "untiered partitions that came back empty",
+	eventRefill:            "abandoned partitions that continued from a restore point",
 	eventClone:             "clones",
 	eventClusterFenced:     "fenced clusters",
 	eventPartitionFenced:   "fenced partitions",

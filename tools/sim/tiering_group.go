@@ -18,9 +18,9 @@ func (r *tieringRun) soonOrLate(do func()) {
 }
 
 // addStreamTopic adds a topic with a consumer group. After a restore, the group must continue from the
-// protected offsets, under owner epochs that it has never used.
+// protected offsets, under owner epochs that it has never used. An untiered topic must come back empty.
 func (r *tieringRun) addStreamTopic() {
-	r.newTieredTopic(2, func(t *tieredTopic) {
+	t := r.newTieredTopic(2, func(t *tieredTopic) {
 		r.startProducers(t)
 		r.soonOrLate(func() {
 			r.newStreamGroup(t.clusterTopic)
@@ -33,6 +33,9 @@ func (r *tieringRun) addStreamTopic() {
 			}
 		})
 	})
+	if r.chance(3) {
+		t.untiered, t.enabled, t.configs = true, false, nil
+	}
 }
 
 // addQueueTopic adds a topic with a queue group, and its dead-letter topic.
@@ -49,7 +52,7 @@ func (r *tieringRun) addQueueTopic() {
 			p.queue, g.handle = g, p.work
 		})
 	})
-	t.queued = true
+	t.plain = true // the group must get all its offsets
 	t.set("dead.letter.topic", letters.name)
 	t.set("queue.max.deliveries", deliveriesMax)
 	t.set("queue.ack.timeout.ms", 500)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ type bucketIndex struct {
 	checksums map[string]uint32 // of every key that was ever stored
 	data      map[dataKey]*storedData
 	points    map[pointDir][]*storedPoint // in ascending order
+	overtaken map[pointDir]bool           // the highest restore point has been a clone's
 }
 
 // dataKey identifies an object or a page.
@@ -47,7 +49,7 @@ type storedPoint struct {
 
 func newBucketIndex(r *tieringRun) *bucketIndex {
 	return &bucketIndex{run: r, checksums: map[string]uint32{}, data: map[dataKey]*storedData{},
-		points: map[pointDir][]*storedPoint{}}
+		points: map[pointDir][]*storedPoint{}, overtaken: map[pointDir]bool{}}
 }
 
 // locate returns the prefix that a key is in, and the partition if clients use it.
@@ -117,6 +119,7 @@ func (c *bucketIndex) addPoint(dir pointDir, put *change, hasRecords bool) []byt
 	})
 	if !found {
 		c.run.count(eventPoint)
+		c.overtaken[dir] = c.overtaken[dir] || put.byClone && at == len(c.points[dir])
 		c.points[dir] = slices.Insert(c.points[dir], at, point)
 	}
 	return piece.Frames
@@ -132,11 +135,12 @@ func (c *bucketIndex) deleted(key string) {
 		}
 		return
 	}
-	had := len(c.points[dir])
-	c.points[dir] = slices.DeleteFunc(c.points[dir], func(p *storedPoint) bool { return p.key == key })
-	if had > 0 && len(c.points[dir]) == 0 && !r.mayFence && (p == nil || p.alwaysProtected()) {
-		r.fail("the last restore point, %s, is deleted", key)
+	// Only a resume may delete the highest restore point, and only because of a clone.
+	if points := c.points[dir]; len(points) > 0 && points[len(points)-1].key == key &&
+		!(r.mayFence && c.overtaken[dir]) && (p == nil || p.alwaysProtected()) {
+		r.fail("the highest restore point, %s, is deleted", key)
 	}
+	c.points[dir] = slices.DeleteFunc(c.points[dir], func(p *storedPoint) bool { return p.key == key })
 	name, _ := object.ParseDataKey(dir.cluster, dir.partition, key)
 	switch data := c.data[dataKey{dir, name}]; {
 	case data == nil || p == nil:
@@ -187,6 +191,23 @@ func (c *bucketIndex) walk(id core.PartitionID, entries object.Entries, start co
 	return nil
 }
 
+// cover returns the offset up to which a manifest has objects, or an error if one is missing or there
+// is a gap between them.
+func (c *bucketIndex) cover(id core.PartitionID, m *object.Manifest, start core.Offset,
+	visit func(*storedData)) (next core.Offset, err error) {
+	next = start
+	var gap error
+	err = c.walk(id, m.Entries, start, func(e *object.Entry, d *storedData) {
+		if visit(d); e.Base > next && gap == nil {
+			gap = fmt.Errorf("no object has the offsets [%d, %d)", next, e.Base)
+		}
+		if !e.IsPage() {
+			next = e.Next
+		}
+	})
+	return next, cmp.Or(err, gap)
+}
+
 // leftOver describes a key of the current cluster that nothing needs, or returns "".
 func (c *bucketIndex) leftOver() string {
 	r, needed := c.run, map[string]bool{}
@@ -230,10 +251,10 @@ func (c *bucketIndex) fromLaterClone(key string) bool {
 	name, _ := object.ParseDataKey(dir.cluster, dir.partition, key)
 	data := c.data[dataKey{dir, name}]
 	return data != nil && data.byClone && p != nil && !p.topic.deleted && p.manifest != nil &&
-		(name.Epoch > core.Term(p.epoch) || name.Next > p.manifest.Next)
+		name.Next > p.start && (name.Epoch > core.Term(p.epoch) || name.Next > p.manifest.Next && p.tiered.enabled)
 }
 
-// checkUploaded checks that frames hold only committed batches, at their offsets.
+// checkUploaded checks that frames hold the committed batches at their offsets, and no others.
 func (p *tieredPartition) checkUploaded(key string, frames []byte) {
 	for len(frames) > 0 && p.cluster.failed == nil {
 		h, payload, err := format.ParseFrame(frames)
@@ -241,8 +262,22 @@ func (p *tieredPartition) checkUploaded(key string, frames []byte) {
 			p.fail("%s has an invalid frame: %v", key, err)
 			return
 		}
-		if frames = frames[format.FrameHeaderBytes+len(payload):]; h.Kind == format.FrameData {
-			p.eachBatch(payload, func(b proto.Batch) { p.shown(b) })
+		if frames = frames[format.FrameHeaderBytes+len(payload):]; h.Kind != format.FrameData {
+			continue
 		}
+		next := int64(h.BaseOffset)
+		leaveOut := func(to int64) {
+			if !p.skip(next, to) {
+				p.fail("lost: %s lacks the offsets [%d, %d)", key, next, to)
+			}
+		}
+		p.eachBatch(payload, func(b proto.Batch) {
+			if records := p.shown(b); len(records) > 0 && records[0].batch != nil {
+				p.placeDurably(records[0].batch, b.BaseOffset()) // whatever the topic's durability is
+			}
+			leaveOut(b.BaseOffset())
+			next = b.NextOffset()
+		})
+		leaveOut(int64(h.Next()))
 	}
 }

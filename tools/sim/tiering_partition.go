@@ -18,6 +18,10 @@ type tieredPartition struct {
 	manifest          *object.Manifest
 	start, localStart core.Offset
 
+	// These are the most that a leader of a capped topic has had on its disk: in all, and after the
+	// remote end.
+	localBytesMax, tailBytesMax int64
+
 	stream *streamGroup // nil until the topic has such a group
 	queue  *workGroup
 	// protected is the progress that a restore must bring back.
@@ -38,37 +42,68 @@ type progressMark struct {
 // alwaysProtected reports whether the partition must keep a restore point once it has one.
 func (p *tieredPartition) alwaysProtected() bool { return !p.topic.deleted && p.tiered.enabledAt == 0 }
 
+// afterTurn checks the bucket if a node's turn has changed what a partition needs from it. It does
+// nothing in other kinds of run.
+func (r *tieringRun) afterTurn(n *node) {
+	if r == nil || len(r.partitions) == 0 || n.world != r.world {
+		return
+	}
+	for _, p := range r.partitions {
+		if p.follow(n) {
+			p.checkBucket()
+		}
+	}
+}
+
 // followLeader reads the committed manifest and the log start from the leader, if there is one.
 func (p *tieredPartition) followLeader() {
-	r := p.run
-	for _, n := range r.nodes {
-		if n.step == nil {
-			continue
-		}
-		parts := n.step.Parts(p.id)
-		if parts.Partition == nil || parts.Log == nil || parts.Retired {
-			continue
-		}
-		// A single broker may return to an epoch if it has written nothing in a later one.
-		if n != p.leader && parts.LeaderEpoch() < p.epoch {
-			continue
-		}
-		start, localStart := parts.Log.StartOffset(), parts.Log.LocalStart()
-		if n == p.leader && localStart > max(start, p.localStart) {
-			r.count(eventOffload)
-		}
-		if start > p.start {
-			p.checkRetention(int64(start))
-			if start < localStart {
-				r.count(eventRemoteTrim)
-			}
-		}
-		if rewritten(p.manifest, parts.Manifest) {
-			r.count(eventRewrite)
-		}
-		p.epoch, p.leader, p.manifest = parts.LeaderEpoch(), n, parts.Manifest
-		p.start, p.localStart = start, localStart
+	for _, n := range p.run.nodes {
+		p.follow(n)
 	}
+}
+
+// follow reads the partition's state from a node, if that is the newest leader. It reports whether the
+// manifest or the local start has changed.
+func (p *tieredPartition) follow(n *node) (changed bool) {
+	if n.step == nil || p.id == 0 {
+		return false
+	}
+	r, parts := p.run, n.step.Parts(p.id)
+	if parts.Partition == nil || parts.Log == nil || parts.Retired {
+		return false
+	}
+	// A single broker may return to an epoch if it has written nothing in a later one.
+	if n != p.leader && parts.LeaderEpoch() < p.epoch {
+		return false
+	}
+	start, localStart := parts.Log.StartOffset(), parts.Log.LocalStart()
+	if n == p.leader && localStart > max(start, p.localStart) {
+		r.count(eventOffload)
+	}
+	if rewritten(p.manifest, parts.Manifest) {
+		r.count(eventRewrite)
+	}
+	if p.topic.letters && !p.topic.compacted { // no producer knows what the broker has written
+		p.end = max(p.end, int64(parts.StableOffset()))
+	}
+	if lost := parts.Log.CorruptRanges(); r.clustered && r.plan.flips && len(lost) > 0 && lost[len(lost)-1].Next > start {
+		r.corruptAt = r.clock.monotonic
+	}
+	if p.tiered.capped {
+		p.measureLocalBytes(parts.Log, parts.Manifest)
+	}
+	changed = parts.Manifest != p.manifest || localStart != p.localStart
+	moved, known := start > p.start, p.leader != nil
+	p.epoch, p.leader, p.manifest = parts.LeaderEpoch(), n, parts.Manifest
+	if p.start, p.localStart = start, localStart; moved {
+		if p.checkRetention(int64(start)); p.tiered.capped && known {
+			p.checkRetentionBytes()
+		}
+		if start < localStart {
+			r.count(eventRemoteTrim)
+		}
+	}
+	return changed
 }
 
 // rewritten reports whether a compacted log's manifest has been replaced by a smaller one.
@@ -83,7 +118,7 @@ const nodeSkewMax = 500e6
 // checkRetention checks that the log start has passed no record that is too young.
 func (p *tieredPartition) checkRetention(start int64) {
 	p.starts(start)
-	if b := p.at[start-1]; b != nil && p.topic.forgets && start > p.trimAsked &&
+	if b := p.at[start-1]; b != nil && p.tiered.retention > 0 && start > p.trimAsked &&
 		p.run.clock.monotonic-b.made < p.tiered.retention-nodeSkewMax {
 		p.fail("lost: retention has removed %v after %d ms", b, (p.run.clock.monotonic-b.made)/1e6)
 	}
@@ -95,19 +130,22 @@ func (p *tieredPartition) checkBucket() {
 	if p.followLeader(); p.topic.deleted {
 		return
 	}
-	contents := p.run.bucket.contents
+	contents, next := p.run.bucket.contents, p.start
 	if p.manifest != nil {
-		err := contents.walk(p.id, p.manifest.Entries, p.start, func(_ *object.Entry, d *storedData) { d.listed = true })
-		if err != nil {
+		var err error
+		if next, err = contents.cover(p.id, p.manifest, p.start, func(d *storedData) { d.listed = true }); err != nil {
 			p.fail("lost: the manifest of %v starts at %d, and %v", p.leader, p.start, err)
 		}
+	}
+	if p.localStart > p.start && (next < p.localStart || !p.manifest.Offloads) {
+		p.fail("lost: %v has offloaded [%d, %d), and its manifest is %+v", p.leader, p.start, p.localStart, p.manifest)
 	}
 	// No sweep protects the point of a topic that is not tiered, or the point of a clone.
 	point := contents.highestPoint(p.id)
 	if point == nil || point.manifest == nil || point.byClone || point.startedAt < p.tiered.enabledAt {
 		return
 	}
-	if err := contents.walk(p.id, point.manifest.Entries, point.start, func(*object.Entry, *storedData) {}); err != nil {
+	if _, err := contents.cover(p.id, point.manifest, point.start, func(*storedData) {}); err != nil {
 		p.fail("lost: the restore point %s starts at %d, and %v", point.key, point.start, err)
 	}
 }

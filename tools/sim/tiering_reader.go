@@ -18,10 +18,10 @@ func (r *tieringRun) startReplays() {
 			p = r.events.logs[0]
 		}
 		switch from := r.between(0, p.end); {
-		case p.topic.deleted:
+		case p.topic.deleted, !p.topic.made:
 		case r.chance(3):
 			p.lookUp(seeker, from)
-		case r.chance(3):
+		case r.chance(3) && p.strict():
 			(&kafkaReplay{tieredPartition: p, client: seeker, conns: conns, next: from}).fetch()
 		default:
 			p.replay(from)
@@ -35,7 +35,9 @@ func (p *tieredPartition) newReplay(from int64) *reader {
 	k := p.run.newReader(p.history)
 	k.next, k.take = from, func(b proto.Batch) {
 		if p.shown(b); p.cold(b.BaseOffset()) {
-			p.run.count(eventColdRead)
+			if p.run.count(eventColdRead); p.run.options.MemoryBytes == tinyMemoryBytes {
+				p.run.count(eventTinyCacheRead)
+			}
 		}
 	}
 	return k
@@ -150,7 +152,7 @@ func (k *kafkaReplay) read(response []byte) int64 {
 		if isControl(b) || len(k.shown(b)) == 0 {
 			skippedTo = b.NextOffset()
 		}
-		if !k.maySkip(k.next, skippedTo) {
+		if !k.skip(k.next, skippedTo) {
 			k.fail("lost: a Kafka consumer skips offsets [%d, %d)", k.next, skippedTo)
 		}
 		if k.next = max(k.next, b.NextOffset()); k.cold(b.BaseOffset()) {

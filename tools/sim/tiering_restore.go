@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/restore"
@@ -31,7 +32,10 @@ func (r *tieringRun) destroyAndRestore(protect bool) {
 	if r.failed != nil {
 		return
 	}
-	ahead := r.readToEnd()
+	ahead := r.events.logs[0].readToEnd()
+	if i := slices.IndexFunc(r.partitions, func(p *tieredPartition) bool { return p.tiered.untiered }); i >= 0 {
+		ahead = r.partitions[i].readToEnd()
+	}
 	r.destroy()
 	if r.restore(); r.failed != nil {
 		return
@@ -48,7 +52,11 @@ func (r *tieringRun) destroyAndRestore(protect bool) {
 func (r *tieringRun) protect() {
 	r.recoverFully()
 	r.settleTiering(true)
+	r.timers.scheduleLate()
 	for _, p := range r.partitions {
+		if p.tiered.untiered {
+			continue
+		}
 		p.protected = progressMark{end: p.end, trimmed: p.trimDone, committed: -1, deleted: p.topic.deleted}
 		if p.stream != nil {
 			p.protected.committed = p.stream.committed
@@ -62,12 +70,25 @@ func (r *tieringRun) protect() {
 	}
 	r.timers.protect()
 	r.note("protected")
-	r.until(r.clock.monotonic+lossBound, nil)
+	r.awaitLossBound()
 }
 
-// readToEnd returns the position of a consumer that has read all it can of the first partition.
-func (r *tieringRun) readToEnd() *reader {
-	k := r.newReader(r.events.partitions[0])
+// awaitLossBound lets the cluster run for the loss bound. A leader with a corrupt log uploads nothing
+// until another replica has taken over, which takes seconds, so the time counts from then.
+func (r *tieringRun) awaitLossBound() {
+	r.until(r.clock.monotonic+lossBound, nil)
+	r.await(clusterHealTime, func() string {
+		if r.corruptAt > 0 && r.clock.monotonic < r.corruptAt+lossBound {
+			return "a leader's log stays corrupt"
+		}
+		return ""
+	})
+}
+
+// readToEnd returns the position of a consumer that has read all it can of the partition.
+func (p *tieredPartition) readToEnd() *reader {
+	r := p.run
+	k := r.newReader(p.history)
 	k.next = max(0, k.history.end-1)
 	r.until(r.clock.monotonic+100e6, func() bool { k.fetch(); return k.epoch >= 0 })
 	return k
@@ -123,13 +144,16 @@ func (p *tieredPartition) expectRestore() {
 	if end < p.protected.end {
 		p.fail("lost: its restore point ends at %d, and %d was committed before the loss bound", end, p.protected.end)
 	}
-	if end < p.end {
+	if end < p.end && p.tiered.untiered {
+		r.count(eventUntieredRestored)
+	} else if end < p.end {
 		r.count(eventRestoreLoss)
 	}
 	maps.DeleteFunc(p.at, func(offset int64, b *sentBatch) bool {
 		b.refused = b.refused || offset >= end // so it must never appear again
 		return offset >= end
 	})
+	maps.DeleteFunc(p.skipped, func(offset int64, _ bool) bool { return offset >= end })
 	p.end, p.trimAsked, p.trimDone = end, min(p.trimAsked, end), min(p.protected.trimmed, end)
 	p.epoch, p.leader, p.manifest, p.start, p.localStart = 0, nil, nil, 0, 0
 	p.forgetUnsureJobs()
@@ -158,13 +182,8 @@ func (r *tieringRun) startRestored() {
 		}
 	}
 	for _, p := range r.partitions {
-		if r.failed != nil || p.topic.deleted || p.topic.letters {
-			continue
-		}
-		want := p.end
-		start, end, records := p.readLog()
-		if p.audit(start, records); end != want {
-			p.fail("it is restored up to %d, and its restore point ends at %d", end, want)
+		if r.failed == nil && !p.topic.deleted && !p.topic.letters {
+			p.auditRestored()
 		}
 	}
 	if b := r.table; b != nil && r.failed == nil {
@@ -172,6 +191,15 @@ func (r *tieringRun) startRestored() {
 			b.log.fail("it is restored up to %d, and its restore point ends at %d", end, b.log.end)
 		}
 		b.writes = b.writes[:b.log.end]
+	}
+}
+
+// auditRestored checks that the log has the records of its restore point, and no others.
+func (p *tieredPartition) auditRestored() {
+	want := p.end
+	start, end, records := p.readLog()
+	if p.auditLog(start, records); end != want {
+		p.fail("it is restored up to %d, and its restore point ends at %d", end, want)
 	}
 }
 

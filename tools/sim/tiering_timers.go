@@ -14,6 +14,8 @@ type timers struct {
 	target, waiting *tieredTopic
 	sent            []*timer
 	reader          *reader
+	wantsLate       bool // the next message is due after the disaster
+	late            *timer
 }
 
 type timer struct {
@@ -65,7 +67,11 @@ func (s *timers) next() *outgoing {
 	if s.healed && s.writeAfter < s.clock.monotonic { // the run may be about to end
 		delay = min(delay, 500e6)
 	}
-	m := &timer{due: s.clock.monotonic + delay}
+	m := &timer{}
+	if s.wantsLate {
+		delay, s.late, s.wantsLate = lossBound+1e9+nodeSkewMax, m, false
+	}
+	m.due = s.clock.monotonic + delay
 	attributes := proto.Attributes{DeliverAt: (s.clock.Now() + delay) / 1e6}
 	s.builder.Reset(proto.CodecNone)
 	s.builder.UseAttributes()
@@ -86,6 +92,20 @@ func (s *timers) delivered(record *proto.Record) {
 		m.inherited = false
 		s.count(eventTimerRestored)
 	}
+}
+
+// scheduleLate schedules a message that will outlive the cluster. s may be nil.
+func (s *timers) scheduleLate() {
+	if s == nil {
+		return
+	}
+	s.wantsLate, s.late = true, nil
+	s.await(clusterHealTime, func() string {
+		if s.late == nil || !s.late.acked {
+			return fmt.Sprint("no message can be scheduled; last error: ", s.waiting.partitions[0].lastError)
+		}
+		return ""
+	})
 }
 
 // protect marks the messages that a restore must bring back. s may be nil.

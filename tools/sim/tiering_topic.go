@@ -12,11 +12,13 @@ import (
 type tieredTopic struct {
 	*clusterTopic
 	logs      []*tieredPartition
-	retention int64 // in nanoseconds, if the topic forgets
+	retention int64 // retention.ms in nanoseconds, or 0
+	capped    bool  // it has retention.bytes
 	enabled   bool  // the value of remote.storage.enable that was last requested
 	enabledAt int64 // when tiering was last turned on again, or math.MaxInt64 if it may be off
 	altering  bool
-	queued    bool                 // a queue group must get all its offsets, so transactions do not write to it
+	untiered  bool                 // it is never tiered
+	plain     bool                 // transactions do not write to it
 	doubted   bool                 // an earlier change of the setting may still take effect
 	doomed    bool                 // the operator may delete it
 	start     func(t *tieredTopic) // starts its clients, also after each restore
@@ -54,7 +56,10 @@ func (r *tieringRun) createTopics() {
 		t.set("retention.ms", t.retention/1e6)
 	}
 	kinds := []func(){r.addCompactedTopic, r.addTable, r.addStreamTopic, r.addQueueTopic, r.addTimers,
-		func() { r.newTieredTopic(1, r.startProducers).doomed = true }}
+		r.addCappedTopic, func() { r.newTieredTopic(1, r.startProducers).doomed = true }}
+	if !r.clustered { // in a cluster, an unclean election would rightly fence it
+		kinds = append(kinds, r.addWeakTopic)
+	}
 	for _, i := range r.random.Perm(len(kinds))[:1+r.random.IntN(2)] {
 		kinds[i]()
 	}
@@ -93,6 +98,14 @@ func (t *tieredTopic) compact() {
 
 func (r *tieringRun) addCompactedTopic() { r.newTieredTopic(1, r.startProducers).compact() }
 
+// addWeakTopic adds a topic that may lose acknowledged batches, but never those that it has uploaded.
+func (r *tieringRun) addWeakTopic() {
+	t := r.newTieredTopic(1, r.startProducers)
+	t.plain, t.level = true, pick(r.world, proto.DurabilityBatch, proto.DurabilityNone)
+	t.set("durability", t.level)
+	r.losses += 2 // a single broker's faults don't count them
+}
+
 // startClients starts all clients, at the beginning and after each restore.
 func (r *tieringRun) startClients() {
 	for _, t := range r.tieredTopics {
@@ -106,6 +119,7 @@ func (r *tieringRun) startClients() {
 		for _, p := range r.partitions {
 			p.checkBucket()
 		}
+		r.bucket.checkMisled()
 		return true
 	})
 	monitor := r.newClient("monitor")

@@ -139,7 +139,7 @@ func (x *transactor) begin() {
 // write adds batches to the transaction. They count as refused until its commit is requested.
 func (x *transactor) write(t *openTransaction) {
 	p := pick(x.world, x.partitions...)
-	if p.topic.letters || p.tiered.doomed || p.tiered.queued {
+	if p.topic.letters || p.tiered.doomed || p.tiered.plain {
 		p = x.offsets
 	}
 	h := p.history
@@ -148,6 +148,7 @@ func (x *transactor) write(t *openTransaction) {
 	b.batch.SetProducer(b.producer, x.reference.ProducerEpoch, b.sequence)
 	x.batches[b.number] = b
 	x.sequences[h] += int32(b.span)
+	h.abortable += b.span
 	reference := x.reference
 	x.call(nativePartition(h), &proto.ProduceRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
 		Acks: proto.AcksDurable, Batch: b.batch, Transaction: &reference}, func(m proto.Message) {
@@ -206,6 +207,7 @@ func (x *transactor) recordCommit(t *openTransaction) {
 	x.committed, x.committedAt = t.number+1, t.began
 	for _, b := range t.order {
 		b.history.place(b, t.batches[b])
+		b.history.abortable -= b.span
 	}
 	if t.worker != nil {
 		x.count(eventJobInTransaction)
