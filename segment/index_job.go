@@ -36,6 +36,8 @@ type indexJob struct {
 	saveErr error // the index is valid, but its file could not be written
 	err     error
 	waiters []indexWaiter
+
+	unreadable bool // the scan could not read some blocks
 }
 
 // load starts loading a segment's index. It returns false if the workers are busy.
@@ -75,6 +77,7 @@ func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 // Run loads the index from its file, or rebuilds it from the segment.
 func (j *indexJob) Run() {
 	var sc format.Scanner
+	defer func() { j.unreadable = sc.Window.Unreadable > 0 }()
 	if !j.active {
 		j.index, j.rebuilt, j.err = format.OpenIndex(j.indexes.ports.FS, j.stem, &j.header,
 			j.sealed, j.transactional, &sc)
@@ -123,7 +126,9 @@ func (j *indexJob) Done() {
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
-		g.indexUsed = s.mono
+		if g.indexUsed = s.mono; j.unreadable && j.transactional {
+			g.indexDoubted = max(s.mono, 1)
+		}
 		g.cacheIndexStats()
 		if g.log.state != logDropped {
 			// Tick drops the index again once it has been unused for a while.
@@ -143,6 +148,6 @@ func (s *indexLoader) drop(g *segment) {
 	} else {
 		g.statsKnown = false
 	}
-	g.index = nil
+	g.index, g.indexDoubted = nil, 0
 	g.indexFrom = g.position
 }

@@ -37,8 +37,11 @@ type segment struct {
 	indexMerged bool
 	indexJob    *indexJob
 	indexUsed   int64 // monotonic
-	appendFirst int64 // wall clock of its oldest frame; 0 unknown
-	appendLast  int64 // wall clock of its newest frame; 0 if unknown
+	// indexDoubted is when the index was built by a scan that may have missed transaction markers because
+	// of a read error, or 0. Such an index is dropped after a while, even if it is in use.
+	indexDoubted int64 // monotonic
+	appendFirst  int64 // wall clock of its oldest frame; 0 unknown
+	appendLast   int64 // wall clock of its newest frame; 0 if unknown
 	// maxTimestamp is the greatest record timestamp, and cursorBytes the size of the state frames.
 	// If statsKnown is set, both came from a complete index and stay valid after it is dropped.
 	maxTimestamp int64

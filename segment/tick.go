@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -158,7 +159,7 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	}
 	for _, g := range l.segments[:max(0, len(l.segments)-1)] {
 		if g.index != nil && g.indexJob == nil && g.readers == 0 &&
-			s.mono-g.indexUsed > indexIdleNanos {
+			s.mono-cmp.Or(g.indexDoubted, g.indexUsed) > indexIdleNanos {
 			s.indexes.drop(g)
 		}
 	}

@@ -10,6 +10,13 @@ var remoteSimulated = []mutant{
 		Tests: []string{"TestConsumerPassesAbortedRecordsAtTheEndOfARestoredLog"},
 	},
 	{
+		Name:  "index-with-unreadable-blocks-expires",
+		Rule:  "An index that may lack markers because of a read error is rebuilt, even if consumers keep using it.",
+		Find:  "j.unreadable && j.transactional {",
+		Put:   "false {",
+		Tests: []string{"TestMarkerIsFoundAfterATemporaryReadError"},
+	},
+	{
 		Name:  "remote-sweep-downloads-twice",
 		Rule:  "A sweep reports a page as missing only if two downloads of it are corrupt.",
 		Find:  "w.readPage(e, true)",
