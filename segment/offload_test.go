@@ -163,6 +163,20 @@ func TestOffloadWaitsForAStateFileWithTheManifest(t *testing.T) {
 	r.wantStarts("afterward", 0, 6)
 }
 
+func TestOffloadDoesNotRelyOnAStateFileThatWasFoundCorrupt(t *testing.T) {
+	r := newTieredLeader(t, 8, tiered(-1, -1))
+	r.upload(8)
+	r.restart()
+	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics*.state.new", Count: -1})
+	r.lead(2)
+	for _, g := range r.log.segments {
+		g.statePoint, g.stateVerified = 0, false // as the scrubber does
+	}
+	r.configure(func(o *LogOptions) { o.LocalRetentionBytes = 0 })
+	r.idle()
+	r.wantStarts("without a verified state", 0, 0)
+}
+
 func TestOffloadKeepsTheSegmentWithTheNewestState(t *testing.T) {
 	r := newTieredLeader(t, 8, tiered(-1, -1))
 	r.upload(8)

@@ -77,6 +77,17 @@ func TestAForeignRestorePointFencesThePartitionUntilItIsResumed(t *testing.T) {
 	}
 }
 
+func TestAFencedPartitionKeepsItsUploadedSegments(t *testing.T) {
+	b := newBroker(t, small)
+	b.produce(20)
+	b.flush()
+	b.plantPoint(0, 100)
+	b.verify()
+	if b.offload(); b.manifest().Next != 20 || b.localStart() != 0 {
+		t.Errorf("the local start is %d, and the manifest is %+v", b.localStart(), b.manifest())
+	}
+}
+
 // A deposed leader sees its successor's restore points.
 func TestOnlyAConfirmedLeaderFencesThePartition(t *testing.T) {
 	b := uploaded(t)

@@ -141,6 +141,20 @@ func TestARewriteWaitsForARunningSweep(t *testing.T) {
 	b.wantProtected()
 }
 
+func TestARewriteWaitsForTheUploadsInFlight(t *testing.T) {
+	b := needsRewrite(t)
+	b.Bucket.Hold = matching(core.BucketPut, "/data/")
+	b.produce(10)
+	if b.verify(); len(b.Bucket.Pending) != 1 || b.status().Rewriting {
+		t.Fatalf("with %d uploads in flight, the status is %+v", len(b.Bucket.Pending), b.status())
+	}
+	b.Bucket.Hold = nil
+	b.wait(time.Second)
+	b.flush()
+	b.damaged = false
+	b.wantProtected()
+}
+
 func TestARewriteNeverReplacesAnIntactObjectWithAGap(t *testing.T) {
 	b := needsRewrite(t)
 	b.corrupt(recordAt(40))

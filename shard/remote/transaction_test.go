@@ -48,6 +48,17 @@ func TestTheBucketHasNoAbortedRecords(t *testing.T) {
 	}
 }
 
+func TestARestorePointHasNoAbortedRecords(t *testing.T) {
+	b := newBroker(t, small)
+	p := b.NewTransactionalProducer("billing")
+	p.Produce(b.id, 1)
+	p.Abort()
+	b.produce(1)
+	if b.flush(); len(b.dataKeys()) > 0 || !slices.Equal(offsets(b.restored()), []int64{1}) {
+		t.Errorf("the bucket has the offsets %v, and the objects %v", offsets(b.restored()), b.dataKeys())
+	}
+}
+
 func TestAnOpenTransactionHoldsBackObjectsAndRestorePoints(t *testing.T) {
 	b := uploaded(t)
 	p := b.NewTransactionalProducer("billing")

@@ -79,6 +79,37 @@ func TestAManifestWaitsForItsPage(t *testing.T) {
 	b.wantProtected()
 }
 
+func TestALeaderAppendsOneManifestAtATime(t *testing.T) {
+	b := newBroker(t, func(o *port.RemoteOptions) { small(o); o.PageEntries = 64 })
+	b.Bucket.Hold = matching(core.BucketPut, "/data/")
+	b.produce(30)
+	before, pending := b.parts().Log.LastIndex(), slices.Clone(b.Bucket.Pending)
+	b.Held = true
+	for _, stored := range pending {
+		b.Bucket.Hold = func(op *core.BucketOp) bool { return op.Key != stored.Key }
+		b.RunUntilIdle()
+	}
+	if appended := b.parts().Log.LastIndex() - before; len(pending) < 3 || appended != 1 || b.manifest().Next != 0 {
+		t.Fatalf("after %d uploads, %d entries wait for the disk, and the manifest is %+v", len(pending), appended,
+			b.manifest())
+	}
+}
+
+// Only a manifest lets a full disk offload.
+func TestAManifestIsCommittedOnAFullDisk(t *testing.T) {
+	b := newBroker(t, small)
+	b.Bucket.Hold = matching(core.BucketPut, "/data/")
+	b.produce(30)
+	fs := b.Disks[0].Dir.FS
+	total, free, _ := fs.Space()
+	fs.SetCapacity(total - free)
+	b.Until("a full disk", b.Owner(b.id).Store.Full)
+	b.Bucket.Hold = nil
+	if b.wait(time.Second); b.manifest().Next == 0 {
+		t.Fatalf("the manifest is %+v", b.manifest())
+	}
+}
+
 func TestAFewRecordsBecomeAnObjectAfterADay(t *testing.T) {
 	b := newBroker(t, small)
 	b.produce(2)

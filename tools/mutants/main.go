@@ -46,7 +46,8 @@ func allMutants() []mutant {
 var transactions = slices.Concat(transactionCoordinator, transactionPartition, transactionOffsets,
 	transactionCorruption)
 
-var tiering = slices.Concat(remoteUpload, remoteLocal, remoteOperator, remoteControl, remoteClone, remoteRestore, remoteRead, mirroring, remoteSimulated)
+var tiering = slices.Concat(remoteUpload, remotePoint, remoteSweep, remoteRewrite, remoteLocal,
+	remoteOperator, remoteControl, remoteClone, remoteRestore, remoteRead, mirroring, remoteSimulated)
 
 // edits returns all the changes that remove the rule.
 func (m *mutant) edits() []overlay.Edit {

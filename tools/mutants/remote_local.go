@@ -139,4 +139,32 @@ var remoteLocal = []mutant{
 		Put:   "c.mono < l.compaction.at {",
 		Tests: []string{"TestCompactionStaysBelowTheRemoteEnd"},
 	},
+	{
+		Name:  "remote-local-node-sees-bucket",
+		Rule:  "A replica offloads only while its node's check of the bucket passes.",
+		Find:  "return status.Usable(r.machine().Now) && m != nil",
+		Put:   "return m != nil",
+		Tests: []string{"TestANodeThatHasLostSightOfTheBucketOffloadsNothing"},
+	},
+	{
+		Name:  "remote-local-verified-state",
+		Rule:  "Only a verified state file lets a replica offload.",
+		Find:  "if g.statePoint != 0 && g.stateVerified {\n\t\t\tfor n < i",
+		Put:   "if g.stateOffloadLimit != 0 {\n\t\t\tfor n < i",
+		Tests: []string{"TestOffloadDoesNotRelyOnAStateFileThatWasFoundCorrupt"},
+	},
+	{
+		Name:  "remote-local-keeps-missing",
+		Rule:  "A replica keeps records that the bucket is known to lack.",
+		Find:  " &&\n\t\t!l.HasMissingRecords()",
+		Put:   "",
+		Tests: []string{"TestReplicaKeepsRecordsThatAreMissingFromTheBucket"},
+	},
+	{
+		Name:  "remote-local-full-follower-keeps-missing",
+		Rule:  "A follower with a full disk keeps records that the bucket is known to lack.",
+		Find:  " &&\n\t\t!l.log.HasMissingRecords()",
+		Put:   "",
+		Tests: []string{"TestFullFollowerKeepsRecordsThatAreMissingFromTheBucket"},
+	},
 }
