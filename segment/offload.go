@@ -39,7 +39,7 @@ func (s *Store) offload(l *Log) {
 	}
 }
 
-// reportMissingRecords logs once why a follower offloads nothing. A leader reports that in its audit.
+// reportMissingRecords logs once why a follower offloads nothing. A leader uploads the records instead.
 func (s *Store) reportMissingRecords(l *Log) {
 	if next := l.manifest().MissingNext; next != l.retention.missingNext {
 		l.retention.missingNext = next

@@ -35,7 +35,7 @@ func describeManifest(payload []byte) string {
 		if e.IsPage() {
 			kind = fmt.Sprint("level ", e.Level, " page")
 		}
-		fmt.Fprintf(&b, ", %s %s of cluster %s with offsets [%d, %d)", kind, e.Name, e.Cluster, e.Base, e.Next)
+		fmt.Fprintf(&b, ", %s %s of cluster %s with offsets [%d, %d)", kind, e.StoredName(), e.Cluster, e.Base, e.Next)
 	}
 	return b.String()
 }

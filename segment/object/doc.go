@@ -24,14 +24,15 @@
 //	name     [next offset 8|leader epoch 4|nonce 8]
 //	block    [next offset 8|end position 4|max timestamp 8|last append time 8]
 //	entry    [level 1|cluster|name|base offset 8|size 4|record bytes 8|max timestamp 8|
-//	          first append time 8|last append time 8]
+//	          first append time 8|last append time 8|stored next offset 8]
 //	awaited  [index 8|time 8]
 //	gaps     [count 1][first offset 8|next offset 8]...
 //	origin   [cluster|next offset 8]
 //	cluster  [length 1|ID]; in an entry, length 0 repeats the previous entry's ID
 //
 // A manifest's flags are 1 if it offloads and 2 if it is fenced. The flags 4, 8, 16 and 32 say that it
-// has the optional fields "verified", "missing", "awaited" and "gaps".
+// has the optional fields "verified", "missing", "awaited" and "gaps". An entry has a stored next offset
+// only if it has been cut, which adds 128 to its level.
 //
 // All integers are big-endian. The manifest has no checksum, because a frame or a state file always
 // contains it.

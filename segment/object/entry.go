@@ -7,6 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// levelCut is set in the encoded level of an entry that has a StoredNext.
+const levelCut = 0x80
+
 // Entry describes an object, or a page and all the objects below it.
 type Entry struct {
 	// Level is 0 for an object. A page is one level above the entries that it holds.
@@ -15,6 +18,9 @@ type Entry struct {
 	Cluster string
 	Name
 	Base core.Offset
+	// StoredNext is 0 unless the entry has been cut. It is then the end of the object or page itself, and
+	// later entries have the offsets from Next on.
+	StoredNext core.Offset
 	// Size is the size of the object or page itself.
 	Size int64
 	// RecordBytes is the size of the frames in all of its objects.
@@ -29,7 +35,18 @@ type Entry struct {
 func (e *Entry) IsPage() bool { return e.Level > 0 }
 
 // Key returns the key of the object or page.
-func (e *Entry) Key(id core.PartitionID) string { return DataKey(e.Cluster, id, e.Name) }
+func (e *Entry) Key(id core.PartitionID) string { return DataKey(e.Cluster, id, e.StoredName()) }
+
+// StoredName returns the name in the key and the header of the object or page.
+func (e *Entry) StoredName() Name {
+	return Name{Next: max(e.Next, e.StoredNext), Epoch: e.Epoch, Nonce: e.Nonce}
+}
+
+// Cut makes the entry end at an offset between Base and Next. Its key doesn't change.
+func (e *Entry) Cut(next core.Offset) {
+	e.RecordBytes = int64(float64(e.RecordBytes) * float64(next-e.Base) / float64(e.Next-e.Base))
+	e.StoredNext, e.Next = e.StoredName().Next, next
+}
 
 // Entries are in offset order, and don't overlap.
 type Entries []Entry
@@ -74,10 +91,16 @@ func (s Entries) append(b []byte) []byte {
 		if i > 0 && e.Cluster == s[i-1].Cluster {
 			e.Cluster = ""
 		}
+		if e.StoredNext != 0 {
+			e.Level |= levelCut
+		}
 		b = appendName(appendText(append(b, e.Level), e.Cluster), e.Name)
 		b = be.AppendUint32(appendInt(b, e.Base), uint32(e.Size))
 		b = appendInt(appendInt(b, e.RecordBytes), e.MaxTimestamp)
 		b = appendInt(appendInt(b, e.FirstAppendTime), e.LastAppendTime)
+		if e.StoredNext != 0 {
+			b = appendInt(b, e.StoredNext)
+		}
 	}
 	return b
 }
@@ -88,11 +111,15 @@ func (d *decoder) entries() (s Entries, err error) {
 	for n := d.u16(); n > 0; n-- {
 		e := Entry{Level: d.u8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.u32()),
 			RecordBytes: d.i64(), MaxTimestamp: d.i64(), FirstAppendTime: d.i64(), LastAppendTime: d.i64()}
+		cut := e.Level&levelCut != 0
+		if cut {
+			e.Level, e.StoredNext = e.Level&^levelCut, d.offset()
+		}
 		if e.Cluster == "" {
 			e.Cluster = last.Cluster
 		}
 		if d.short || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
-			e.RecordBytes < 0 || !e.validSize() {
+			cut && e.StoredNext <= e.Next || e.RecordBytes < 0 || !e.validSize() {
 			return nil, fmt.Errorf("%w: entry %d is invalid", ErrCorrupt, len(s))
 		}
 		s, last = append(s, e), e

@@ -84,11 +84,12 @@ func ParseHeader(b []byte, id core.PartitionID, e *Entry) (*Header, error) {
 	if len(b) < HeaderBytes {
 		return nil, fmt.Errorf("%w: the object ends after %d bytes", ErrCorrupt, len(b))
 	}
-	d, err := unseal(b[:HeaderBytes], objectMagic, id, e.Name)
+	name := e.StoredName()
+	d, err := unseal(b[:HeaderBytes], objectMagic, id, name)
 	if err != nil {
 		return nil, err
 	}
-	h := &Header{Partition: id, Name: e.Name, Base: d.offset(), FirstAppendTime: d.i64()}
+	h := &Header{Partition: id, Name: name, Base: d.offset(), FirstAppendTime: d.i64()}
 	last := Block{Next: h.Base, End: HeaderBytes}
 	for n := d.u16(); n > 0; n-- {
 		last = Block{Base: last.Next, Position: last.End, Next: d.offset(), End: int64(d.u32()),
@@ -99,9 +100,9 @@ func ParseHeader(b []byte, id core.PartitionID, e *Entry) (*Header, error) {
 		}
 		h.Blocks = append(h.Blocks, last)
 	}
-	if len(h.Blocks) == 0 || h.Base != e.Base || last.Next != e.Next || last.End != e.Size {
+	if len(h.Blocks) == 0 || h.Base != e.Base || last.Next != name.Next || last.End != e.Size {
 		return nil, fmt.Errorf("%w: it has offsets [%d, %d) in %d bytes, but the manifest lists [%d, %d) in %d bytes",
-			ErrForeign, h.Base, last.Next, last.End, e.Base, e.Next, e.Size)
+			ErrForeign, h.Base, last.Next, last.End, e.Base, name.Next, e.Size)
 	}
 	return h, nil
 }

@@ -2,6 +2,7 @@ package object
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -35,10 +36,11 @@ func newPage(id core.PartitionID, s Entries, nonce uint64) Page {
 	return Page{e, b}
 }
 
-// ParsePage decodes a page, and verifies that it is the one that a partition's entry describes. The
-// result doesn't refer to b.
+// ParsePage decodes a page, and verifies that it is the one that a partition's entry describes. If
+// that entry has been cut, so is the result. The result doesn't refer to b.
 func ParsePage(b []byte, id core.PartitionID, e *Entry) (Entries, error) {
-	d, err := unseal(b, pageMagic, id, e.Name)
+	name := e.StoredName()
+	d, err := unseal(b, pageMagic, id, name)
 	if err != nil {
 		return nil, err
 	}
@@ -46,13 +48,17 @@ func ParsePage(b []byte, id core.PartitionID, e *Entry) (Entries, error) {
 	if err != nil {
 		return nil, err
 	}
-	matches := len(s) > 0 && s[0].Base == e.Base && s[len(s)-1].Next == e.Next
+	matches := len(s) > 0 && s[0].Base == e.Base && s[len(s)-1].Next == name.Next
 	for i := range s {
 		matches = matches && int(s[i].Level)+1 == int(e.Level)
 	}
 	if !matches {
 		return nil, fmt.Errorf("%w: the page doesn't have offsets [%d, %d) at level %d", ErrForeign, e.Base,
-			e.Next, e.Level)
+			name.Next, e.Level)
+	}
+	s = slices.DeleteFunc(s, func(child Entry) bool { return child.Base >= e.Next })
+	if last := &s[len(s)-1]; last.Next > e.Next {
+		last.Cut(e.Next)
 	}
 	return s, nil
 }

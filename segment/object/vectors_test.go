@@ -50,6 +50,26 @@ func sampleFullManifest() *object.Manifest {
 	return m
 }
 
+// sampleCutManifest has a page that ends within its first object.
+func sampleCutManifest() *object.Manifest {
+	m, _ := sampleManifest()
+	m.Entries[0].Cut(m.Entries[0].Base + 1)
+	return m
+}
+
+func TestACutPageKeepsItsKeyAndCutsItsEntries(t *testing.T) {
+	_, page := sampleManifest()
+	m, err := object.ParseManifest(sampleCutManifest().Append(nil))
+	if err != nil || !reflect.DeepEqual(m, sampleCutManifest()) || m.Entries[0].Key(partition) != page.Entry.Key(partition) {
+		t.Fatalf("got %+v, %v", m, err)
+	}
+	entries, err := object.ParsePage(page.Data, partition, &m.Entries[0])
+	if first := entry(1, "old"); err != nil || len(entries) != 1 || entries[0].Next != first.Base+1 ||
+		entries[0].StoredName() != first.Name {
+		t.Fatalf("got %+v, %v", entries, err)
+	}
+}
+
 func TestManifestKeepsItsOptionalFields(t *testing.T) {
 	want := sampleFullManifest()
 	b := want.Clone().Append(nil)
@@ -80,7 +100,8 @@ func TestGoldenVectors(t *testing.T) {
 	_, data := sampleObject(t)
 	m, page := sampleManifest()
 	for name, b := range map[string][]byte{"object": data, "page": page.Data, "manifest": m.Append(nil),
-		"point_state": samplePointState(), "manifest_full": sampleFullManifest().Append(nil)} {
+		"point_state": samplePointState(), "manifest_full": sampleFullManifest().Append(nil),
+		"manifest_cut": sampleCutManifest().Append(nil)} {
 		var text strings.Builder
 		fmt.Fprintf(&text, "size %d\n", len(b))
 		for at := 0; at < len(b); at += 32 {
@@ -157,6 +178,7 @@ func FuzzManifest(f *testing.F) {
 	m, _ := sampleManifest()
 	f.Add(m.Append(nil))
 	f.Add(sampleFullManifest().Append(nil))
+	f.Add(sampleCutManifest().Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := object.ParseManifest(b)
 		if err != nil {

@@ -14,15 +14,13 @@ import (
 // those records are in the bucket again.
 //
 // A leader cannot upload records that it has offloaded, but a follower may still have some of them. The
-// manifest's MissingNext makes that follower keep them. If it becomes the leader, it starts an audit.
+// manifest's MissingNext makes that follower keep them. Every new leader looks for them at once, to
+// report them and to upload those that it has.
 
 // repair describes a rewrite of the part of an offloading log that is still on the leader's disk.
 type repair struct {
 	kept object.Entries // the entries below from
 	from core.Offset
-	// cuts is set if the last kept entry is the offloaded part of a missing one. It has another key, so
-	// putting the original back no longer helps.
-	cuts bool
 }
 
 // unverified reports whether the committed manifest keeps the replicas from offloading, and the next
@@ -61,10 +59,6 @@ func (w *sweep) actOnMissing() {
 		}
 	case r == nil:
 		m.draft.Verified, m.dirty = w.resumed, true
-	case r.cuts && m.draft.Verified == object.Unverified:
-		// Only a resume of the cluster gives the objects up. The operator may still put them back.
-		w.Shard.Ports.Log.Error("a tiered partition offloads nothing until its missing objects are put back or trimmed",
-			w.logAttrs("local_start", r.from)...)
 	default:
 		w.rewrites.repair = r
 	}
@@ -92,10 +86,9 @@ func (w *sweep) findRepair(entries object.Entries, localStart core.Offset) *repa
 			r = w.findRepair(w.local[e.Name], localStart)
 		case e.Base >= localStart:
 			r = &repair{from: e.Base}
-		default: // the lost offsets keep an entry, so that readers get an error and sweeps report it
-			e.RecordBytes = int64(float64(e.RecordBytes) * float64(localStart-e.Base) / float64(e.Next-e.Base))
-			e.Next = localStart
-			r = &repair{kept: object.Entries{e}, from: localStart, cuts: localStart > w.Replica.LogStartOffset()}
+		default: // the offloaded part keeps its entry, because an operator may still put the object back
+			e.Cut(localStart)
+			r = &repair{kept: object.Entries{e}, from: localStart}
 		}
 		if r != nil {
 			r.kept = slices.Concat(entries[:i], r.kept)

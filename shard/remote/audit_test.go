@@ -1,6 +1,7 @@
 package remote_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -122,7 +124,7 @@ func TestASweepUploadsAMissingObjectAgainIfItsRecordsAreLocal(t *testing.T) {
 	b.wantProtected()
 }
 
-func TestAMissingPageWithOffloadedRecordsStopsOffloadingUntilItIsBackOrTrimmed(t *testing.T) {
+func TestAMissingPageWithOffloadedRecordsIsReportedUntilItIsBackOrTrimmed(t *testing.T) {
 	for _, fix := range []string{"put back", "trim"} {
 		t.Run(fix, func(t *testing.T) {
 			b, _ := partlyOffloaded(t)
@@ -133,20 +135,55 @@ func TestAMissingPageWithOffloadedRecordsStopsOffloadingUntilItIsBackOrTrimmed(t
 			b.verify()
 			b.offload()
 			b.restart()
-			if b.wait(2 * sweepInterval); b.localStart() != 20 || b.status().MissingKey != key {
+			if b.localStart() != 90 || b.status().MissingKey != key {
 				t.Fatalf("the local start is %d, and the status is %+v", b.localStart(), b.status())
 			}
 			if fix == "trim" {
 				b.trim(20)
+				b.flush()
 			} else {
 				b.Bucket.Store.Put(key, page)
 			}
-			b.wait(sweepInterval)
 			b.damaged = false
-			if b.offload(); b.localStart() != 90 {
-				t.Fatalf("the local start is still %d", b.localStart())
-			}
+			b.verify()
 			b.wantProtected()
+			b.wantNoGarbage()
+		})
+	}
+}
+
+func TestPartlyOffloadedObjectsCanBePutBackAfterARepair(t *testing.T) {
+	for name, entries := range map[string]int{"in a page": 2, "in the manifest": 64} {
+		t.Run(name, func(t *testing.T) {
+			b := newBroker(t, func(o *port.RemoteOptions) { o.PageEntries, o.ObjectBytes = entries, 900<<10 },
+				"segment.bytes", "1MiB", "local.retention.bytes", "2MiB")
+			shardtest.ProduceN(b.Node, b.id, 50, 1, 100<<10)
+			b.idle()
+			b.wait(pointInterval)
+			old, keys, local := b.Bucket.Store, b.dataKeys(), b.localStart()
+			if local == 0 || slices.ContainsFunc(keys, func(key string) bool {
+				name, _ := object.ParseDataKey(b.cluster, b.id, key)
+				return name.Next == local
+			}) {
+				t.Fatalf("the local start %d is not within one of %v", local, keys)
+			}
+			b.loseBucketAndResume()
+			b.idle()
+			if key := b.status().MissingKey; !slices.Contains(keys, key) {
+				t.Fatalf("the status asks for %q, which has never existed", key)
+			}
+			for _, key := range keys {
+				data, _ := old.Object(key)
+				b.Bucket.Store.Put(key, data)
+			}
+			b.damaged = false
+			b.restart()
+			b.offload()
+			b.verify()
+			b.wantNoGarbage()
+			if n := len(b.readAll()); n != 50 || b.status().MissingObjects != 0 {
+				t.Fatalf("%d records are readable, and the status is %+v", n, b.status())
+			}
 		})
 	}
 }

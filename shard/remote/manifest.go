@@ -68,7 +68,7 @@ func (s *session) startDraft() {
 	if len(m.draft.Entries) == 0 {
 		m.draft.Verified = s.resumed
 	}
-	s.sweeps.wantAudit = m.draft.Verified != s.resumed || s.Replica.LocalStart() < m.draft.MissingNext
+	s.sweeps.wantAudit = m.draft.Verified != s.resumed || s.Replica.LogStartOffset() < m.draft.MissingNext
 	s.awaitPoint()
 	m.dirty, m.announcing, m.needsPoint = true, true, true
 	s.objects.next = m.draft.Next

@@ -45,12 +45,16 @@ type dataKey struct {
 	object.Name
 }
 
-func keyOf(e object.Entry) dataKey { return dataKey{e.Cluster, e.Name} }
+func keyOf(e object.Entry) dataKey { return dataKey{e.Cluster, e.StoredName()} }
+
+func offsetsOf(e object.Entry) format.OffsetRange {
+	return format.OffsetRange{First: e.Base, Next: e.Next}
+}
 
 type reachedEntry struct {
-	base   core.Offset
-	size   int64
-	listed bool
+	offsets format.OffsetRange
+	size    int64
+	listed  bool
 }
 
 // sweepBasis returns the manifest and log start that a sweep must preserve, or false if the session
@@ -135,7 +139,7 @@ func (w *sweep) reach(entries object.Entries) {
 		if e.Cluster != w.cluster && !slices.Contains(w.origins, e.Cluster) {
 			w.origins = append(w.origins, e.Cluster)
 		}
-		if w.reached[keyOf(e)] = (reachedEntry{base: e.Base, size: e.Size}); e.IsPage() {
+		if w.reached[keyOf(e)] = (reachedEntry{offsets: offsetsOf(e), size: e.Size}); e.IsPage() {
 			w.pages = append(w.pages, e)
 		}
 	}
@@ -165,7 +169,7 @@ func (w *sweep) readPage(e object.Entry, first bool) {
 		}
 		if err != nil {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
-			w.reached[keyOf(e)] = reachedEntry{base: e.Base, size: -1} // counts as missing even if it is listed
+			w.reached[keyOf(e)] = reachedEntry{offsets: offsetsOf(e), size: -1} // counts as missing even if it is listed
 		}
 		if e.Next > w.Replica.LocalStart() {
 			w.local[e.Name] = entries
@@ -233,26 +237,28 @@ func (w *sweep) isOrphan(name object.Name) bool {
 // finish reports the objects that a full sweep has not found.
 func (w *sweep) finish() {
 	if w.full {
-		w.reportMissing()
+		w.missing = w.findMissing()
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
-		w.actOnMissing()
+		if w.actOnMissing(); w.missing.count > 0 {
+			w.Shard.Ports.Log.Error("objects of a tiered partition are missing from the bucket or have the wrong size",
+				w.logAttrs("count", w.missing.count, "key", w.missing.firstKey,
+					"missing_end", w.manifest.draft.MissingNext)...)
+		}
 	}
 	w.endSweep()
 }
 
-func (w *sweep) reportMissing() {
+func (w *sweep) findMissing() missingObjects {
 	var keys []string
 	var offsets []format.OffsetRange
 	for key, e := range w.reached {
 		if !e.listed {
 			keys = append(keys, object.DataKey(key.cluster, w.ID, key.Name))
-			offsets = append(offsets, format.OffsetRange{First: e.base, Next: key.Next})
+			offsets = append(offsets, e.offsets)
 		}
 	}
 	if len(keys) == 0 {
-		return
+		return missingObjects{}
 	}
-	w.missing = missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets)}
-	w.Shard.Ports.Log.Error("objects of a tiered partition are missing from the bucket or have the wrong size",
-		w.logAttrs("count", w.missing.count, "key", w.missing.firstKey)...)
+	return missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets)}
 }

@@ -40,7 +40,7 @@ var remoteSweep = []mutant{
 	{
 		Name:  "remote-sweep-reports",
 		Rule:  "A full sweep reports missing objects.",
-		Find:  "\t\tw.reportMissing()\n",
+		Find:  "\t\tw.missing = w.findMissing()\n",
 		Put:   "",
 		Tests: []string{"TestVerifyReportsMissingAndTruncatedObjectsUntilTheyAreTrimmed"},
 	},
@@ -105,7 +105,7 @@ var remoteSweep = []mutant{
 		Rule:  "A fenced partition offloads nothing.",
 		Find:  "m.Fenced, m.Verified = true, object.Unverified",
 		Put:   "m.Fenced = true",
-		Tests: []string{"TestAForeignRestorePointFencesThePartitionUntilItIsResumed"},
+		Tests: []string{"TestAFencedPartitionKeepsItsUploadedSegments"},
 	},
 	{
 		Name:  "remote-sweep-confirmed-leader",
@@ -131,7 +131,7 @@ var remoteSweep = []mutant{
 	{
 		Name:  "remote-sweep-new-leader-audits",
 		Rule:  "A new leader that has missing records uploads them.",
-		Find:  " || s.Replica.LocalStart() < m.draft.MissingNext",
+		Find:  " || s.Replica.LogStartOffset() < m.draft.MissingNext",
 		Put:   "",
 		Tests: []string{"TestANewLeaderUploadsTheMissingRecordsThatItHasKept"},
 	},

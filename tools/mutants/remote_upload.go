@@ -130,10 +130,10 @@ var remoteUpload = []mutant{
 	},
 	{
 		Name:  "remote-upload-repair-cuts",
-		Rule:  "Only a resume gives up a missing entry that has offloaded records.",
-		Find:  "case r.cuts && m.draft.Verified == object.Unverified:",
-		Put:   "case false:",
-		Tests: []string{"TestAMissingPageWithOffloadedRecordsStopsOffloadingUntilItIsBackOrTrimmed"},
+		Rule:  "A missing object keeps its key if only some of its records are uploaded again.",
+		Find:  "\t\t\te.Cut(localStart)\n",
+		Put:   "\t\t\te.Next = localStart\n",
+		Tests: []string{"TestPartlyOffloadedObjectsCanBePutBackAfterARepair"},
 	},
 	{
 		Name:  "remote-upload-compacted-local",
