@@ -145,8 +145,8 @@ var remotePoint = []mutant{
 	{
 		Name:  "remote-point-ends-intents",
 		Rule:  "A restore point discards staged offsets and releases held jobs.",
-		Find:  "\t\t\tholder.EndIntent(id, false)\n\t\t}\n\t}\n\treturn cleaned",
-		Put:   "\t\t\t_ = id\n\t\t}\n\t}\n\treturn cleaned",
+		Find:  "\t\t\tholder.EndIntent(id, false)\n",
+		Put:   "\t\t\t_ = id\n",
 		Tests: []string{"TestARestorePointHasNoTransactionState"},
 	},
 	{
