@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -11,7 +12,19 @@ import (
 // original's clients continue, and its checks stay in force. An operator then stops the clone and
 // resumes the original.
 func (r *tieringRun) startCloneAndDelete() {
-	if r.recoverFully(); r.failed != nil {
+	r.recoverFully()
+	// A resume deletes the clone's restore points before the original uploads its next one. In between,
+	// a late put of an obsolete restore point would be the highest.
+	healedAt := r.clock.monotonic
+	r.await(clusterHealTime, func() string {
+		for _, c := range r.bucket.pending {
+			if c.body != nil && c.startedAt < healedAt && strings.Contains(c.key, "/point/") {
+				return c.key + " is still being changed"
+			}
+		}
+		return ""
+	})
+	if r.failed != nil {
 		return
 	}
 	r.count(eventClone)
