@@ -65,10 +65,8 @@ func (r *remoteControl) startRound() {
 		check()
 		return
 	}
-	d.addToken(cluster.RemoteClaim, func() {
-		r.token = 0 // the token for uploads is claimed after the check, as usual
-		check()
-	})
+	d.addToken(cluster.RemoteClaim, check)
+	r.token = 0 // even if that fails; the token for uploads is claimed after the check, as usual
 }
 
 // mustRetireToken reports whether a single broker has just started, and its previous process's token is
