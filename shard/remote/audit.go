@@ -33,9 +33,12 @@ func (s *session) unverified() bool {
 // pointInDoubt reports whether the newest restore point may list missing objects that the leader is
 // about to look for or to upload again.
 func (s *session) pointInDoubt() bool {
+	if s.isGroups() { // it has no objects, and may adopt a restore point before it has a draft manifest
+		return false
+	}
 	r, w := &s.rewrites, s.sweeps.running
 	repairable := r.repair != nil || !s.manifest.draft.Offloads && s.missingObjects() > 0
-	return s.sweeps.wantAudit || w != nil && w.audit ||
+	return s.sweeps.wantAudit || w != nil && (w.audit || w.dry) ||
 		repairable && s.rewriteAt <= s.Shard.Now || s.points.newest.rewrites < r.lastRepair
 }
 

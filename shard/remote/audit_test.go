@@ -295,7 +295,13 @@ func TestANewLeaderUploadsTheMissingRecordsThatItHasKept(t *testing.T) {
 	m := b.manifest().Clone()
 	m.MissingNext = name.Next // as a leader that had offloaded the object would report it
 	b.commitManifest(m)
+	b.fail = failing(matching(core.BucketList, "/data/"))
 	b.restart()
+	if s := b.status(); s.PointIndex != 0 {
+		t.Fatalf("a flush would succeed before the leader has looked for the records: %+v", s)
+	}
+	b.fail = nil
+	b.idle()
 	b.damaged = false
 	if b.offload(); b.localStart() == 0 {
 		t.Fatalf("nothing is offloaded, and the manifest is %+v", b.manifest())

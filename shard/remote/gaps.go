@@ -52,7 +52,7 @@ func (s *session) skippable() offsetRanges {
 		return offsetRanges{{Next: math.MaxInt64}}
 	}
 	notUploaded := offsetRanges{{First: s.Manifest.Next, Next: math.MaxInt64}}
-	return mergeRanges(slices.Concat(notUploaded, s.Manifest.Gaps, s.verified.missing.offsets))
+	return mergeRanges(slices.Concat(notUploaded, s.Manifest.Gaps, s.verified.missing.lost))
 }
 
 // addGaps records in the draft manifest which offsets an object leaves out. Its export may also have

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/segment/point"
 )
@@ -32,6 +33,26 @@ func TestTheGroupsTopicHasRestorePointsButNoObjects(t *testing.T) {
 		if err != nil || !bytes.Contains(r.State().Owner, []byte("billing")) {
 			t.Fatalf("the restore point lacks the group; the error is %v", err)
 		}
+	}
+}
+
+func TestTheGroupsTopicHasAStatusAsSoonAsItAdoptsARestorePoint(t *testing.T) {
+	b := newBroker(t, small)
+	b.Groups()
+	b.Join("billing", "m1", "", "t")
+	b.id, b.damaged = b.GroupRequest("billing", nil).Partition, true
+	b.wait(pointInterval)
+	adopted := false
+	b.Bucket.Started = func(r *mem.Request) {
+		if handler := r.Handler; r.Kind == core.BucketList && b.owns(r.Key) {
+			r.Handler = func(op *core.BucketOp) { // a busy shard may not step the partition in this turn
+				handler(op)
+				adopted = adopted || b.status().PointIndex != 0
+			}
+		}
+	}
+	if b.resumeCluster(); !adopted {
+		t.Fatalf("no restore point was adopted: %+v", b.status())
 	}
 }
 

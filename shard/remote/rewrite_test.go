@@ -221,6 +221,21 @@ func TestARewriteSkipsRecordsThatAreBothCorruptAndMissing(t *testing.T) {
 	}
 }
 
+func TestARewriteKeepsIntactObjectsWhosePageIsMissing(t *testing.T) {
+	b := uploaded(t, "cleanup.policy", "compact")
+	page := b.manifest().Entries[0]
+	data, _ := b.Bucket.Store.Object(page.Key(b.id))
+	b.corrupt(recordAt(2))
+	b.damaged = true
+	b.Bucket.Store.Delete(page.Key(b.id))
+	b.verify()
+	b.idle()
+	b.verify()
+	if b.Bucket.Store.Put(page.Key(b.id), data); !page.IsPage() || len(b.restored()) != 70 {
+		t.Fatalf("the bucket has the offsets %v", offsets(b.restored()))
+	}
+}
+
 func TestARestoredCompactedLogIsUploadedAgain(t *testing.T) {
 	b := uploaded(t, "cleanup.policy", "compact")
 	for _, key := range b.inherit() {

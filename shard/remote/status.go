@@ -57,6 +57,7 @@ type missingObjects struct {
 	count    int
 	firstKey string
 	offsets  offsetRanges
+	lost     offsetRanges // those offsets, except the ones for which only a page may be missing
 }
 
 func (v *verification) start() { v.running, v.restart, v.requested = true, v.requested, false }

@@ -35,6 +35,7 @@ type sweep struct {
 	reached map[dataKey]reachedEntry       // the objects and pages that the basis needs
 	local   map[object.Name]object.Entries // the pages that list records which are still on the disk
 	origins []string                       // the other clusters whose objects are reached, and not listed yet
+	unread  []dataKey                      // the pages that could not be read
 	missing missingObjects
 	err     error // why a page could not be read
 }
@@ -55,6 +56,8 @@ type reachedEntry struct {
 	offsets format.OffsetRange
 	size    int64
 	listed  bool
+	// hasObjects is set for an unread page if the bucket has other keys among its offsets.
+	hasObjects bool
 }
 
 // sweepBasis returns the manifest and log start that a sweep must preserve, or false if the session
@@ -170,6 +173,7 @@ func (w *sweep) readPage(e object.Entry, first bool) {
 		if err != nil {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
 			w.reached[keyOf(e)] = reachedEntry{offsets: offsetsOf(e), size: -1} // counts as missing even if it is listed
+			w.unread = append(w.unread, keyOf(e))
 		}
 		if e.Next > w.Replica.LocalStart() {
 			w.local[e.Name] = entries
@@ -206,6 +210,13 @@ func (w *sweep) markListed(key dataKey, size int64) {
 	if e, reached := w.reached[key]; reached {
 		e.listed = size == e.size
 		w.reached[key] = e
+		return
+	}
+	for _, page := range w.unread {
+		if e := w.reached[page]; e.offsets.First < key.Next && key.Next <= page.Next {
+			e.hasObjects = true
+			w.reached[page] = e
+		}
 	}
 }
 
@@ -250,15 +261,18 @@ func (w *sweep) finish() {
 
 func (w *sweep) findMissing() missingObjects {
 	var keys []string
-	var offsets []format.OffsetRange
+	var offsets, lost []format.OffsetRange
 	for key, e := range w.reached {
 		if !e.listed {
 			keys = append(keys, object.DataKey(key.cluster, w.ID, key.Name))
-			offsets = append(offsets, e.offsets)
+			if offsets = append(offsets, e.offsets); !e.hasObjects {
+				lost = append(lost, e.offsets)
+			}
 		}
 	}
 	if len(keys) == 0 {
 		return missingObjects{}
 	}
-	return missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets)}
+	return missingObjects{count: len(keys), firstKey: slices.Min(keys), offsets: mergeRanges(offsets),
+		lost: mergeRanges(lost)}
 }

@@ -75,7 +75,7 @@ var remoteRewrite = []mutant{
 	{
 		Name:  "remote-rewrite-missing-gap",
 		Rule:  "A rewrite passes corrupt records whose object is missing.",
-		Find:  ", s.Manifest.Gaps, s.verified.missing.offsets)",
+		Find:  ", s.Manifest.Gaps, s.verified.missing.lost)",
 		Put:   ", s.Manifest.Gaps)",
 		Tests: []string{"TestARewriteSkipsRecordsThatAreBothCorruptAndMissing"},
 	},
@@ -85,5 +85,26 @@ var remoteRewrite = []mutant{
 		Find:  "j.SkipLost == nil || !j.SkipLost(gap)",
 		Put:   "j.SkipLost == nil",
 		Tests: []string{"TestARewriteSkipsOnlyWhatTheBucketLacks"},
+	},
+	{
+		Name:  "rewrite-keeps-objects-of-missing-page",
+		Rule:  "A rewrite doesn't skip corrupt records whose objects may be intact behind a missing page.",
+		Find:  "; !e.hasObjects {",
+		Put:   "; true {",
+		Tests: []string{"TestARewriteKeepsIntactObjectsWhosePageIsMissing"},
+	},
+	{
+		Name:  "flush-waits-for-new-leaders-search",
+		Rule:  "A restore point doesn't count while a new leader looks for records that are missing from the bucket.",
+		Find:  "(w.audit || w.dry)",
+		Put:   "w.audit",
+		Tests: []string{"TestANewLeaderUploadsTheMissingRecordsThatItHasKept"},
+	},
+	{
+		Name:  "groups-status-needs-no-manifest",
+		Rule:  "The groups topic reports an adopted restore point before it has a draft manifest.",
+		Find:  "if s.isGroups() { // it has no objects",
+		Put:   "if false { // it has no objects",
+		Tests: []string{"TestTheGroupsTopicHasAStatusAsSoonAsItAdoptsARestorePoint"},
 	},
 }

@@ -169,7 +169,7 @@ func (c *bucketIndex) walk(id core.PartitionID, entries object.Entries, start co
 	entries = entries.From(start)
 	for i := range entries {
 		e := &entries[i]
-		data := c.data[dataKey{pointDir{e.Cluster, id}, e.Name}]
+		data := c.data[dataKey{pointDir{e.Cluster, id}, e.StoredName()}]
 		if data == nil {
 			return fmt.Errorf("%s is missing", e.Key(id))
 		}

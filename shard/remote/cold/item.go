@@ -177,10 +177,10 @@ func (c *Cache) fail(it *item, cause error) {
 	c.free(it)
 	c.setState(it, failed)
 	text := cause.Error()
-	if key := it.entry.Key(it.partition); !strings.Contains(text, key) { // a driver's errors have it
+	if key := it.entry.Key(it.partition); !strings.Contains(text, key) { // driver errors already include the key
 		text = key + ": " + text
 	}
-	if errors.Is(cause, core.ErrObjectMissing) { // which doesn't mean that it is lost
+	if errors.Is(cause, core.ErrObjectMissing) { // a wrong URL also looks like a missing object
 		text += "; check that remote.url is correct and mounted"
 	}
 	it.download.Failure = proto.CodeStorageError.Errorf(
