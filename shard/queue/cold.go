@@ -46,7 +46,7 @@ func (w *deliveryDownload) Downloaded() {
 }
 
 // awaitDownload holds back the group's deliveries until a download ends. Workers get no error for a
-// retry, because they would back off from the local jobs too.
+// retry while local jobs can still pass it, because they would back off from those too.
 func (g *grant) awaitDownload(d *port.Download) {
 	q, v, w := g.consumer.queue, g.level, &g.consumer.queue.download
 	_, _, attempts := v.window.Claimed(g.span.Tag, g.span.Base, g.span.Next)
@@ -57,9 +57,15 @@ func (g *grant) awaitDownload(d *port.Download) {
 	switch {
 	case w.retry && !w.late && !w.timer.Armed:
 		q.shard().Wheel.Arm(&w.timer, w, q.shard().Now+retryDownloadTime)
-	case !w.retry && d.Failure != nil:
+	case d.Failure != nil && (!w.retry || w.late && v.blockedByFullWindow()):
 		q.failIdleConsumers(d.Failure)
 	}
+}
+
+// blockedByFullWindow reports whether the group has nothing to deliver, although more jobs are waiting
+// after the level's window.
+func (v *level) blockedByFullWindow() bool {
+	return !v.queue.claimable() && v.newRecords() == 0 && v.window.High() < int64(v.queue.partition.RecordsEnd())
 }
 
 func (v *level) reachedLocalJobs() bool {

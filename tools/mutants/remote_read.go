@@ -178,6 +178,13 @@ var remoteRead = []mutant{
 		Tests: []string{"TestAnOffloadedRetryDoesNotHoldBackLocalJobs"},
 	},
 	{
+		Name:  "remote-read-retry-full-window",
+		Rule:  "Workers get an error once a retry whose object is missing has filled the window.",
+		Find:  "w.late && v.blockedByFullWindow()",
+		Put:   "false",
+		Tests: []string{"TestAMissingRetryIsReportedOnceTheWindowIsFull"},
+	},
+	{
 		Name:  "remote-read-retry-first",
 		Rule:  "Once the bucket responds again, local jobs wait for a retry's download, so that they cannot starve it.",
 		Find:  "		w.late = false\n",
