@@ -12,7 +12,7 @@ import { startBroker } from './broker.js';
 
 for (const kind of ['groupConsumer', 'queueConsumer'] as const) {
   void test(
-    `${kind} reports a missing object and waits for it`,
+    `${kind} warns of a missing object and waits for it`,
     { timeout: 180_000 },
     async (t) => {
       const bucket = mkdtempSync(join(tmpdir(), 'pulsemq-bucket'));
@@ -21,8 +21,14 @@ for (const kind of ['groupConsumer', 'queueConsumer'] as const) {
         'storage.retention-interval': '100ms',
       });
       const reported: string[] = [];
-      const client = await connect(broker.address, { onError: (e) => reported.push(e.message) });
+      const warned = (e: Error): void => {
+        if (e.message.startsWith('STORAGE_ERROR')) reported.push(e.message);
+      };
+      process.on('warning', warned);
+      const failures: Error[] = [];
+      const client = await connect(broker.address, { onError: (e) => failures.push(e) });
       t.after(async () => {
+        process.off('warning', warned);
         await client.close().then(broker.stop);
         rmSync(bucket, { recursive: true });
       });
@@ -57,6 +63,7 @@ for (const kind of ['groupConsumer', 'queueConsumer'] as const) {
       renameSync(join(bucket, 'hidden'), join(bucket, key));
       assert.equal(await reading, 0n);
       assert.match(reported.join('\n'), /^STORAGE_ERROR.*; retrying topic "t" partition 0$/);
+      assert.deepEqual(failures, []);
     },
   );
 }

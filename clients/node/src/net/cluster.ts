@@ -174,13 +174,13 @@ export class Cluster {
     }
   }
 
-  /** Reports a read's storage error, at most once a minute. It may need an operator. */
+  /** Warns of a read's storage error, at most once a minute. It may need an operator. */
   warnOfStorageError({ topic, partition }: Place, e: PulseError): void {
     if (e.code !== 'STORAGE_ERROR' || performance.now() < this.quietUntil) return;
     this.quietUntil = performance.now() + 60_000;
     const warning = new PulseError(e.code, '', e);
     warning.message = `${e.message}; retrying topic "${topic}" partition ${partition}`;
-    this.settings.onError(warning);
+    process.emitWarning(warning); // not onError, which an application may treat as fatal
   }
 
   private learn(place: Place, e: PulseError): void {
