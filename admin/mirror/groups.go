@@ -23,7 +23,8 @@ const (
 	copyAttemptsMax = 3
 )
 
-// errSuperseded means that the source has raised an offset again that a checkpoint would lower.
+// errSuperseded means that the checkpoint would lower an offset, but the source's group has since
+// caught up.
 var errSuperseded = errors.New("the source has newer offsets")
 
 // checkpoint is the groups' offsets, and the source's high watermarks from a later moment.

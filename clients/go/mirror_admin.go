@@ -156,7 +156,8 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 
 // ReplaceGroupOffsets stores results of [Admin.ReadGroupOffsets] in which the caller has changed
 // Committed and Metadata. The group must have no members. A partition fails with [ErrStaleEpoch] if
-// its offset has been reset or replaced since it was read, or if a consumer has taken it over.
+// a seek or a takeover by a consumer has happened since it was read. A commit alone is not detected,
+// so the offset of a consumer that commits and leaves in between can be set back.
 func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
 	commits := make([]commit, len(offsets))
 	for i, o := range offsets {
