@@ -81,6 +81,8 @@ type queuePart struct {
 	consumer *QueueConsumer
 	owner    int64
 	start    int64 // start offset for a new group; -1 until resolved
+
+	storageErrors int // since the last delivery
 }
 
 // NewQueueConsumer creates a worker that joins a queue group in the background. Temporary failures
@@ -434,7 +436,8 @@ func (p *queuePart) refused(err error) {
 		p.unknown(time.Now())
 	case refusal.Code == ErrStorageError:
 		// It follows a successful LEASE, which has reset the backoff.
-		p.failures = max(p.failures, storageErrorFailures)
+		p.failures = max(p.failures, p.storageErrors)
+		p.storageErrors++
 		q.tryAgain(p, err, refusal)
 	case refusal.Code.Retriable():
 		q.tryAgain(p, err, refusal)

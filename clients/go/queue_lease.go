@@ -234,6 +234,9 @@ func (l *leasing) push(payload []byte) {
 	if l.ended {
 		return
 	}
+	if p := q.parts[partKey{name, tp.Partition}]; p != nil && len(d.Leases) > 0 {
+		p.storageErrors = 0
+	}
 	for i := range others {
 		others[i].consumer = q
 		l.settle(tp, &others[i])

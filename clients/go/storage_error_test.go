@@ -3,9 +3,9 @@ package pulsemq
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
@@ -40,31 +40,48 @@ func TestStorageErrorIsRetriedAndLoggedOnce(t *testing.T) {
 	})
 }
 
-func TestAWorkerPausesAfterAStorageError(t *testing.T) {
+func TestAWorkerBacksOffGraduallyAfterStorageErrors(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 1)
-	var refusedAt atomic.Pointer[time.Time]
+	var q *QueueConsumer
+	var failures []int // determines the wait before each LEASE; guarded by q.mu
+	created := make(chan struct{})
 	c.SetFault(func(m proto.Message) fakebroker.Fault {
-		if r, ok := m.(*proto.LeaseRequest); ok && len(r.Add) > 0 && refusedAt.CompareAndSwap(nil, new(time.Now())) {
-			return fakebroker.Fault{Refuse: proto.CodeStorageError.Errorf("no such object")}
+		if r, ok := m.(*proto.LeaseRequest); !ok || len(r.Add) == 0 {
+			return fakebroker.Fault{}
 		}
-		return fakebroker.Fault{}
+		<-created
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		p := q.parts[partKey{"jobs", 0}]
+		if len(failures) == 4 {
+			return fakebroker.Fault{}
+		}
+		failures = append(failures, p.failures)
+		p.failures = 0 // a real broker accepts the LEASE first, which resets the count
+		return fakebroker.Fault{Refuse: proto.CodeStorageError.Errorf("no such object")}
 	})
 	q, err := client.NewQueueConsumer("mails", QueueTopics("jobs"))
+	close(created)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer q.Close(within(t))
 	ctx, stop := context.WithCancel(within(t))
 	defer stop()
-	var pause time.Duration
 	err = q.Handle(ctx, func(context.Context, *QueueMessage) error {
-		pause = time.Since(*refusedAt.Load())
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if n := q.parts[partKey{"jobs", 0}].storageErrors; n != 0 {
+			t.Errorf("%d storage errors still count after a delivery", n)
+		}
 		stop()
 		return nil
 	})
-	if pause < 500*time.Millisecond {
-		t.Errorf("the job arrives %v after the error (%v), want about a second", pause, err)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if want := []int{0, 1, 2, 3}; !slices.Equal(failures, want) {
+		t.Errorf("the worker waited for %v failures (%v), want %v", failures, err, want)
 	}
 }

@@ -31,10 +31,6 @@ type subscriber struct {
 // storageWarningInterval is the shortest time between a consumer's warnings of storage errors.
 const storageWarningInterval = time.Minute
 
-// storageErrorFailures is the number of failures that a worker counts a storage error as, so that it
-// waits for about a second.
-const storageErrorFailures = 5
-
 // readPartition is a partition that a consumer reads. Its step asks the leader for records.
 type readPartition interface {
 	task

@@ -30,6 +30,7 @@ export class LeasedPartition {
   attached = false; // it is there, and has taken up what an earlier connection left
   private readonly running = new AbortController();
   private readonly backoff = new Backoff(50, 2000);
+  private readonly storageBackoff = new Backoff(50, 2000); // only a delivery resets it
 
   constructor(
     private readonly leases: Leases,
@@ -62,7 +63,7 @@ export class LeasedPartition {
         } else if (e.code === 'STORAGE_ERROR') {
           // It follows a successful LEASE, which has reset the backoff.
           cluster.warnOfStorageError(this.place, e);
-          await new Backoff(1000).wait(e, this.running.signal);
+          await this.storageBackoff.wait(e, this.running.signal);
         } else if (e.retriable || waitedOut.has(e.code)) {
           await this.backoff.wait(e, this.running.signal);
         } else {
@@ -106,6 +107,7 @@ export class LeasedPartition {
       this.leases.cluster.settings.onError(PulseError.from(e, 'UNREADABLE'));
     }
     for (const lease of push.leases) {
+      this.storageBackoff.reset();
       for (let offset = lease.baseOffset; offset < lease.nextOffset; offset++) {
         const record = records.get(offset);
         if (record) {

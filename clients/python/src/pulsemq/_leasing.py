@@ -49,6 +49,7 @@ class LeasedPartition:
         self.subscription: Leasing | None = None  # the last one that it was added to
         self.attached = False  # it is there, and has taken up what an earlier connection left
         self.stopped = False
+        self._storage_backoff = Backoff(0.05, 2.0)  # only a delivery resets it
         self._task = spawn(self._run())
 
     @property
@@ -68,7 +69,7 @@ class LeasedPartition:
                 elif e.code == Code.STORAGE_ERROR:
                     # It follows a successful LEASE, which has reset the backoff.
                     self._queue._cluster.warn_of_storage_error(self.place, e)
-                    await Backoff(1.0).wait(e)
+                    await self._storage_backoff.wait(e)
                 elif e.retriable or e.code in _WAIT or e.code == Code.OFFSET_OUT_OF_RANGE:
                     await backoff.wait(e)
                 else:
@@ -106,6 +107,7 @@ class LeasedPartition:
             absent, reason = Settlement.NACK, f"the message could not be decoded: {e}"[:256]
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
+            self._storage_backoff.reset()
             for offset in range(lease.base_offset, lease.next_offset):
                 if record := records.get(offset):
                     message = QueueMessage(self, record, lease, push.timeout_ms / 1000)
