@@ -388,6 +388,10 @@ fn first_object(path: &Path) -> Option<PathBuf> {
 
 #[tokio::test]
 async fn a_missing_object_is_logged_and_not_skipped() -> Result<()> {
+    tokio::time::timeout(std::time::Duration::from_secs(300), read_missing_object()).await.unwrap()
+}
+
+async fn read_missing_object() -> Result<()> {
     static WARNINGS: StorageWarnings = StorageWarnings(AtomicUsize::new(0));
     log::set_logger(&WARNINGS).unwrap();
     log::set_max_level(log::LevelFilter::Warn);
