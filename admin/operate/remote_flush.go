@@ -191,7 +191,7 @@ func (p *RemoteProgress) warnOfUntiered(ctx context.Context, a *pulsemq.Admin, f
 		}
 	}
 	if names != nil {
-		p.Warnings = append(p.Warnings, "A restore brings back topics that are not tiered without their messages: "+
+		p.Warnings = append(p.Warnings, "These topics are not tiered, so a restore recreates them empty: "+
 			someTopics(names)+".")
 	}
 	return nil

@@ -178,7 +178,7 @@ groups:
           severity: critical
         annotations:
           summary: "Objects of topic {{ $labels.topic }} are missing from the bucket"
-          description: "Objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. A follower that still has some of their messages offloads nothing. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
+          description: "Objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. A replica that still has the missing messages stops offloading. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
       - alert: PulseMQRemoteReadsFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_remote_read_failures_total[5m])) > 0
