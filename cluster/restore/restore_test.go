@@ -132,6 +132,24 @@ func TestCountersNeverRepeatAfterRestores(t *testing.T) {
 	}
 }
 
+// The partition may come back from a later moment than the group, with a higher owner epoch.
+func TestMembersJoinAgainAfterARestore(t *testing.T) {
+	n := newNode(t)
+	id := n.tiered("t")
+	n.Groups()
+	n.pass(time.Second)
+	old := n.Join("billing", "m", "", "t").MemberEpoch
+	later := old + 100
+	n.Own(id, "billing", later)
+	n.upload()
+	n.restore()
+	_, err := n.Heartbeat("billing", "m", old, 0)
+	shardtest.WantCode(t, err, proto.CodeUnknownMember)
+	if epoch := n.Join("billing", "m", "", "t").Assignment.Topics[0].Partitions[0].OwnerEpoch; epoch <= later {
+		t.Fatalf("the member owns the partition under epoch %d, but the partition already has %d", epoch, later)
+	}
+}
+
 // A single broker's epochs are in neither its snapshot nor, for an untiered topic, a restore point.
 func TestEveryRestoreBeginsALaterEra(t *testing.T) {
 	n := newNode(t)

@@ -20,6 +20,10 @@ import (
 func (c *Coordinator) Start() {
 	for _, name := range c.sorted {
 		e := c.ByName[name]
+		if e.hasRestoredMembers() {
+			e.Fence(c.stampMillis())
+			c.Changed(e)
+		}
 		if !e.Stable() {
 			e.rebalancingSince = max(1, c.shard().Now)
 			c.count(e)
@@ -38,6 +42,14 @@ func (c *Coordinator) Restored(era int64) {
 		e.LastEpoch = max(e.LastEpoch, first)
 		e.record = e.AppendRecord(nil)
 	}
+}
+
+// hasRestoredMembers reports whether the group's members joined before the log lost entries. They must
+// join again, because a partition that stores a later owner epoch than theirs would reject them forever.
+func (g *Group) hasRestoredMembers() bool {
+	return slices.ContainsFunc(g.Members, func(m *Member) bool {
+		return m.Epoch/epochsPerEra < g.LastEpoch/epochsPerEra
+	})
 }
 
 // FlushGroups stores the groups that changed in this turn.

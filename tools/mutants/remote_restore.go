@@ -80,6 +80,13 @@ var remoteRestore = []mutant{
 		Tests: []string{"TestCountersNeverRepeatAfterRestores"},
 	},
 	{
+		Name:  "remote-restore-removes-members",
+		Rule:  "Members that joined before a restore must join again.",
+		Find:  "if e.hasRestoredMembers() {",
+		Put:   "if false {",
+		Tests: []string{"TestMembersJoinAgainAfterARestore"},
+	},
+	{
 		Name:  "remote-restore-schedule-sequence",
 		Rule:  "A restored frame moves a scheduler's sequence forward.",
 		Find:  "max(s.Table.Sequence, era<<eraShift)",
