@@ -19,10 +19,10 @@ import (
 const outageReaders = 100
 
 // tenthOfHighest returns a tenth of the rate at which an untiered topic can be written, in records
-// per second.
+// per second. It keeps the topic, because deleting it would keep the disk busy during the next run.
 func (s *site) tenthOfHighest(ctx context.Context) (int64, error) {
 	run := s.filling(s.newTopic(), s.FetchBytes)
-	run.args, run.keep = with(run.args, "--partitions="+number(tieredPartitions)), false
+	run.args = with(run.args, "--partitions="+number(tieredPartitions))
 	result, err := s.measure(ctx, run)
 	if err != nil {
 		return 0, err
@@ -138,16 +138,17 @@ func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, 
 	if err != nil {
 		return nil, err
 	}
-	if topic == "" {
-		return s.latencyBeside(ctx, producer)
-	}
 	for _, fraction := range []float64{0, 0.5} {
-		reader, err := s.reader(ctx, topic, fraction)
-		if err != nil {
-			return nil, err
+		var readers []load.ReadingSpec
+		if topic != "" {
+			reader, err := s.reader(ctx, topic, fraction)
+			if err != nil {
+				return nil, err
+			}
+			reader.Rate = float64(rate)
+			readers = append(readers, reader)
 		}
-		reader.Rate = float64(rate)
-		if latency, err = s.latencyBeside(ctx, producer, reader); err != nil {
+		if latency, err = s.latencyBeside(ctx, producer, readers...); err != nil {
 			return nil, err
 		}
 	}
