@@ -33,6 +33,9 @@ type tieringRun struct {
 	bootstraps bool     // the restored node has no other nodes to ask for its cluster
 	operating  bool     // the operator changes topics
 	corruptAt  int64    // when a cluster last had a leader that knew of flipped bits in its log
+
+	protectedAt int64 // when the progress that a restore must bring back was last marked
+	overdueAt   int64 // when a transaction from before then was last open beyond its timeout
 }
 
 // The intervals of a run, in nanoseconds.

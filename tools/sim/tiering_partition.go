@@ -89,6 +89,9 @@ func (p *tieredPartition) follow(n *node) (changed bool) {
 	if lost := parts.Log.CorruptRanges(); r.clustered && r.plan.flips && len(lost) > 0 && lost[len(lost)-1].Next > start {
 		r.corruptAt = r.clock.monotonic
 	}
+	if r.hasOverdueTransaction(parts.Partition) {
+		r.overdueAt = r.clock.monotonic
+	}
 	if p.tiered.capped {
 		p.measureLocalBytes(parts.Log, parts.Manifest)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // lossBound is the most that a restore may lose of a healthy cluster's work. A restore point waits for
@@ -69,20 +71,38 @@ func (r *tieringRun) protect() {
 		x.protected = x.committed
 	}
 	r.timers.protect()
+	r.protectedAt = r.clock.monotonic
 	r.note("protected")
 	r.awaitLossBound()
 }
 
 // awaitLossBound lets the cluster run for the loss bound. A leader with a corrupt log uploads nothing
-// until another replica has taken over, which takes seconds, so the time counts from then.
+// until another replica has taken over, which takes seconds, so the time counts from then. It also counts
+// from the end of an overdue transaction.
 func (r *tieringRun) awaitLossBound() {
 	r.until(r.clock.monotonic+lossBound, nil)
 	r.await(clusterHealTime, func() string {
 		if r.corruptAt > 0 && r.clock.monotonic < r.corruptAt+lossBound {
 			return "a leader's log stays corrupt"
 		}
+		if r.overdueAt > 0 && r.clock.monotonic < r.overdueAt+lossBound {
+			return "a transaction stays open"
+		}
 		return ""
 	})
+}
+
+// hasOverdueTransaction reports whether a transaction from before the progress mark still holds back a
+// leader's stable offset a whole timeout later. The timeout starts only when the coordinator learns of
+// the transaction. After a network fault, the leader may back off for seconds before it resends the join.
+func (r *tieringRun) hasOverdueTransaction(p *port.Partition) bool {
+	state, ok := p.Transactions.(*intent.State)
+	elapsed := r.clock.monotonic - r.protectedAt
+	if !ok || r.protectedAt == 0 || elapsed <= transactionTimeout {
+		return false
+	}
+	_, age := state.OpenIntents()
+	return age > elapsed && p.StableOffset() < p.HighWatermark()
 }
 
 // readToEnd returns the position of a consumer that has read all it can of the partition.
