@@ -109,11 +109,13 @@ func (s *session) finishRewrite() bool {
 	return true
 }
 
-// abandonRewrite goes back to the committed manifest, and postpones the next rewrite.
+// abandonRewrite goes back to the committed manifest, and postpones the next rewrite. The new session must
+// get to its first sweep before then, or the objects of every failed attempt would stay in the bucket.
 func (s *session) abandonRewrite(cause error) {
 	s.Shard.Ports.Log.Error("cannot upload a partition again, because its log is corrupt; the bucket keeps its older objects",
 		s.logAttrs("error", cause)...)
-	s.rewriteAt = s.Shard.Now + int64(s.shared.options().RewriteInterval)
+	o := s.shared.options()
+	s.rewriteAt = s.Shard.Now + int64(max(o.RewriteInterval, 2*o.SweepInterval))
 	s.endSession()
 }
 

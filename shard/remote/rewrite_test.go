@@ -1,6 +1,7 @@
 package remote_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -166,6 +167,30 @@ func TestARewriteNeverReplacesAnIntactObjectWithAGap(t *testing.T) {
 	if m, s := b.manifest(), b.status(); m.Entries[0] != before || s.Rewriting || s.UnprotectedNanos != 0 {
 		t.Fatalf("the manifest is %+v, and the status is %+v", m, s)
 	}
+}
+
+func TestASweepRunsBetweenTwoAbandonedRewrites(t *testing.T) {
+	b := newBroker(t, func(o *port.RemoteOptions) {
+		small(o)
+		o.RewriteInterval = sweepInterval
+	}, "cleanup.policy", "compact")
+	b.produce(70)
+	b.flush()
+	b.corrupt(recordAt(40))
+	b.damaged = true
+	b.Bucket.Store.Delete(b.dataKeys()[0])
+	before := b.dataKeys()
+	b.verify()
+	b.idle()
+	orphans := slices.DeleteFunc(b.dataKeys(), func(key string) bool { return slices.Contains(before, key) })
+	if len(orphans) == 0 || b.status().Rewriting {
+		t.Fatalf("no rewrite was abandoned: the bucket has %v, and the status is %+v", b.dataKeys(), b.status())
+	}
+	for range 3 {
+		b.wait(sweepInterval)
+	}
+	b.wantStored(false, orphans...)
+	b.wantStored(true, before...)
 }
 
 // withGap returns a compacted log whose only copy was uploaded without offset 12.

@@ -23,4 +23,11 @@ var remoteSimulated = []mutant{
 		Put:   "w.readPage(e, false)",
 		Tests: []string{"TestSweepRepeatsACorruptDownloadOfAPage"},
 	},
+	{
+		Name:  "remote-sweep-between-rewrites",
+		Rule:  "An abandoned rewrite is repeated only after a sweep has had time to delete its objects.",
+		Find:  "max(o.RewriteInterval, 2*o.SweepInterval)",
+		Put:   "o.RewriteInterval",
+		Tests: []string{"TestASweepRunsBetweenTwoAbandonedRewrites"},
+	},
 }
