@@ -16,7 +16,7 @@ var abandonFaults = []string{"kill", "stop", "power", "split", "pause"}
 // abandonPartition destroys the node that has a partition's only replica, and abandons that node during
 // faults. The partition must continue from its restore point, however long the bucket is unavailable.
 func (r *tieringRun) abandonPartition() {
-	if !r.clustered {
+	if !r.clustered || r.plan.flips { // the node might have the last intact copy of another partition
 		return
 	}
 	r.recoverFully()
