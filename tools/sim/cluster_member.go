@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A steady member's session outlasts the run, so removing it is always a bug. The other members
-// disappear without leaving the group, and soon time out.
+// A steady member's session outlasts the run, so only abandoning nodes may remove it, once. The other
+// members disappear without leaving the group, and soon time out.
 const (
 	sessionSteadyMs = 300_000
 	sessionShortMs  = 1500
@@ -21,6 +21,8 @@ type groupMember struct {
 	version int64 // assignment version
 	busy    bool
 	gone    bool
+	// abandons counts the abandon commands for which it has joined again.
+	abandons int
 	// assigned receives the owner epochs by partition number; 0 means not owned.
 	assigned func([]int64)
 	topic    *clusterTopic
@@ -88,7 +90,11 @@ func (m *groupMember) beat() {
 			m.told(p, r.Assignment)
 		default:
 			m.refresh(groupsTopic)
-			if m.join.SessionTimeoutMs == sessionSteadyMs { // other members continue as zombies
+			switch {
+			case m.join.SessionTimeoutMs != sessionSteadyMs: // other members continue as zombies
+			case e != nil && e.Code == proto.CodeUnknownMember && m.abandons < m.faults.injected.forced:
+				m.abandons, m.epoch = m.faults.injected.forced, 0
+			default:
 				m.unexpected(fmt.Sprintf("by %v, the steady member of %s", p.node, m.join.Group), e)
 			}
 		}
