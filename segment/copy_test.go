@@ -154,6 +154,47 @@ func TestFollowerCompactsAndIsCopied(t *testing.T) {
 	r.verify()
 }
 
+// A log that is installed from a restore point ends with a compacted segment. Later entries must go
+// to a new segment, or followers could not fetch them and the offline check would report corruption.
+func TestNothingIsAppendedToACompactedCopy(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			leader, r := newReplica(t, nil), newReplica(t, nil)
+			leader.lead(1)
+			leader.write(3, 10)
+			leader.commitAll()
+			r.promise(1)
+			r.settle()
+			p, readErr := leader.readPiece(0, 1<<20)
+			c, err := r.store.BeginCopy(r.log)
+			if err := errors.Join(readErr, err); err != nil {
+				t.Fatal(err)
+			}
+			p.Compacted = true
+			installed := false
+			c.Write(p, func(done bool, _ error) { installed = done })
+			r.until("the copy", func() bool { return installed })
+			if r.settle(); restart {
+				r.restart()
+			}
+			next := r.log.LastIndex() + 1
+			leader.write(2, 10)
+			r.catchUp(leader)
+			r.store.logs.requestFlush(r.log, r.log.index) // moves the entries from the journal to a segment
+			r.store.logs.requestSyncAll(r.log)
+			r.until("the fsync", func() bool { return r.log.sealed.Index == r.log.index })
+			r.restart()
+			if entries, err := r.readFrames(next, 1<<20); err != nil || len(entries) != 2 {
+				t.Errorf("read %d of the 2 entries after the copy: %v", len(entries), err)
+			}
+			if !bytes.Equal(r.records(), leader.records()) {
+				t.Error("the records differ from the leader's")
+			}
+			r.verify()
+		})
+	}
+}
+
 // Only the leader evaluates time-based retention. A follower frees the same space, including its
 // last segment.
 func TestFollowerRemovesWhatItsLeaderHasTrimmed(t *testing.T) {

@@ -80,6 +80,11 @@ func (l *Log) active() *segment {
 	return nil
 }
 
+// mustRoll reports whether the next write needs a new segment, even if the active segment g has room.
+// A copy or a restore can leave a compacted segment at the end of a log. Nothing may be appended to
+// it, because its header records its last entry.
+func (l *Log) mustRoll(g *segment) bool { return l.writing.rollWanted || g.header.ReplacesNext != 0 }
+
 // segmentReady reports whether the active segment has room for all pending data, so that no write
 // has to wait for a new segment and its directory fsyncs.
 //
@@ -88,7 +93,7 @@ func (l *Log) active() *segment {
 // and fill it.
 func (l *Log) segmentReady() bool {
 	g := l.active()
-	return l.writing.createFailed || g != nil && !g.ended && !l.writing.rollWanted &&
+	return l.writing.createFailed || g != nil && !g.ended && !l.mustRoll(g) &&
 		(g.empty() || g.position+l.dirtyBytes <= l.options.SegmentBytes)
 }
 

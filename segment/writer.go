@@ -145,7 +145,7 @@ func (s *writers) startOne(l *Log) {
 	}
 	if g != nil && g.ended {
 		g = nil
-	} else if g != nil && (l.writing.rollWanted && !g.empty() ||
+	} else if g != nil && (l.mustRoll(g) && !g.empty() ||
 		!g.empty() && !g.hasRoomForRanges(first.ranges) ||
 		!g.empty() && g.position+int64(first.bytes()) > l.options.SegmentBytes) {
 		if l.lastIssuedIndex() > l.sealed.Index {

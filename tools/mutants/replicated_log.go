@@ -72,4 +72,11 @@ var replicatedLog = []mutant{
 		Put:   "",
 		Tests: []string{"TestRepairUnderLoadTakesNothingBack"},
 	},
+	{
+		Name:  "log-compacted-segment-is-closed",
+		Rule:  "Nothing is appended to a compacted segment that a copy left at the end of a log.",
+		Find:  "l.writing.rollWanted || g.header.ReplacesNext != 0",
+		Put:   "l.writing.rollWanted",
+		Tests: []string{"TestNothingIsAppendedToACompactedCopy"},
+	},
 }
