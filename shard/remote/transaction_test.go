@@ -132,6 +132,20 @@ func TestARestorePointHasNoTransactionState(t *testing.T) {
 	}
 }
 
+func TestARestorePointForgetsProducersIfItsLogEndsInAPlainRecord(t *testing.T) {
+	b := newBroker(t, small)
+	p := b.NewTransactionalProducer("billing")
+	p.Produce(b.id, 1)
+	p.Commit()
+	b.produce(1)
+	b.flush()
+	for kind, section := range b.pointSections() {
+		if bytes.Contains(section, binary.BigEndian.AppendUint64(nil, uint64(p.Producer.ID))) {
+			t.Errorf("section %d has the transactional producer: %x", kind, section)
+		}
+	}
+}
+
 func TestALostMarkerCostsTheBucketOnlyItsTransaction(t *testing.T) {
 	b := newBroker(t, small)
 	b.fail = failing(matching(core.BucketList, "/point/"))

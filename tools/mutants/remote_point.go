@@ -154,6 +154,6 @@ var remotePoint = []mutant{
 		Rule:  "A restore point has no transactional producers.",
 		Find:  "\t\tcleaned.TransactionsActivated()\n",
 		Put:   "",
-		Tests: []string{"TestARestorePointHasNoTransactionState"},
+		Tests: []string{"TestARestorePointForgetsProducersIfItsLogEndsInAPlainRecord"},
 	},
 }

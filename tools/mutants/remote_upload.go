@@ -62,7 +62,7 @@ var remoteUpload = []mutant{
 		Name:  "remote-upload-sweep-reached",
 		Rule:  "A sweep keeps the keys that the manifest reaches.",
 		Find:  "!reached && w.isOrphan(name):",
-		Put:   "w.isOrphan(name):",
+		Put:   "(reached || !reached) && w.isOrphan(name):",
 		Tests: []string{"TestSweepsDeleteExpiredObjectsAtMostHourly"},
 	},
 	{
