@@ -1,15 +1,13 @@
-// Mutants checks that the broker's safety rules are tested. The rules cover recovery,
-// acknowledgments, replication, queues, transactions, tiered storage and mirroring. Each mutant removes
-// one rule, and the tests that it lists must then fail. The source files stay unchanged.
+// Mutants checks that the broker's documented guarantees are tested. Each mutant removes one rule that
+// a guarantee depends on, and the tests that it lists must then fail. The source files stay unchanged.
 //
-//	go run ./tools/mutants -list            print each rule and its tests
-//	go run ./tools/mutants -run generation  run the mutants whose names match
-//	go run ./tools/mutants -transactions    run the mutants of transactions
-//	go run ./tools/mutants -tiering         run the mutants of tiered storage and mirroring
-//	make mutants                            run all mutants
+//	go run ./tools/mutants -list               print each rule and its tests
+//	go run ./tools/mutants -run generation     run the mutants whose names match
+//	go run ./tools/mutants -area transactions  run the mutants of one area
+//	make mutants                               run all mutants
 //
 // A mutant finds its rule by source text and its tests by name, so both can move to another file or
-// directory. TestTable fails if either no longer exists.
+// directory. This package's tests fail if either no longer exists, or if a mutant doesn't compile.
 package main
 
 import (
@@ -18,6 +16,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"regexp"
@@ -37,17 +36,20 @@ type mutant struct {
 	Tests     []string       // the test functions that must each fail without the rule
 }
 
-// allMutants returns the mutants of every area.
-func allMutants() []mutant {
-	return slices.Concat(acknowledgement, recovery, consensus, links, replication, replicatedLog,
-		failover, queues, accidents, transactions, tiering)
+// areas groups the mutants for the -area flag.
+var areas = map[string][]mutant{
+	"acknowledgment": acknowledgment, "recovery": recovery, "replication": replication,
+	"cluster": cluster, "queues": queues, "transactions": transactions, "tiering": tiering,
+	"restore": restore, "mirroring": mirroring,
 }
 
-var transactions = slices.Concat(transactionCoordinator, transactionPartition, transactionOffsets,
-	transactionCorruption)
-
-var tiering = slices.Concat(remoteUpload, remotePoint, remoteSweep, remoteRewrite, remoteLocal,
-	remoteOperator, remoteControl, remoteClone, remoteRestore, remoteRead, mirroring, remoteSimulated)
+// allMutants returns the mutants of every area.
+func allMutants() (all []mutant) {
+	for _, name := range slices.Sorted(maps.Keys(areas)) {
+		all = append(all, areas[name]...)
+	}
+	return all
+}
 
 // edits returns all the changes that remove the rule.
 func (m *mutant) edits() []overlay.Edit {
@@ -69,10 +71,8 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		"print each rule and its tests, and run nothing")
 	pattern := flags.String("run", "",
 		"run only the mutants whose names match this regular expression")
-	onlyTransactions := flags.Bool("transactions", false,
-		"run only the mutants of transactions")
-	onlyTiering := flags.Bool("tiering", false,
-		"run only the mutants of tiered storage and mirroring")
+	area := flags.String("area", "",
+		"run only the mutants of one area: "+strings.Join(slices.Sorted(maps.Keys(areas)), ", "))
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil
@@ -83,19 +83,13 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var chosen []mutant
-	if *onlyTransactions {
-		chosen = append(chosen, transactions...)
-	}
-	if *onlyTiering {
-		chosen = append(chosen, tiering...)
-	}
-	if !*onlyTransactions && !*onlyTiering {
-		chosen = allMutants()
+	chosen := allMutants()
+	if *area != "" {
+		chosen = slices.Clone(areas[*area])
 	}
 	chosen = slices.DeleteFunc(chosen, func(m mutant) bool { return !match.MatchString(m.Name) })
 	if len(chosen) == 0 {
-		return fmt.Errorf("no mutant matches %q; -list prints them", *pattern)
+		return fmt.Errorf("no mutant matches -area %q and -run %q; -list prints them all", *area, *pattern)
 	}
 	if *list {
 		for _, m := range chosen {

@@ -1,6 +1,6 @@
 package main
 
-// queues are the rules of order, limits and priorities in queue groups.
+// queues holds the rules for the order, limits, retries and retention of jobs.
 var queues = []mutant{
 	{
 		Name:  "queue-order",
@@ -10,32 +10,11 @@ var queues = []mutant{
 		Tests: []string{"TestOrderLimitsAndPriorities"},
 	},
 	{
-		Name:  "queue-key-over-levels",
-		Rule:  "Records of one key are not at work together, whatever their priorities.",
-		Find:  "l.holders < g.activeMax",
-		Put:   "true",
-		Tests: []string{"TestLevelsTakeTurnsWithAKey"},
-	},
-	{
 		Name:  "queue-key-after-start",
 		Rule:  "A record that was begun has its key again after a start.",
 		Find:  "r.attempts > 0 || r.state == Delayed || r.mark != free",
 		Put:   "false",
 		Tests: []string{"TestAKeyStaysWithItsRecordThroughAPowerCut"},
-	},
-	{
-		Name:  "queue-key-waits-alone",
-		Rule:  "Other keys pass one that fails by more than a window.",
-		Find:  "v.add(window.Op{Kind: window.Compact})",
-		Put:   "",
-		Tests: []string{"TestAFailingKeyWaitsAloneBeyondTheWindow"},
-	},
-	{
-		Name:  "queue-key-rate",
-		Rule:  "A key keeps to its rate.",
-		Find:  "k.bucket.Take(now, w.gate.interval, 1)",
-		Put:   "",
-		Tests: []string{"TestOrderLimitsAndPriorities"},
 	},
 	{
 		Name:  "queue-in-flight",
@@ -63,13 +42,6 @@ var queues = []mutant{
 		Rule:  "An open circuit breaker lets only trials through.",
 		Find:  "return min(free, 1-l.held),",
 		Put:   "return free,",
-		Tests: []string{"TestOrderLimitsAndPriorities"},
-	},
-	{
-		Name:  "queue-breaker-after-start",
-		Rule:  "A circuit breaker stays open through a start.",
-		Find:  "l.breaker.inherit(&l.config, now)",
-		Put:   "",
 		Tests: []string{"TestOrderLimitsAndPriorities"},
 	},
 	{

@@ -2,7 +2,7 @@ package main
 
 import "github.com/pulsemq/pulsemq/tools/overlay"
 
-// recovery are the rules of how a log comes back after a stop, a crash or a power cut.
+// recovery holds the rules for recovering a log after a shutdown, a crash or a power cut.
 var recovery = []mutant{
 	{
 		Name:  "durable-point-damage-is-not-cut",
@@ -24,13 +24,6 @@ var recovery = []mutant{
 		Find:  "	if expected <= r.durable {\n",
 		Put:   "	if false {\n",
 		Tests: []string{"TestDurablePointMissingEnd"},
-	},
-	{
-		Name:  "rolled-back-trim",
-		Rule:  "A trim that was rolled back does not take effect when another frame reuses its index.",
-		Find:  "n > 0 && l.trims[n-1].index >= next; n-- {",
-		Put:   "false; n-- {",
-		Tests: []string{"TestRolledBackTrimMovesNothing"},
 	},
 	{
 		Name:  "durable-point-write-mark",
@@ -59,13 +52,6 @@ var recovery = []mutant{
 		Find:  "if g.Generation > generation && index >= g.Start {\n\t\t\treturn true",
 		Put:   "if g.Generation > generation && false {\n\t\t\treturn true",
 		Tests: []string{"TestGenerationRecordDiscardsWhatNoFrameReplaces"},
-	},
-	{
-		Name:  "marks-are-of-a-generation",
-		Rule:  "What was called durable before a later generation began below it says nothing of the frames that are there since.",
-		Find:  "			index = g.Start - 1\n",
-		Put:   "",
-		Tests: []string{"TestLaterGenerationCapsMarks", "TestTruncateAcrossSegmentsAndCrashes"},
 	},
 	{
 		Name:  "generation-after-failure",

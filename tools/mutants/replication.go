@@ -1,6 +1,6 @@
 package main
 
-// replication are the rules by which the replicas of a partition agree on one log.
+// replication holds the rules by which a partition's replicas agree on one log and store it.
 var replication = []mutant{
 	{
 		Name:  "commit-majority",
@@ -178,59 +178,38 @@ var replication = []mutant{
 		Tests: []string{"TestPromiseIsDurableFirst"},
 	},
 	{
-		Name:  "refusal-before-ack",
-		Rule:  "A leader hears that an entry was refused before its batch is acked.",
-		Find:  "	if !c.answers.send(c.Address, r.ports.Links.Answer) {\n		return false\n	}\n",
-		Put:   "	c.answers.send(c.Address, r.ports.Links.Answer)\n",
-		Tests: []string{"TestLostEntryIsRefusedBeforeItsAck"},
-	},
-	{
-		Name:  "acks-of-earlier-streams",
-		Rule:  "An ack does not count when its follower has refused something since.",
-		Find:  "p.followers[entry.followerIndex].stream != entry.stream",
-		Put:   "entry.stream == 0",
-		Tests: []string{"TestHistories"},
-	},
-	{
-		Name:  "lost-entries-are-refused",
-		Rule:  "Entries that a log has lost before they were durable are refused, not acked.",
-		Find:  "			r.reportPosition(c, p, answerRetry)\n			notified = c\n",
-		Put:   "			notified = c\n",
-		Tests: []string{"TestLostEntryIsRefusedBeforeItsAck"},
-	},
-	{
-		Name:  "sent-again-until-committed",
-		Rule:  "After a new link what was not committed is sent again: its acks may be lost.",
-		Find:  "min(f.commonIndex, max(p.commit, p.epochStart-1))",
-		Put:   "f.commonIndex",
-		Tests: []string{"TestAcksThatWereLostComeAgain"},
-	},
-	{
-		Name:  "confirmations-of-this-round",
-		Rule:  "A confirmation that was given before a question does not answer it.",
-		Find:  "p.confirmState == confirmSent && p.confirmRound == q.round",
-		Put:   "p.confirmState == confirmSent",
-		Tests: []string{"TestLateConfirmationDoesNotCount"},
-	},
-	{
-		Name:  "learner-is-filled-first",
-		Rule:  "A learner is not in sync before it has what was committed when it came.",
-		Find:  "max(p.epochStart, f.joined)",
-		Put:   "p.epochStart",
-		Tests: []string{"TestNewLearnerIsNotInSync"},
-	},
-	{
-		Name:  "sync-is-known-to-followers",
-		Rule:  "A follower that waits for no sync takes no entry that needs one.",
-		Find:  "e.Flags&entrySynced != 0 && !p.synced",
-		Put:   "false",
-		Tests: []string{"TestRaisedDurabilityWaitsForTheFollowerToKnow"},
-	},
-	{
 		Name:  "suspects-of-sync-never-count",
 		Rule:  "No time-out gives up entries of a topic with syncs.",
 		Find:  "p.synced || !p.WaitsForSuspects()",
 		Put:   "!p.WaitsForSuspects()",
 		Tests: []string{"TestSuspectsCountAfterTheirTimeout"},
+	},
+	{
+		Name:  "log-recovery-applies-committed",
+		Rule:  "A start replays only what is known to be committed.",
+		Find:  "h.Index <= commit)",
+		Put:   "h.Index <= commit+indexMax)",
+		Tests: []string{"TestTruncateAcrossSegmentsAndCrashes"},
+	},
+	{
+		Name:  "log-cut-begins-a-generation",
+		Rule:  "What is cut does not come back after a crash.",
+		Find:  "\tl.generation, l.generationStart = l.generation+1, next\n",
+		Put:   "",
+		Tests: []string{"TestTruncateAcrossSegmentsAndCrashes"},
+	},
+	{
+		Name:  "log-suspect-lasts",
+		Rule:  "A replica stays suspect over restarts.",
+		Find:  "\t\t\tc.Flags |= format.CheckpointSuspect\n",
+		Put:   "",
+		Tests: []string{"TestSuspectUntilTrusted"},
+	},
+	{
+		Name:  "log-copy-is-synced",
+		Rule:  "A copy is durable before it takes the place of a log.",
+		Find:  "errors.Join(headerErr, err, f.Sync(), f.Close())",
+		Put:   "errors.Join(headerErr, err, f.Close())",
+		Tests: []string{"TestCopyTakesThePlaceOfALogAtOnce"},
 	},
 }

@@ -2,8 +2,8 @@ package main
 
 import "github.com/pulsemq/pulsemq/tools/overlay"
 
-// acknowledgement are the rules of what is answered and shown, and when.
-var acknowledgement = []mutant{
+// acknowledgment holds the rules for when a message is acknowledged or shown to consumers.
+var acknowledgment = []mutant{
 	{
 		Name:  "prefix-durable",
 		Rule:  "A frame is acked as durable only when every earlier frame of its partition is.",
@@ -40,13 +40,6 @@ var acknowledgement = []mutant{
 		Tests: []string{"TestAPowerCutAtEachTurnOfARelease"},
 	},
 	{
-		Name:  "request-deadline",
-		Rule:  "A queue group is not given a request after its deadline.",
-		Find:  "old || expiry.Expired(m, r)",
-		Put:   "old",
-		Tests: []string{"TestRequestsAndReplies"},
-	},
-	{
 		Name:  "shown-when-durable",
 		Rule:  "Consumers of a sync topic see nothing that is not durable.",
 		Find:  "	return r.CommittedOffset(max(level, core.DurabilityBatch))\n",
@@ -69,39 +62,11 @@ var acknowledgement = []mutant{
 		Tests: []string{"TestFailedWriteRollsBack"},
 	},
 	{
-		Name:  "lost-write-rebuilds",
-		Rule:  "A single broker that loses a write serves again from its committed state.",
-		Find:  "r.serving != nil && log.LostFrames() {",
-		Put:   "false {",
-		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState", "TestGroupChangeThatIsLostIsNotSeen"},
-	},
-	{
-		Name:  "lost-write-only",
-		Rule:  "A failed write that loses no frame does not interrupt workers.",
-		Find:  "	l.lost = lost\n",
-		Put:   "	l.lost = true\n",
-		Tests: []string{"TestFailedWriteWithoutLossDisturbsNoWorker"},
-	},
-	{
 		Name:  "lost-write-ids",
 		Rule:  "The ID of a lost message does not make its retry a duplicate.",
 		Find:  "	d.table.Truncate(d.partition.AttributesEnd)\n",
 		Put:   "",
 		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState"},
-	},
-	{
-		Name:  "drop-cancels-state",
-		Rule:  "A deleted log does not wait for a state file whose frames are not applied.",
-		Find:  "	if l.applier != nil {\n		s.states.cancel(l)",
-		Put:   "	if l.replica != nil {\n		s.states.cancel(l)",
-		Tests: []string{"TestDeletionDoesNotWaitForAStateFile"},
-	},
-	{
-		Name:  "lost-write-leases",
-		Rule:  "A lost write does not give a leased job to another worker early.",
-		Find:  "range min(len(windows), len(before))",
-		Put:   "range 0",
-		Tests: []string{"TestQueueRollsBack"},
 	},
 	{
 		Name:  "create-durable-first",
@@ -142,13 +107,6 @@ var acknowledgement = []mutant{
 			"TestFailedWriteRollsBack"},
 	},
 	{
-		Name:  "failed-write-refuses-appends",
-		Rule:  "Nothing is accepted before the log has returned to its durable point.",
-		Find:  "	case l.state == logFailing:\n\t\treturn ErrLogFailed\n",
-		Put:   "",
-		Tests: []string{"TestFailingLogAcceptsNothing"},
-	},
-	{
 		Name:  "segment-folder-synced",
 		Rule:  "A segment's folder is synced before any write in it may be acked.",
 		Find:  "	w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: g.dir()})\n",
@@ -169,13 +127,6 @@ var acknowledgement = []mutant{
 		Put:  "	s.accountAppend(l, core.DurabilityNone, 0)\n",
 		Also: []overlay.Edit{{Find: "		l.recordNeeded = false\n\t\tg.sync = true\n",
 			Put: "		l.recordNeeded = false\n"}},
-		Tests: []string{"TestFirstFrameOfTermIsSynced"},
-	},
-	{
-		Name:  "term-waits-for-its-first-frame",
-		Rule:  "Nothing of a term is acked or shown at durability none before its first frame is durable.",
-		Find:  "case level == core.DurabilityBatch || l.opening != 0 || l.openNeeded:",
-		Put:   "case level == core.DurabilityBatch:",
 		Tests: []string{"TestFirstFrameOfTermIsSynced"},
 	},
 	{

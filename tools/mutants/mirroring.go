@@ -1,0 +1,68 @@
+package main
+
+// mirroring holds the rules that keep a mirror identical to its source.
+var mirroring = []mutant{
+	{
+		Name:  "mirror-only-at-log-end",
+		Rule:  "A mirrored batch is stored only at its own base offset.",
+		Find:  "case base != end:\n\t\treturn proto.CodeOutOfOrderSequence",
+		Put:   "case false:\n\t\treturn proto.CodeOutOfOrderSequence",
+		Tests: []string{"TestMirroredBatchIsStoredOnlyAtTheLogEnd"},
+	},
+	{
+		Name:  "mirror-duplicate-waits",
+		Rule:  "A duplicate is acknowledged only once its original is durable.",
+		Find:  "p.ackMirrored(r, base, next, 0)",
+		Put:   "p.ackMirrored(r, base, 0, 0)",
+		Tests: []string{"TestMirroredDuplicateIsAcknowledgedOnlyWithItsOriginal"},
+	},
+	{
+		Name:  "mirror-rejects-producers",
+		Rule:  "A mirror topic rejects ordinary batches.",
+		Find:  "if r.Mirrored || p.Topic.Config.Mirror {",
+		Put:   "if r.Mirrored {",
+		Tests: []string{"TestMirrorRejectsEveryOtherWrite"},
+	},
+	{
+		Name:  "mirror-drops-aborted",
+		Rule:  "A mirror copies no aborted records.",
+		Find:  "aborting[aborted[0].ProducerID] = true",
+		Put:   "aborting[aborted[0].ProducerID] = false",
+		Tests: []string{"TestOnlyCommittedRecordsAreCopied"},
+	},
+	{
+		Name:  "mirror-compares-tail",
+		Rule:  "A mirror stops if the source has other records at the destination's last offsets.",
+		Find:  "t.compare(batches, ",
+		Put:   "t.compare(nil, ",
+		Tests: []string{"TestTruncatedSourceStopsThePartition"},
+	},
+	{
+		Name:  "mirror-source-id",
+		Rule:  "A mirror copies only from the topic that it began with.",
+		Find:  `id != "" && id != s.id.String()`,
+		Put:   "false",
+		Tests: []string{"TestRecreatedSourceStopsTheTopic"},
+	},
+	{
+		Name:  "mirror-offsets-follow-data",
+		Rule:  "Groups' offsets are written only after every partition has reached its watermark.",
+		Find:  "c != nil && m.reached(c)",
+		Put:   "c != nil",
+		Tests: []string{"TestOffsetsNeverRunAheadOfTheData"},
+	},
+	{
+		Name:  "mirror-keeps-moved-group",
+		Rule:  "A group that has moved to the destination is not set back.",
+		Find:  "o.Committed > c.offset && c.offset >= previous[key].offset",
+		Put:   "false",
+		Tests: []string{"TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup"},
+	},
+	{
+		Name:  "mirror-promotion-waits",
+		Rule:  "A promotion waits for writes, open transactions and active groups.",
+		Find:  "case failure == nil && len(obstacles) == 0:",
+		Put:   "case failure == nil:",
+		Tests: []string{"TestPromotionWaitsForEachObstacle", "TestPromotionCopiesTheRestItself"},
+	},
+}
