@@ -65,11 +65,15 @@ test-long: ## Run the unit, property and simulator tests at full length
 	@"$(ROOT)/tools/test/run" long
 
 .PHONY: test-race
-test-race: ## Run the quick tests with the race detector; needs a C compiler
+test-race: ## Run the quick tests, and the Go client and HTTP API against real brokers, with the race detector; needs a C compiler
 	@"$(ROOT)/tools/test/run" race
 
+.PHONY: race-build
+race-build:
+	@"$(ROOT)/tools/test/run" race-build
+
 .PHONY: test-process
-test-process: ## Run the tests that start real brokers; needs a C compiler
+test-process: ## Run the tests that start real brokers
 	@"$(ROOT)/tools/test/run" process
 
 .PHONY: test-system

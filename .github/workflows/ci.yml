@@ -23,6 +23,7 @@ jobs:
           - test-race
           - test-process
           - test-system
+          - remote
           - lint
           - kafka-check
           - sdks
@@ -36,5 +37,6 @@ jobs:
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
+      - uses: mamba-org/setup-micromamba@v2
       # .ci/run installs system packages and calls the make target. System tests need root.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.step }}
