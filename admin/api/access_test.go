@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // everyRequest is a valid one for each route that acts at the broker, by the operation's id.
@@ -49,7 +51,7 @@ var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons",
 
 func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	t.Parallel()
-	u := userOf(t, startBroker(t, "admin.anonymous=view"))
+	u := userOf(t, processtest.Start(t, "admin.anonymous=view"))
 	for id, request := range everyRequest() {
 		want := "403"
 		if strings.HasPrefix(request, "GET") && !slices.Contains(showRecords, id) &&
@@ -66,11 +68,11 @@ func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 
 func TestPagesOfOtherSitesAreKeptOut(t *testing.T) {
 	t.Parallel()
-	u := userOf(t, startBroker(t, "admin.allowed-hosts=a.test, mq.test"))
+	u := userOf(t, processtest.Start(t, "admin.allowed-hosts=a.test, mq.test"))
 	u.with("Sec-Fetch-Site", "cross-site").expect(`POST /topics {"name":"n"}`, "403")
 	u.with("Origin", "http://other.test").expect(`POST /topics {"name":"n"}`, "403")
 	u.with("Sec-Fetch-Site", "same-origin").expect(`POST /topics {"name":"n"}`, "201")
-	u.base = strings.TrimSuffix(u.base, Prefix)
+	u.api.Base = strings.TrimSuffix(u.api.Base, Prefix)
 	for host, status := range map[string]string{"other.test:9080": "403",
 		"localhost.other.test": "403",
 		"MQ.test:1":            "200", "localhost": "200", "[::1]:9080": "200"} {
@@ -85,7 +87,7 @@ const secret = "a secret of more than twenty letters"
 func withLogins(t *testing.T) *user {
 	file := filepath.Join(t.TempDir(), "admin")
 	must(0, os.WriteFile(file, []byte("ops:"+secret), 0o600))
-	return userOf(t, startBroker(t, "security.admin-file="+file))
+	return userOf(t, processtest.Start(t, "security.admin-file="+file))
 }
 
 func (u *user) as(name, secret string) *user {
@@ -117,13 +119,13 @@ func TestAUserFromItsCreationToItsDeletion(t *testing.T) {
 	shop.expect(send, "200")
 	renewed.expect(send, "200")
 	ops.expect(change+`{"revoke":["role:writer"]}`, "204")
-	shop.await(send, "403")
+	shop.expect(send, "403")
 	ops.expect(change+`{"disabled":true}`, "204")
-	shop.await("GET /topics", "401")
+	shop.await("GET /topics", "401", `200 ^{"items":\[\]}`)
 	ops.expect(change+`{"disabled":false}`, "204")
-	shop.await("GET /topics", "200")
+	shop.expect("GET /topics", "200")
 	ops.expect("DELETE /principals/user:shop?execute=true", "200")
-	shop.await("GET /topics", "401")
+	shop.await("GET /topics", "401", `200 ^{"items":\[\]}`)
 	ops.expect("DELETE /principals/user:shop", "404")
 
 	// Who ends its own login is still told the new secret.
@@ -135,8 +137,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	t.Parallel()
 	u := withLogins(t)
 	as := u.as
-	client := must(pulsemq.Connect(t.Context(), u.brokers, pulsemq.ClientUser("ops", secret)))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers, pulsemq.ClientUser("ops", secret))
 	must(client.Admin().CreateUser(t.Context(), "viewer", secret, "role:viewer"))
 	must(client.Admin().CreateUser(t.Context(), "nobody", secret))
 	ops, viewer, nobody := as("ops", secret), as("viewer", secret), as("nobody", secret)
@@ -178,17 +179,16 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	viewer.expect("GET /connections", `200 .*"user":"user:viewer"`)
 
 	logIn := func() *user {
-		answer := u.open(`POST /session {"user":"viewer","secret":"` + secret + `"}`)
-		defer answer.Body.Close()
-		return u.with("Cookie", "pulsemq="+answer.Cookies()[0].Value)
+		r := u.try(`POST /session {"user":"viewer","secret":"` + secret + `"}`)
+		return u.with("Cookie", "pulsemq="+must(http.ParseSetCookie(r.Header.Get("Set-Cookie"))).Value)
 	}
 	leaves, stays := logIn(), logIn()
 	leaves.expect("DELETE /session", "204")
 	leaves.expect("GET /session", "401")
 	stays.expect("GET /session", `200 {"logged_in":true,"user":"viewer"`)
 	must(0, client.Admin().RotateSecret(t.Context(), "viewer", pulsemq.NewSecret(), 0))
-	stays.await("GET /session", "401")
-	viewer.await("GET /overview", "401")
+	stays.await("GET /session", "401", `200 "user":"viewer"`)
+	viewer.await("GET /overview", "401", `200 "name":"t"`)
 }
 
 func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
@@ -198,7 +198,7 @@ func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
 	must(0, must(secure.OpenCA(folder)).Issue(files, []string{"mq.test"}, 10*time.Minute,
 		x509.ExtKeyUsageServerAuth))
 	_, outside, _ := net.SplitHostPort(must(process.FreeAddress()))
-	u := userOf(t, startBroker(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,
+	u := userOf(t, processtest.Start(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,
 		"network.advertised-port="+outside))
 	u.expect("GET /health", `200 .*"alarm":"CertificateExpires"`)
 	u.expect(`POST /topics {"name":"t"}`, "201")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -14,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -35,21 +33,16 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func startBroker(t *testing.T, settings ...string) *process.Process {
-	return processtest.Start(t, settings...)
-}
-
 // user is somebody with curl.
 type user struct {
 	*testing.T
-	base    string
+	api     processtest.API
 	brokers string
-	header  http.Header
 }
 
 func newUser(t *testing.T) *user {
 	t.Parallel()
-	return newUserWith(t, startBroker(t).Address)
+	return newUserWith(t, processtest.Start(t).Address)
 }
 
 // newUserWith starts an API whose clients have the given options.
@@ -61,41 +54,30 @@ func newUserWith(t *testing.T, brokers string, options ...pulsemq.ClientOption) 
 	server := httptest.NewServer(a)
 	t.Cleanup(server.Close)
 	t.Cleanup(a.Close)
-	return &user{t, server.URL + Prefix, brokers, http.Header{}}
+	return &user{t, processtest.API{T: t, Base: server.URL + Prefix}, brokers}
 }
 
 // userOf speaks to the API in the broker's process.
-func userOf(t *testing.T, p *process.Process) *user {
-	return &user{t, "http://" + p.Admin + Prefix, p.Address, http.Header{}}
+func userOf(t *testing.T, n *processtest.Node) *user {
+	return &user{t, processtest.API{T: t, Base: "http://" + n.Admin + Prefix}, n.Address}
 }
 
 func (u *user) with(name, value string) *user {
-	return &user{u.T, u.base, u.brokers, http.Header{name: {value}}}
+	return &user{u.T, processtest.API{T: u.T, Base: u.api.Base, Header: http.Header{name: {value}}}, u.brokers}
 }
 
-// open sends a request such as `POST /topics {"name":"t"}`.
-func (u *user) open(request string) *http.Response {
-	parts := strings.SplitN(request+" ", " ", 3)
-	r := must(http.NewRequest(parts[0], u.base+parts[1], strings.NewReader(parts[2])))
-	r.Header, r.Host = u.header.Clone(), u.header.Get("Host")
-	r.Header.Set("Content-Type", "application/json")
-	return must((&http.Client{Timeout: time.Minute}).Do(r))
-}
-
-// try returns the status and, behind a space, the body, which is held to the API's description.
-func (u *user) try(request string) string {
+// try sends a request such as `POST /topics {"name":"t"}`, and checks the response against the API's
+// description.
+func (u *user) try(request string) process.Response {
 	u.Helper()
-	answer := u.open(request)
-	defer answer.Body.Close()
-	body := must(io.ReadAll(answer.Body))
-	_, pattern := described().mux.Handler(answer.Request)
-	if op := described().operations[pattern]; op != nil && len(body) > 0 {
-		mediaType := answer.Header.Get("Content-Type")
-		content := cmp.Or(op.Responses[strconv.Itoa(answer.StatusCode)],
-			op.Responses["default"]).Content
+	r, words := u.api.Try(request), strings.Fields(request)
+	_, pattern := described().mux.Handler(must(http.NewRequest(words[0], u.api.Base+words[1], nil)))
+	if op := described().operations[pattern]; op != nil && r.Output != "" {
+		mediaType := r.Header.Get("Content-Type")
+		content := cmp.Or(op.Responses[strconv.Itoa(r.Code)], op.Responses["default"]).Content
 		var value any
 		if result := new(huma.ValidateResult); content[mediaType] != nil &&
-			json.Unmarshal(body, &value) == nil {
+			json.Unmarshal([]byte(r.Output), &value) == nil {
 			huma.Validate(described().schemas, content[mediaType].Schema,
 				huma.NewPathBuffer(nil, 0),
 				huma.ModeReadFromServer, value, result)
@@ -104,30 +86,27 @@ func (u *user) try(request string) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%d %s", answer.StatusCode, body)
+	return r
 }
 
-// expect holds the beginning of what try returns to a regular expression.
+// expect sends a request once. The status, a space and the body must begin with the pattern.
 func (u *user) expect(request, pattern string) string {
 	u.Helper()
-	answer := u.try(request)
+	answer := u.try(request).String()
 	if !regexp.MustCompile("^" + pattern).MatchString(answer) {
 		u.Fatalf("%.200s\nanswers %.2000s\nwant %s", request, answer, pattern)
 	}
 	return answer
 }
 
-// await is expect for what comes in a while.
-func (u *user) await(request, pattern string) {
+// await polls with a GET request; see processtest.API.Await.
+func (u *user) await(request, want string, meanwhile ...string) {
 	u.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 *
-		time.Millisecond) {
-		if regexp.MustCompile("^" + pattern).MatchString(u.try(request)) {
-			return
-		}
-	}
-	u.expect(request, pattern)
+	processtest.Await(u.T, request, u.try, want, meanwhile...)
 }
+
+// healthy is the response of GET /health while no alert is critical.
+const healthy = `200 ^{"healthy":true`
 
 func decode[T any](u *user, request string) (v T) {
 	u.Helper()
@@ -174,7 +153,8 @@ func TestFiguresOfABroker(t *testing.T) {
 	u.produce("t", "a", "b", "c")
 	u.lease("g", "t", 1)
 	u.await("GET /topics/t/groups",
-		`200 .*"name":"g","queue":true,"members":1,"lag":3,.*"backlog":2,.*"topics":{"t":3}`)
+		`200 .*"name":"g","queue":true,"members":1,"lag":3,.*"backlog":2,.*"topics":{"t":3}`,
+		`200 ^{"items":\[\]}`, `200 "name":"g","queue":true,"members":[01],"lag":[03],`)
 	u.expect("GET /brokers",
 		`200 .*"stages":\[{"name":"produce".*"name":"shard 0","busy":(0\.|[1-9]).*"reactor 0","busy":(0\.|[1-9])`)
 	past := decode[report.History](u, "GET /history?series=pulsemq_topic_messages_produced_total:t"+
@@ -197,8 +177,7 @@ func TestFiguresOfABroker(t *testing.T) {
 func TestAClientIsFoundAndCutOff(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
-	client := must(pulsemq.Connect(t.Context(), u.brokers, pulsemq.ClientName("shop")))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers, pulsemq.ClientName("shop"))
 	must(must(client.NewProducer()).Send(t.Context(), &pulsemq.Message{Topic: "t"}))
 	_, _ = client.Admin().DescribeTopic(t.Context(), "nothing")
 	u.expect("GET /connections?match=shop", `200 .*"last_failure":"UNKNOWN_TOPIC"`)
@@ -213,26 +192,24 @@ func TestAClientIsFoundAndCutOff(t *testing.T) {
 func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
-	client := must(pulsemq.Connect(t.Context(), u.brokers))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers)
 	member := must(client.NewQueueConsumer("g", pulsemq.QueueTopics("t")))
-	u.await("GET /overview", `200 .*"members":1`)
+	u.await("GET /overview", `200 "members":1`, `200 "groups":\[(\]|{"name":"g",[^}]*"members":0)`)
 	must(0, member.Close(t.Context()))
-	u.await("GET /overview", `200 .*"members":0`)
+	u.await("GET /overview", `200 "members":0`, `200 "members":1`)
 	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }
 
 func TestAMemberThatNoSampleHasSeenIsAnEventToo(t *testing.T) {
 	t.Parallel()
-	u := userOf(t, startBroker(t, "admin.sample-interval=1h"))
+	u := userOf(t, processtest.Start(t, "admin.sample-interval=1h"))
 	u.expect(`POST /topics {"name":"t"}`, "201")
-	client := must(pulsemq.Connect(t.Context(), u.brokers))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers)
 	member := must(client.NewQueueConsumer("g", pulsemq.QueueTopics("t")))
-	u.await("GET /groups/g", `200 .*"members":\[{`) // which takes no sample
+	u.await("GET /groups/g", `200 "members":\[{`, "404 UNKNOWN_GROUP") // which takes no sample
 	must(0, member.Close(t.Context()))
-	u.await("GET /groups/g", `200 .*"members":\[\]`)
-	u.await("GET /overview", `200 .*"name":"g"`)
+	u.expect("GET /groups/g", `200 .*"members":\[\]`)
+	u.await("GET /overview", `200 "name":"g"`, `200 "groups":\[\]`)
 	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }
 
@@ -243,5 +220,5 @@ func TestDeadLettersAreFoundByTheirTopic(t *testing.T) {
 	u.produce("t", "a")
 	u.expect(settling("g", u.lease("g", "t", 1)[0], "reject"), "204")
 	u.await("GET /health", `200 .*"alarm":"DeadLetters","severity":"watch","scope":"topic",`+
-		`"subject":"t.dead",.*"detail":"1 in the .*pulsectl dlq peek t.dead `)
+		`"subject":"t.dead",.*"detail":"1 in the .*pulsectl dlq peek t.dead `, healthy)
 }

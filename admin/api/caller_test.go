@@ -13,6 +13,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/login/logintest"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // withIssuer returns the administrator of a broker that also accepts an issuer's tokens.
@@ -22,7 +23,7 @@ func withIssuer(t *testing.T) (*user, *logintest.Issuer) {
 	t.Cleanup(issuer.Close)
 	file := filepath.Join(t.TempDir(), "admin")
 	must(0, os.WriteFile(file, []byte("ops:"+secret), 0o600))
-	return userOf(t, startBroker(t, "security.admin-file="+file, "oidc.issuer="+issuer.URL,
+	return userOf(t, processtest.Start(t, "security.admin-file="+file, "oidc.issuer="+issuer.URL,
 		"oidc.audience="+logintest.Audience)).as("ops", secret), issuer
 }
 
@@ -39,7 +40,7 @@ func TestAReceiptOutlivesItsToken(t *testing.T) {
 	renewed := ops.bearing(issuer.Token("app", time.Hour, "workers"))
 	renewed.expect(settling("g", jobs[0], "extend"), "204")
 
-	first.await("GET /topics", "401")
+	first.await("GET /topics", "401", `200 "name":"t"`)
 	first.expect(settling("g", jobs[0], "ack"), "401")
 	ops.bearing(issuer.Token("other", time.Hour, "workers")).
 		expect(settling("g", jobs[0], "ack"), "409")
@@ -115,7 +116,7 @@ func TestOnePrincipalCannotUseUpTheClients(t *testing.T) {
 
 func TestFleetsOfWorkersDoNotFillThePool(t *testing.T) {
 	t.Parallel()
-	_, acquire := testPool(t, startBroker(t).Address)
+	_, acquire := testPool(t, processtest.Start(t).Address)
 	for service := range 100 {
 		for worker := range addressesMax + 1 { // each stays in use, like a worker that holds a job
 			login := Login{User: fmt.Sprint("service", service)}

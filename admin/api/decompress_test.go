@@ -12,6 +12,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestDecompressedBatchesShareOneBudget(t *testing.T) {
@@ -65,7 +66,7 @@ func produceCompressed(u *user) {
 
 func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 	t.Parallel()
-	u := userOf(t, startBroker(t))
+	u := userOf(t, processtest.Start(t))
 	produceCompressed(u)
 	u.expect("GET /topics/t/messages", `200 .*"value":"aaa`)
 	u.expect(`POST /groups/g/lease {"topic":"t"}`, `200 .*"value":"aaa`)
@@ -79,7 +80,7 @@ func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 func TestAJobKeepsItsAttemptWhenMemoryIsShort(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int32
-	u := newUserWith(t, startBroker(t).Address,
+	u := newUserWith(t, processtest.Start(t).Address,
 		pulsemq.ClientDecompressor(func(b proto.Batch) ([]byte, error) {
 			if calls.Add(1) == 1 {
 				return nil, pulsemq.ErrOverloaded

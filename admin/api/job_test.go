@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"fmt"
 	"sync"
 	"testing"
@@ -46,8 +47,8 @@ func TestJobsAreLeasedAndSettled(t *testing.T) {
 	if third := u.lease("g", "t", 1)[0]; again.Attempt != 2 || third.Attempt != 3 {
 		t.Errorf("attempts are %d and %d", again.Attempt, third.Attempt)
 	}
-	u.await("GET /health", `200 .*"Queue group g has permanently failed jobs"`)
-	u.await("GET /topics/t/groups", `200 .*"backlog":0,`) // neither dead nor leased ones count
+	u.await("GET /health", `200 .*"Queue group g has permanently failed jobs"`, healthy)
+	u.await("GET /topics/t/groups", `200 .*"backlog":0,`, `200 "backlog":[1-3],`) // neither dead nor leased ones count
 	u.expect(`POST /groups/g/discard {}`, `200 {"records":1,"executed":false}`)
 	u.expect(`POST /groups/g/discard {"execute":true}`, `200 {"records":1,"executed":true}`)
 	u.expect(`POST /groups/g/discard {}`, `200 {"records":0,`)
@@ -89,6 +90,18 @@ func TestWorkersShareJobs(t *testing.T) {
 	u.expect("GET /groups/g", `200 [^[]*"lag":0,`)
 }
 
+// fewerThanThree matches GET /dead-letters while three rejected jobs are being dead-lettered.
+const fewerThanThree = `200 "records":(0,"waiting":0|1,"waiting":1|2,"waiting":2),"replayed":0`
+
+// replay starts a replay, waits until it has sent a number of messages, and returns its ID.
+func (u *user) replay(request, sent string) string {
+	u.Helper()
+	var started Replay
+	must(0, json.Unmarshal([]byte(u.expect(request, "202")[len("202 "):]), &started))
+	u.await("GET /replays/"+started.ID, `200 "state":"done".*"records":`+sent+`,"targets"`, `200 "state":"running"`)
+	return started.ID
+}
+
 func TestReplayedLettersAreCounted(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"dead"}`, "201")
@@ -97,17 +110,17 @@ func TestReplayedLettersAreCounted(t *testing.T) {
 	for _, job := range u.lease("g", "t", 3) {
 		u.expect(settling("g", job, "reject"), "204")
 	}
-	u.await("GET /dead-letters", `200 .*"records":3,"waiting":3,"replayed":0,"maybe_replayed":0`)
-	u.expect(`POST /dead-letters/dead/replay {"execute":true,
-		"filters":{"topic":"t","group":"g","reason":"rejected","text":"no address"}}`, "202")
-	u.await("GET /dead-letters", `200 .*"waiting":3,"replayed":0,"maybe_replayed":3`)
-	u.await("GET /dead-letters/dead",
+	u.await("GET /dead-letters", `200 .*"records":3,"waiting":3,"replayed":0,"maybe_replayed":0`, fewerThanThree)
+	u.replay(`POST /dead-letters/dead/replay {"execute":true,
+		"filters":{"topic":"t","group":"g","reason":"rejected","text":"no address"}}`, "2")
+	u.expect("GET /dead-letters", `200 .*"waiting":3,"replayed":0,"maybe_replayed":3`)
+	u.expect("GET /dead-letters/dead",
 		`200 .*"letters":2,[^}]*"replayed":2}.*"letters":1,[^}]*"replayed":0}`)
-	u.expect(`POST /dead-letters/dead/replay {"execute":true}`, "202")
-	u.await("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"maybe_replayed":0`)
-	u.await("GET /dead-letters/dead", `200 .*"letters":1,[^}]*"replayed":1}`)
+	u.replay(`POST /dead-letters/dead/replay {"execute":true}`, "3")
+	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"maybe_replayed":0`)
+	u.expect("GET /dead-letters/dead", `200 .*"letters":1,[^}]*"replayed":1}`)
 	u.expect(`POST /topics/dead/trim {"before":"1","execute":true}`, "200")
-	u.await("GET /dead-letters", `200 .*"records":2,"waiting":0,"replayed":2,`)
+	u.expect("GET /dead-letters", `200 .*"records":2,"waiting":0,"replayed":2,`)
 }
 
 func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
@@ -118,14 +131,13 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	for _, job := range u.lease("g", "t", 3) {
 		u.expect(settling("g", job, "reject"), "204")
 	}
-	u.await("GET /dead-letters", `200 .*"sources":\["t"\],"records":3`)
+	u.await("GET /dead-letters", `200 .*"sources":\["t"\],"records":3`, fewerThanThree)
 	u.expect("GET /dead-letters/dead", `200 [^}]*"text":"no address","letters":2,.*"reasons":2`)
 	const replay = `POST /dead-letters/dead/replay {"filters":{"text":"no address"}`
 	u.expect(replay+"}", `200 .*"targets":\[{"topic":"t","records":2,"queue_groups":\["g"\]}\].*"executed":false`)
 	var id string
 	for _, sent := range []string{"2", "0"} {
-		id = decode[Replay](u, replay+`,"execute":true}`).ID
-		u.await("GET /replays/"+id, `200 .*"state":"done".*"records":`+sent+`,"targets"`)
+		id = u.replay(replay+`,"execute":true}`, sent)
 	}
 	u.with("Authorization", "Bearer another").expect("GET /replays/"+id, "404")
 	u.expect("GET /topics/t", `200 .*"records":5,`)
@@ -182,7 +194,8 @@ func TestJobsAreSnoozedListedAndRetriedNow(t *testing.T) {
 	u.expect("POST /groups/g/cancel "+fmt.Sprintf(job, 0), `200 {"jobs":1,"executed":true}`)
 	u.expect(`POST /topics/t/messages {"messages":[{"value":"later","delay_seconds":3600}]}`, "20")
 	u.await("GET /queues",
-		`200 .*"ready":0,"in_flight":1,"retrying":0,"dying":0,.*"scheduled":1,.*"dead_lettered":1}`)
+		`200 .*"ready":0,"in_flight":1,"retrying":0,"dying":0,.*"scheduled":1,.*"dead_lettered":1}`,
+		`200 "ready":[0-2],"in_flight":[0-2],"retrying":[0-2],"dying":[01],.*"scheduled":[01],.*"dead_lettered":[01]}`)
 	u.expect(`POST /topics/t/scheduled/cancel {"all":true,"id":"x"}`, `422 .*exactly one`)
 	u.expect(`POST /topics/t/scheduled/cancel {"all":true}`, `200 .*"matches":1`)
 	u.expect(`POST /topics/t/scheduled/cancel {"all":true,"execute":true}`, "200")
@@ -196,7 +209,8 @@ func TestALateAckCountsUnlessTheJobWasLeasedAgain(t *testing.T) {
 	late := u.lease("g", "t", 2)
 	u.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"extend","seconds":1},
 		{"receipt":%q,"outcome":"extend","seconds":1}]}`, late[0].Receipt, late[1].Receipt), "204")
-	u.await("GET /groups/g", `200 .*"queue":{"available":2,"leased":0`)
+	u.await("GET /groups/g", `200 "queue":{"available":2,"leased":0`,
+		`200 "queue":{"available":(0,"leased":2|1,"leased":1)`)
 	again := u.lease("g", "t", 1)[0]
 	if *again.Text != *late[0].Text { // the leases can expire in either order
 		late[0], late[1] = late[1], late[0]
@@ -215,17 +229,16 @@ func TestAMessageReplayedOnItsOwnIsNotReplayedAgain(t *testing.T) {
 	for _, job := range u.lease("g", "t", 3) {
 		u.expect(settling("g", job, "reject"), "204")
 	}
-	u.await("GET /dead-letters", `200 .*"records":3`)
+	u.await("GET /dead-letters", `200 "records":3`, fewerThanThree)
 	const replay = `POST /dead-letters/t.dead/replay `
 	u.expect(replay+`{"filters":{"message":"1"}}`, `422 .*PARTITION@OFFSET`)
 	u.expect(replay+`{"filters":{"message":"0@3"}}`, `422 .*has no message 0@3`)
 	for _, sent := range []string{"1", "0"} {
-		id := decode[Replay](u, replay+`{"filters":{"message":"0@1"},"execute":true}`).ID
-		u.await("GET /replays/"+id, `200 .*"state":"done".*"records":`+sent+`,"targets"`)
+		u.replay(replay+`{"filters":{"message":"0@1"},"execute":true}`, sent)
 	}
 	u.expect("GET /dead-letters", `200 .*"waiting":2,"replayed":1,"maybe_replayed":0`)
 	u.expect(replay+`{}`, `200 .*"records":2,"targets".*"singles":1`)
-	u.await("GET /replays/"+decode[Replay](u, replay+`{"execute":true}`).ID, `200 .*"state":"done"`)
+	u.replay(replay+`{"execute":true}`, "2")
 	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,`)
 	u.expect(replay+`{"filters":{"text":"a"}}`, `200 .*"repeats":1`)
 	u.expect("GET /topics/t", `200 .*"records":6,`)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestKeysAreCountedAndTheirOddOnesToldApart(t *testing.T) {
@@ -30,8 +31,7 @@ func TestKeysAreCountedAndTheirOddOnesToldApart(t *testing.T) {
 func TestKeysOfCompressedMessagesAreThoseOfTheNewest(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","partitions":1}`, "201")
-	client := must(pulsemq.Connect(t.Context(), u.brokers))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers)
 	producer := must(client.NewProducer(pulsemq.ProducerCompression(pulsemq.CompressionZstd)))
 	for i := range 1000 {
 		must(0, producer.SendAsync(t.Context(), &pulsemq.Message{Topic: "t",
@@ -51,8 +51,7 @@ func TestKeysOfCompressedMessagesAreThoseOfTheNewest(t *testing.T) {
 // The sample is called directly, since only so its bounds can be made small, and its time long.
 func TestSharesOfKeysAreOfTheSameTimeInEveryPartition(t *testing.T) {
 	u := newUser(t)
-	client := must(pulsemq.Connect(t.Context(), u.brokers))
-	defer client.Close()
+	client := processtest.Connect(t, u.brokers)
 	producer := must(client.NewProducer())
 	begin := time.Now().Add(-time.Hour)
 	send := func(topic string, partition uint32, key string, count int, at time.Duration) {

@@ -13,7 +13,7 @@ func TestTheManualsExamplesWork(t *testing.T) {
 		t.Skip("it needs curl 7.82 or later")
 	}
 	u := newUser(t)
-	script := `curl() { command curl --noproxy '*' -fsS "$@"; }; api=` + u.base + "\n"
+	script := `curl() { command curl --noproxy '*' -fsS "$@"; }; api=` + u.api.Base + "\n"
 	for _, block := range regexp.MustCompile("(?s)```sh\n(?:api=\\S+)?(.*?)```").
 		FindAllSubmatch(must(os.ReadFile("../../docs/operations/api.md")), -1) {
 		script += string(block[1])

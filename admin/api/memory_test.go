@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // smallAPI is an API in this process with the smallest memory.limit. It is called without a socket.
@@ -26,7 +27,7 @@ type smallAPI struct {
 }
 
 func newSmallAPI(t *testing.T, settings ...string) smallAPI {
-	brokers := startBroker(t, settings...).Address
+	brokers := processtest.Start(t, settings...).Address
 	a := New(Options{Anonymous: core.AnonymousAll, Memory: core.MemoryBudget{Max: 16 << 20},
 		Connect: func(ctx context.Context, l Login) (*pulsemq.Client, error) {
 			if l.User == "" {

@@ -19,8 +19,8 @@ func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
 	u.expect("POST /groups/g/pause", "204")
 	u.expect(settling("g", job, "ack"), "204")
 	u.expect(lease, none)
-	u.await("GET /groups/g", `200 .*"hold":"paused"`)
-	u.await("GET /health", `200 .*"Queue group g is paused"`)
+	u.expect("GET /groups/g", `200 .*"hold":"paused"`)
+	u.await("GET /health", `200 .*"Queue group g is paused"`, healthy)
 	u.expect(`PATCH /groups/g/settings {"set":{"breaker.failure.percent":"50",
 		"breaker.deliveries":"2","breaker.pause.ms":"1h"},"unset":["max.in.flight"]}`, "204")
 	u.expect("POST /groups/g/resume", "204")
@@ -28,8 +28,8 @@ func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
 	for _, job := range u.lease("g", "t", 3) {
 		u.expect(settling("g", job, "nack"), "204")
 	}
-	u.await("GET /health", `503 .*"alarm":"BreakerOpen"`)
+	u.await("GET /health", `503 .*"alarm":"BreakerOpen"`, healthy)
 	u.expect("GET /groups/g", `200 .*"hold":"breaker"`)
 	u.expect(`PATCH /groups/g/settings {"unset":["breaker.failure.percent"]}`, "204")
-	u.await("GET /health", "200")
+	u.await("GET /health", healthy, `503 "alarm":"BreakerOpen"`)
 }

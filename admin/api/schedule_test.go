@@ -32,7 +32,8 @@ func TestWhatIsScheduledIsListedAndCancelled(t *testing.T) {
 	u.expect("GET /topics/typo/scheduled", "404")
 	u.expect(`POST /topics/t/messages {"messages":[{"key":"k","value":"c","delay_seconds":9000},
 		{"key":"k","value":"a","delay_seconds":3000},{"id":"i","delay_seconds":6000}]}`, "200")
-	u.await("GET /overview", `200 .*"name":"t","partitions":1,"size_bytes":[1-9]\d*,"scheduled":3`)
+	u.await("GET /overview", `200 .*"name":"t","partitions":1,"size_bytes":[1-9]\d*,"scheduled":3`,
+		`200 "name":"t","partitions":1,`)
 	u.expect(cancel+`{"key":"k"}`, `200 {"count":{"matches":2,"looked":3,"complete":true}`)
 	u.expect(cancel+`{"key":"k","id":"i"}`, "422")
 	first := decode[List[NewMessage]](u, "GET /topics/t/scheduled?limit=1")

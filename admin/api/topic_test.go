@@ -3,12 +3,15 @@ package api
 import (
 	"bufio"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestTheLifeOfATopic(t *testing.T) {
@@ -51,7 +54,7 @@ func TestMessagesComeBackAsTheyWereSent(t *testing.T) {
 	large := strings.Repeat("€", 30_000)
 	u.produce("t", large)
 	u.expect("GET /topics/t/messages?from=4", `200 .*€","value_bytes":90000,"cut":true`)
-	if u.try("GET /topics/t/messages/0/4") != "200 "+large {
+	if u.try("GET /topics/t/messages/0/4").String() != "200 "+large {
 		t.Error("the whole value is another")
 	}
 	u.expect("GET /topics/t/messages/0/5", "404")
@@ -98,11 +101,11 @@ func TestASearchMeetsEveryRecordOnceAndSaysHowFarItIs(t *testing.T) {
 
 func TestATailShowsWhatArrivesAndDoesNotHoldUpAStop(t *testing.T) {
 	t.Parallel()
-	broker := startBroker(t)
+	broker := processtest.Start(t)
 	u := userOf(t, broker)
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	u.produce("t", "wanted before")
-	stream := u.open("GET /topics/t/tail?filter=wanted")
+	stream := must((&http.Client{Timeout: time.Minute}).Get(u.api.Base + "/topics/t/tail?filter=wanted"))
 	defer stream.Body.Close()
 	lines := bufio.NewReader(stream.Body)
 	next := func(text string) (line string) {

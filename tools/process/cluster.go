@@ -20,6 +20,14 @@ var Small = []string{"--set", "broker.shards=1", "--set", "broker.reactors=1",
 	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
 	"--set", "storage.min-free=1MiB"}
 
+// Set turns settings of the form key=value into a broker's arguments.
+func Set(settings ...string) (arguments []string) {
+	for _, setting := range settings {
+		arguments = append(arguments, "--set", setting)
+	}
+	return arguments
+}
+
 // Node is a member of a cluster through all its starts. Its fields may be changed between two.
 type Node struct {
 	*Process // of its last start; nil before the first
@@ -31,6 +39,10 @@ type Node struct {
 	// Clients, Peers and Operators are where it listens.
 	Clients, Peers, Operators string
 	Arguments                 []string
+	// Standalone starts the node as a single broker, without an ID or seeds.
+	Standalone bool
+	// WithoutKafka is for a release that doesn't know the setting kafka.port.
+	WithoutKafka bool
 }
 
 // Cluster is brokers that are each other's seeds.
@@ -106,10 +118,16 @@ func (c *Cluster) Launch(n *Node) (err error) {
 	if c.founders == 1 && n.ID == 1 {
 		seeds = []string{"auto"} // it founds the cluster with whatever data it has
 	}
+	var settings []string
+	if !n.WithoutKafka {
+		settings = Set("kafka.port=off")
+	}
+	if !n.Standalone {
+		settings = append(settings, Set(fmt.Sprint("broker.node-id=", n.ID), "cluster.listen="+n.Peers,
+			"cluster.seeds="+strings.Join(seeds, ","))...)
+	}
 	command := slices.Concat(n.Wrapper, []string{n.Program, "--data-dir", n.Data,
-		"--listen", n.Clients, "--admin", n.Operators, "--set", "kafka.port=off",
-		"--set", fmt.Sprint("broker.node-id=", n.ID), "--set", "cluster.listen=" + n.Peers,
-		"--set", "cluster.seeds=" + strings.Join(seeds, ",")}, n.Arguments)
+		"--listen", n.Clients, "--admin", n.Operators}, settings, n.Arguments)
 	n.Process, err = Launch(command[0], n.Log, command[1:]...)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -28,10 +29,14 @@ type Process struct {
 
 	command *exec.Cmd
 	log     string
+	logBase int64         // where this start's lines begin in the log
 	started chan struct{} // closed when the operators' port is open
 	ready   chan struct{} // closed when it serves
 	exited  chan struct{} // closed when it has ended
 	err     error         // how, once exited is closed
+
+	scraping sync.Mutex
+	counters Metrics // from the last scrape
 }
 
 // Start starts a broker and returns when it serves. Its log is added to a file.
@@ -61,6 +66,7 @@ func Launch(program, log string, arguments ...string) (*Process, error) {
 		return nil, err
 	}
 	fmt.Fprintf(file, "--- %v %q\n", time.Now().Format(time.TimeOnly), arguments)
+	p.logBase, _ = file.Seek(0, io.SeekEnd)
 	if err := p.command.Start(); err != nil {
 		file.Close()
 		return nil, err
@@ -107,6 +113,15 @@ func (p *Process) Said() string {
 		return err.Error()
 	}
 	return string(text[max(0, len(text)-saidBytesMax):])
+}
+
+// Logged returns everything that this process has logged. Earlier starts are not included.
+func (p *Process) Logged() string {
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text[min(p.logBase, int64(len(text))):])
 }
 
 // follow copies the log and tells when the broker has started and when it is ready.

@@ -3,8 +3,6 @@ package process
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -22,7 +20,7 @@ func AwaitVoters(brokers string, options ...pulsemq.ClientOption) error {
 		return err
 	}
 	defer client.Close()
-	for ; ; time.Sleep(20 * time.Millisecond) {
+	return Poll(ctx, readyWait, func() error {
 		d, err := client.Admin().DescribeCluster(ctx)
 		voters := 0
 		for _, n := range d.Nodes {
@@ -30,12 +28,6 @@ func AwaitVoters(brokers string, options ...pulsemq.ClientOption) error {
 				voters++
 			}
 		}
-		if voters >= votersMin {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("the cluster has %d voters, want %d: %w", voters, votersMin,
-				cmp.Or(err, ctx.Err()))
-		}
-	}
+		return cmp.Or(err, Want(voters >= votersMin, "the cluster has %d voters, want %d", voters, votersMin))
+	})
 }

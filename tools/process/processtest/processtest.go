@@ -1,13 +1,31 @@
-// Package processtest gives tests real PulseMQ programs. A test that asks for one is skipped under
-// -short. make test-process runs every package whose tests import this one.
+// Package processtest is the kit for tests that run real PulseMQ programs. It starts brokers and
+// clusters, runs pulsectl, calls the HTTP API and reads metrics:
+//
+//	c := processtest.StartCluster(t, 3)
+//	c.Ctl.Run("topic create orders --partitions 6")
+//	c.Nodes[2].Crash()
+//	c.Ctl.Await("cluster health", "3 node 3 is down", "0 3 of 3 nodes up")
+//	c.Nodes[0].API().Expect("GET /api/v1/topics/orders", `200 "partitions"`)
+//
+// The kit is strict, because a test that repeats a step until it succeeds hides faults. A write runs
+// once. Only reads are polled, and the test lists every error and response that may come before the
+// one that it waits for. Anything else fails the test at once.
+//
+// A test that asks for a program is skipped under -short. make test-process runs every package whose
+// tests import this one.
 package processtest
 
 import (
-	"path/filepath"
+	"context"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/tools/process"
 )
+
+// Patience is far longer than any step takes that works, even on a busy machine.
+const Patience = 2 * time.Minute
 
 // Programs returns the directory that holds pulsemq, pulsectl and pulsebench.
 func Programs(t testing.TB) string {
@@ -27,41 +45,47 @@ func find(t testing.TB, path func() (string, error)) string {
 		t.Skip("it starts real programs; make test-process runs it")
 	}
 	found, err := path()
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	return found
 }
 
-// Start starts a small broker on free ports with an empty data directory, and kills it when the
-// test ends. Each setting has the form key=value.
-func Start(t testing.TB, settings ...string) *process.Process {
-	t.Helper()
-	program, dir := Broker(t), t.TempDir()
-	arguments := append([]string{"--data-dir", filepath.Join(dir, "data"), "--listen",
-		"127.0.0.1:0", "--admin", "127.0.0.1:0"}, process.Small...)
-	for _, setting := range append([]string{"kafka.port=off"}, settings...) {
-		arguments = append(arguments, "--set", setting)
-	}
-	p, err := process.Start(program, filepath.Join(dir, "log"), arguments...)
-	if err != nil {
+// Must fails the test if there is an error.
+func Must(t testing.TB, err error) {
+	if t.Helper(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(p.Destroy)
-	return p
 }
 
-// StartCluster starts a cluster of small brokers, and kills them when the test ends. It returns
-// when the cluster can survive the loss of a node.
-func StartCluster(t testing.TB, nodes int) *process.Cluster {
+// Context returns the context for one step of a test. It ends after Patience.
+func Context(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// polling holds the tests that are inside Eventually.
+var polling sync.Map
+
+// Eventually polls until a state is reached. read must not change anything.
+//
+// A read that can fail returns an error: nil if the state is reached, the result of Want if the
+// response is complete and possible but not yet the wanted one, and otherwise what is wrong. Such an
+// error fails the test at once, unless it is listed as tolerated. A read that cannot fail, such as
+// one of the test's own variables, may return a bool.
+func Eventually[Read func() error | func() bool](t testing.TB, read Read, tolerated ...error) {
 	t.Helper()
-	c, err := process.NewCluster(Broker(t), t.TempDir(), nodes, process.Small...)
-	if err != nil {
-		t.Fatal(err)
+	if _, nested := polling.LoadOrStore(t, true); !nested {
+		defer polling.Delete(t)
 	}
-	t.Cleanup(c.Destroy)
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
+	poll, ok := any(read).(func() error)
+	if !ok {
+		poll = func() error { return Want(any(read).(func() bool)(), "the condition is still false") }
 	}
-	return c
+	Must(t, process.Poll(context.Background(), Patience, poll, tolerated...))
+}
+
+// Want returns nil if reached is true, and otherwise makes Eventually read again. The message
+// describes the current state.
+func Want(reached bool, format string, args ...any) error {
+	return process.Want(reached, format, args...)
 }
