@@ -156,6 +156,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.node = node
+	if err := awaitFirstSnapshots(ctx, node, int(b.config.Broker.Shards)); err != nil {
+		return err
+	}
 	health.WatchCluster(node.Views.Stale)
 	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
 	// the next garbage collection.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"math"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -13,9 +15,32 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
+// snapshotSource provides the shards' counters; see reactor.Node.
+type snapshotSource interface {
+	SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool)
+	Err() error
+}
+
+// awaitFirstSnapshots returns when every shard has published its counters. From then on, a scrape has
+// an older snapshot for a shard that is slow, and doesn't leave the shard out.
+func awaitFirstSnapshots(ctx context.Context, node snapshotSource, shards int) error {
+	for i := 0; i < shards; {
+		if snapshot, _ := node.SnapshotSince(i, math.MinInt64); snapshot != nil {
+			i++
+		} else if err := node.Err(); err != nil {
+			return err
+		} else if ctx.Err() != nil {
+			return reactor.ErrStopped
+		} else {
+			time.Sleep(samplePoll)
+		}
+	}
+	return nil
+}
+
 // shardSamples fetches what a shard has counted for the metrics page.
 type shardSamples struct {
-	node   *reactor.Node
+	node   snapshotSource
 	shard  int
 	choice disk.Choice
 	clock  core.Clock
@@ -56,12 +81,9 @@ func (s *shardSamples) newest() *shard.Snapshot {
 	}
 }
 
-// ShardSample returns nil until the shard has published a snapshot.
+// ShardSample returns the newest counters. awaitFirstSnapshots must have succeeded.
 func (s *shardSamples) ShardSample() *admin.ShardSample {
 	snapshot := s.newest()
-	if snapshot == nil {
-		return nil
-	}
 	return &admin.ShardSample{Snapshot: snapshot, Uring: s.choice.Driver == core.DiskUring,
 		UringRefused: s.choice.Refused != nil && runtime.GOOS == "linux",
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
