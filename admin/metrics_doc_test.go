@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
@@ -28,7 +29,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}
 			s.RemotePartitions = []shard.RemoteStats{{Topic: "t"}}
 			s.Members = []group.Members{{Group: "g", Members: 1}}
-			s.Queues = []group.QueueStats{{Group: "g", Windows: 1}}
+			s.Queues = []progress.QueueStats{{Group: "g", Windows: 1}}
 		}),
 	}})
 	m.options.Security = func() SecuritySample { return SecuritySample{} }

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 const (
@@ -68,7 +69,7 @@ func (g *groupSums) sum(name string) *groupSum {
 	if s == nil {
 		s = &groupSum{name: name}
 		s.samples.add(&group.Members{}, ofGroup)
-		s.samples.add(&group.Lag{}, ofGroup)
+		s.samples.add(&progress.Lag{}, ofGroup)
 		s.samples.add(&backlog{}, ofGroup)
 		g.byName[name] = s
 	}

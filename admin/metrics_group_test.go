@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // manyGroups are two shards that share a number of groups; each coordinates half of them.
@@ -20,7 +21,7 @@ func manyGroups(groups, partitions int) []ShardSource {
 			Partitions: samplePartitions(10, partitions/20,
 				func(i int) string { return fmt.Sprint("t", id, "-", i) })}
 		for i := range min(groups, groupSeriesMax) {
-			s.Lags = append(s.Lags, group.Lag{Group: fmt.Sprintf("group-%05d", i),
+			s.Lags = append(s.Lags, progress.Lag{Group: fmt.Sprintf("group-%05d", i),
 				Partitions: 2, Records: int64(10 + id), Nanos: int64(id+1) * 3e9})
 		}
 		for i := id; i < groups && len(s.Members) < groupSeriesMax; i += 2 {
@@ -28,7 +29,7 @@ func manyGroups(groups, partitions int) []ShardSource {
 				Members: 3})
 		}
 		if rest := groups - groupSeriesMax; rest > 0 {
-			s.LagOthers = group.Lag{Partitions: rest * 2, Records: int64(rest * (10 + id)),
+			s.LagOthers = progress.Lag{Partitions: rest * 2, Records: int64(rest * (10 + id)),
 				Nanos: 60e9}
 		}
 		shards = append(shards, fixedShard{&ShardSample{Snapshot: s}})
@@ -88,13 +89,13 @@ func TestQueueSeries(t *testing.T) {
 	source := func(id int) ShardSource {
 		return shardOf(func(s *shard.Snapshot) {
 			s.Shard = core.ShardID(id)
-			s.Queue = group.QueueCounts{Delivered: 100, Redelivered: 7, Acked: 90, Nacked: 5,
+			s.Queue = progress.QueueCounts{Delivered: 100, Redelivered: 7, Acked: 90, Nacked: 5,
 				TimedOut: 2, Dying: 3, Dead: 1, Trimmed: 4}
 			s.DeadLettersStored, s.DeadLetterFailures = 3, 6
-			s.Lags = []group.Lag{{Group: "mails", Records: 5}, {Group: "stream", Records: 6}}
-			s.Queues = []group.QueueStats{{Group: "mails", Windows: 2, WindowsFull: id, Records: 10,
+			s.Lags = []progress.Lag{{Group: "mails", Records: 5}, {Group: "stream", Records: 6}}
+			s.Queues = []progress.QueueStats{{Group: "mails", Windows: 2, WindowsFull: id, Records: 10,
 				Leased: 4, Delayed: 3, DyingNow: 2, DeadNow: 1,
-				QueueCounts: group.QueueCounts{Delivered: 50, Redelivered: 5, Acked: 40}}}
+				QueueCounts: progress.QueueCounts{Delivered: 50, Redelivered: 5, Acked: 40}}}
 		})
 	}
 	m := NewMetrics(MetricsOptions{Node: fixedNode{}, PerTopic: true,

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 const (
@@ -35,7 +35,7 @@ type Monitor struct {
 	page        *page
 	history     *history.Store
 	sampled     time.Time
-	readers     map[group.Reader]int64
+	readers     map[progress.Reader]int64
 	desertions  desertions
 	connections connectionList
 }

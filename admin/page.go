@@ -12,7 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // kind is the type of a metric family in the text format.
@@ -35,7 +35,7 @@ type page struct {
 	// text, the groups that read each topic, how often each group coordinated by this node has lost
 	// its last member, and the transaction that delays each topic's overdue restore point.
 	values     map[history.Key]float64
-	readers    map[group.Reader]int64
+	readers    map[progress.Reader]int64
 	desertions map[string]uint64
 	blockers   map[string]string
 	texts      texts
@@ -76,7 +76,7 @@ func (p *page) beginSample() {
 		p.texts.known = map[string]string{}
 	}
 	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
-	p.readers, p.desertions = map[group.Reader]int64{}, map[string]uint64{}
+	p.readers, p.desertions = map[progress.Reader]int64{}, map[string]uint64{}
 	p.blockers = map[string]string{}
 }
 

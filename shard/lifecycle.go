@@ -16,7 +16,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
-	m.intents.Shard, m.remote.Shard = &m.Shard, &m.Shard
+	m.progress.Shard, m.intents.Shard, m.remote.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.cold.Init(&m.Shard)
 	m.Cold = &m.cold
 	m.counts.init()

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/remote"
 	"github.com/pulsemq/pulsemq/shard/remote/cold"
@@ -40,6 +41,7 @@ type Machine struct {
 	fetches       fetchShard
 	subscriptions subscriptionShard
 	groups        group.Shard
+	progress      progress.Shard
 	groupCounts   []*groupCount
 	queues        queue.Shard
 	schedules     schedule.Shard

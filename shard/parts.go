@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/remote"
 	"github.com/pulsemq/pulsemq/shard/schedule"
@@ -105,7 +106,7 @@ func newCoordinator(s *partitionState) port.Part {
 	return s.machine.groups.NewCoordinator(&s.Partition)
 }
 func newCursors(s *partitionState) port.Part {
-	return s.machine.groups.NewCursors(&s.Partition, func() port.Intents { return s.transactions() })
+	return s.machine.progress.NewLog(&s.Partition, func() port.Intents { return s.transactions() })
 }
 func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
 func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
@@ -151,8 +152,8 @@ func (s *partitionState) partBySection(id section) port.Part {
 }
 
 // cursors returns the cursors of a data partition.
-func (s *partitionState) cursors() *group.Cursors {
-	return s.partBySection(sectionCursors).(*group.Cursors)
+func (s *partitionState) cursors() *progress.Log {
+	return s.partBySection(sectionCursors).(*progress.Log)
 }
 
 // existing returns the part of type T if the partition has created one, and nil otherwise.
@@ -169,10 +170,10 @@ func existing[T port.Part](s *partitionState) (none T) {
 type Parts struct {
 	*port.Partition
 	Log         *segment.Log
-	Groups      *group.Shard // shard-wide, like Queues
+	Progress    *progress.Shard // shard-wide, like Queues
 	Queues      *queue.Shard
 	Coordinator *group.Coordinator  // nil except on core.GroupsTopic
-	Cursors     *group.Cursors      // nil while no group reads the partition
+	Cursors     *progress.Log       // nil while no group reads the partition
 	Queue       *queue.Partition    // nil while no group reads the partition
 	Scheduler   *schedule.Scheduler // nil except on a schedule topic
 	Remote      *remote.Part        // nil unless the partition is, was or may become tiered
@@ -180,11 +181,11 @@ type Parts struct {
 
 // Parts returns a partition's components, or only the shard-wide ones if it is not here.
 func (m *Machine) Parts(id core.PartitionID) Parts {
-	parts := Parts{Groups: &m.groups, Queues: &m.queues}
+	parts := Parts{Progress: &m.progress, Queues: &m.queues}
 	if p := m.partitions[id]; p != nil {
 		s := &p.partitionState
 		parts.Partition, parts.Log = &s.Partition, s.Log
-		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*group.Cursors](s)
+		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*progress.Log](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
 		parts.Remote = s.remotePart()
 	}

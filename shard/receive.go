@@ -40,7 +40,7 @@ func (m *Machine) Receive(r *mail.Request) {
 		core.Assert(m.metadata != nil, "reactors send metadata commands to the shard that owns the metadata")
 		m.metadata.Receive(r)
 	case mail.RequestCursors:
-		m.groups.Committed(r)
+		m.progress.Committed(r)
 	case mail.RequestShareGroup:
 		m.groups.ForwardShareGroup(r)
 	case mail.RequestLagging:
@@ -85,15 +85,15 @@ func (m *Machine) Message(r *mail.Message) {
 		m.Answered(r)
 	case mail.MessageFindOffsets:
 		if !m.clustered() || m.replicas.servesAll(r) {
-			m.groups.FindOffsets(r)
+			m.progress.FindOffsets(r)
 		}
 	case mail.MessageDeleteOffsets:
 		if !m.clustered() || m.replicas.servesAll(r) {
-			m.groups.DeleteOffsets(r)
+			m.progress.DeleteOffsets(r)
 		}
 	case mail.MessageListOffsets:
 		if !m.clustered() || m.replicas.servesAll(r) {
-			m.groups.ListOffsets(r)
+			m.progress.ListOffsets(r)
 		}
 	case mail.MessageJoinTransaction, mail.MessageTransactionNumber:
 		m.handleCoordinatorMessage(r)

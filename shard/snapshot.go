@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
@@ -37,11 +38,12 @@ type Snapshot struct {
 	port.Stats
 	Counts
 	Replication
+	progress.CommitCounts
 	group.Counters
 	queue.DeadLetters
 	schedule.Totals
-	Scheduled  []schedule.Stats  // of the schedule topics that it leads
-	Queue      group.QueueCounts // of all queue groups
+	Scheduled  []schedule.Stats     // of the schedule topics that it leads
+	Queue      progress.QueueCounts // of all queue groups
 	Shard      core.ShardID
 	TakenAt    int64 // monotonic clock at that moment
 	Store      segment.Stats
@@ -53,10 +55,10 @@ type Snapshot struct {
 	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics or new partitions that could not be added to a group because the group reached its size limit."`
 	Members            []group.Members // of the first groups by name
 	// The lag of groups that have committed here. Only the first groups in name order are listed.
-	Lags        []group.Lag
-	LagOthers   group.Lag          // the sum of the remaining groups
-	Queues      []group.QueueStats // the queue groups among those in Lags
-	QueueOthers group.QueueStats   // the sum of the remaining queue groups
+	Lags        []progress.Lag
+	LagOthers   progress.Lag          // the sum of the remaining groups
+	Queues      []progress.QueueStats // the queue groups among those in Lags
+	QueueOthers progress.QueueStats   // the sum of the remaining queue groups
 
 	Transactions            coordinator.Stats
 	Intents                 intent.Counts
@@ -69,8 +71,8 @@ type Snapshot struct {
 	Cold             cold.Stats
 	RemotePartitions []RemoteStats // those that it leads and that use the bucket
 
-	Readers   map[group.Reader]int64 // lag in records, by reader and topic
-	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
+	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
+	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
 	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
 	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`
@@ -86,7 +88,8 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	s := &Snapshot{
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
-		DeadLetters: m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
+		CommitCounts: m.progress.Counts,
+		DeadLetters:  m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
 		Totals:        m.schedules.Counts,
 		TakenAt:       m.Now,
 		Store:         m.Store.Stats(),
@@ -131,9 +134,9 @@ func (m *Machine) Snapshot() *Snapshot {
 	s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, s.Transactions.OverdueNanos)
 	s.Intents, s.TransactionLoss = m.intents.Counts, m.RecentTransactionLoss()
 	s.Members = group.GroupMembers(coordinators)
-	s.Lags, s.LagOthers = m.groups.Lags()
-	s.Readers = m.groups.Lag.DoneReaders
-	s.Queues, s.QueueOthers = m.groups.Lag.DoneQueues, m.groups.Lag.DoneQueueOthers
+	s.Lags, s.LagOthers = m.progress.Lags()
+	s.Readers = m.progress.Lag.DoneReaders
+	s.Queues, s.QueueOthers = m.progress.Lag.DoneQueues, m.progress.Lag.DoneQueueOthers
 	return s
 }
 

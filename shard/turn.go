@@ -65,9 +65,10 @@ func (m *Machine) Flush() {
 	if m.metadata != nil {
 		m.metadata.Run()
 	}
-	m.groups.CheckClaims()
+	m.progress.CheckClaims()
 	m.ReceiveLoopback(m.Message)
-	m.groups.FlushCursors()
+	m.queues.Flush()
+	m.progress.Flush()
 	if m.intents.Busy() { // a coordinator on this shard logs the joins with the same fsync as their writes
 		m.intents.Flush()
 		m.ReceiveLoopback(m.Message)
@@ -103,7 +104,7 @@ func (m *Machine) runReads() {
 func (m *Machine) Busy() bool {
 	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.advanced.Len() > 0 ||
 		m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() || m.schedules.Busy() ||
-		m.HasPendingMessages() || m.CanResumeReader() || m.groups.Busy() || m.queues.Busy() {
+		m.HasPendingMessages() || m.CanResumeReader() || m.progress.Busy() || m.queues.Busy() {
 		return true
 	}
 	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
@@ -120,7 +121,8 @@ func (m *Machine) ParkTimeout(limit int64) int64 {
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no
 // write that it rejected is waiting to be retried.
 func (m *Machine) Idle() bool {
-	return m.groups.Idle() && m.intents.Idle() && m.coordinators.Idle() && m.Store.Quiet()
+	return m.groups.Idle() && m.queues.Idle() && m.progress.Idle() &&
+		m.intents.Idle() && m.coordinators.Idle() && m.Store.Quiet()
 }
 
 // Err returns the fatal error that must end the process, or nil.

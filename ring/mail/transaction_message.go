@@ -19,7 +19,7 @@ const (
 	// within its epoch. Body is a NumberQuery. The response has the number in Records, or the code
 	// TRANSACTION_BUSY with a ChallengeToken in Body.
 	MessageTransactionNumber MessageKind = 0x72
-	// MessageStageOffset asks a partition to stage a Kafka client's offset. Package shard/group
+	// MessageStageOffset asks a partition to stage a Kafka client's offset. Package shard/progress
 	// defines its Body.
 	MessageStageOffset MessageKind = 0x73
 	// MessageGetStableOffset is a MessageGetOffset that first waits for the transactions that have

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/hex"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // Golden records: a stable classic group with one member, and a queue group with settings.
@@ -44,8 +46,8 @@ func FuzzRecordsOfKafkasGroups(f *testing.F) {
 			g.AppendRecord(nil)
 			g.subscribed()
 		}
-		if offset, epoch, metadata, code := parseOffset(b); code == 0 &&
-			!bytes.Equal(appendOffset(offset, epoch, metadata), b) {
+		if offset, epoch, metadata, code := progress.ParseOffset(b); code == 0 &&
+			!bytes.Equal(progress.AppendOffset(offset, epoch, metadata), b) {
 			t.Errorf("the offset %x is written otherwise", b)
 		}
 	})

@@ -70,7 +70,7 @@ func (m *Shard) FlushGroups() {
 func (c *Coordinator) flush() bool {
 	p, m := c.partition, c.shard()
 	for len(c.dirty) > 0 {
-		payload := append(m.cursorPayload[:0], groupFrameVersion)
+		payload := append(m.payload[:0], groupFrameVersion)
 		var records [][]byte
 		n := 0
 		for ; n < len(c.dirty); n++ {
@@ -88,7 +88,7 @@ func (c *Coordinator) flush() bool {
 			payload = appendGroupEntry(payload, kind, e.Name, body)
 			records = append(records, record)
 		}
-		m.cursorPayload = payload
+		m.payload = payload
 		index, err := p.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
 		if err != nil {
 			if errors.Is(err, segment.ErrStoreStopping) {

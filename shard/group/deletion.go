@@ -6,8 +6,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // A group is deleted in three steps: every shard reports the group's committed offsets, every shard
@@ -39,14 +39,6 @@ type deletion struct {
 	owner       int64        // the highest epoch that owns a partition
 	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
 	needed      bool         // some partition needs the progress of this queue group
-}
-
-// later returns the later of two wall-clock timestamps, compared in steady time. 0 means none.
-func (m *Shard) later(a, b int64) int64 {
-	if a == 0 || b != 0 && m.SteadyOf(b) > m.SteadyOf(a) {
-		return b
-	}
-	return a
 }
 
 func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *proto.Error {
@@ -112,96 +104,6 @@ func (d *deletion) cancelRPCs() {
 	}
 }
 
-// FindOffsets responds with a summary of a group's commits to this shard's partitions.
-func (m *Shard) FindOffsets(r *mail.Message) {
-	answer := mail.Message{Owner: -1}
-	for _, cs := range m.cursorPartitions {
-		s, ok := cs.Table.Get(r.Group)
-		if !ok || cs.Retired {
-			continue
-		}
-		answer.Owner = max(answer.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
-		if s.Offset >= 0 {
-			answer.Time = m.later(answer.Time, s.Time)
-		}
-		if cs.hasStagedOffset(r.Group) { // it counts as a commit that was made just now
-			answer.Time = m.later(answer.Time, m.StampMillis())
-		}
-		if cs.needsProgress(r.Group, s.Offset) {
-			answer.Records++
-		}
-	}
-	m.AnswerRPC(r.From, r.RequestID, answer)
-}
-
-// needsProgress reports whether a queue group's state must be kept. Without that state, finished
-// jobs could run again, or retention could delete jobs that are unfinished or not yet produced.
-func (cs *Cursors) needsProgress(group string, committed int64) bool {
-	reached := committed
-	for _, w := range cs.Table.Windows(group) {
-		reached = max(reached, w.High())
-	}
-	return reached > int64(cs.Replica.LogStartOffset()) ||
-		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished()
-}
-
-// cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
-type cursorDeletion struct {
-	shard       *Shard
-	outstanding int
-	lost        bool // an entry did not reach the disk
-
-	from      mail.Address // the requester
-	requestID uint64       // 0 if no response is expected
-}
-
-// DeleteOffsets deletes a group's offsets from this shard's partitions.
-func (m *Shard) DeleteOffsets(r *mail.Message) {
-	if slices.ContainsFunc(m.deletions, func(d *cursorDeletion) bool {
-		return d.from == r.From && d.requestID == r.RequestID
-	}) {
-		return // a retry; the response follows when the deletion is durable
-	}
-	d := &cursorDeletion{shard: m, from: r.From, requestID: r.RequestID}
-	m.deletions = append(m.deletions, d)
-	m.deleteCursors(r.Group, r.Owner, d)
-}
-
-// deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
-func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
-	d.outstanding = 1
-	for _, cs := range m.cursorPartitions {
-		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
-			d.outstanding++
-			cs.Write(&CursorWrite{Entry: cursor.Entry{Kind: cursor.Delete, Group: group},
-				Waiter: d})
-		}
-	}
-	d.done()
-}
-
-// Written marks one partition as done.
-func (d *cursorDeletion) Written(*CursorWrite, cursor.Outcome) { d.done() }
-
-// Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
-func (d *cursorDeletion) Failed(_ *CursorWrite, err *proto.Error) {
-	d.lost = d.lost || err.Code != proto.CodeUnknownTopic
-	d.done()
-}
-
-// done marks one partition as done, and responds to the coordinator after the last. If any entry
-// was lost, it does not respond, and the coordinator retries.
-func (d *cursorDeletion) done() {
-	if d.outstanding--; d.outstanding > 0 || d.requestID == 0 {
-		return
-	}
-	m := d.shard
-	m.deletions = slices.DeleteFunc(m.deletions, func(o *cursorDeletion) bool { return o == d })
-	if !d.lost {
-		m.AnswerRPC(d.from, d.requestID, mail.Message{})
-	}
-}
-
 // Answered handles a shard's response, and starts the next step after the last one.
 func (d *deletion) Answered(answer *mail.Message) {
 	c := d.coordinator
@@ -211,7 +113,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 	}
 	m := c.shard()
 	if !d.deleting {
-		d.owner, d.latest = max(d.owner, answer.Owner), m.later(d.latest, answer.Time)
+		d.owner, d.latest = max(d.owner, answer.Owner), progress.Later(m.Shard, d.latest, answer.Time)
 		d.needed = d.needed || e.Kind == Queue && answer.Records > 0
 	}
 	if d.outstanding--; d.outstanding > 0 {
@@ -308,4 +210,18 @@ func (c *Coordinator) logExpired() {
 		"groups", c.expired[:min(len(c.expired), expiredNamesMax)], "offsets_retention",
 		m.Options.OffsetsRetention.String())
 	c.expired = nil
+}
+
+// FindGroup tells a shard whether the group of a claim exists. A group that is being deleted counts
+// as existing only while the deletion can still be canceled. If joins are paused, the claim shows
+// that the offset reset is still in progress.
+func (c *Coordinator) FindGroup(r *mail.Message) {
+	e, answer := c.ByName[r.Group], mail.Message{}
+	if e != nil {
+		e.joinPause.extend(c.shard().Now)
+	}
+	if e == nil || e.deletion != nil && e.deletion.certain {
+		answer.Code = proto.CodeUnknownGroup
+	}
+	c.shard().AnswerRPC(r.From, r.RequestID, answer)
 }

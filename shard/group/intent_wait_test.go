@@ -5,7 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 func TestResentOffsetRequestWaitsOnce(t *testing.T) {
@@ -24,7 +24,7 @@ func TestResentOffsetRequestWaitsOnce(t *testing.T) {
 		}
 		return ours
 	}
-	for i := range uint64(group.CursorWritesMax) {
+	for i := range uint64(progress.WritesMax) {
 		n.Owner(n.id).Message(&mail.Message{Kind: mail.MessageGetStableOffset, From: from.Address(),
 			RequestID: requestID + i%2, Partition: n.id, Group: "g"})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
@@ -56,7 +57,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	if b.Op == mail.OffsetsSeekQueue || b.Op == mail.OffsetsDeleteQueue {
 		kind = Queue
 		for i := range b.Offsets {
-			b.Offsets[i].LastEpoch = lastEpochOfQueues
+			b.Offsets[i].LastEpoch = progress.LastEpochOfQueues
 		}
 	}
 	if b.Op == mail.OffsetsCommit && b.Generation < 0 || b.Op == mail.OffsetsSeekQueue {
@@ -269,11 +270,11 @@ func (c *offsetsCall) advance() {
 			message.Kind, message.Body = mail.MessageStageOffset, c.transaction.stageBody(o)
 		case c.epoch != 0:
 			message.Kind, message.Owner = mail.MessageSetOffset, c.epoch
-			message.Body = appendOffset(o.Offset, o.LastEpoch, o.Metadata)
+			message.Body = progress.AppendOffset(o.Offset, o.LastEpoch, o.Metadata)
 		case c.unstable: // the client will ask again, so do not add more waits
 			o.Code = proto.CodeTransactionBusy
 			continue
-		case b.Stable && m.transactionsEnabled():
+		case b.Stable && progress.TransactionsEnabled(m.Shard):
 			if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
 				message.Owner = c.claimEpochs[c.next]
 			}
@@ -304,7 +305,7 @@ func (q *offsetRPC) Answered(answer *mail.Message) {
 		o.Code = answer.Code
 		c.unstable = c.unstable || o.Code == proto.CodeTransactionBusy
 	default:
-		o.Offset, o.LastEpoch, o.Metadata, o.Code = parseOffset(answer.Body)
+		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(answer.Body)
 	}
 	c.outstanding--
 	c.advance()

@@ -28,7 +28,7 @@ func TestKafkaCommitOfTheSameWritesNothing(t *testing.T) {
 	for range 3 {
 		n.offsets(mail.OffsetsCommit, "", -1, 5)
 	}
-	expect(t, "frames", n.Machines[0].Parts(0).Groups.Counts.CursorFrames, 1)
+	expect(t, "frames", n.Machines[0].Parts(0).Progress.Counts.CursorFrames, 1)
 }
 
 // A retry of an earlier commit never undoes a later one.

@@ -6,8 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // transactionalCommit is the part of an offsetsCall that only TxnOffsetCommit needs. After the usual
@@ -29,7 +30,7 @@ type transactionalCommit struct {
 func (c *Coordinator) newTransactionalCommit(call *offsetsCall) (*transactionalCommit, *proto.Error) {
 	topic := c.shard().Ports.View().TopicByName(core.TransactionsTopic)
 	if topic == nil {
-		return nil, errNoTransactions
+		return nil, progress.ErrNoTransactions
 	}
 	if !c.shard().CanSendRPC() {
 		return nil, errOverloadedGroups
@@ -74,7 +75,7 @@ func (t *transactionalCommit) Answered(answer *mail.Message) {
 // stageBody returns the body of the message that stages an offset.
 func (t *transactionalCommit) stageBody(o *mail.GroupOffset) []byte {
 	c := t.call
-	return appendStageOffset(c.body.Transaction.ID, &cursor.Entry{Kind: cursor.Seek, Group: c.group,
+	return progress.AppendStageOffset(c.body.Transaction.ID, &cursor.Entry{Kind: cursor.Seek, Group: c.group,
 		Epoch: c.epoch, Offset: o.Offset, LastEpoch: o.LastEpoch, Metadata: o.Metadata,
 		Intent: core.IntentID{Producer: c.body.Transaction.Producer}, Number: t.number})
 }

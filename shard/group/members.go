@@ -1,5 +1,7 @@
 package group
 
+import "github.com/pulsemq/pulsemq/shard/progress"
+
 // Members is the member count of a group that the shard coordinates.
 type Members struct {
 	Group   string
@@ -8,14 +10,14 @@ type Members struct {
 	TimesEmptied uint64
 }
 
-// GroupMembers returns the first reportedGroupsMax groups by name, across all coordinators.
+// GroupMembers returns the first progress.ReportedGroupsMax groups by name, across all coordinators.
 func GroupMembers(coordinators []*Coordinator) []Members {
 	total := 0
 	for _, c := range coordinators {
 		total += len(c.sorted)
 	}
 	next := make([]int, len(coordinators))
-	list := make([]Members, 0, min(total, reportedGroupsMax))
+	list := make([]Members, 0, min(total, progress.ReportedGroupsMax))
 	for len(list) < cap(list) {
 		first := -1
 		for i, c := range coordinators {

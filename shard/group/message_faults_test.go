@@ -57,7 +57,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 		}
 		for i, m := range n.Machines {
 			n.Until("the end of all questions", func() bool { return m.PendingRPCs() == 0 })
-			if m.Parts(0).Groups.Busy() {
+			if m.Parts(0).Progress.Busy() {
 				t.Errorf("seed %d: shard %d has claims left", seed, i)
 			}
 		}

@@ -2,9 +2,7 @@ package group
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 )
 
 // A native client claims a partition before it reads, which fences the previous owner. Kafka's
@@ -50,40 +48,4 @@ func (e *groupState) claimEpochs(b *mail.GroupOffsets) []int64 {
 		}
 	}
 	return epochs
-}
-
-// claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
-// It returns false if there is no owner to fence. The group must have no staged offset, because a
-// new owner epoch would discard it.
-func (cs *Cursors) claimForFetch(r *mail.Message) bool {
-	if known, _ := cs.Table.Get(r.Group); r.Owner <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
-		return false
-	}
-	w := &fetchClaim{cursors: cs, fetch: *r}
-	w.Entry = cursor.Entry{Kind: cursor.Own, Group: r.Group, Epoch: r.Owner}
-	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
-	switch {
-	case cs.checkRoom(w.Growth) != nil: // the group has no owner here, and no room for one
-		return false
-	case cs.Writes >= CursorWritesMax || cs.Groups.claims.Len() >= claimsMax:
-		w.Failed(nil, ErrOverloadedCursor)
-	default:
-		cs.Write(&w.CursorWrite)
-	}
-	return true
-}
-
-// fetchClaim is a claim that a fetch of stable offsets waits for.
-type fetchClaim struct {
-	CursorWrite
-	cursors *Cursors
-	fetch   mail.Message
-}
-
-// Written continues the fetch.
-func (w *fetchClaim) Written(*CursorWrite, cursor.Outcome) { w.cursors.GetOffset(&w.fetch) }
-
-// Failed fails the fetch.
-func (w *fetchClaim) Failed(_ *CursorWrite, err *proto.Error) {
-	w.cursors.Groups.AnswerRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
 }

@@ -2,7 +2,7 @@ package queue
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -11,7 +11,7 @@ import (
 // countOutcomes records delivery outcomes for the circuit breaker.
 func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	if failed > 0 {
-		q.count(group.QueueCounts{Failed: uint64(failed)})
+		q.count(progress.QueueCounts{Failed: uint64(failed)})
 	}
 	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
 		t.next.Succeeded += succeeded

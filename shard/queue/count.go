@@ -3,28 +3,28 @@ package queue
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // count adds to the counters of the group and the shard.
-func (q *queueGroup) count(c group.QueueCounts) {
+func (q *queueGroup) count(c progress.QueueCounts) {
 	q.counts.Add(&c)
 	q.shard().Counts.Add(&c)
 }
 
 // GroupStats returns a group's statistics in the partition, or false if it is not a queue group
 // here.
-func (p *Partition) GroupStats(name string) (group.QueueStats, bool) {
+func (p *Partition) GroupStats(name string) (progress.QueueStats, bool) {
 	q := p.byName[name]
 	if q == nil || !q.started() {
-		return group.QueueStats{}, false
+		return progress.QueueStats{}, false
 	}
 	return q.stats(), true
 }
 
 // stats returns the group's statistics in the partition.
-func (q *queueGroup) stats() group.QueueStats {
-	g := group.QueueStats{QueueCounts: q.counts, Windows: 1}
+func (q *queueGroup) stats() progress.QueueStats {
+	g := progress.QueueStats{QueueCounts: q.counts, Windows: 1}
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
 		w := v.window

@@ -3,7 +3,7 @@ package queue
 import (
 	"math"
 
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -186,7 +186,7 @@ func (q *queueGroup) Expire() {
 		if e.TimedOut > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}
-		q.count(group.QueueCounts{TimedOut: uint64(e.TimedOut)})
+		q.count(progress.QueueCounts{TimedOut: uint64(e.TimedOut)})
 		q.countOutcomes(0, e.TimedOut)
 		v.failAllPermanently(e.Exhausted, window.TimedOut)
 		v.failAllPermanently(e.Abandoned, window.Abandoned)

@@ -17,8 +17,8 @@
 //
 // group.go holds the shared state: a group in one partition, with its window, which tracks the
 // records from the oldest unfinished one to the newest delivered one (package window). The state
-// changes of one turn go into a single log entry (frame), together with the offsets of the
-// partition's other groups. A record that fails permanently then goes to dead_letter_writer.go,
+// changes of one turn go to the partition's progress log (package progress) as a single
+// entry. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.
 //
 // An ack in a transaction holds the record until the transaction ends (hold.go).

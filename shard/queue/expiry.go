@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/expiry"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -91,7 +91,7 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 		}
 		c.ended += v.window.Close(c.span.Tag, base, end)
 		if expired {
-			q.count(group.QueueCounts{Expired: uint64(end - base)})
+			q.count(progress.QueueCounts{Expired: uint64(end - base)})
 		}
 		if expired && q.partition.Topic.Config.Message.Expired == core.ExpiredDeadLetter {
 			v.failPermanently(base, end, attempts, window.TTLExpired, "")
@@ -106,9 +106,9 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 func (q *queueGroup) countRemoved(records uint64) {
 	if c := &q.partition.Topic.Config; c.RemovesOnlyExpired() &&
 		c.Message.Expired == core.ExpiredDrop {
-		q.count(group.QueueCounts{Expired: records})
+		q.count(progress.QueueCounts{Expired: records})
 	} else {
-		q.count(group.QueueCounts{Trimmed: records})
+		q.count(progress.QueueCounts{Trimmed: records})
 		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",
 			"group", q.name, "topic", q.partition.Topic.Name, "partition", q.partition.Number,
 			"jobs", records)

@@ -6,20 +6,18 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/group"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// opBatch holds one group's ops in a frame, and the requests and deliveries that wait for them.
+// opBatch holds one group's ops in the progress log, and the requests and deliveries that wait for them.
 type opBatch struct {
+	progress.Write
 	queue   *queueGroup
-	header  window.Header
-	ops     []window.Op
 	settles []*settlement
 	grants  []*grant
-	next    *opBatch // the next group in the same frame
 }
 
 var opBatches = port.NewPool[opBatch]()
@@ -27,28 +25,12 @@ var opBatches = port.NewPool[opBatch]()
 // release returns the opBatch to its pool.
 func (t *opBatch) release() {
 	shard := t.queue.partition.Shard
-	clear(t.ops)
+	clear(t.Ops)
 	clear(t.settles)
 	clear(t.grants)
-	*t = opBatch{ops: t.ops[:0], settles: t.settles[:0], grants: t.grants[:0]}
+	*t = opBatch{Write: progress.Write{Ops: t.Ops[:0], Entry: cursor.Entry{Queue: t.Entry.Queue[:0]}},
+		settles: t.settles[:0], grants: t.grants[:0]}
 	opBatches.Put(shard, t)
-}
-
-// encode appends an entry with as many ops as fit in the payload, and returns their number.
-func (q *queueGroup) encode(payload []byte, header window.Header) ([]byte, int) {
-	sortOps(q)
-	m := q.shard()
-	body, previous, n := header.Append(m.body[:0]), int64(0), 0
-	for ; n < len(q.ops) && len(payload)+len(body) < group.CursorFrameBytesMax; n++ {
-		body = q.ops[n].Append(body, previous)
-		previous = q.ops[n].Next
-	}
-	m.body = body
-	if n == 0 {
-		return payload, 0
-	}
-	e := cursor.Entry{Kind: cursor.Queue, Group: q.name, Queue: body}
-	return e.Append(payload), n
 }
 
 // sortOps sorts a turn's ops by level and offset, and merges adjacent ones. Reordering is safe
@@ -78,82 +60,57 @@ func (q *queueGroup) header() window.Header {
 	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
-// FrameEntries appends each group's pending state changes (ops) to the payload of a log entry. Each
-// group notes how many of its ops were included. FrameAppended removes those ops once the log has
-// accepted the entry.
-func (p *Partition) FrameEntries(payload []byte) []byte {
-	// A dirty group has no ops if its window has been replaced.
-	p.keepDirty(func(q *queueGroup) bool { return len(q.ops) > 0 })
-	for _, q := range p.dirty {
-		if q.framed = 0; len(payload) < group.CursorFrameBytesMax {
-			q.framedHeader = q.header()
-			payload, q.framed = q.encode(payload, q.framedHeader)
+// Flush hands the turn's ops to the partitions' progress logs.
+//
+// The journal runs one fsync at a time. Ops that arrive while a partition's earlier ops are being
+// written are held back. They still make the next fsync, and share one frame instead of needing one
+// per turn.
+func (m *Shard) Flush() {
+	m.dirty = slices.DeleteFunc(m.dirty, func(p *Partition) bool {
+		if p.writing > 0 && !p.Retired {
+			return false
 		}
-	}
-	return payload
+		p.dirty = slices.DeleteFunc(p.dirty, func(q *queueGroup) bool {
+			if len(q.ops) > 0 && !p.Retired { // it has none if its window has been replaced
+				q.write()
+			}
+			q.dirty = len(q.ops) > 0 && !p.Retired
+			return !q.dirty
+		})
+		return len(p.dirty) == 0
+	})
 }
 
-// FrameAppended moves the ops that were just appended from the groups to the frame.
-func (p *Partition) FrameAppended() group.QueueBatch {
-	var first, last *opBatch
-	for _, q := range p.dirty {
-		if q.framed == 0 {
-			continue
-		}
-		t := opBatches.Get(p.Shard)
-		t.queue, t.header = q, q.framedHeader
-		if q.framed == len(q.ops) {
-			t.ops, q.ops = q.ops, t.ops[:0]
-			t.settles, q.settles = q.settles, t.settles[:0]
-			t.grants, q.grants = q.grants, t.grants[:0]
-		} else { // waiters stay with the group until its last op is in a frame
-			t.ops = append(t.ops, q.ops[:q.framed]...)
-			q.ops = slices.Delete(q.ops, 0, q.framed)
-		}
-		if last == nil {
-			first = t
-		} else {
-			last.next = t
-		}
-		last = t
-	}
-	p.keepDirty(func(q *queueGroup) bool { return len(q.ops) > 0 })
-	return first
-}
-
-// HasPendingEntries reports whether ops are waiting for another frame.
-func (p *Partition) HasPendingEntries() bool { return len(p.dirty) > 0 }
-
-// keepDirty keeps only the dirty groups for which the filter returns true.
-func (p *Partition) keepDirty(which func(*queueGroup) bool) {
-	kept := p.dirty[:0]
-	for _, q := range p.dirty {
-		if q.dirty = which(q); q.dirty {
-			kept = append(kept, q)
-		}
-	}
-	clear(p.dirty[len(kept):])
-	p.dirty = kept
-}
-
-// Committed applies a frame's ops and continues the requests and deliveries that waited for them.
-func (t *opBatch) Committed() {
-	for t != nil {
-		next := t.next
-		t.apply()
-		t = next
-	}
-}
-
-// apply is Committed for one group.
-func (t *opBatch) apply() {
-	q := t.queue
+// write writes an entry with as many of the group's ops as fit in a frame.
+func (q *queueGroup) write() {
+	sortOps(q)
 	p := q.partition
-	outcome := p.Cursors.Table.ApplyQueue(q.name, t.header, t.ops)
-	stale := outcome == cursor.Stale
+	t := opBatches.Get(p.Shard)
+	t.queue, t.Waiter, t.Header = q, t, q.header()
+	body, previous, n := t.Header.Append(t.Entry.Queue), int64(0), 0
+	for ; n < len(q.ops) && len(body) < progress.FrameBytesMax; n++ {
+		body = q.ops[n].Append(body, previous)
+		previous = q.ops[n].Next
+	}
+	t.Entry = cursor.Entry{Kind: cursor.Queue, Group: q.name, Queue: body}
+	if n == len(q.ops) {
+		t.Ops, q.ops = q.ops, t.Ops
+		t.settles, q.settles = q.settles, t.settles
+		t.grants, q.grants = q.grants, t.grants
+	} else { // waiters stay with the group until its last op is written
+		t.Ops = append(t.Ops, q.ops[:n]...)
+		q.ops = slices.Delete(q.ops, 0, n)
+	}
+	p.writing++
+	p.Cursors.Write(&t.Write)
+}
+
+// Written continues the requests and deliveries that waited for the ops, which have been applied.
+func (t *opBatch) Written(_ *progress.Write, outcome cursor.Outcome) {
+	q, stale := t.queue, outcome == cursor.Stale
 	if !stale {
-		q.countDead(t.ops)
-		if slices.ContainsFunc(t.ops, addsLevel) {
+		q.countDead(t.Ops)
+		if slices.ContainsFunc(t.Ops, addsLevel) {
 			q.loadLevels()
 		}
 	}
@@ -189,21 +146,17 @@ func (q *queueGroup) countDead(ops []window.Op) {
 		n := uint64(ops[i].Next - ops[i].Base)
 		switch ops[i].Kind {
 		case window.MarkDying:
-			q.count(group.QueueCounts{Dying: n})
+			q.count(progress.QueueCounts{Dying: n})
 		case window.MarkDead:
-			q.count(group.QueueCounts{Dead: n})
+			q.count(progress.QueueCounts{Dead: n})
 		}
 	}
 }
 
 // Failed fails the frame's waiters. The partition has stopped, so its windows are not used again.
-func (t *opBatch) Failed(err *proto.Error) {
-	for t != nil {
-		next := t.next
-		failWaiters(t.settles, t.grants, err)
-		t.queue.done(t)
-		t = next
-	}
+func (t *opBatch) Failed(_ *progress.Write, err *proto.Error) {
+	failWaiters(t.settles, t.grants, err)
+	t.queue.done(t)
 }
 
 func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
@@ -216,13 +169,13 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 }
 
 func (q *queueGroup) done(t *opBatch) {
+	q.partition.writing--
 	t.release()
 	q.release()
 }
 
-// Fail drops all ops that are not in a frame yet, and fails their waiters.
-func (p *Partition) Fail(err *proto.Error) {
-	p.keepDirty(func(*queueGroup) bool { return false })
+// failPending drops all ops that are not in a frame yet, and fails their waiters.
+func (p *Partition) failPending(err *proto.Error) {
 	for _, q := range slices.Clone(p.list) {
 		settles, grants := q.settles, q.grants
 		q.ops, q.settles, q.grants = nil, nil, nil
@@ -276,7 +229,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.consumers) {
 			if s.started && s.owner < e.Epoch {
-				s.fail(group.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))
+				s.fail(progress.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))
 			}
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -192,7 +192,7 @@ func (g *grant) push() {
 	}
 	deadline := m.Now + timeout
 	for _, r := range g.leased.Ranges {
-		n := group.QueueCounts{Delivered: uint64(g.level.window.Grant(g.span.Tag, r.BaseOffset,
+		n := progress.QueueCounts{Delivered: uint64(g.level.window.Grant(g.span.Tag, r.BaseOffset,
 			r.NextOffset,
 			s.holder, deadline))}
 		if r.Attempt > 1 {

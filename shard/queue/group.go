@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -72,9 +72,6 @@ type queueGroup struct {
 	ops     []window.Op
 	settles []*settlement // requests to respond to once ops are durable
 	grants  []*grant      // deliveries to push once ops are durable
-	// The number of this group's ops in the log entry that is being built, and their header.
-	framed       int
-	framedHeader window.Header
 
 	consumers []*consumer
 	departed  []*consumer                // ended consumers that may still hold leases
@@ -91,7 +88,7 @@ type queueGroup struct {
 	dirty     bool
 	dropped   bool
 	exhausted []window.Range // reused buffer
-	counts    group.QueueCounts
+	counts    progress.QueueCounts
 	index     int // index in partition.list
 
 	pruneAt int // length of departed at which pruneDeparted scans the window
@@ -190,11 +187,12 @@ func (q *queueGroup) claimable() bool {
 
 // markDirty marks the group dirty, so that the partition writes a frame in this turn.
 func (q *queueGroup) markDirty() {
-	if !q.dirty {
-		q.dirty = true
-		q.partition.dirty = append(q.partition.dirty, q)
+	if p := q.partition; !q.dirty {
+		if len(p.dirty) == 0 {
+			p.shard.dirty = append(p.shard.dirty, p)
+		}
+		q.dirty, p.dirty = true, append(p.dirty, q)
 	}
-	q.partition.Cursors.ScheduleFlush()
 }
 
 // arm sets the timer for the next deadline.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -137,7 +137,7 @@ func (p *Partition) HoldEnded(intent *cursor.Entry, commit bool) {
 	for _, op := range intent.HeldJobs() {
 		if commit {
 			q.countOutcomes(int(op.Next-op.Base), 0)
-			q.count(group.QueueCounts{Acked: uint64(op.Next - op.Base)})
+			q.count(progress.QueueCounts{Acked: uint64(op.Next - op.Base)})
 		} else if int(op.Level) < len(q.levels) {
 			q.levels[op.Level].backOffAborted(&op)
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -105,12 +105,12 @@ func (p *Partition) Lease(r *mail.Request) {
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
 	w := &queueBegin{consumer: s,
-		CursorWrite: group.CursorWrite{Entry: cursor.Entry{Kind: cursor.Queue,
+		Write: progress.Write{Entry: cursor.Entry{Kind: cursor.Queue,
 			Group: b.Group, Epoch: b.Owner, Queue: op.Append(header.Append(nil), 0)}}}
 	w.Waiter = w
 	w.Growth, w.WindowGrowth = p.Cursors.Table.QueueGrowth(b.Group)
 	m.StartTimeout(&w.RequestTimeout, r)
-	p.Cursors.Write(&w.CursorWrite)
+	p.Cursors.Write(&w.Write)
 }
 
 // queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's
@@ -134,7 +134,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	cs := p.Cursors
 	known, _ := cs.Table.Get(b.Group)
 	if b.Owner < known.Owner {
-		return group.StaleOwner(b.Group, p.Partition, b.Owner, known.Owner)
+		return progress.StaleOwner(b.Group, p.Partition, b.Owner, known.Owner)
 	}
 	if cs.Table.Window(b.Group) != nil {
 		return nil
@@ -142,8 +142,8 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	if known.Offset < 0 && (b.Start < p.Replica.LogStartOffset() || b.Start > p.HighWatermark()) {
 		return p.OutOfRange(b.Start)
 	}
-	if cs.Writes >= group.CursorWritesMax {
-		return group.ErrOverloadedCursor
+	if cs.Writes >= progress.WritesMax {
+		return progress.ErrOverloaded
 	}
 	growth, windows := cs.Table.QueueGrowth(b.Group)
 	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.WindowGrowth
@@ -166,20 +166,20 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 
 // queueBegin is the pending write that starts a group in a partition for its first member.
 type queueBegin struct {
-	group.CursorWrite
+	progress.Write
 	port.RequestTimeout
 	consumer *consumer
 }
 
 // Written starts the consumer once the group's first entry is durable.
-func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
+func (b *queueBegin) Written(_ *progress.Write, outcome cursor.Outcome) {
 	s, q, m := b.consumer, b.consumer.queue, b.consumer.queue.shard()
 	switch {
 	case !b.Stop(): // the request has already timed out
 		s.end(false)
 	case outcome == cursor.Stale:
 		now, _ := q.partition.Cursors.Table.Get(q.name)
-		m.Refuse(&b.Request, group.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
+		m.Refuse(&b.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
 		s.end(false)
 	default:
 		core.Assert(outcome == cursor.Done, "a begin entry that was just encoded must apply cleanly")
@@ -188,7 +188,7 @@ func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 }
 
 // Failed responds with an error if the entry was lost.
-func (b *queueBegin) Failed(_ *group.CursorWrite, err *proto.Error) {
+func (b *queueBegin) Failed(_ *progress.Write, err *proto.Error) {
 	if b.Stop() {
 		b.consumer.queue.shard().Refuse(&b.Request, err)
 	}

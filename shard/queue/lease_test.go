@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -134,7 +134,7 @@ func TestLeaseTimeOut(t *testing.T) {
 		t.Fatalf("%+v", results)
 	}
 	b.WantState(0, 5, 0, 2, 0, 1)
-	want := group.QueueCounts{Delivered: 9, Redelivered: 4, Acked: 2, Failed: 5, TimedOut: 5,
+	want := progress.QueueCounts{Delivered: 9, Redelivered: 4, Acked: 2, Failed: 5, TimedOut: 5,
 		Dead: 1}
 	if s := n.Machines[0].Snapshot(); s.Queue != want || len(s.Queues) != 1 ||
 		s.Queues[0].QueueCounts != want {

@@ -7,29 +7,29 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
 // Partition is the port.Part for a partition's queue groups. Each group's progress (its window) is
-// kept in the table of committed offsets, Cursors, because leases and acks are written in the same
-// log entries as offset commits.
+// kept in the partition's progress log, so leases and acks share frames with offset commits.
 type Partition struct {
 	*port.Partition
 	shard   *Shard
-	Cursors *group.Cursors
+	Cursors *progress.Log
 
 	byName     map[string]*queueGroup
 	peak       int
 	list       []*queueGroup // the groups in byName
 	dirty      []*queueGroup // groups with ops for this turn's frame
+	writing    int           // entries of ops that the progress log has not stored yet
 	settles    int           // ranges in pending SETTLE requests
 	registered bool          // in Shard.partitions
 }
 
 // NewPartition creates the queue state of the partition that the cursors belong to.
-func (m *Shard) NewPartition(cursors *group.Cursors) *Partition {
+func (m *Shard) NewPartition(cursors *progress.Log) *Partition {
 	p := &Partition{Partition: cursors.Partition, shard: m, Cursors: cursors}
 	cursors.Queues = p
 	return p
@@ -95,6 +95,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		q.dropDeparted()
 		q.endSweep()
 	}
+	p.failPending(why)
 	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)
 		m.partitions, p.registered = slices.Delete(m.partitions, i, i+1), false

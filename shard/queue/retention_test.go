@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -27,7 +27,7 @@ func wantLogStart(n *shardtest.Node, id core.PartitionID, when string, want core
 	}
 }
 
-func queueMetrics(n *shardtest.Node, id core.PartitionID) group.QueueStats {
+func queueMetrics(n *shardtest.Node, id core.PartitionID) progress.QueueStats {
 	n.Owner(id).Snapshot() // starts the reads that find the age of the oldest job
 	n.RunUntilIdle()
 	return n.Owner(id).Snapshot().Queues[0]

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -161,7 +161,7 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 	switch r.Outcome {
 	case proto.SettlementAck:
 		q.countOutcomes(int(end-base), 0)
-		q.count(group.QueueCounts{Acked: uint64(end - base)})
+		q.count(progress.QueueCounts{Acked: uint64(end - base)})
 	case proto.SettlementReject:
 		q.countOutcomes(0, int(end-base))
 		v.failPermanently(base, end, attempts, window.Rejected, r.Reason)
@@ -178,7 +178,7 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 			v.failPermanently(base, end, attempts, window.Nacked, r.Reason)
 			return
 		}
-		q.count(group.QueueCounts{Nacked: uint64(end - base)})
+		q.count(progress.QueueCounts{Nacked: uint64(end - base)})
 		v.retry(base, end, r)
 		return
 	}
@@ -239,7 +239,7 @@ func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {
 		for i := range st.results {
-			st.results[i] = proto.SettledResult{Error: *group.ErrLeasesEnded}
+			st.results[i] = proto.SettledResult{Error: *progress.ErrLeasesEnded}
 		}
 	}
 	if st.Stop() {

@@ -2,8 +2,8 @@ package queue
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
@@ -14,14 +14,13 @@ type Shard struct {
 	Leasable          push.RunQueue // groups with waiting workers, and possibly records
 	deadLetterWriters deadLetterWriters
 
-	body []byte // reused buffer for encoding one entry of a frame
-
+	dirty         []*Partition        // that have dirty groups
 	partitions    []*Partition        // that have had a group, in order of first use
 	limiters      map[string]*limiter // for the groups with limits that this shard coordinates
 	settingsEpoch uint64              // the metadata epoch of the groups' current settings
 	level         core.Level          // the feature level at that epoch
 
-	Counts      group.QueueCounts
+	Counts      progress.QueueCounts
 	DeadLetters DeadLetters
 }
 
@@ -33,3 +32,6 @@ type DeadLetters struct {
 
 // Busy reports whether there is work for the next turn.
 func (m *Shard) Busy() bool { return m.Leasable.Len() > 0 || m.deadLetterWriters.ready() }
+
+// Idle reports whether no ops are waiting to be written.
+func (m *Shard) Idle() bool { return len(m.dirty) == 0 }

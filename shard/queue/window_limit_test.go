@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -24,11 +24,11 @@ func TestQueueWindow(t *testing.T) {
 		len(d.Blockers) != 1 || d.Blockers[0].MemberID != "m1" {
 		t.Fatalf("%+v", d)
 	}
-	stands := group.QueueStats{Group: "g", QueueCounts: group.QueueCounts{Delivered: 20, Acked: 19},
+	stands := progress.QueueStats{Group: "g", QueueCounts: progress.QueueCounts{Delivered: 20, Acked: 19},
 		Windows:     1,
 		WindowsFull: 1, Records: 20, Ready: 80, Leased: 1}
 	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != stands ||
-		s.QueueOthers != (group.QueueStats{}) || s.Lags[0].Records != 100 {
+		s.QueueOthers != (progress.QueueStats{}) || s.Lags[0].Records != 100 {
 		t.Errorf("shown %+v, others %+v, lags %+v", s.Queues, s.QueueOthers, s.Lags)
 	}
 	w.Ack(1, 0, 1)

@@ -1,11 +1,11 @@
-package group
+package progress
 
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // A takeover (a new owner claiming a partition) or a seek can reach a partition after its group was
@@ -81,18 +81,4 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	if answer.Code == proto.CodeUnknownGroup {
 		m.deleteCursors(of.group, of.epoch, &cursorDeletion{shard: m})
 	}
-}
-
-// FindGroup tells a shard whether the group of a claim exists. A group that is being deleted counts
-// as existing only while the deletion can still be canceled. If joins are paused, the claim shows
-// that the offset reset is still in progress.
-func (c *Coordinator) FindGroup(r *mail.Message) {
-	e, answer := c.ByName[r.Group], mail.Message{}
-	if e != nil {
-		e.joinPause.extend(c.shard().Now)
-	}
-	if e == nil || e.deletion != nil && e.deletion.certain {
-		answer.Code = proto.CodeUnknownGroup
-	}
-	c.shard().AnswerRPC(r.From, r.RequestID, answer)
 }

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"iter"
@@ -6,31 +6,31 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // This file writes intents, which are staged offsets and held jobs, and applies the markers that end
 // them. Markers and cursor frames wait in the same commit queue, so they take effect in log order,
 // as they do in a replay.
 
-var _ port.IntentHolder = (*Cursors)(nil)
+var _ port.IntentHolder = (*Log)(nil)
 
 // staging is a partition's in-memory state for intents.
 type staging struct {
 	intents  func() port.Intents
 	writes   map[string][]*intentWrite // by group; not in Table yet, in log order
 	pending  int                       // writes that are not in a frame yet
-	requests int                       // intentRequests with steps left; at most CursorWritesMax
+	requests int                       // intentRequests with steps left; at most WritesMax
 
 	waits   map[string][]*intentWait // by group, oldest first
-	waiting int                      // in waits; at most CursorWritesMax
+	waiting int                      // in waits; at most WritesMax
 }
 
 // intentRequest is a request that waits until its intents are stored and have joined their
 // transaction. Each of those is one step.
 type intentRequest struct {
-	cursors         *Cursors
+	log             *Log
 	transactionalID string
 	steps           int
 	respond         func(*proto.Error) // nil once it has been called
@@ -44,7 +44,7 @@ func (r *intentRequest) Failed(err *proto.Error) { r.step(err) }
 
 func (r *intentRequest) step(err *proto.Error) {
 	if r.steps--; r.steps == 0 {
-		r.cursors.staging.requests--
+		r.log.staging.requests--
 	}
 	if respond := r.respond; respond != nil && (err != nil || r.steps == 0) {
 		r.respond = nil
@@ -54,7 +54,7 @@ func (r *intentRequest) step(err *proto.Error) {
 
 // intentWrite is the write of a new intent.
 type intentWrite struct {
-	CursorWrite
+	Write
 	request *intentRequest
 	retries []*intentRequest // arrived while the write was in progress
 }
@@ -68,16 +68,17 @@ type retriedIntent struct {
 
 // Committed checks that the intent is still part of its transaction.
 func (r retriedIntent) Committed() {
-	r.cursors.staging.intents().Join(r.id, r.transactionalID, r.intentRequest)
+	r.log.staging.intents().Join(r.id, r.transactionalID, r.intentRequest)
 }
 
-func (m *Shard) transactionsEnabled() bool {
+// TransactionsEnabled reports whether the feature level allows transactions.
+func TransactionsEnabled(m *port.Shard) bool {
 	view := m.Ports.View()
 	return view != nil && view.Level() >= core.LevelTransactions
 }
 
 // Intents iterates over a group's intents in log order, including those that are being written.
-func (cs *Cursors) Intents(group string) iter.Seq[*cursor.Entry] {
+func (cs *Log) Intents(group string) iter.Seq[*cursor.Entry] {
 	return func(yield func(*cursor.Entry) bool) {
 		for _, in := range cs.Table.Intents(group) {
 			if !yield(in) {
@@ -93,14 +94,14 @@ func (cs *Cursors) Intents(group string) iter.Seq[*cursor.Entry] {
 }
 
 // AdmitIntent returns an error if Stage must not be called with this entry, which may be nil.
-func (cs *Cursors) AdmitIntent(e *cursor.Entry) *proto.Error {
+func (cs *Log) AdmitIntent(e *cursor.Entry) *proto.Error {
 	switch {
-	case cs.staging.requests >= CursorWritesMax || cs.Writes >= CursorWritesMax:
-		return ErrOverloadedCursor
+	case cs.staging.requests >= WritesMax || cs.Writes >= WritesMax:
+		return ErrOverloaded
 	case e == nil:
 		return nil
-	case !cs.Groups.transactionsEnabled():
-		return errNoTransactions
+	case !TransactionsEnabled(cs.Shard):
+		return ErrNoTransactions
 	case !e.Intent.Producer.ID.Transactional():
 		return proto.CodeUnknownTransaction.Errorf("producer ID %d does not belong to a transactional ID",
 			e.Intent.Producer.ID)
@@ -114,11 +115,11 @@ func (cs *Cursors) AdmitIntent(e *cursor.Entry) *proto.Error {
 // Stage writes a new intent, unless e is nil. Retried lists the results of Intents that the request
 // repeats. Stage calls respond once all of them are stored and have joined their transaction, or
 // after the first error.
-func (cs *Cursors) Stage(transactionalID string, e *cursor.Entry, retried []*cursor.Entry,
+func (cs *Log) Stage(transactionalID string, e *cursor.Entry, retried []*cursor.Entry,
 	respond func(*proto.Error)) {
 	s := &cs.staging
 	s.requests++
-	r := &intentRequest{cursors: cs, transactionalID: transactionalID, steps: 1 + len(retried),
+	r := &intentRequest{log: cs, transactionalID: transactionalID, steps: 1 + len(retried),
 		respond: respond}
 	for _, in := range retried {
 		writes := s.writes[in.Group]
@@ -132,18 +133,18 @@ func (cs *Cursors) Stage(transactionalID string, e *cursor.Entry, retried []*cur
 		r.Committed()
 		return
 	}
-	w := &intentWrite{CursorWrite: CursorWrite{Entry: *e, Growth: cs.Table.Growth(e)}, request: r}
+	w := &intentWrite{Write: Write{Entry: *e, Growth: cs.Table.Growth(e)}, request: r}
 	if w.Waiter = w; s.writes == nil {
 		s.writes = make(map[string][]*intentWrite)
 	}
 	s.writes[e.Group] = append(s.writes[e.Group], w)
 	s.pending++
-	cs.Write(&w.CursorWrite)
+	cs.Write(&w.Write)
 }
 
 // openIntents opens the intents of a frame that has just been appended. Their joins run in parallel
 // with the frame's fsync.
-func (cs *Cursors) openIntents(f *cursorFrame) {
+func (cs *Log) openIntents(f *cursorFrame) {
 	for position, write := range f.writes {
 		if w, ok := write.Waiter.(*intentWrite); ok {
 			cs.staging.pending--
@@ -157,7 +158,7 @@ func (cs *Cursors) openIntents(f *cursorFrame) {
 
 // openIntent completes the ID of a staged entry, and reports the intent to the partition. The intent
 // is open even if the entry turns out to be stale, because its join has been sent by then.
-func (cs *Cursors) openIntent(e *cursor.Entry, term core.Term, index core.Index) {
+func (cs *Log) openIntent(e *cursor.Entry, term core.Term, index core.Index) {
 	e.Intent.Term, e.Intent.Index = term, index
 	in := port.Intent{ID: e.Intent, Kind: core.IntentOffset, Number: e.Number}
 	if e.Kind == cursor.Queue {
@@ -167,8 +168,8 @@ func (cs *Cursors) openIntent(e *cursor.Entry, term core.Term, index core.Index)
 }
 
 // Written completes the step of storing the intent.
-func (w *intentWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
-	cs, e := w.request.cursors, &w.Entry
+func (w *intentWrite) Written(_ *Write, outcome cursor.Outcome) {
+	cs, e := w.request.log, &w.Entry
 	switch {
 	case outcome == cursor.Done:
 		w.finish(nil)
@@ -181,15 +182,15 @@ func (w *intentWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 }
 
 // Failed fails the requests that wait for the intent.
-func (w *intentWrite) Failed(_ *CursorWrite, err *proto.Error) {
+func (w *intentWrite) Failed(_ *Write, err *proto.Error) {
 	if w.Entry.Intent.Index == 0 {
-		w.request.cursors.staging.pending--
+		w.request.log.staging.pending--
 	}
 	w.finish(err)
 }
 
 func (w *intentWrite) finish(err *proto.Error) {
-	cs := w.request.cursors
+	cs := w.request.log
 	removeFrom(cs.staging.writes, w.Entry.Group, w)
 	w.request.step(err)
 	for _, r := range w.retries {
@@ -215,7 +216,7 @@ func removeFrom[T comparable](lists map[string][]T, group string, item T) {
 }
 
 // EndIntent applies a committed marker to a staged offset or to held jobs.
-func (cs *Cursors) EndIntent(id core.IntentID, commit bool) {
+func (cs *Log) EndIntent(id core.IntentID, commit bool) {
 	in, applied := cs.Table.EndIntent(id, commit)
 	if in == nil || !cs.serving {
 		return
@@ -224,10 +225,10 @@ func (cs *Cursors) EndIntent(id core.IntentID, commit bool) {
 	case in.Kind == cursor.Queue:
 		cs.Queues.HoldEnded(in, commit)
 	case applied && in.Kind == cursor.Seek:
-		cs.Groups.claimed(in) // the group may have been deleted just before the offset was staged
+		cs.shard.claimed(in) // the group may have been deleted just before the offset was staged
 		fallthrough
 	case applied:
-		cs.Groups.Counts.Commits++
+		cs.shard.Counts.Commits++
 	}
 	cs.wake(in.Group)
 }

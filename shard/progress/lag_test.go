@@ -1,4 +1,4 @@
-package group_test
+package progress_test
 
 import (
 	"fmt"
@@ -9,13 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
-	"github.com/pulsemq/pulsemq/shard/group"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 // lag sums a group's lag over the snapshots of all shards.
-func lag(n *shardtest.Node, group string) (sum group.Lag) {
+func lag(n *shardtest.Node, group string) (sum progress.Lag) {
 	sum.Group = group
 	for _, m := range n.Machines {
 		for _, l := range m.Snapshot().Lags {
@@ -31,7 +31,7 @@ func wantLag(n *shardtest.Node, records int64, age time.Duration) {
 	n.T.Helper()
 	lag(n, "g") // starts the disk reads
 	n.RunUntilIdle()
-	if got, want := lag(n, "g"), (group.Lag{Group: "g", Partitions: 2, Records: records,
+	if got, want := lag(n, "g"), (progress.Lag{Group: "g", Partitions: 2, Records: records,
 		Nanos: int64(age)}); got != want {
 		n.T.Fatalf("the lag is %+v (%v), want %+v (%v)", got, time.Duration(got.Nanos), want, age)
 	}
@@ -83,7 +83,7 @@ func TestGroupLag(t *testing.T) {
 	wantLag(n, 10, 5*time.Second)
 	commit(1, 20)
 	wantLag(n, 0, 0)
-	if lag(n, "h") != (group.Lag{Group: "h"}) {
+	if lag(n, "h") != (progress.Lag{Group: "h"}) {
 		t.Error("a group that there is not has a lag")
 	}
 }
@@ -101,12 +101,12 @@ func TestLagOfAMachineThatStops(t *testing.T) {
 	m.Stop()
 	n.RunUntilIdle()
 	m.Snapshot()
-	*m.Parts(0).Groups.Lag.Machine() = m.Parts(0).Groups
-	m.Parts(0).Groups.Lag.Expire()
-	if *m.Parts(0).Groups.Lag.Running() || m.Parts(0).Groups.Lag.Looks().Reading() != 0 ||
+	*m.Parts(0).Progress.Lag.Machine() = m.Parts(0).Progress
+	m.Parts(0).Progress.Lag.Expire()
+	if *m.Parts(0).Progress.Lag.Running() || m.Parts(0).Progress.Lag.Looks().Reading() != 0 ||
 		n.Disks[0].Pending() {
 		t.Errorf("a machine that has stopped reads for a page: %d looks",
-			m.Parts(0).Groups.Lag.Looks().Reading())
+			m.Parts(0).Progress.Lag.Looks().Reading())
 	}
 }
 
@@ -136,39 +136,39 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 		}
 	}
 	scanned := func() (entries int) { // by this pass
-		entries = m.Parts(0).Groups.Lag.Others().Partitions
-		for _, sum := range m.Parts(0).Groups.Lag.Sums() {
+		entries = m.Parts(0).Progress.Lag.Others().Partitions
+		for _, sum := range m.Parts(0).Progress.Lag.Sums() {
 			entries += sum.Partitions
 		}
 		return entries
 	}
 	s := m.Snapshot()
-	if len(s.Lags) != 0 || scanned() > group.LagEntriesNow {
+	if len(s.Lags) != 0 || scanned() > progress.LagEntriesNow {
 		t.Fatalf("the first snapshot has looked at %d offsets and shows %d groups", scanned(),
 			len(s.Lags))
 	}
-	for turns := 0; *m.Parts(0).Groups.Lag.Running(); turns++ {
+	for turns := 0; *m.Parts(0).Progress.Lag.Running(); turns++ {
 		before := scanned()
 		n.Clock.Advance(5 * time.Millisecond)
 		n.Turn()
-		if after := scanned(); *m.Parts(0).Groups.Lag.Running() &&
-			after-before > group.LagEntriesMax ||
-			turns > groups*each/group.LagEntriesMax*2 {
+		if after := scanned(); *m.Parts(0).Progress.Lag.Running() &&
+			after-before > progress.LagEntriesMax ||
+			turns > groups*each/progress.LagEntriesMax*2 {
 			t.Fatalf("turn %d has looked at %d offsets", turns, after-before)
 		}
 	}
 	limit := groups * each / partitions // of one partition
 	s = m.Snapshot()
-	if len(s.Lags) != group.ShownMax {
+	if len(s.Lags) != progress.ReportedGroupsMax {
 		t.Fatalf("%d groups are shown", len(s.Lags))
 	}
 	for i, l := range s.Lags {
-		if want := (group.Lag{Group: fmt.Sprintf("g-%05d", i),
+		if want := (progress.Lag{Group: fmt.Sprintf("g-%05d", i),
 			Partitions: each}); l.Group != want.Group || l.Partitions != each {
 			t.Fatalf("group %d is shown as %+v", i, l)
 		}
 	}
-	if s.LagOthers.Partitions != (groups-group.ShownMax)*each ||
+	if s.LagOthers.Partitions != (groups-progress.ReportedGroupsMax)*each ||
 		s.LagOthers.Records != int64(limit*10-10*shown(s)) {
 		t.Errorf("the others are %+v", s.LagOthers)
 	}
@@ -193,20 +193,20 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 		}
 	}
 	m := n.Machines[0]
-	m.Parts(0).Groups.Lags()
-	*m.Parts(0).Groups.Lag.Machine(), *m.Parts(0).Groups.Lag.Running(),
-		*m.Parts(0).Groups.Lag.Next(), *m.Parts(0).Groups.Lag.ByName() = m.Parts(0).Groups,
-		true, 0, map[string]*group.Lag{}
-	m.Parts(0).Groups.Lag.Step(2 * 30) // an offset and its partition
-	if *m.Parts(0).Groups.Lag.Next() != 30 {
-		t.Fatalf("the pass is at %d", *m.Parts(0).Groups.Lag.Next())
+	m.Parts(0).Progress.Lags()
+	*m.Parts(0).Progress.Lag.Machine(), *m.Parts(0).Progress.Lag.Running(),
+		*m.Parts(0).Progress.Lag.Next(), *m.Parts(0).Progress.Lag.ByName() = m.Parts(0).Progress,
+		true, 0, map[string]*progress.Lag{}
+	m.Parts(0).Progress.Lag.Step(2 * 30) // an offset and its partition
+	if *m.Parts(0).Progress.Lag.Next() != 30 {
+		t.Fatalf("the pass is at %d", *m.Parts(0).Progress.Lag.Next())
 	}
 	n.Admin(&proto.DeleteTopicRequest{Name: "a"})
 	n.RunUntilIdle()
-	for *m.Parts(0).Groups.Lag.Running() {
-		m.Parts(0).Groups.Lag.Step(10)
+	for *m.Parts(0).Progress.Lag.Running() {
+		m.Parts(0).Progress.Lag.Step(10)
 	}
-	if got := m.Parts(0).Groups.Lag.Done[0].Partitions; got != 40 {
+	if got := m.Parts(0).Progress.Lag.Done[0].Partitions; got != 40 {
 		// a's partitions were counted before the deletion
 		t.Errorf("%d partitions were counted", got)
 	}
@@ -220,7 +220,7 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 func TestLagMarks(t *testing.T) {
 	const second = int64(time.Second)
 	for _, every := range []int{1, 15, 600} { // seconds between scrapes; one record arrives each second
-		var marks group.LagMarks
+		var marks progress.LagMarks
 		now := int64(0)
 		for i := range 20_000 {
 			if now = int64(i) * second; i%every == 0 {
@@ -229,7 +229,7 @@ func TestLagMarks(t *testing.T) {
 			if i == 10_000 {
 				marks.Learn(700, 702, 701*second, now)
 			}
-			if len(marks) > group.LagMarksMax {
+			if len(marks) > progress.LagMarksMax {
 				t.Fatalf("%d marks", len(marks))
 			}
 		}
@@ -240,8 +240,8 @@ func TestLagMarks(t *testing.T) {
 			for offset := range 20_000 {
 				age, imprecise := marks.Age(core.Offset(offset), now)
 				truth := now - int64(offset)*second
-				if age > truth || !imprecise && truth-age > max(group.LagDoubt,
-					age/group.LagDoubtPart)+second {
+				if age > truth || !imprecise && truth-age > max(progress.LagDoubt,
+					age/progress.LagDoubtPart)+second {
 					t.Fatalf("a page each %d s, offset %d: age %v (doubt: %v), in truth %v", every,
 						offset, time.Duration(age), imprecise, time.Duration(truth))
 				}
@@ -250,7 +250,7 @@ func TestLagMarks(t *testing.T) {
 					marks.Learn(core.Offset(offset), core.Offset(offset)+1, int64(offset)*second,
 						now)
 				}
-				if len(marks) > group.LagMarksMax {
+				if len(marks) > progress.LagMarksMax {
 					t.Fatalf("%d marks", len(marks))
 				}
 			}
@@ -269,7 +269,7 @@ func TestLagMarks(t *testing.T) {
 			t.Errorf("records that were cut have age %d, and %d marks", age, len(marks))
 		}
 	}
-	var marks group.LagMarks
+	var marks progress.LagMarks
 	for i := range core.Offset(50) {
 		marks.Note(i+1, int64(i)*second)
 	}

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"slices"
@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // Group metrics are computed on the shard's thread, between its other work, so their cost must be
@@ -32,9 +32,9 @@ func (g *Lag) Add(o *Lag) {
 }
 
 const (
-	// reportedGroupsMax limits the groups that a snapshot reports individually. The groups whose
+	// ReportedGroupsMax limits the groups that a snapshot reports individually. The groups whose
 	// names sort first are chosen, so the set is stable.
-	reportedGroupsMax = 1_000
+	ReportedGroupsMax = 1_000
 
 	// readersMax limits the reported pairs of group and topic.
 	readersMax = 10_000
@@ -54,7 +54,7 @@ type lagPass struct {
 	shard   *Shard
 	timer   port.Timer // for the next step
 	running bool
-	next    int // index into Shard.cursorPartitions
+	next    int // index into Shard.logs
 	sums    []*Lag
 	byName  map[string]*Lag
 	others  Lag
@@ -107,17 +107,17 @@ func (l *lagPass) Expire() {
 func (l *lagPass) step(entries int) {
 	m := l.shard
 	for entries > 0 {
-		if l.next >= len(m.cursorPartitions) {
+		if l.next >= len(m.logs) {
 			l.end()
 			return
 		}
-		entries -= 1 + l.scanPartition(m.cursorPartitions[l.next], entries)
+		entries -= 1 + l.scanPartition(m.logs[l.next], entries)
 	}
 	m.Wheel.Arm(&l.timer, l, m.Now+lagStepNanos)
 }
 
 // dropped adjusts the pass's position after the partition at index is removed from
-// Shard.cursorPartitions.
+// Shard.logs.
 func (l *lagPass) dropped(index int) {
 	switch {
 	case index < l.next:
@@ -129,7 +129,7 @@ func (l *lagPass) dropped(index int) {
 
 // scanPartition adds up to limit groups of the current partition, and returns how many. After the
 // last group, it advances to the next partition.
-func (l *lagPass) scanPartition(p *Cursors, limit int) (scanned int) {
+func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 	end, start, now := p.RecordsEnd(), p.Replica.LogStartOffset(), l.shard.Now
 	marks, table := &p.marks, &p.Table
 	marks.observe(p.HighWatermark(), now)
@@ -175,7 +175,7 @@ func (l *lagPass) sum(group string) *Lag {
 		return sum
 	}
 	last := len(l.sums) - 1
-	if len(l.sums) == reportedGroupsMax {
+	if len(l.sums) == ReportedGroupsMax {
 		if group > l.sums[last].Group {
 			return &l.others
 		}

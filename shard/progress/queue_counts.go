@@ -1,4 +1,4 @@
-package group
+package progress
 
 // QueueCounts counts deliveries to queue groups and their outcomes since startup.
 type QueueCounts struct {

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"maps"
@@ -17,7 +17,7 @@ const intentWaitMax = 2 * time.Second
 // intentWait is a request that waits for a group's intents to end.
 type intentWait struct {
 	timer    port.Timer
-	cursors  *Cursors
+	log      *Log
 	group    string
 	takeover bool          // no offset may be staged during the wait
 	rpc      *mail.Message // set if the request comes from another shard, which resends it
@@ -27,17 +27,17 @@ type intentWait struct {
 
 // AwaitIntents calls proceed once blocked returns false, which is checked whenever the group's
 // state changes. Proceed gets an error if that takes too long or the partition stops.
-func (cs *Cursors) AwaitIntents(group string, blocked func() bool, proceed func(*proto.Error)) {
+func (cs *Log) AwaitIntents(group string, blocked func() bool, proceed func(*proto.Error)) {
 	cs.wait(&intentWait{group: group, blocked: blocked, proceed: proceed})
 }
 
-func (cs *Cursors) wait(w *intentWait) {
-	s, m := &cs.staging, cs.Groups
-	if s.waiting >= CursorWritesMax {
+func (cs *Log) wait(w *intentWait) {
+	s, m := &cs.staging, cs.shard
+	if s.waiting >= WritesMax {
 		w.proceed(errIntentsOpen)
 		return
 	}
-	if w.cursors = cs; s.waits == nil {
+	if w.log = cs; s.waits == nil {
 		s.waits = make(map[string][]*intentWait)
 	}
 	s.waits[w.group] = append(s.waits[w.group], w)
@@ -46,7 +46,7 @@ func (cs *Cursors) wait(w *intentWait) {
 }
 
 // wake continues the group's requests that are no longer blocked.
-func (cs *Cursors) wake(group string) {
+func (cs *Log) wake(group string) {
 	for _, w := range slices.Clone(cs.staging.waits[group]) {
 		if !w.blocked() {
 			w.end(nil)
@@ -58,14 +58,14 @@ func (cs *Cursors) wake(group string) {
 func (w *intentWait) Expire() { w.end(errIntentsOpen) }
 
 func (w *intentWait) end(err *proto.Error) {
-	s := &w.cursors.staging
-	w.cursors.Groups.Wheel.Disarm(&w.timer)
+	s := &w.log.staging
+	w.log.shard.Wheel.Disarm(&w.timer)
 	removeFrom(s.waits, w.group, w)
 	s.waiting--
 	w.proceed(err)
 }
 
-func (cs *Cursors) failWaits(why *proto.Error) {
+func (cs *Log) failWaits(why *proto.Error) {
 	for _, group := range slices.Sorted(maps.Keys(cs.staging.waits)) {
 		for _, w := range slices.Clone(cs.staging.waits[group]) {
 			w.end(why)

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"encoding/binary"
@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // Coordinators query partitions on behalf of Kafka clients. An offset in a message body is
@@ -14,17 +14,17 @@ import (
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
 
-// lastEpochOfQueues marks a request that sets a queue group's offset. It is sent in the last epoch
+// LastEpochOfQueues marks a request that sets a queue group's offset. It is sent in the last epoch
 // field, which queue groups do not otherwise use.
-const lastEpochOfQueues = -2
+const LastEpochOfQueues = -2
 
-func appendOffset(offset int64, lastEpoch int32, metadata string) []byte {
+func AppendOffset(offset int64, lastEpoch int32, metadata string) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
 		uint64(offset))
 	return append(binary.BigEndian.AppendUint32(b, uint32(lastEpoch)), metadata...)
 }
 
-func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code proto.Code) {
+func ParseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code proto.Code) {
 	if len(b) < offsetHeadBytes || len(b) > offsetHeadBytes+core.KafkaMetadataBytesMax {
 		return -1, -1, "", proto.CodeMalformedRequest
 	}
@@ -36,7 +36,7 @@ func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 // staged offset.
 func (m *Shard) ListOffsets(r *mail.Message) {
 	var ids []byte
-	for _, cs := range m.cursorPartitions {
+	for _, cs := range m.logs {
 		if s, _ := cs.Table.Get(r.Group); (s.Offset >= 0 || cs.hasStagedOffset(r.Group)) && !cs.Retired {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
@@ -45,7 +45,7 @@ func (m *Shard) ListOffsets(r *mail.Message) {
 }
 
 // GetOffset responds with a group's committed offset.
-func (cs *Cursors) GetOffset(r *mail.Message) {
+func (cs *Log) GetOffset(r *mail.Message) {
 	if r.Kind == mail.MessageGetStableOffset && cs.hasStagedOffset(r.Group) {
 		cs.delayGetOffset(*r)
 		return
@@ -54,19 +54,19 @@ func (cs *Cursors) GetOffset(r *mail.Message) {
 		return
 	}
 	s, _ := cs.Table.Get(r.Group)
-	cs.Groups.AnswerRPC(r.From, r.RequestID,
-		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})
+	cs.shard.AnswerRPC(r.From, r.RequestID,
+		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }
 
 // SetOffset stores a group's offset. Kafka clients may set one outside the log's range.
-func (cs *Cursors) SetOffset(r *mail.Message) {
-	m := cs.Groups
-	w := &offsetWrite{cursors: cs, from: r.From, requestID: r.RequestID}
+func (cs *Log) SetOffset(r *mail.Message) {
+	m := cs.shard
+	w := &offsetWrite{log: cs, from: r.From, requestID: r.RequestID}
 	w.Entry = cursor.Entry{Kind: cursor.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
 	e := &w.Entry
 	var code proto.Code
-	e.Offset, e.LastEpoch, e.Metadata, code = parseOffset(r.Body)
-	queue := e.LastEpoch == lastEpochOfQueues
+	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
+	queue := e.LastEpoch == LastEpochOfQueues
 	e.LastEpoch = max(e.LastEpoch, -1)
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
@@ -82,23 +82,23 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 		w.answer(proto.CodeGroupKindMismatch)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, cursor.Done)
-	case cs.Writes >= CursorWritesMax || m.claims.Len() >= claimsMax:
+	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
 		w.answer(proto.CodeOverloaded)
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Delete, Group: r.Group}, 0
-		cs.Write(&w.CursorWrite)
+		cs.Write(&w.Write)
 	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.CursorBytesMax:
 		w.answer(proto.CodeGroupFull)
 	default:
-		cs.Write(&w.CursorWrite)
+		cs.Write(&w.Write)
 	}
 }
 
 // unchanged reports whether a commit repeats the stored one and need not be written. Idle consumers
 // commit the same offsets every few seconds. A repeat is still written occasionally, because a
 // recent commit keeps the group from expiring. It is also written if it overrides a staged offset.
-func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
-	m := cs.Groups
+func (cs *Log) unchanged(known *cursor.State, e *cursor.Entry) bool {
+	m := cs.shard
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata && !cs.hasStagedOffset(e.Group) &&
 		cs.Durable() && !cs.hasNewerOwner(e.Group, known.Owner) &&
@@ -108,18 +108,18 @@ func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 
 // offsetWrite is an entry that a coordinator waits for.
 type offsetWrite struct {
-	CursorWrite
-	cursors   *Cursors
+	Write
+	log       *Log
 	from      mail.Address
 	requestID uint64
 }
 
 // Written is called once the entry is stored, and responds to the coordinator. If the entry was
 // stale but has the current owner's epoch, it was a retry and counts as a success.
-func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
+func (w *offsetWrite) Written(_ *Write, outcome cursor.Outcome) {
 	if outcome == cursor.Done {
-		w.cursors.Groups.Counts.Commits++
-	} else if now, _ := w.cursors.Table.Get(w.Entry.Group); now.Owner != w.Entry.Epoch {
+		w.log.shard.Counts.Commits++
+	} else if now, _ := w.log.Table.Get(w.Entry.Group); now.Owner != w.Entry.Epoch {
 		w.answer(proto.CodeStaleEpoch)
 		return
 	}
@@ -127,8 +127,44 @@ func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 }
 
 // Failed responds with the error for a lost entry.
-func (w *offsetWrite) Failed(_ *CursorWrite, err *proto.Error) { w.answer(err.Code) }
+func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.answer(err.Code) }
 
 func (w *offsetWrite) answer(code proto.Code) {
-	w.cursors.Groups.AnswerRPC(w.from, w.requestID, mail.Message{Code: code})
+	w.log.shard.AnswerRPC(w.from, w.requestID, mail.Message{Code: code})
+}
+
+// claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
+// It returns false if there is no owner to fence. The group must have no staged offset, because a
+// new owner epoch would discard it.
+func (cs *Log) claimForFetch(r *mail.Message) bool {
+	if known, _ := cs.Table.Get(r.Group); r.Owner <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
+		return false
+	}
+	w := &fetchClaim{log: cs, fetch: *r}
+	w.Entry = cursor.Entry{Kind: cursor.Own, Group: r.Group, Epoch: r.Owner}
+	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
+	switch {
+	case cs.checkRoom(w.Growth) != nil: // the group has no owner here, and no room for one
+		return false
+	case cs.Writes >= WritesMax || cs.shard.claims.Len() >= claimsMax:
+		w.Failed(nil, ErrOverloaded)
+	default:
+		cs.Write(&w.Write)
+	}
+	return true
+}
+
+// fetchClaim is a claim that a fetch of stable offsets waits for.
+type fetchClaim struct {
+	Write
+	log   *Log
+	fetch mail.Message
+}
+
+// Written continues the fetch.
+func (w *fetchClaim) Written(*Write, cursor.Outcome) { w.log.GetOffset(&w.fetch) }
+
+// Failed fails the fetch.
+func (w *fetchClaim) Failed(_ *Write, err *proto.Error) {
+	w.log.shard.AnswerRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
 }

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"errors"
@@ -40,7 +40,7 @@ func (l *lagLookups) end() {
 func (l *lagLookups) add(offset core.Offset) { l.wanted = append(l.wanted, offset) }
 
 // start looks up the wanted offsets of the partition at an index, within the budget.
-func (l *lagLookups) start(p *Cursors, index int) {
+func (l *lagLookups) start(p *Log, index int) {
 	if index >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
 		for _, offset := range slices.Compact(l.wanted) {
@@ -66,8 +66,8 @@ func (l *lagLookups) start(p *Cursors, index int) {
 
 // estimateOffloaded dates a record from its entry in the manifest, because metrics must not download
 // anything. It assumes that the entry's records were stored at a steady rate.
-func (p *Cursors) estimateOffloaded(offset core.Offset) {
-	m, age := p.Groups, int64(0)
+func (p *Log) estimateOffloaded(offset core.Offset) {
+	m, age := p.shard, int64(0)
 	if e := p.Manifest.Entries.Find(offset); e != nil {
 		part := float64(offset-e.Base) / float64(e.Next-e.Base)
 		age = m.Age(e.FirstAppendTime + int64(part*float64(e.LastAppendTime-e.FirstAppendTime)))
@@ -92,13 +92,13 @@ func (l *lagLookups) charge(cost int64) bool {
 type lagRead struct {
 	lookups   *lagLookups
 	read      segment.Read
-	partition *Cursors
+	partition *Log
 }
 
 // ReadDone records the timestamp. An unreadable record's age counts from when it was first seen.
 func (l *lagRead) ReadDone(r *segment.Read) {
 	p := l.partition
-	m := p.Groups
+	m := p.shard
 	l.lookups.reading--
 	switch {
 	case p.Retired || errors.Is(r.Err, segment.ErrStoreBusy):

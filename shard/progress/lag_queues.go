@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"time"
@@ -14,7 +14,7 @@ type queueSums struct {
 }
 
 // addQueue adds a queue group's metrics for one partition.
-func (l *lagPass) addQueue(p *Cursors, group string) {
+func (l *lagPass) addQueue(p *Log, group string) {
 	if p.Queues == nil {
 		return
 	}
@@ -29,7 +29,7 @@ const riskFraction = 0.75
 // addRetention updates two metrics of a queue group: whether retention may soon delete unfinished
 // jobs, and whether unfinished jobs are holding retention back. The age argument is the age of the
 // group's oldest unfinished job in the partition.
-func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
+func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 	c := &p.Topic.Config
 	if p.Table.Window(g.group) == nil || c.Cleanup == core.CleanupCompact {
 		return

@@ -1,4 +1,4 @@
-package group
+package progress
 
 import (
 	"encoding/binary"
@@ -7,28 +7,28 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/group/cursor"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
 // This file is a data partition's side of offsets in transactions.
 
 // hasStagedOffset reports whether an open transaction may still change the group's offset.
-func (cs *Cursors) hasStagedOffset(group string) bool {
+func (cs *Log) hasStagedOffset(group string) bool {
 	return len(cs.Table.Intents(group))+len(cs.staging.writes[group]) > 0 &&
 		cs.Table.Window(group) == nil
 }
 
 // stageCommit handles a native client's commit in a transaction.
-func (cs *Cursors) stageCommit(r mail.Request, e cursor.Entry) {
+func (cs *Log) stageCommit(r mail.Request, e cursor.Entry) {
 	transaction, pending := r.Body.(*mail.Cursor).Transaction, new(port.RequestTimeout)
 	e.Intent.Producer, e.Number = transaction.Producer, -1
-	cs.Groups.StartTimeout(pending, &r)
+	cs.shard.StartTimeout(pending, &r)
 	cs.stageOffset(transaction.ID, &e, func(err *proto.Error) {
 		switch {
 		case !pending.Stop():
 		case err != nil:
-			cs.Groups.Refuse(&pending.Request, err)
+			cs.shard.Refuse(&pending.Request, err)
 		default:
 			cs.answer(&pending.Request, e.Group, nil)
 		}
@@ -36,21 +36,21 @@ func (cs *Cursors) stageCommit(r mail.Request, e cursor.Entry) {
 }
 
 // StageOffset handles a Kafka client's commit in a transaction, on behalf of the group's coordinator.
-func (cs *Cursors) StageOffset(r *mail.Message) {
+func (cs *Log) StageOffset(r *mail.Message) {
 	from, requestID := r.From, r.RequestID
 	respond := func(err *proto.Error) {
 		var answer mail.Message
 		if err != nil {
 			answer.Code = err.Code
 		}
-		cs.Groups.AnswerRPC(from, requestID, answer)
+		cs.shard.AnswerRPC(from, requestID, answer)
 	}
 	transactionalID, e, ok := parseStageOffset(r.Body)
 	if !ok {
 		respond(&proto.Error{Code: proto.CodeMalformedRequest})
 		return
 	}
-	e.Time = cs.Groups.StampMillis()
+	e.Time = cs.shard.StampMillis()
 	if cs.Table.Window(e.Group) != nil {
 		respond(&proto.Error{Code: proto.CodeGroupKindMismatch})
 		return
@@ -59,7 +59,7 @@ func (cs *Cursors) StageOffset(r *mail.Message) {
 }
 
 // stageOffset stages a commit or a seek, unless it is stale or a retry.
-func (cs *Cursors) stageOffset(transactionalID string, e *cursor.Entry, respond func(*proto.Error)) {
+func (cs *Log) stageOffset(transactionalID string, e *cursor.Entry, respond func(*proto.Error)) {
 	known, _ := cs.Table.Get(e.Group)
 	original, overtaken := cs.findOriginal(e)
 	fresh, retried := e, []*cursor.Entry(nil)
@@ -89,7 +89,7 @@ func (cs *Cursors) stageOffset(transactionalID string, e *cursor.Entry, respond 
 // A Kafka client's retry has a higher epoch than the original. The original can stand for it only
 // if nothing lies between the two epochs. A delayed commit from between them is therefore reported
 // as overtaken, and must be rejected.
-func (cs *Cursors) findOriginal(e *cursor.Entry) (original *cursor.Entry, overtaken bool) {
+func (cs *Log) findOriginal(e *cursor.Entry) (original *cursor.Entry, overtaken bool) {
 	for in := range cs.Intents(e.Group) {
 		switch {
 		case in.Intent.Producer != e.Intent.Producer || in.Number != e.Number || in.Kind != e.Kind:
@@ -109,13 +109,13 @@ func (cs *Cursors) findOriginal(e *cursor.Entry) (original *cursor.Entry, overta
 
 // delayTakeover handles a request for ownership once the group has no staged offset. The current
 // owner waits too, because it repeats the request to learn where its last transaction ended.
-func (cs *Cursors) delayTakeover(r mail.Request, newOwner bool) {
+func (cs *Log) delayTakeover(r mail.Request, newOwner bool) {
 	group := r.Body.(*mail.Cursor).Group
 	cs.wait(&intentWait{group: group, takeover: newOwner,
 		blocked: func() bool { return cs.hasStagedOffset(group) },
 		proceed: func(err *proto.Error) {
 			if err != nil {
-				cs.Groups.Refuse(&r, err)
+				cs.shard.Refuse(&r, err)
 			} else {
 				cs.Receive(r)
 			}
@@ -124,7 +124,7 @@ func (cs *Cursors) delayTakeover(r mail.Request, newOwner bool) {
 
 // delayGetOffset responds with the committed offset once the group has no staged offset. It ignores
 // a resent request that is already waiting.
-func (cs *Cursors) delayGetOffset(r mail.Message) {
+func (cs *Log) delayGetOffset(r mail.Message) {
 	if slices.ContainsFunc(cs.staging.waits[r.Group], func(w *intentWait) bool {
 		return w.rpc != nil && w.rpc.From == r.From && w.rpc.RequestID == r.RequestID
 	}) {
@@ -137,25 +137,28 @@ func (cs *Cursors) delayGetOffset(r mail.Message) {
 			case nil:
 				cs.GetOffset(&r)
 			case errIntentsOpen:
-				cs.Groups.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeTransactionBusy})
+				cs.shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeTransactionBusy})
 			default:
-				cs.Groups.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+				cs.shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 			}
 		}})
 }
 
-// appendStageOffset encodes the body of mail.MessageStageOffset:
+// AppendStageOffset encodes the body of mail.MessageStageOffset:
 //
 //	transactional ID: length uvarint, bytes | the payload of a cursor frame with one staged seek
-func appendStageOffset(transactionalID string, e *cursor.Entry) []byte {
+func AppendStageOffset(transactionalID string, e *cursor.Entry) []byte {
 	b := append(binary.AppendUvarint(nil, uint64(len(transactionalID))), transactionalID...)
 	return e.Append(cursor.AppendHeader(b))
 }
 
 func parseStageOffset(body []byte) (transactionalID string, e cursor.Entry, ok bool) {
-	id, payload, ok := cutText(body)
-	entries := 0
-	ok = ok && new(cursor.Table).Parse(payload, func(parsed *cursor.Entry) error {
+	n, width := binary.Uvarint(body)
+	if width <= 0 || n > uint64(len(body)-width) {
+		return "", e, false
+	}
+	id, payload, entries := body[width:][:n], body[width:][n:], 0
+	ok = new(cursor.Table).Parse(payload, func(parsed *cursor.Entry) error {
 		e, entries = *parsed, entries+1
 		return nil
 	}) == nil

@@ -1,0 +1,108 @@
+package progress
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+)
+
+// FindOffsets responds with a summary of a group's commits to this shard's partitions.
+func (m *Shard) FindOffsets(r *mail.Message) {
+	answer := mail.Message{Owner: -1}
+	for _, cs := range m.logs {
+		s, ok := cs.Table.Get(r.Group)
+		if !ok || cs.Retired {
+			continue
+		}
+		answer.Owner = max(answer.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
+		if s.Offset >= 0 {
+			answer.Time = Later(m.Shard, answer.Time, s.Time)
+		}
+		if cs.hasStagedOffset(r.Group) { // it counts as a commit that was made just now
+			answer.Time = Later(m.Shard, answer.Time, m.StampMillis())
+		}
+		if cs.needsProgress(r.Group, s.Offset) {
+			answer.Records++
+		}
+	}
+	m.AnswerRPC(r.From, r.RequestID, answer)
+}
+
+// needsProgress reports whether a queue group's state must be kept. Without that state, finished
+// jobs could run again, or retention could delete jobs that are unfinished or not yet produced.
+func (cs *Log) needsProgress(group string, committed int64) bool {
+	reached := committed
+	for _, w := range cs.Table.Windows(group) {
+		reached = max(reached, w.High())
+	}
+	return reached > int64(cs.Replica.LogStartOffset()) ||
+		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished()
+}
+
+// cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
+type cursorDeletion struct {
+	shard       *Shard
+	outstanding int
+	lost        bool // an entry did not reach the disk
+
+	from      mail.Address // the requester
+	requestID uint64       // 0 if no response is expected
+}
+
+// DeleteOffsets deletes a group's offsets from this shard's partitions.
+func (m *Shard) DeleteOffsets(r *mail.Message) {
+	if slices.ContainsFunc(m.deletions, func(d *cursorDeletion) bool {
+		return d.from == r.From && d.requestID == r.RequestID
+	}) {
+		return // a retry; the response follows when the deletion is durable
+	}
+	d := &cursorDeletion{shard: m, from: r.From, requestID: r.RequestID}
+	m.deletions = append(m.deletions, d)
+	m.deleteCursors(r.Group, r.Owner, d)
+}
+
+// deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
+func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
+	d.outstanding = 1
+	for _, cs := range m.logs {
+		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
+			d.outstanding++
+			cs.Write(&Write{Entry: cursor.Entry{Kind: cursor.Delete, Group: group},
+				Waiter: d})
+		}
+	}
+	d.done()
+}
+
+// Written marks one partition as done.
+func (d *cursorDeletion) Written(*Write, cursor.Outcome) { d.done() }
+
+// Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
+func (d *cursorDeletion) Failed(_ *Write, err *proto.Error) {
+	d.lost = d.lost || err.Code != proto.CodeUnknownTopic
+	d.done()
+}
+
+// done marks one partition as done, and responds to the coordinator after the last. If any entry
+// was lost, it does not respond, and the coordinator retries.
+func (d *cursorDeletion) done() {
+	if d.outstanding--; d.outstanding > 0 || d.requestID == 0 {
+		return
+	}
+	m := d.shard
+	m.deletions = slices.DeleteFunc(m.deletions, func(o *cursorDeletion) bool { return o == d })
+	if !d.lost {
+		m.AnswerRPC(d.from, d.requestID, mail.Message{})
+	}
+}
+
+// Later returns the later of two wall-clock timestamps, compared in steady time. 0 means none.
+func Later(m *port.Shard, a, b int64) int64 {
+	if a == 0 || b != 0 && m.SteadyOf(b) > m.SteadyOf(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,23 @@
+// Package progress stores how far groups have come in a partition: committed offsets, and the job
+// states of queue groups. Writers pass entries to Log.Write. The entries of one turn share a frame,
+// and take effect in the table (package cursor) once they are stored.
+//
+//	log.go             writes and replays entries
+//	offset_request.go  a native client's offsets; offset_message.go serves Kafka clients
+//	intents.go         stages offsets and job acks in transactions
+//	deletion.go        deletes a group's entries; claim.go finds those of groups that are gone
+//	lag.go             consumer lag metrics
+//
+// # Transactions
+//
+// An offset that is committed in a transaction is staged: it is stored as an intent, and takes
+// effect when the transaction's commit marker arrives. It then obeys the usual rules, so the higher
+// epoch wins and an operator's later reset stands. Deleting the group discards it.
+//
+// A partition's next owner must not start from an offset that an open transaction may still move,
+// or it would process records twice. So a takeover, and a Kafka client's fetch of stable offsets,
+// wait until the group has no staged offset in the partition (staged_offset.go). The previous owner
+// must not stage an offset afterward. For a native client, the owner epoch prevents that. For a
+// Kafka client, the coordinator checks the member again after staging (package group).
+// If a Kafka client follows a native one, its fetch raises the owner epoch.
+package progress

@@ -1,0 +1,9 @@
+package progress_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestMain(m *testing.M) { shardtest.Main(m) }
