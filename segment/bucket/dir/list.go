@@ -3,10 +3,10 @@ package dir
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -15,26 +15,31 @@ import (
 // listTriesMax lets a list finish even while a sweep keeps deleting its keys.
 const listTriesMax = 3
 
-// readDirEntries is the number of directory entries that a list reads at a time.
-const readDirEntries = 4096
-
 func (s *Store) list(op *core.BucketOp) core.BucketResult {
 	limit := min(cmp.Or(op.Limit, core.BucketListMax), core.BucketListMax)
+	seen := s.unfinished.resume(op)
 	for try := 1; ; try++ {
-		l := lister{store: s, after: op.After, shallow: op.Shallow, wanted: limit + 1}
+		l := lister{store: s, seen: seen, after: op.After, shallow: op.Shallow, wanted: limit + 1}
 		if err := l.walk(op.Key); err != nil {
 			return core.BucketResult{Err: err}
 		}
 		// A key that was deleted during the list may have a replacement that the list has missed.
-		if !l.sawDelete || try == listTriesMax {
-			return core.BucketResult{Keys: l.keys[:min(limit, len(l.keys))], More: len(l.keys) > limit}
+		if l.sawDelete && try < listTriesMax {
+			seen = newListing()
+			continue
 		}
+		if len(l.keys) <= limit {
+			return core.BucketResult{Keys: l.keys}
+		}
+		s.unfinished.pause(op, l.keys[limit-1].Key, seen)
+		return core.BucketResult{Keys: l.keys[:limit], More: true}
 	}
 }
 
 // lister collects the first keys after a given one.
 type lister struct {
 	store   *Store
+	seen    *listing
 	after   string
 	shallow bool
 	wanted  int
@@ -45,20 +50,21 @@ type lister struct {
 
 // walk adds the keys under a prefix, in ascending order, until it has enough.
 func (l *lister) walk(prefix string) error {
-	for last := ""; ; {
-		keys, err := l.nextEntries(prefix, last)
-		if err != nil {
+	entries, err := l.entries(prefix)
+	if err != nil {
+		return err
+	}
+	first := sort.Search(len(entries), func(i int) bool {
+		holdsAfter := !l.shallow && strings.HasSuffix(entries[i], "/") && strings.HasPrefix(l.after, prefix+entries[i])
+		return holdsAfter || prefix+entries[i] > l.after
+	})
+	for _, name := range entries[first:] {
+		if err := l.add(prefix + name); err != nil || len(l.keys) == l.wanted {
 			return err
 		}
-		for _, last = range keys {
-			if err := l.add(last); err != nil || len(l.keys) == l.wanted {
-				return err
-			}
-		}
-		if len(keys) < l.wanted {
-			return nil
-		}
 	}
+	delete(l.seen.dirs, prefix)
+	return nil
 }
 
 func (l *lister) add(key string) error {
@@ -79,39 +85,25 @@ func (l *lister) add(key string) error {
 	return err
 }
 
-// nextEntries returns the first entries of a directory that sort after last and may hold wanted
-// keys. A directory's key ends in "/". It reads the whole directory, but its memory does not grow
-// with it.
-func (l *lister) nextEntries(prefix, last string) (keys []string, err error) {
-	dir, err := os.Open(l.store.path(prefix))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
+// entries returns the sorted names in a directory. The name of a subdirectory ends in "/".
+func (l *lister) entries(prefix string) (names []string, err error) {
+	if names, ok := l.seen.dirs[prefix]; ok {
+		return names, nil
+	}
+	entries, err := os.ReadDir(l.store.path(prefix))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // it may have been removed meanwhile
 		return nil, err
 	}
-	defer dir.Close()
-	for {
-		entries, err := dir.ReadDir(readDirEntries)
-		if err == io.EOF || errors.Is(err, fs.ErrNotExist) { // it may have been removed meanwhile
-			return keys, nil
-		} else if err != nil {
-			return nil, err
+	for _, entry := range entries {
+		switch name := entry.Name(); {
+		case strings.HasPrefix(name, "."):
+		case entry.IsDir():
+			names = append(names, name+"/")
+		default:
+			names = append(names, name)
 		}
-		full := len(keys) == l.wanted
-		for _, entry := range entries {
-			if full && entry.Name() > keys[l.wanted-1][len(prefix):] {
-				continue
-			}
-			key := prefix + entry.Name()
-			if entry.IsDir() {
-				key += "/"
-			}
-			holdsAfter := entry.IsDir() && !l.shallow && strings.HasPrefix(l.after, key)
-			if !strings.HasPrefix(entry.Name(), ".") && key > last && (key > l.after || holdsAfter) {
-				keys = append(keys, key)
-			}
-		}
-		slices.Sort(keys)
-		keys = keys[:min(len(keys), l.wanted)]
 	}
+	slices.Sort(names)
+	l.seen.dirs[prefix] = names
+	return names, nil
 }

@@ -36,12 +36,15 @@ type Store struct {
 	dirs sync.Mutex
 	// cleaned holds the day on which each upload directory was last cleaned.
 	cleaned sync.Map
+
+	unfinished listings
 }
 
 // Open returns the bucket in a directory. If create is set, a missing directory is an empty bucket
 // and the first put creates it. Otherwise every request fails while it is missing.
 func Open(root string, create bool) *Store {
-	return &Store{root: filepath.Clean(root), create: create, calls: make(chan struct{}, callsMax), stat: os.Stat}
+	return &Store{root: filepath.Clean(root), create: create, calls: make(chan struct{}, callsMax), stat: os.Stat,
+		unfinished: listings{byPrefix: map[string]*listing{}}}
 }
 
 // Do runs a request and sets its result. A system call can't be interrupted, so the work runs on

@@ -112,7 +112,7 @@ func TestListFindsTheReplacementOfAVanishedKey(t *testing.T) {
 func TestListPagesThroughALargeDirectory(t *testing.T) {
 	root := t.TempDir()
 	var want, got []string
-	for i := range 2*readDirEntries + 1 {
+	for i := range 2*core.BucketListMax + 1 {
 		want = append(want, fmt.Sprintf("%05d", i))
 		if err := os.WriteFile(filepath.Join(root, want[i]), nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -128,5 +128,39 @@ func TestListPagesThroughALargeDirectory(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %d keys, want all %d in order", len(got), len(want))
+	}
+}
+
+// Reading the directory again for each page would take quadratic time.
+func TestListReadsADirectoryOnceForAllPages(t *testing.T) {
+	s := Open(t.TempDir(), false)
+	page := func(after string) (keys []string) {
+		op := core.BucketOp{Kind: core.BucketList, Key: "c/", After: after, Limit: 2}
+		if s.Do(context.Background(), &op); op.Err != nil {
+			t.Fatal(op.Err)
+		}
+		for _, k := range op.Keys {
+			keys = append(keys, k.Key)
+		}
+		return keys
+	}
+	put := func(keys ...string) {
+		for _, key := range keys {
+			if err := do(s, core.BucketPut, key); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	put("c/data/1", "c/data/2", "c/data/5", "c/data/6")
+	page("")
+	put("c/data/4")
+	if got := page("c/data/2"); !slices.Equal(got, []string{"c/data/5", "c/data/6"}) {
+		t.Errorf("the second page is %q, want the keys that existed at the first", got)
+	}
+	page("") // this list is abandoned
+	put("c/data/3")
+	page("")
+	if got := page("c/data/2"); !slices.Equal(got, []string{"c/data/3", "c/data/4"}) {
+		t.Errorf("the second page of a new list is %q, want every key that was put before that list", got)
 	}
 }
