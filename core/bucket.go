@@ -6,8 +6,11 @@ import (
 )
 
 const (
-	// BucketDeadline is the longest that a request to the bucket takes once it has started.
+	// BucketDeadline is how long a request to the bucket may go without progress.
 	BucketDeadline = 30 * time.Second
+
+	// BucketTransferDeadline ends a request that keeps making progress, but too slowly.
+	BucketTransferDeadline = 10 * time.Minute
 
 	// BucketListMax is the most keys that one list request returns.
 	BucketListMax = 1000

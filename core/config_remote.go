@@ -66,7 +66,7 @@ var remoteKeys = []Key{
 		"Address of an S3-compatible server, such as `https://s3.example.com:9000`. `auto` is Amazon S3.",
 		func(c *Config) any { return &c.Remote.Endpoint }},
 	{"remote.region", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
-		"Region of the bucket, such as `eu-west-1`. `auto` asks the server.",
+		"Region of the bucket, such as `eu-west-1`. `auto` asks the server. With Amazon S3, it tries AWS_REGION first.",
 		func(c *Config) any { return &c.Remote.Region }},
 	{"remote.ca", "auto", fileDomain,
 		"PEM file with the certificate authorities to trust for remote.endpoint. `auto` uses those of the system.",

@@ -19,8 +19,8 @@ import (
 
 // Store is a bucket. It is safe for concurrent use.
 type Store interface {
-	// Do runs a request and sets its result. It returns within core.BucketDeadline, or sooner if ctx
-	// ends, and never uses the request's Data afterward.
+	// Do runs a request and sets its result. It gives up if ctx ends or the request has made no
+	// progress for core.BucketDeadline, and never uses the request's Data afterward.
 	Do(ctx context.Context, op *core.BucketOp)
 }
 

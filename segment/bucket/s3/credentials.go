@@ -16,10 +16,11 @@ const rereadInterval = time.Minute
 
 // openCredentials uses exactly the source that is configured. There is no chain of fallbacks, so the
 // broker contacts an instance metadata service only for core.RemoteCredentialsIAM.
-func openCredentials(source string) (*credentials.Credentials, error) {
-	switch source {
+func openCredentials(remote *core.RemoteConfig) (*credentials.Credentials, error) {
+	switch remote.Credentials {
 	case core.RemoteCredentialsIAM:
-		return credentials.NewIAM(""), nil
+		role, err := newRole(remote.CA)
+		return credentials.New(role), err
 	case core.RemoteCredentialsEnv:
 		id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 		if id == "" || secret == "" {
@@ -27,7 +28,7 @@ func openCredentials(source string) (*credentials.Credentials, error) {
 		}
 		return credentials.NewStaticV4(id, secret, os.Getenv("AWS_SESSION_TOKEN")), nil
 	}
-	file := &credentialsFile{path: source}
+	file := &credentialsFile{path: remote.Credentials}
 	if _, err := file.Retrieve(); err != nil {
 		return nil, err
 	}

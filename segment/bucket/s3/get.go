@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,14 +14,11 @@ import (
 
 func (s *Store) get(ctx context.Context, op *core.BucketOp) core.BucketResult {
 	wanted := int64(op.DataBytes())
-	if wanted == 0 {
-		return s.size(ctx, op.Key)
-	}
 	var options minio.GetObjectOptions
-	if err := options.SetRange(op.Position, op.Position+wanted-1); err != nil {
+	if err := options.SetRange(op.Position, op.Position+max(wanted, 1)-1); err != nil {
 		return core.BucketResult{Err: err}
 	}
-	body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+op.Key, options)
+	body, info, header, err := s.client.Load().GetObject(ctx, s.bucket, s.prefix+op.Key, options)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return s.size(ctx, op.Key)
 	} else if err != nil {
@@ -49,8 +47,12 @@ func (s *Store) get(ctx context.Context, op *core.BucketOp) core.BucketResult {
 	return result
 }
 
-// size returns the result of a get that reads nothing.
+// size returns the result of a get that starts after the end of an object. A response to HEAD has no
+// body, so its 404 could come from a proxy or a missing bucket. The next get finds out.
 func (s *Store) size(ctx context.Context, key string) core.BucketResult {
-	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
+	info, err := s.client.Load().StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
+	if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+		err = errors.New("the object was found by GET, but not by HEAD")
+	}
 	return core.BucketResult{Err: err, Size: info.Size}
 }

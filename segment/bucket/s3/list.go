@@ -40,7 +40,7 @@ func (s *Store) listPage(ctx context.Context, op *core.BucketOp) (result core.Bu
 		}
 	}
 	for result.More = true; result.More && len(result.Keys) == 0; {
-		page, err := s.client.ListObjectsV2(s.bucket, s.prefix+op.Key, after, token, delimiter, limit)
+		page, err := s.client.Load().ListObjectsV2(s.bucket, s.prefix+op.Key, after, token, delimiter, limit)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return core.BucketResult{Err: err}
 		}

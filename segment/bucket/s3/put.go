@@ -40,7 +40,7 @@ func (s *Store) put(ctx context.Context, key string, data [][]byte, sum string) 
 	}
 	body := &requestBody{parts: slices.Clone(data)}
 	defer body.detach()
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+key, body, size, sum, "",
+	_, err := s.client.Load().PutObject(ctx, s.bucket, s.prefix+key, body, size, sum, "",
 		minio.PutObjectOptions{DisableContentSha256: true, ContentType: "application/octet-stream"})
 	return err
 }

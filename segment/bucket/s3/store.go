@@ -1,5 +1,5 @@
 // Package s3 is a bucket on Amazon S3 or a compatible server. It uses only plain puts, ranged gets,
-// lists and deletes, and leaves retries to its caller.
+// lists and deletes, and leaves the retrying of failed requests to its caller.
 package s3
 
 import (
@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
@@ -31,61 +32,79 @@ const (
 
 // Store is a bucket on an S3 server.
 type Store struct {
-	client         *minio.Core
-	bucket, prefix string // the prefix is empty or ends in "/"
-	location       string // for error messages
+	client         atomic.Pointer[minio.Core]
+	endpoint       *url.URL
+	options        minio.Options // without a region, if that is to be found out
+	bucket, prefix string        // the prefix is empty or ends in "/"
+	location       string        // for error messages
 }
 
 // Open checks the configuration and reads the files that it names. It sends no request.
 func Open(remote *core.RemoteConfig) (*Store, error) {
+	transport, err := newTransport(remote.CA, x509.NewCertPool())
+	if err != nil {
+		return nil, err
+	}
+	return open(remote, transport)
+}
+
+func open(remote *core.RemoteConfig, transport http.RoundTripper) (*Store, error) {
 	endpoint, err := url.Parse(cmp.Or(remote.Endpoint, amazon))
 	if err != nil {
 		return nil, fmt.Errorf("remote.endpoint: %w", err)
 	}
-	credentials, err := openCredentials(remote.Credentials)
+	credentials, err := openCredentials(remote)
 	if err != nil {
 		return nil, fmt.Errorf("remote.credentials=%s: %w", remote.Credentials, err)
 	}
-	transport, err := minio.DefaultTransport(true)
-	if err != nil {
-		return nil, err
-	}
-	transport.MaxIdleConnsPerHost = idleConnectionsMax
-	if remote.CA != "" {
-		if transport.TLSClientConfig.RootCAs, err = readCA(remote.CA); err != nil {
-			return nil, fmt.Errorf("remote.ca: %w", err)
-		}
-	}
-	s := &Store{location: remote.URL + " at " + endpoint.Host}
+	s := &Store{endpoint: endpoint, location: remote.URL + " at " + endpoint.Host,
+		options: minio.Options{Creds: credentials, Region: remote.Region, Secure: endpoint.Scheme == "https",
+			Transport: errorPageTransport{hedgingTransport{transport}}, MaxRetries: 1}}
 	if s.bucket, s.prefix, _ = remote.S3(); s.prefix != "" {
 		s.prefix += "/"
 	}
-	s.client, err = minio.NewCore(endpoint.Host, &minio.Options{Creds: credentials, Region: remote.Region,
-		Secure: endpoint.Scheme == "https", Transport: deadlineTransport{transport}, MaxRetries: 1})
-	if err != nil {
+	region := remote.Region
+	if remote.Endpoint == "" { // a private network may reach only the endpoint of its own region
+		region = cmp.Or(region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	}
+	if err := s.useRegion(region); err != nil {
 		return nil, fmt.Errorf("remote.endpoint=%s: %w", endpoint, err)
 	}
-	s.client.SetAppInfo("PulseMQ", core.Release)
 	return s, nil
 }
 
-func readCA(file string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(file)
+// useRegion directs all later requests to a region. If it is empty, the library asks the server.
+func (s *Store) useRegion(region string) error {
+	options := s.options
+	options.Region = region
+	client, err := minio.NewCore(s.endpoint.Host, &options)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s has no certificate in PEM format", file)
-	}
-	return pool, nil
+	client.SetAppInfo("PulseMQ", core.Release)
+	// By default the library uses Amazon's dual-stack names, which an IPv4 VPC endpoint doesn't cover.
+	client.SetS3EnableDualstack(strings.Contains(s.endpoint.Host, ".dualstack."))
+	s.client.Store(client)
+	return nil
 }
 
 // Do runs a request and sets its result.
 func (s *Store) Do(ctx context.Context, op *core.BucketOp) {
-	ctx, cancel := context.WithTimeout(ctx, core.BucketDeadline)
+	ctx, cancel := context.WithTimeout(ctx, core.BucketTransferDeadline)
 	defer cancel()
-	var result core.BucketResult
+	result := s.run(ctx, op)
+	// Without the permission GetBucketLocation, only a rejected request reveals the bucket's region.
+	if region := correctRegion(result.Err); region != "" && s.options.Region == "" && s.useRegion(region) == nil {
+		result = s.run(ctx, op)
+	}
+	if result.Err != nil {
+		result = core.BucketResult{Err: fmt.Errorf("%s %q in %s: %w", op.Kind, op.Key, s.location,
+			classify(op.Kind, result.Err))}
+	}
+	op.BucketResult = result
+}
+
+func (s *Store) run(ctx context.Context, op *core.BucketOp) (result core.BucketResult) {
 	switch op.Kind {
 	case core.BucketPut:
 		result.Err = s.put(ctx, op.Key, op.Data, checksum(op.Data))
@@ -94,16 +113,26 @@ func (s *Store) Do(ctx context.Context, op *core.BucketOp) {
 	case core.BucketList:
 		result = s.list(ctx, op)
 	case core.BucketDelete:
-		result.Err = s.client.RemoveObject(ctx, s.bucket, s.prefix+op.Key, minio.RemoveObjectOptions{})
+		result.Err = s.client.Load().RemoveObject(ctx, s.bucket, s.prefix+op.Key, minio.RemoveObjectOptions{})
 		if minio.ToErrorResponse(result.Err).Code == minio.NoSuchKey {
 			result.Err = nil
 		}
 	}
-	if result.Err != nil {
-		result = core.BucketResult{Err: fmt.Errorf("%s %q in %s: %w", op.Kind, op.Key, s.location,
-			classify(op.Kind, result.Err))}
+	return result
+}
+
+// correctRegion returns the bucket's region if err says that the request went to another one.
+func correctRegion(err error) string {
+	response := minio.ToErrorResponse(err)
+	if !isWrongRegion(response) || strings.Trim(response.Region, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		return ""
 	}
-	op.BucketResult = result
+	return response.Region
+}
+
+func isWrongRegion(response minio.ErrorResponse) bool {
+	return response.StatusCode/100 == 3 || response.Code == minio.AuthorizationHeaderMalformed ||
+		response.Code == minio.InvalidRegion || response.Code == "IllegalLocationConstraintException"
 }
 
 // classify turns a server's response into an error that says whether a retry can help, and which
@@ -134,7 +163,9 @@ func classify(kind core.BucketOpKind, err error) error {
 		advice = "the object was archived; restore it, and remove the lifecycle rule"
 	case status == http.StatusUnauthorized, status == http.StatusForbidden, response.Code == "ExpiredToken":
 		advice = "check remote.credentials and the bucket's policy"
-	case status/100 == 3, response.Code == "AuthorizationHeaderMalformed", response.Code == minio.InvalidRegion:
+	case correctRegion(response) != "":
+		advice = "set remote.region to " + response.Region + ", and check remote.endpoint"
+	case isWrongRegion(response):
 		advice = "check remote.region and remote.endpoint"
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:
 		advice = "check that remote.endpoint is an S3 server"
