@@ -14,31 +14,14 @@ const acksNone = uint8(proto.AcksNone)
 // request that wants no response waits too, because its batch uses memory and because the loss of
 // that batch is still reported.
 type ack struct {
+	port.Ack // Answered after a timeout, but the ack keeps its queue position and memory
+
 	previous, next *ack
 	deadline       int64 // monotonic; set only if a response is due
 
-	conn      mail.ConnRef
-	id        uint64
-	reactor   uint8
-	acks      uint8
-	duplicate bool
-	mirrored  bool
-	answered  bool // timed out, but keeps its queue position and memory
-
-	base       core.Offset
+	acks       uint8
 	nextOffset core.Offset // offset after the batch
-	appendTime int64       // milliseconds; -1 when records keep their own
 	bytes      int64       // 0 for a duplicate
-	received   int64
-	appended   int64 // monotonic
-
-	dropped *proto.DroppedRecords // nil when all records were stored
-}
-
-func (a *ack) setDropped(duplicates []proto.DuplicateRecord) {
-	if len(duplicates) > 0 {
-		a.dropped = &proto.DroppedRecords{Duplicates: duplicates}
-	}
 }
 
 // ackQueue is in ascending order of nextOffset.
@@ -88,30 +71,24 @@ func (q *ackQueue) remove(a *ack) {
 // Invariant: acks are in ascending order of their next offsets.
 type acker struct {
 	*port.Partition
-	writeStats
 	counts     *Counts // shared by the shard
 	acks       ackQueue
 	ackTimeout ackTimeout // shared by all acks
 }
 
-// writeStats counts the bytes written to a partition.
-type writeStats struct {
-	pendingBytes  int64 // of batches not yet acked
-	appendedBytes int64 // since startup; waiting fetches count from this
-}
-
 var ackPool = port.NewPool[ack]()
 
-// newAck creates a request's ack, which wait then adds to the partition's queue.
-func (p *acker) newAck(r *mail.Request) *ack {
+// wait queues a batch's ack until the batch is durable enough or the request times out.
+func (p *acker) wait(r *mail.Request, b *port.Batch) {
 	a := ackPool.Get(p.Shard)
-	a.conn, a.id, a.reactor, a.acks = r.Conn, r.ID, r.Reactor, r.Acks
-	a.received, a.appended, a.appendTime = r.Received, p.Shard.Now, -1
-	return a
-}
-
-// wait queues the ack until its batch is durable enough or it times out.
-func (p *acker) wait(a *ack, r *mail.Request) {
+	a.Init(r, b, p.Shard.Now)
+	a.acks, a.nextOffset = r.Acks, b.Next()
+	if !b.Duplicate {
+		a.bytes = b.Bytes
+	}
+	if b.Source == port.FromTransaction { // the ack only accounts for the batch's memory
+		a.acks, a.Answered = acksNone, true
+	}
 	p.acks.add(a)
 	p.addPendingBytes(a.bytes)
 	if a.acks != acksNone {
@@ -122,7 +99,7 @@ func (p *acker) wait(a *ack, r *mail.Request) {
 
 // addPendingBytes adds to the bytes of unacknowledged batches. A negative value releases them.
 func (p *acker) addPendingBytes(bytes int64) {
-	p.pendingBytes += bytes
+	p.PendingBytes += bytes
 	p.Shard.Memory.Pending += bytes
 }
 
@@ -131,9 +108,8 @@ func (p *acker) releaseAcks() {
 	level := p.Topic.Config.Durability
 	reached := p.Replica.CommittedOffset(level)
 	for a := p.acks.first; a != nil && a.nextOffset <= reached; a = p.acks.first {
-		if a.acks != acksNone && !a.answered {
-			p.counts.stage(level).record(p.Shard.Now - a.appended)
-			p.answerProduce(a, level)
+		if a.acks != acksNone && !a.Answered {
+			p.Acknowledge(&a.Ack, level)
 		}
 		p.releaseAck(a)
 	}
@@ -149,32 +125,32 @@ func (p *acker) releaseAck(a *ack) {
 	ackPool.Put(p.Shard, a)
 }
 
-func (p *acker) answerProduce(a *ack, level core.Durability) {
+// Acknowledge tells a producer that its batch has reached a durability level.
+func (p *acker) Acknowledge(a *port.Ack, level core.Durability) {
 	m := p.Shard
-	if a.received != 0 {
-		p.counts.Total.record(m.Now - a.received)
+	p.counts.stage(level).record(m.Now - a.Appended)
+	if a.Received != 0 {
+		p.counts.Total.record(m.Now - a.Received)
 	}
 	answer := &m.Answer // already zero; filled in place
-	answer.Kind, answer.Durability, answer.Duplicate = mail.AnswerProduce, level, a.duplicate
-	answer.Conn, answer.ID, answer.Received = a.conn, a.id, a.received
+	answer.Kind, answer.Durability, answer.Duplicate = mail.AnswerProduce, level, a.Duplicate
+	answer.Conn, answer.ID, answer.Received = a.Conn, a.ID, a.Received
 	answer.Partition, answer.LeaderEpoch = p.ID, p.LeaderEpoch()
-	answer.Offset, answer.Timestamp = a.base, a.appendTime
+	answer.Offset, answer.Timestamp = a.Base, a.AppendTime
 	answer.LogStartOffset, answer.HighWatermark, answer.LogEndOffset = p.Replica.LogStartOffset(),
 		p.HighWatermark(), p.Replica.LogEndOffset()
-	if a.dropped != nil {
-		answer.Body = a.dropped
-	} else if a.mirrored {
+	if a.Dropped != nil {
+		answer.Body = a.Dropped
+	} else if a.Mirrored {
 		answer.Body = mail.Mirrored{}
 	}
-	m.Send(a.reactor)
+	m.Send(a.Reactor)
 }
 
 // failAcks fails all waiting produces.
 func (p *acker) failAcks(err *proto.Error) {
 	for a := p.acks.first; a != nil; a = p.acks.first {
-		if !a.answered {
-			p.Shard.RefuseByID(a.reactor, a.conn, a.id, p.ID, a.received, err)
-		}
+		p.FailAck(&a.Ack, err)
 		p.releaseAck(a)
 	}
 }
@@ -203,10 +179,9 @@ func (w *ackTimeout) Expire() {
 	m := w.partition.Shard
 	for a := w.partition.acks.first; a != nil; a = a.next {
 		switch {
-		case a.acks == acksNone || a.answered:
+		case a.acks == acksNone || a.Answered:
 		case m.Wheel.Passed(a.deadline):
-			a.answered = true
-			m.RefuseByID(a.reactor, a.conn, a.id, w.partition.ID, a.received, errTimedOut)
+			w.partition.FailAck(&a.Ack, errTimedOut)
 		default:
 			w.schedule(a.deadline)
 		}

@@ -115,8 +115,8 @@ func TestFailedWriteRollsBack(t *testing.T) {
 		t.Fatalf("answer %+v", a)
 	}
 	p := n.Machines[0].Partitions()[id]
-	if p.Replica.LogEndOffset() != 1 || p.PendingBytes() != 0 || p.Acks().Count() != 0 {
-		t.Fatalf("end %d, %d bytes, %d acks", p.Replica.LogEndOffset(), p.PendingBytes(),
+	if p.Replica.LogEndOffset() != 1 || p.PendingBytes != 0 || p.Acks().Count() != 0 {
+		t.Fatalf("end %d, %d bytes, %d acks", p.Replica.LogEndOffset(), p.PendingBytes,
 			p.Acks().Count())
 	}
 	var got []mail.Answer

@@ -75,7 +75,7 @@ func isTransientOverload(err *proto.Error) bool {
 // half of its memory, and then grows with usage.
 func (p *delayer) throttle() int64 {
 	half := p.Shard.PartitionQuota() / 2
-	return throttleNanosMax * min(max(p.acker.pendingBytes-half, 0), half) / half
+	return throttleNanosMax * min(max(p.PendingBytes-half, 0), half) / half
 }
 
 // delay adds a batch to the end of the queue.
@@ -111,12 +111,12 @@ func runDelays(delaying *core.Queue[*delayer]) {
 	kept, served := 0, 0
 	for n := delaying.Len(); n > 0; n-- {
 		p := delaying.Pop()
-		before := p.acker.appendedBytes
+		before := p.AppendedBytes
 		if p.delays != nil && !p.delays.run() {
 			delaying.Push(p)
 			kept++
 		}
-		if p.acker.appendedBytes != before {
+		if p.AppendedBytes != before {
 			served = kept
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // This file routes requests to their partitions.
@@ -33,16 +34,19 @@ func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
 	m.Refuse(r, err)
 }
 
-// servingPartition looks up a partition and checks the client's leader epoch.
-func (m *Machine) servingPartition(id core.PartitionID, epoch core.LeaderEpoch) (*partition, *proto.Error) {
-	p := m.partitions[id]
+// addressee returns the partition that an RPC is for. If that partition cannot serve or is not of one
+// of the given kinds, it responds with an error and returns nil.
+func (m *Machine) addressee(r *mail.Message, kinds partitionKind) *partition {
+	p, code := m.partitions[r.Partition], proto.CodeInvalidRequest
 	if p == nil {
-		return nil, m.missingPartitionError(id)
+		code = m.missingPartitionError(r.Partition).Code
+	} else if err := p.CheckServable(-1); err != nil {
+		code = err.Code
+	} else if p.kind&kinds != 0 {
+		return p
 	}
-	if err := p.CheckServable(epoch); err != nil {
-		return nil, err
-	}
-	return p, nil
+	m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: code})
+	return nil
 }
 
 // missingPartitionError returns the error for a partition that is not here: another node has it or
@@ -60,4 +64,54 @@ func (m *Machine) missingPartitionError(id core.PartitionID) *proto.Error {
 		}
 	}
 	return port.UnknownPartition(id)
+}
+
+// receive handles a request for a partition that can serve. After an error, the caller still owns
+// the request.
+func (p *partition) receive(r *mail.Request) *proto.Error {
+	switch r.Kind {
+	case mail.RequestProduce:
+		return p.inspector.produce(r)
+	case mail.RequestFetch:
+		return p.fetches.fetch(r)
+	case mail.RequestSubscribe:
+		return p.subscribers.subscribe(r)
+	case mail.RequestListOffset:
+		return listOffset(&p.Partition, r, &p.machine.lookups)
+	case mail.RequestDescribe, mail.RequestVerify:
+		p.describe(r)
+		return nil
+	case mail.RequestReplicas:
+		p.describeReplicas(r)
+		return nil
+	case mail.RequestTrim:
+		if p.kind == kindData {
+			return p.trim(r)
+		}
+	}
+	if handle := p.machine.registry.partitionRequests[r.Kind]; handle != nil {
+		return handle(p, *r)
+	}
+	return p.unsupported(r)
+}
+
+// unsupported returns the error for a request that this kind of partition does not handle.
+func (p *partition) unsupported(r *mail.Request) *proto.Error {
+	switch {
+	case p.kind&kindsCoordinator != 0:
+		return errInternalTopic(p.Topic)
+	case p.kind == kindSchedule:
+		return schedule.ErrScheduleTopic
+	case r.Kind == mail.RequestTransaction:
+		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate transactions",
+			p.Number, p.Topic.Name)
+	}
+	core.Assert(r.Kind == mail.RequestGroup, "a reactor sends requests of known kinds")
+	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",
+		p.Number, p.Topic.Name)
+}
+
+// errInternalTopic returns the error for using a coordinator's topic like a user's.
+func errInternalTopic(topic *core.Topic) *proto.Error {
+	return proto.CodeInvalidRequest.Errorf("topic %s is internal and cannot be used for messages", topic.Name)
 }

@@ -39,7 +39,7 @@ type fetch struct {
 	gaps        mail.Gaps
 	uncommitted bool
 	deadline    int64
-	wakeBytes   int64       // value of partition.appendedBytes at which there may be enough data
+	wakeBytes   int64       // value of partition.AppendedBytes at which there may be enough data
 	wakeAbove   core.Offset // the fetch keeps waiting until its readEnd passes this offset
 
 	waiterIndex   int // index in partition.waiters, or -1

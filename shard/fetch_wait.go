@@ -9,12 +9,11 @@ import (
 // fetches holds a partition's fetches that are waiting for more data.
 type fetches struct {
 	*port.Partition
-	shard      *fetchShard
-	writeStats *writeStats
-	waiters    []*fetch
-	watches    []*watch
-	visible    core.Offset // the high watermark at the last wakeup
-	hidden     core.Offset // records below it were acked, then hidden by a raised durability
+	shard   *fetchShard
+	waiters []*fetch
+	watches []*watch
+	visible core.Offset // the high watermark at the last wakeup
+	hidden  core.Offset // records below it were acked, then hidden by a raised durability
 }
 
 // waitFor parks the fetch on its partition until more than found bytes are available. If its wait
@@ -33,7 +32,7 @@ func (f *fetch) waitFor(found int) {
 		// topic's durability is raised, acked records of unknown size may be hidden until their
 		// fsync. This calculation is skipped during that time. It is also skipped if the partition has
 		// transactions, because a marker reveals records without appending any.
-		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
+		f.wakeBytes = p.AppendedBytes - p.PendingBytes + int64(f.bytesMin-found)
 	}
 	f.park(f.deadline)
 }
@@ -70,7 +69,7 @@ func (p *fetches) wake() bool {
 	p.signalWatches()
 	kept := p.waiters[:0]
 	for _, f := range p.waiters {
-		if p.writeStats.appendedBytes < f.wakeBytes || f.readEnd() <= f.wakeAbove {
+		if p.AppendedBytes < f.wakeBytes || f.readEnd() <= f.wakeAbove {
 			f.waiterIndex = len(kept)
 			kept = append(kept, f)
 			continue

@@ -227,7 +227,7 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 	if p.inspect.held.Len() >= heldPerPartitionMax {
 		return errOverloadedCheck
 	}
-	if err := p.Shard.Admit(p.acker.pendingBytes, int64(r.Bytes)); err != nil &&
+	if err := p.Shard.Admit(p.PendingBytes, int64(r.Bytes)); err != nil &&
 		p.Topic.Config.Overload != core.OverloadDelay {
 		return err
 	}

@@ -32,22 +32,20 @@ type internalWrite struct {
 
 // appendInternal handles mail.MessageAppendInternal.
 func (m *Machine) appendInternal(r *mail.Message) {
-	p, err := m.servingPartition(r.Partition, -1)
-	if err == nil {
-		err = p.storeInternal(r)
-	}
-	if err != nil {
-		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+	if p := m.addressee(r, kindData); p != nil {
+		if err := p.storeInternal(r); err != nil {
+			m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+		}
 	}
 }
 
 // storeInternal appends a batch, unless part of it is already stored.
 func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	m, batch := p.machine, r.Batch
-	b := producedBatchOf(batch)
-	if b.id < core.DeadLetterProducerMin || p.kind != kindData {
+	b := m.Describe(batch, port.FromBroker)
+	if b.Producer < core.DeadLetterProducerMin {
 		return proto.CodeInvalidRequest.Errorf("producer %d cannot write dead-lettered messages to topic %s",
-			b.id, p.Topic.Name)
+			b.Producer, p.Topic.Name)
 	}
 	for waiter := range p.Commits.All {
 		if w, ok := waiter.(*internalWrite); ok && w.from == r.From && w.requestID == r.RequestID {
@@ -55,7 +53,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		}
 	}
 	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
-		!schedule.IsProducer(b.id) { // scheduled messages were checked when they were accepted
+		!schedule.IsProducer(b.Producer) { // scheduled messages were checked when they were accepted
 		// max.message.bytes was lowered after the sender built the batch.
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.Topic.Name, limit)
@@ -63,7 +61,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		return err
 	}
 	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}
-	if w.records = p.producers.stored(b); w.records > 0 {
+	if w.records = p.producers.Stored(b.BatchHeader); w.records > 0 {
 		m.counts.Duplicates++
 		// This is a retry. The original batch is either durable already or ahead of this request in
 		// the commit queue, so it is enough to wait for the earlier entries.
@@ -74,29 +72,19 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	if p.Topic.Config.Mirror { // the sender retries until the topic is promoted
 		return port.MirrorTopic(p.Topic)
 	}
-	w.bytes, w.records = int64(len(batch)), int(b.span)
-	if err := m.Admit(p.acker.pendingBytes, w.bytes); err != nil {
+	if err := p.appender.admit(batch, b); err != nil {
 		return err
 	}
-	var dropped []proto.DuplicateRecord
-	base, err := p.Append(batch, port.AppendOptions{
-		Append: func(stored proto.Batch, e *segment.Entry) (base core.Offset, err error) {
-			if p.Topic.Config.Timestamp == core.TimestampAppend {
-				stored.SetAppendTime(m.WallMillis())
-				e.MaxTimestamp = stored.MaxTimestamp()
-			}
-			base, dropped, err = p.ids.append(stored, e)
-			return base, err
-		}})
-	if err != nil {
+	if _, err := p.Append(batch, port.AppendOptions{
+		Append: func(stored proto.Batch, e *segment.Entry) (core.Offset, error) {
+			return 0, p.appender.store(stored, e, b)
+		}}); err != nil {
 		return appendError(err)
 	}
-	p.producers.append(b, base, m.Stamp)
-	records := int64(batch.Count()) - int64(len(dropped))
-	if !schedule.IsProducer(b.id) {
-		p.Stats.DeadLetters += records
+	if !schedule.IsProducer(b.Producer) {
+		p.Stats.DeadLetters += b.Records - int64(len(b.Dropped))
 	}
-	p.appender.count(records, w.bytes)
+	w.bytes, w.records = b.Bytes, int(b.Span)
 	p.acker.addPendingBytes(w.bytes)
 	p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, w)
 	return nil
@@ -112,20 +100,4 @@ func (w *internalWrite) answer(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
 	p.Shard.AnswerRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Code: code})
-}
-
-// stored returns how many leading records of an internal batch are already in the partition. An
-// unknown producer is assumed to have stored nothing.
-func (t *producerTable) stored(b producedBatch) int {
-	p := t.byID[b.id]
-	if p == nil {
-		return 0
-	}
-	newest := p.batches[p.count-1]
-	// Sequences wrap around at 2^31.
-	distance := uint32(newest.sequenceNext()-b.sequence) & 0x7fffffff
-	if distance == 0 || distance >= 1<<30 {
-		return 0
-	}
-	return min(int(distance), int(b.span))
 }

@@ -15,12 +15,10 @@ import (
 func New(store *segment.Store, ports port.Ports, options port.Options) *Machine {
 	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(store, ports, options)
-	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
-	m.progress.Shard, m.intents.Shard, m.remote.Shard = &m.Shard, &m.Shard, &m.Shard
-	m.cold.Init(&m.Shard)
-	m.Cold = &m.cold
+	m.subscriptions.Shard = &m.Shard
+	m.services.init(&m.Shard)
+	m.register()
 	m.counts.init()
-	m.coordinators.Shard = &m.Shard
 	m.replicas = newReplicas(m)
 	return m
 }
@@ -44,7 +42,7 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 				p.Topic.Name, p.ID, err))
 			continue
 		}
-		p.noteRecoveredCorruption(logs[i].Log)
+		p.recovered(logs[i].Log)
 		r.begin(logs[i].Log, logs[i].Owner)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/lookup"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/remote/cold"
 )
 
 // offsetLookup is an offset lookup by time. It searches the local log, and then the bucket.
@@ -15,11 +14,10 @@ type offsetLookup struct {
 	port.RequestTimeout
 	partition *port.Partition
 	waiting   *int // the shard's count of pending lookups
-	cold      *cold.Cache
 }
 
 // listOffset looks up one offset. Earliest and latest are in memory, but times need a read.
-func listOffset(p *port.Partition, r *mail.Request, waiting *int, cache *cold.Cache) *proto.Error {
+func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
 	case mail.LookupEarliest:
@@ -37,7 +35,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int, cache *cold.Ca
 			return errOverloadedLookup
 		}
 		*waiting++
-		l := &offsetLookup{partition: p, waiting: waiting, cold: cache}
+		l := &offsetLookup{partition: p, waiting: waiting}
 		m.StartTimeout(&l.RequestTimeout, r)
 		switch {
 		case r.Lookup == mail.LookupTime:
@@ -71,7 +69,7 @@ func (l *offsetLookup) LookupDone(found segment.Lookup, err error) {
 		l.ColdLookupDone(found, err)
 		return
 	}
-	l.cold.Lookup(p, lookup.Query{Timestamp: r.Timestamp, Max: r.Lookup == mail.LookupMaxTimestamp}, found, l)
+	p.Shard.Cold.Lookup(p, lookup.Query{Timestamp: r.Timestamp, Max: r.Lookup == mail.LookupMaxTimestamp}, found, l)
 }
 
 // ColdLookupDone sends the response. A record that the client can't read yet counts as not found.

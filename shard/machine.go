@@ -6,16 +6,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/queue"
-	"github.com/pulsemq/pulsemq/shard/remote"
-	"github.com/pulsemq/pulsemq/shard/remote/cold"
-	"github.com/pulsemq/pulsemq/shard/schedule"
-	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
-	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // Machine is one shard. See the package's documentation.
@@ -25,6 +17,7 @@ type Machine struct {
 
 	storeTickedAt int64 // monotonic, when the store was last ticked
 	requests      int   // since the last Tick
+	countMemoryAt int64 // monotonic
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas
@@ -37,21 +30,12 @@ type Machine struct {
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches
 
-	cold          cold.Cache
 	fetches       fetchShard
 	subscriptions subscriptionShard
-	groups        group.Shard
-	progress      progress.Shard
-	groupCounts   []*groupCount
-	queues        queue.Shard
-	schedules     schedule.Shard
-	intents       intent.Shard
-	remote        remote.Shard
-
-	coordinators coordinator.Shard // of transactions
+	services
+	registry registry
 
 	lookups int // pending lookups by time
-	ids     idBudget
 	counts  Counts
 	fatal   error
 }

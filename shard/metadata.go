@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/metadata"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // This file connects the machine to the metadata service.
@@ -32,6 +33,54 @@ func (m *Machine) Boot() error {
 // Ready reports whether the shard may serve. The metadata's shard waits until the node is
 // registered.
 func (m *Machine) Ready() bool { return m.metadata == nil || m.metadata.Ready() }
+
+// metadataService runs the metadata service, if this shard has it.
+func (m *Machine) metadataService() port.Service {
+	messages := make(map[mail.MessageKind]func(*mail.Message))
+	for _, kind := range []mail.MessageKind{mail.MessageAwaitMetadata, mail.MessageConsensus,
+		mail.MessageNodeStart, mail.MessageBootstrap, mail.MessageJoin, mail.MessageNodeExited,
+		mail.MessageReplicaReport, mail.MessageAlive, mail.MessageRefused, mail.MessageExpelled,
+		mail.MessageWrote} {
+		messages[kind] = func(r *mail.Message) {
+			if m.metadata != nil { // another node may have picked the wrong shard
+				m.metadata.Message(r)
+			}
+		}
+	}
+	return port.Service{
+		Requests: map[mail.RequestKind]func(*mail.Request){mail.RequestAdmin: func(r *mail.Request) {
+			core.Assert(m.metadata != nil, "reactors send metadata commands to the shard that owns the metadata")
+			m.metadata.Receive(r)
+		}},
+		Messages: messages,
+		Turn: port.Turn{port.Sends: func() {
+			if m.metadata != nil {
+				m.metadata.Run()
+			}
+		}},
+		Busy: func() bool { return m.metadata != nil && m.metadata.Busy() },
+	}
+}
+
+// applyOrder applies a metadata change on this shard. A change is sent only after every shard has
+// applied the previous one, so an order from an older epoch is a duplicate.
+func (m *Machine) applyOrder(r *mail.Message) {
+	if r.Epoch < m.metadataEpoch {
+		return
+	}
+	m.metadataEpoch = r.Epoch
+	at := Placement{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target}
+	switch local := m.replicas.byID[r.Partition]; {
+	case r.Kind == mail.MessageAssignPartition:
+		m.replicas.assign(at)
+	case r.Kind == mail.MessageCreatePartition && local == nil:
+		m.replicas.create(at)
+	case r.Kind == mail.MessageConfigurePartition && local != nil:
+		local.configure(r.Topic)
+	case r.Kind == mail.MessageDeletePartition:
+		m.replicas.delete(r.Partition)
+	}
+}
 
 // metadataHost implements metadata.Host.
 type metadataHost struct{ machine *Machine }

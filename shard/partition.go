@@ -39,7 +39,6 @@ type readPath struct {
 // attach makes p the partition that the readers read.
 func (r *readPath) attach(p *partition) {
 	r.fetches.Partition, r.fetches.shard = &p.Partition, &p.machine.fetches
-	r.fetches.writeStats = &p.acker.writeStats
 	r.subscribers.Partition, r.subscribers.shard = &p.Partition, &p.machine.subscriptions
 	p.readPath = r
 }
@@ -115,11 +114,9 @@ func (p *partition) advance() {
 // that the new configuration allows.
 func (p *partition) configured() {
 	p.fetches.configured()
-	p.startUploads()
-	for _, part := range p.parts {
-		if watcher, ok := part.Part.(port.ConfigWatcher); ok {
-			watcher.Configured()
-		}
+	p.createWanted()
+	for watcher := range each[port.ConfigWatcher](&p.partitionState) {
+		watcher.Configured()
 	}
 	p.Advanced(p.Log) // a lower durability may already be reached
 }

@@ -3,19 +3,19 @@ package shard
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/transaction/intent"
+	"github.com/pulsemq/pulsemq/shard/producer"
 )
 
 // partitionState is everything that a partition derives from its log.
 //
-// Invariant: parts is in the order of partTypes.
+// Invariant: parts is in the order of registry.types.
 type partitionState struct {
 	port.Partition
 	machine *Machine
@@ -24,13 +24,11 @@ type partitionState struct {
 	started bool // the parts are serving
 	parts   []hostedPart
 
-	producers producerTable
-	ids       messageIDs
-	replayErr error // from the first frame that could not be replayed
+	// The append path calls these two parts directly, so they are fields.
+	producers producer.Table
+	ids       producer.IDs
 
-	intents *intent.State // nil until a transaction uses the partition
-	// corruptUntil is the last recovered index if recovery skipped corrupt entries, and otherwise 0.
-	corruptUntil core.Index
+	replayErr error // from the first frame that could not be replayed
 }
 
 // init makes s the state of an empty log.
@@ -43,11 +41,12 @@ func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic
 
 func (s *partitionState) reset() {
 	s.parts, s.replayErr, s.AttributesEnd, s.Manifest = nil, nil, 0, nil
-	s.intents, s.Transactions, s.corruptUntil = nil, nil, 0
-	s.producers = producerTable{expiry: int64(s.Shard.Options.ProducerExpiry)}
-	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids, table: new(dedup.Table)}
-	for i := range partTypes {
-		if t := &partTypes[i]; t.kinds&s.kind != 0 && t.eager {
+	s.Transactions, s.CorruptUntil = nil, 0
+	s.producers = producer.NewTable(s.Shard.Options.ProducerExpiry)
+	s.ids = producer.NewIDs(&s.Partition, &s.machine.idUsage)
+	types := s.types()
+	for i := range types {
+		if t := &types[i]; t.kinds&s.kind != 0 && t.eager {
 			s.part(i)
 		}
 	}
@@ -55,10 +54,10 @@ func (s *partitionState) reset() {
 
 // copyFrom loads the parts of a committed state into a new state.
 func (s *partitionState) copyFrom(from *partitionState) {
-	s.corruptUntil = from.corruptUntil
+	s.CorruptUntil = from.CorruptUntil
 	for _, p := range from.parts {
 		if p.Part == &from.ids && !s.machine.clustered() {
-			from.ids.shareTable(&s.ids)
+			from.ids.ShareTable(&s.ids)
 		} else {
 			s.copyPart(p)
 		}
@@ -85,7 +84,7 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 			"a data frame must hold whole batches")
 		batch, rest := proto.Batch(payload[:n]), payload[n:]
 		if batch.HasAttributes() {
-			b = s.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
+			b = s.ids.AppendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
 		} else if batch.ProducerID() != proto.ProducerIDNone || batch.Count() == 0 {
 			b = append(b, batch[:proto.BatchHeaderBytes]...)
 		}
@@ -97,47 +96,77 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 // Replay passes a frame to the parts that are registered for its kind.
 func (s *partitionState) Replay(h *format.FrameHeader, excerpt []byte) {
 	if h.AfterGap {
-		s.replayGap(h)
+		for watcher := range each[port.GapWatcher](s) {
+			watcher.ReplayGap(h)
+		}
 	}
-	if h.Flags&format.FrameTransactional != 0 && s.kind == kindData {
-		s.transactions().Activate(h.BaseOffset)
-	}
+	s.announce(h.Flags, h.BaseOffset)
 	if format.IsRestored(h, excerpt) {
-		for _, p := range s.parts {
-			if counter, ok := p.Part.(port.EraCounter); ok {
-				counter.Restored(core.LeaderEpoch(h.Term).Era())
-			}
+		for counter := range each[port.EraCounter](s) {
+			counter.Restored(core.LeaderEpoch(h.Term).Era())
 		}
 		return
 	}
-	for i := range partTypes {
-		if t := &partTypes[i]; t.frame == h.Kind && t.kinds&s.kind != 0 {
+	types := s.types()
+	for i := range types {
+		if t := &types[i]; t.kinds&s.kind != 0 && (t.frame == h.Kind || t.observes == h.Kind && s.has(i)) {
 			if err := s.part(i).Replay(h, excerpt); s.replayErr == nil {
 				s.replayErr = err
 			}
 		}
 	}
-	if h.Kind == format.FrameData && s.intents.Active() {
-		s.intents.ReplayBatches(h, excerpt)
+}
+
+func (s *partitionState) has(order int) bool {
+	return slices.ContainsFunc(s.parts, func(p hostedPart) bool { return p.order == order })
+}
+
+// recovered tells the parts which entries recovery has skipped, and marks the replica for repair if
+// the state of one of them may be incomplete. The corrupt entries alone are not enough for that:
+// retention may delete them, and a later recovery may start after them.
+func (s *partitionState) recovered(log *segment.Log) {
+	tailLost, incomplete := false, false
+	for _, lost := range log.CorruptRanges() {
+		if lost.IndexNext != 0 {
+			s.CorruptUntil = log.LastIndex()
+		}
+		tailLost = tailLost || lost.IndexNext > log.LastIndex()
 	}
+	for watcher := range each[port.GapWatcher](s) {
+		incomplete = watcher.Recovered(tailLost) || incomplete || s.CorruptUntil != 0
+	}
+	if incomplete {
+		s.machine.Store.RecordLostState(log)
+	}
+}
+
+// MayLackEntries reports whether the last recovery skipped corrupt entries, or the replica still waits
+// for its repair after an earlier loss.
+func (s *partitionState) MayLackEntries() bool {
+	return s.CorruptUntil != 0 || s.Log != nil && s.Log.HasLostState()
 }
 
 // RetentionHold returns the first offset that retention by age must keep. It depends only on stored
 // state, so it is the same after a restart.
 func (s *partitionState) RetentionHold() core.Offset {
-	switch {
-	case !s.Topic.Config.KeepsUnfinished():
-		return segment.NoHold
-	case s.replayErr != nil: // the groups' progress is unknown
+	if s.replayErr != nil && s.Topic.Config.KeepsUnfinished() { // the groups' progress is unknown
 		return 0
 	}
 	hold := segment.NoHold
-	for _, p := range s.parts {
-		if holder, ok := p.Part.(port.RetentionHolder); ok {
-			hold = min(hold, holder.RetentionHold())
-		}
+	for holder := range each[port.RetentionHolder](s) {
+		hold = min(hold, holder.RetentionHold())
 	}
 	return hold
+}
+
+// countMemory returns the bytes that the parts hold.
+func (s *partitionState) countMemory() (bytes int64) {
+	for _, p := range s.parts {
+		if user, ok := p.Part.(port.MemoryUser); ok {
+			bytes += user.CountMemory()
+		}
+	}
+	return bytes
 }
 
 // The stored state is a list of sections, one for each part that has state:
@@ -162,7 +191,7 @@ func (s *partitionState) AppendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
 	for _, p := range s.parts {
 		before := len(b)
-		if b = p.appendSection(b); len(b) > before {
+		if b = s.appendSection(b, p); len(b) > before {
 			sections++
 		}
 	}
@@ -172,9 +201,50 @@ func (s *partitionState) AppendState(b []byte) []byte {
 	return b
 }
 
+// PointState returns the committed state for a restore point. See remote.Host.
+func (s *partitionState) PointState() []byte {
+	committed := s.machine.replicas.byID[s.ID].applied
+	if s.kind == kindGroups {
+		return committed.AppendState(nil)
+	}
+	edited := committed.editedForPoint(s.Replica.AppliedOffset())
+	b := binary.BigEndian.AppendUint16(nil, stateVersion)
+	for _, p := range committed.parts {
+		rule := s.types()[p.order].point
+		if _, edits := p.Part.(port.PointEditor); edits || rule == pointEditable {
+			p.Part = edited.part(p.order)
+		}
+		if rule != pointOmitted {
+			b = s.appendSection(b, p)
+		}
+	}
+	return b
+}
+
+// editedForPoint returns a state with copies of the editable parts, as every port.PointEditor has left
+// them. It returns s itself if there is no editor.
+func (s *partitionState) editedForPoint(end core.Offset) *partitionState {
+	if existing[port.PointEditor](s) == nil {
+		return s
+	}
+	edited := new(partitionState)
+	edited.init(s.machine, s.ID, s.Topic, s.Number)
+	for _, p := range s.parts {
+		if s.types()[p.order].point == pointEditable {
+			edited.copyPart(p)
+		}
+	}
+	for _, p := range s.parts {
+		if _, edits := p.Part.(port.PointEditor); edits {
+			edited.part(p.order).(port.PointEditor).EditPoint(p.Part, end)
+		}
+	}
+	return edited
+}
+
 // appendSection appends the part's section, or nothing if the part has no state to store.
-func (p hostedPart) appendSection(b []byte) []byte {
-	t := &partTypes[p.order]
+func (s *partitionState) appendSection(b []byte, p hostedPart) []byte {
+	t := &s.types()[p.order]
 	body := len(b) + sectionHeaderBytes
 	b = p.AppendState(append(b, byte(t.section), 0, 0, 0, 0))
 	if len(b) == body && !t.storeEmpty {

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"slices"
+	"math"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -9,12 +9,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/remote"
+	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
+	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
+	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // partitionKind selects a partition's parts. The values can be combined into a set.
@@ -45,125 +49,248 @@ func kindOf(topic *core.Topic) partitionKind {
 type section uint8
 
 const (
-	sectionCoordinator section = 0 // never stored, because it is the only part of its kind
-	sectionProducers   section = 1
-	sectionCursors     section = 2
-	sectionQueues      section = 3
-	sectionIDs         section = 4
-	sectionSchedule    section = 5
-	sectionIntents     section = 6
-	sectionManifest    section = object.ManifestSection
+	sectionCoordinator  section = 0 // never stored, because it is the only part of its kind
+	sectionProducers    section = 1
+	sectionCursors      section = 2
+	sectionQueues       section = 3
+	sectionIDs          section = 4
+	sectionSchedule     section = 5
+	sectionIntents      section = 6
+	sectionTransactions section = 7
+	sectionManifest     section = object.ManifestSection
 )
 
-// sectionTransactions is a transaction coordinator. It is the only part of its partition.
-const sectionTransactions section = 7
-
-// partType registers a port.Part.
-type partType struct {
-	section section
-	kinds   partitionKind    // the partitions that may have the part
-	frame   format.FrameKind // the frames that it replays
-	create  func(*partitionState) port.Part
-	// requests are routed to the part, which must be a port.Receiver.
-	requests []mail.RequestKind
-	// An eager part is created with its partition. Any other part is created by its first frame,
-	// section or request.
-	eager bool
-	// storeEmpty stores the part's section even when it is empty.
-	storeEmpty bool
-}
-
-// partTypes lists all parts in the order in which they are stored, replayed and started. They are
-// stopped in reverse order. The message IDs come last, because they use all the space that is left
-// in a state file.
-var partTypes []partType
-
-func init() { // not an initializer, because newQueues refers back to the table
-	partTypes = []partType{
-		{section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
-			create: newCoordinator, eager: true},
-		{section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
-			create: newTransactionCoordinator, requests: []mail.RequestKind{mail.RequestTransaction},
-			eager: true},
-		{section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
-			create: producersOf, eager: true, storeEmpty: true},
-		{section: sectionCursors, kinds: kindData, frame: format.FrameState, create: newCursors,
-			requests: []mail.RequestKind{mail.RequestCursor}},
-		{section: sectionQueues, kinds: kindData, frame: format.FrameState, create: newQueues,
-			requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue}},
-		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
-			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
-			eager: true, storeEmpty: true},
-		{section: sectionIntents, kinds: kindData, frame: format.FrameMarker, create: newIntents},
-		{section: sectionManifest, kinds: kindData | kindSchedule | kindGroups,
-			frame: format.FrameManifest, create: newRemote},
-		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
-			eager: true},
+// rank orders the sections. The message IDs come last, because they use all the space that is left in
+// a state file.
+func (s section) rank() int {
+	if s == sectionIDs {
+		return math.MaxUint8 + 1
 	}
+	return int(s)
 }
 
-func newCoordinator(s *partitionState) port.Part {
-	return s.machine.groups.NewCoordinator(&s.Partition)
-}
-func newCursors(s *partitionState) port.Part {
-	return s.machine.progress.NewLog(&s.Partition, func() port.Intents { return s.transactions() })
-}
-func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
-func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
-
-// The produce path calls these two parts directly, so they are fields.
-func producersOf(s *partitionState) port.Part  { return &s.producers }
-func messageIDsOf(s *partitionState) port.Part { return &s.ids }
-
-// hostedPart is a part that a partition has created.
-type hostedPart struct {
-	port.Part
-	order int // index in partTypes
+// services holds the parts' shard-wide state.
+type services struct {
+	idUsage      dedup.Usage
+	progress     progress.Shard
+	groups       group.Shard
+	groupCounts  []*groupCount
+	queues       queue.Shard
+	schedules    schedule.Shard
+	intents      intent.Shard
+	coordinators coordinator.Shard // of transactions
+	remote       remote.Shard
+	cold         cold.Cache
 }
 
-// part returns the part at an index of partTypes, and creates it on first use.
-func (s *partitionState) part(order int) port.Part {
-	for _, p := range s.parts {
-		if p.order == order {
-			return p.Part
-		}
-	}
-	part := partTypes[order].create(s)
-	s.parts = append(s.parts, hostedPart{part, order})
-	slices.SortFunc(s.parts, func(a, b hostedPart) int { return a.order - b.order })
-	if s.started {
-		part.Start()
-	}
-	return part
+func (s *services) init(shard *port.Shard) {
+	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
+	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard
+	s.cold.Init(shard)
+	shard.Cold = &s.cold
 }
 
-// partFor returns the first part whose type matches, or nil if this kind of partition has none.
-func (s *partitionState) partFor(matches func(*partType) bool) port.Part {
-	for i := range partTypes {
-		if t := &partTypes[i]; t.kinds&s.kind != 0 && matches(t) {
-			return s.part(i)
-		}
-	}
+// partTypes lists all parts. Within each phase of a turn, their services run in this order.
+func (m *Machine) partTypes() []partType {
+	type (
+		requests = map[mail.RequestKind]func(*mail.Request)
+		messages = map[mail.MessageKind]func(*mail.Message)
+		handlers = map[mail.RequestKind]partitionHandler
+	)
+	return []partType{{
+		section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
+		create: func(s *partitionState) port.Part { return &s.producers },
+		eager:  true, storeEmpty: true, point: pointEditable,
+		handlers: handlers{mail.RequestProducers: describeProducers},
+	}, {
+		section: sectionIDs, kinds: kindData, frame: format.FrameData,
+		create:  func(s *partitionState) port.Part { return &s.ids },
+		eager:   true,
+		service: port.Service{Recount: m.idUsage.Reset},
+	}, {
+		section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
+		create:   func(s *partitionState) port.Part { return m.coordinators.NewCoordinator(&s.Partition) },
+		eager:    true,
+		requests: []mail.RequestKind{mail.RequestTransaction},
+		messages: []mail.MessageKind{mail.MessageJoinTransaction, mail.MessageTransactionNumber},
+		service: port.Service{
+			Turn: port.Turn{port.Sends: m.coordinators.SendMarkers, port.LateAppends: m.coordinators.Flush},
+			Busy: m.coordinators.Busy, Idle: m.coordinators.Idle,
+		},
+	}, {
+		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
+		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.cursors()) },
+		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue},
+		service: port.Service{
+			Requests: requests{
+				mail.RequestUnlease:     m.queues.Unlease,
+				mail.RequestLeaseCredit: m.queues.LeaseCredit,
+				mail.RequestLeaseRecall: m.queues.LeaseRecall,
+				mail.RequestQueues:      m.queues.DescribeQueues,
+			},
+			Messages: messages{
+				mail.MessageQueuePermits: m.permitsReserved,
+				mail.MessageQueueReport:  m.reportQueue,
+			},
+			Turn: port.Turn{
+				port.BeforeReads: m.queues.RefreshSettings,
+				port.Reads:       func() { m.queues.Leasable.Serve(m.MayReadMore) },
+				port.Sends:       m.queues.RunDeadLetterWriters,
+				port.Appends:     m.queues.Flush,
+			},
+			Busy: m.queues.Busy, Idle: m.queues.Idle,
+		},
+	}, {
+		section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
+		create: func(s *partitionState) port.Part { return m.schedules.NewScheduler(&s.Partition) },
+		eager:  true, storeEmpty: true,
+		requests: []mail.RequestKind{mail.RequestSchedule},
+		service:  port.Service{Turn: port.Turn{port.Sends: m.schedules.Run}, Busy: m.schedules.Busy},
+	}, {
+		service: m.metadataService(),
+	}, {
+		section: sectionCursors, kinds: kindData, frame: format.FrameState, point: pointEditable,
+		create: func(s *partitionState) port.Part {
+			return m.progress.NewLog(&s.Partition, func() port.Intents { return s.transactions() })
+		},
+		requests: []mail.RequestKind{mail.RequestCursor},
+		service: port.Service{
+			Requests: requests{mail.RequestCursors: m.progress.Committed},
+			Messages: messages{
+				mail.MessageFindOffsets:     m.onceAllServe(m.progress.FindOffsets),
+				mail.MessageDeleteOffsets:   m.onceAllServe(m.progress.DeleteOffsets),
+				mail.MessageListOffsets:     m.onceAllServe(m.progress.ListOffsets),
+				mail.MessageSetOffset:       m.handleOffsetMessage,
+				mail.MessageStageOffset:     m.handleOffsetMessage,
+				mail.MessageGetOffset:       m.handleOffsetMessage,
+				mail.MessageGetStableOffset: m.handleOffsetMessage,
+			},
+			Turn: port.Turn{port.Sends: m.progress.CheckClaims, port.Appends: m.progress.Flush},
+			Busy: m.progress.Busy, Idle: m.progress.Idle,
+		},
+	}, {
+		section: sectionIntents, kinds: kindData, frame: format.FrameMarker, observes: format.FrameData,
+		create:   func(s *partitionState) port.Part { return m.intents.New(&s.Partition, &s.producers, s) },
+		flagged:  activateTransactions,
+		messages: []mail.MessageKind{mail.MessageEndIntents},
+		service: port.Service{
+			Turn: port.Turn{port.Appends: m.sendJoins, port.BeforeSubmit: m.intents.Flush},
+			Busy: m.intents.Busy, Idle: m.intents.Idle,
+		},
+	}, {
+		section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
+		create:   func(s *partitionState) port.Part { return m.groups.NewCoordinator(&s.Partition) },
+		eager:    true,
+		handlers: handlers{mail.RequestGroup: coordinate},
+		service: port.Service{
+			Requests: requests{mail.RequestShareGroup: m.groups.ForwardShareGroup},
+			Messages: messages{
+				mail.MessageFindGroup:   m.handleGroupMessage,
+				mail.MessageShareGroup:  m.handleGroupMessage,
+				mail.MessageCountGroups: m.handleGroupMessage,
+			},
+			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,
+		},
+	}, {
+		section: sectionManifest, kinds: kindData | kindSchedule | kindGroups, frame: format.FrameManifest,
+		create: func(s *partitionState) port.Part { return m.remote.NewPart(&s.Partition, s) },
+		// An internal partition can become tiered without a change of its own settings.
+		wanted:   func(s *partitionState) bool { return s.kind != kindData || s.Topic.Config.Remote.Enabled },
+		point:    pointOmitted,
+		handlers: handlers{mail.RequestRemote: describeRemote},
+		service:  port.Service{Turn: port.Turn{port.LateAppends: m.remote.Run}, Busy: m.remote.Busy},
+	}}
+}
+
+func describeProducers(p *partition, r mail.Request) *proto.Error {
+	p.Shard.Reply(&r, p.producers.Describe())
 	return nil
 }
 
-func (s *partitionState) partBySection(id section) port.Part {
-	return s.partFor(func(t *partType) bool { return t.section == id })
+func describeRemote(p *partition, r mail.Request) *proto.Error {
+	return remote.Describe(&p.Partition, p.Log, existing[*remote.Part](&p.partitionState), &r)
 }
 
-// cursors returns the cursors of a data partition.
-func (s *partitionState) cursors() *progress.Log {
-	return s.partBySection(sectionCursors).(*progress.Log)
+// transactions returns the transaction state of a data partition, and creates it on first use.
+func (s *partitionState) transactions() *intent.State {
+	if state, active := s.Transactions.(*intent.State); active {
+		return state
+	}
+	return s.partBySection(sectionIntents).(*intent.State)
 }
 
-// existing returns the part of type T if the partition has created one, and nil otherwise.
-func existing[T port.Part](s *partitionState) (none T) {
-	for _, p := range s.parts {
-		if part, ok := p.Part.(T); ok {
-			return part
+func activateTransactions(s *partitionState, flags uint16, base core.Offset) {
+	if flags&format.FrameTransactional != 0 {
+		s.transactions().Activate(base)
+	}
+}
+
+// checkTransactional checks a batch that names a transaction or has a transactional producer ID. It
+// sets b.Source, unless the batch is a plain one after all.
+func (s *partitionState) checkTransactional(r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
+	if !intent.InTransaction(&s.Partition, r) {
+		return nil
+	}
+	b.Source = port.FromTransaction
+	if err := intent.Validate(&s.Partition, r, batch, b); err != nil {
+		return err
+	}
+	return s.transactions().CheckBatch(r, batch, b)
+}
+
+// sendJoins lets a coordinator on this shard log the joins with the same fsync as their writes.
+func (m *Machine) sendJoins() {
+	if m.intents.Busy() {
+		m.intents.Flush()
+		m.ReceiveLoopback(m.Message)
+	}
+}
+
+// IntentHolder implements intent.Host.
+func (s *partitionState) IntentHolder() port.IntentHolder { return existing[port.IntentHolder](s) }
+
+// OldestTransaction implements remote.Host.
+func (s *partitionState) OldestTransaction() string {
+	if intents := existing[*intent.State](s); intents != nil {
+		return intents.OldestTransaction()
+	}
+	return ""
+}
+
+// RemoteStats describes tiered storage in a Snapshot.
+type RemoteStats = remote.Stats
+
+// PartStats are the statistics of transactions and tiered storage in a Snapshot.
+type PartStats struct {
+	Transactions            coordinator.Stats
+	Intents                 intent.Counts
+	OpenIntents             int   `metric:"pulsemq_transaction_intents Unfinished transactional writes in the partitions that the shard leads: one for each transaction's messages, staged offset or held jobs in a partition."`
+	OldestIntentNanos       int64 `metric:"pulsemq_transaction_intent_oldest_seconds Age of the oldest unfinished transactional write. It starts over when the partition's leader changes."`
+	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
+	TransactionLoss         bool  `metric:"pulsemq_transaction_loss 1 if the shard found in the last hour that corruption or lost history may have left a transaction partly committed."`
+
+	Remote           RemoteStats // the sum of RemotePartitions
+	Cold             cold.Stats
+	RemotePartitions []RemoteStats // those that it leads and that use the bucket
+}
+
+func (m *Machine) partStats(serving []*partition) (s PartStats) {
+	s.Transactions, s.Intents, s.Cold = m.coordinators.Stats(), m.intents.Counts, m.cold.Stats
+	s.TransactionOverdueNanos, s.TransactionLoss = s.Transactions.OverdueNanos, m.RecentTransactionLoss()
+	for _, p := range serving {
+		if intents := existing[*intent.State](&p.partitionState); intents != nil {
+			count, oldest := intents.OpenIntents()
+			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
+			s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, intents.OverdueNanos())
+		}
+		if part := existing[*remote.Part](&p.partitionState); part != nil && p.Log != nil {
+			if one, used := part.Stats(p.Log); used {
+				s.RemotePartitions = append(s.RemotePartitions, one)
+				s.Remote.Add(one)
+			}
 		}
 	}
-	return none
+	return s
 }
 
 // Parts exposes a partition's components from other packages. Only their tests use it.
@@ -187,7 +314,7 @@ func (m *Machine) Parts(id core.PartitionID) Parts {
 		parts.Partition, parts.Log = &s.Partition, s.Log
 		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*progress.Log](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
-		parts.Remote = s.remotePart()
+		parts.Remote = existing[*remote.Part](s)
 	}
 	return parts
 }

@@ -1,76 +1,25 @@
 package shard_test
 
 import (
-	"encoding/binary"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
+	"github.com/pulsemq/pulsemq/shard/shardtest/counter"
 )
-
-// counter is a toy part. Each request increments it, and gets the new value once that is durable.
-type counter struct {
-	*port.Partition
-	value uint64
-}
-
-const (
-	counterSection                  = 200
-	counterRequest mail.RequestKind = 200
-	// counterFrame is the kind of log entry that the counter writes. The store already accepts this
-	// kind, and no other part replays it.
-	counterFrame = format.FrameNoop
-)
-
-func newCounter(p *port.Partition) port.Part { return &counter{Partition: p} }
-
-func (c *counter) Start()                      {}
-func (c *counter) Stop(*proto.Error)           {}
-func (c *counter) AppendState(b []byte) []byte { return binary.BigEndian.AppendUint64(b, c.value) }
-
-func (c *counter) Restore(state []byte) error {
-	c.value = binary.BigEndian.Uint64(state)
-	return nil
-}
-
-func (c *counter) Replay(_ *format.FrameHeader, excerpt []byte) error {
-	c.value += uint64(len(excerpt))
-	return nil
-}
-
-func (c *counter) Receive(r mail.Request) {
-	index, err := c.Replica.AppendControl(counterFrame, []byte{1}, core.DurabilitySync)
-	if err != nil {
-		c.Shard.Refuse(&r, port.StorageError(err))
-		return
-	}
-	c.value++
-	c.Commits.Wait(index, port.CommitDurable, &increment{c.Shard, r, c.value})
-}
-
-type increment struct {
-	shard   *port.Shard
-	request mail.Request
-	value   uint64
-}
-
-func (i *increment) Committed()              { i.shard.Reply(&i.request, i.value) }
-func (i *increment) Failed(err *proto.Error) { i.shard.Refuse(&i.request, err) }
 
 // In a cluster, the lost write ends the leader's epoch, so this also tests a failover.
 func TestANewPartNeedsOnlyItsRegistration(t *testing.T) {
-	shard.RegisterPart(t, counterSection, counterFrame, counterRequest, newCounter)
+	shard.RegisterCounter(t)
 
 	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1 << 20})
 	id := n.Create("t", 1).Partitions[0].ID
-	request := mail.Request{Kind: counterRequest, Partition: id, LeaderEpoch: -1}
+	request := mail.Request{Kind: counter.RequestIncrement, Partition: id, LeaderEpoch: -1}
 	value := uint64(0)
 	increment := func(after string) {
 		t.Helper()
@@ -105,4 +54,64 @@ func TestANewPartNeedsOnlyItsRegistration(t *testing.T) {
 		t.Errorf("the leader epoch went from %d to %d, want a higher one", epoch, now)
 	}
 	increment("a lost write")
+}
+
+func TestANewPartGetsBatchesAndMessages(t *testing.T) {
+	shard.RegisterCounter(t)
+	n := shardtest.New(t, 2)
+	id := n.Create("t", 1).Partitions[0].ID
+	wantOffsets := func(when string, want uint32) {
+		t.Helper()
+		var call rpc
+		n.Machines[1-n.Owner(id).Options.Shard].SendRPC(&call.RPC, &call,
+			&mail.Message{Kind: counter.MessageOffsets, Partition: id, To: n.Owner(id).Address()})
+		if n.RunUntilIdle(); call.answer.Records != want {
+			t.Fatalf("%s, the part has counted %d offsets (%v), want %d", when, call.answer.Records,
+				call.answer.Code, want)
+		}
+	}
+	shardtest.ProduceN(n, id, 2, 3, 10)
+	wantOffsets("after plain batches", 6)
+	producer := n.NewTransactionalProducer("app")
+	producer.Produce(id, 4)
+	producer.Commit()
+	wantOffsets("after a transaction", 10)
+	shardtest.PowerLoss(n)
+	wantOffsets("after a replay", 10)
+}
+
+// rpc keeps the response to an RPC.
+type rpc struct {
+	port.RPC
+	answer mail.Message
+}
+
+func (r *rpc) Answered(answer *mail.Message) { r.answer = *answer }
+
+func TestANewPartHoldsBackRetentionAndReportsItsMemory(t *testing.T) {
+	shard.RegisterCounter(t)
+	const poolBytes = 1 << 30
+	pool := core.NewMemoryPool(poolBytes)
+	n := shardtest.New(t, 1, func(o *port.Options) { o.IDLoan = pool.Loan(0) })
+	id, others := n.Create("t", 1, "retention.ms", "10m").Partitions[0].ID, pool.Loan(0)
+	for increments := 1; increments <= 2; increments++ {
+		shardtest.ProduceN(n, id, 3, 1, 10)
+		if a := n.One(mail.Request{Kind: counter.RequestIncrement, Partition: id, LeaderEpoch: -1}); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+		p := n.Owner(id).Parts(id)
+		held := p.Replica.LogEndOffset()
+		shardtest.ProduceN(n, id, 2, 1, 10)
+		for range 120 {
+			n.Clock.Advance(10 * time.Second)
+			n.RunUntilIdle()
+		}
+		if start := p.Replica.LogStartOffset(); start != held {
+			t.Errorf("the log starts at %d after the retention time, want %d", start, held)
+		}
+		// The committed state and the serving copy each have an instance.
+		if used, want := poolBytes-others.Limit(), 2*increments*counter.IncrementBytes; used != want {
+			t.Errorf("the part takes %d bytes from the pool, want %d", used, want)
+		}
+	}
 }

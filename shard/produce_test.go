@@ -91,8 +91,8 @@ func TestAcksNoneHasNoAnswerButARefusal(t *testing.T) {
 	if got := n.Ask(r); len(got) != 0 {
 		t.Fatalf("answers %+v", got)
 	}
-	if p := n.Machines[0].Partitions()[id]; p.Replica.LogEndOffset() != 1 || p.PendingBytes() != 0 {
-		t.Errorf("end %d, %d bytes pending", p.Replica.LogEndOffset(), p.PendingBytes())
+	if p := n.Machines[0].Partitions()[id]; p.Replica.LogEndOffset() != 1 || p.PendingBytes != 0 {
+		t.Errorf("end %d, %d bytes pending", p.Replica.LogEndOffset(), p.PendingBytes)
 	}
 	r = n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 3 << 19, Producer: -1})
 	r.Acks = shard.AcksNone
@@ -149,9 +149,9 @@ func TestProduceRefuses(t *testing.T) {
 		}
 	}
 	for _, p := range n.Machines[0].Partitions() {
-		if p.Replica.LogEndOffset() != 0 || p.PendingBytes() != 0 {
+		if p.Replica.LogEndOffset() != 0 || p.PendingBytes != 0 {
 			t.Errorf("something of a refused batch is left: end %d, %d bytes",
-				p.Replica.LogEndOffset(), p.PendingBytes())
+				p.Replica.LogEndOffset(), p.PendingBytes)
 		}
 	}
 	if n.Machines[0].Memory.Pending != 0 {
@@ -234,7 +234,7 @@ func TestDuplicateJoinsTheOriginal(t *testing.T) {
 	for a := p.Acks().First(); a != nil; a = a.Next() {
 		order = append(order, a.NextOffset())
 	}
-	if order[0] != 3 || order[1] != 3 || order[2] != 5 || !p.Acks().First().Next().Duplicate() {
+	if order[0] != 3 || order[1] != 3 || order[2] != 5 || !p.Acks().First().Next().Duplicate {
 		t.Errorf("acks in the order %v", order)
 	}
 	n.Held = false
@@ -310,8 +310,8 @@ func TestProducesKeepTheirOrderBehindACheck(t *testing.T) {
 		got[last.ID].Offset != 102 || got[last.ID].Err != nil {
 		t.Errorf("answers %+v", got)
 	}
-	if p := n.Machines[0].Partitions()[id]; p.Inspect() != nil || p.PendingBytes() != 0 {
-		t.Errorf("left behind: %+v, %d bytes", p.Inspect(), p.PendingBytes())
+	if p := n.Machines[0].Partitions()[id]; p.Inspect() != nil || p.PendingBytes != 0 {
+		t.Errorf("left behind: %+v, %d bytes", p.Inspect(), p.PendingBytes)
 	}
 }
 
@@ -337,9 +337,9 @@ func TestProduceTimesOutAndKeepsItsPlace(t *testing.T) {
 		shardtest.BatchSpec{Records: 1, Producer: -1})); a.Offset != 1 {
 		t.Errorf("answer %+v", a)
 	}
-	if p := n.Machines[0].Partitions()[id]; p.Acks().Count() != 0 || p.PendingBytes() != 0 ||
+	if p := n.Machines[0].Partitions()[id]; p.Acks().Count() != 0 || p.PendingBytes != 0 ||
 		n.Timers() != 0 {
-		t.Errorf("left behind: %d acks, %d bytes, %d timers", p.Acks().Count(), p.PendingBytes(),
+		t.Errorf("left behind: %d acks, %d bytes, %d timers", p.Acks().Count(), p.PendingBytes,
 			n.Timers())
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -144,8 +144,8 @@ func (m *producerModel) draw(p *idempotent) shardtest.BatchSpec {
 func (m *producerModel) prime(p *idempotent) {
 	if p.wraps && p.epoch == 0 && len(p.batches) == 0 {
 		table := m.n.Machines[0].Partitions()[m.partition].Producers()
-		if table.ByID()[core.ProducerID(p.id)] == nil {
-			table.Append(shard.Produced(core.ProducerID(p.id), 0, wrapStart-1, 1), 0,
+		if !table.Has(core.ProducerID(p.id)) {
+			table.Append(port.BatchHeader{Producer: core.ProducerID(p.id), Sequence: wrapStart - 1, Span: 1}, 0,
 				m.n.Clock.Wall)
 		}
 		p.seen = m.n.Clock.Wall

@@ -125,9 +125,6 @@ func (r *localReplica) scheduleAdvance() {
 	}
 }
 
-var errDeposed = &proto.Error{Code: proto.CodeTimedOut,
-	Text: "the partition's leader changed before the batch was committed; it may or may not be stored, so send it again"}
-
 // notLeader returns the error for a replica that is not serving, with a leader hint if known.
 func (r *localReplica) notLeader() *proto.Error {
 	m, p := r.machine(), r.applied
@@ -227,7 +224,3 @@ func (r *localReplica) watch() {
 		r.replicas.watched = append(r.replicas.watched, r)
 	}
 }
-
-// RetentionHold returns the first offset that retention by age must keep. It uses the committed
-// state, because every future leader starts from that.
-func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }

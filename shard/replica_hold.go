@@ -38,8 +38,9 @@ type heldRequest struct {
 	// err is set if the request has already been processed and has failed; its batch is then freed.
 	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
-	// query is set instead of Request if what is held is another shard's query (see holdQuery).
-	query *mail.Message
+	// query is set instead of Request if what is held is another shard's query (see answerConfirmed).
+	query  *mail.Message
+	answer func(*partition, *mail.Message)
 }
 
 // paused reports whether requests should be held, because the replica is about to serve or to learn
@@ -129,15 +130,21 @@ func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 	return nil
 }
 
-// holdQuery delays another shard's query for a committed offset or a group until a majority has
-// confirmed the leader. A deposed leader would not know the commits and groups of its successor.
-func (r *localReplica) holdQuery(msg *mail.Message) {
+// answerConfirmed calls answer for another shard's query once a majority has confirmed the leader. A
+// deposed leader would not know the changes that its successor has made.
+func (p *partition) answerConfirmed(msg *mail.Message, answer func(*partition, *mail.Message)) {
+	r := p.local
+	if r == nil {
+		answer(p, msg)
+		return
+	}
 	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	if err != nil {
 		r.machine().AnswerRPC(msg.From, msg.RequestID, mail.Message{Code: err.Code})
 		return
 	}
-	r.confirming.At(r.confirming.Len() - 1).query = new(*msg)
+	held := r.confirming.At(r.confirming.Len() - 1)
+	held.query, held.answer = new(*msg), answer
 }
 
 // release processes the due requests in order. Each is served or redirected to the leader.
@@ -150,10 +157,8 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		switch {
 		case h.query != nil && r.serving == nil:
 			err = r.notLeader()
-		case h.query != nil && h.query.Kind == mail.MessageFindGroup:
-			r.serving.coordinator().FindGroup(h.query)
 		case h.query != nil:
-			r.serving.cursors().GetOffset(h.query)
+			h.answer(r.serving, h.query)
 		case h.err != nil && r.serving != nil:
 			err = h.err
 		case h.round == 0 && r.needsConfirmation(&h.Request):

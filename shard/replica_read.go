@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 )
 
 // A consumer can opt in to reading from a follower, up to the follower's commit index. It is
@@ -68,4 +69,44 @@ func (m *Machine) readablePartition(id core.PartitionID) *partition {
 		return m.replicas.byID[id].followerReads
 	}
 	return p
+}
+
+// followerTransactions is the port.TransactionView of a follower's readers. It uses the committed
+// state, and stops before an unapplied transactional batch, because the high watermark can pass a
+// batch that the state does not include yet. It does not stop before plain batches: entries are
+// applied only once they are fsynced, and a topic with durability none may never fsync them.
+type followerTransactions struct {
+	applied *partitionState
+	none    aborted.Table // used until a transaction is applied
+}
+
+// limitFollowerReads gives the follower's readers a transaction view once the replica has received a
+// transactional batch or a marker.
+func (r *localReplica) limitFollowerReads() {
+	if p := r.followerReads; p != nil && p.Transactions == nil &&
+		(r.receivedTransaction || r.applied.Transactions != nil) {
+		p.Transactions = &followerTransactions{applied: r.applied}
+	}
+}
+
+func (f *followerTransactions) ReadLimit() core.Offset {
+	limit := f.applied.Log.TransactionsAppliedBelow()
+	if state := f.applied.Transactions; state != nil {
+		return min(limit, state.ReadLimit())
+	}
+	return limit
+}
+
+func (f *followerTransactions) GapStart(stable core.Offset) core.Offset {
+	if state := f.applied.Transactions; state != nil {
+		return state.GapStart(stable)
+	}
+	return stable
+}
+
+func (f *followerTransactions) Aborted() *aborted.Table {
+	if state := f.applied.Transactions; state != nil {
+		return state.Aborted()
+	}
+	return &f.none
 }

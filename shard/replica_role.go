@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // This file covers how a replica becomes leader, steps down and is removed.
@@ -58,7 +59,7 @@ func (r *localReplica) stepDown() {
 	if p := r.serving; p != nil {
 		// Don't fail the unacknowledged batches with NOT_LEADER, which tells the client that
 		// nothing was stored. Other replicas may still commit them.
-		p.acker.failAcks(errDeposed)
+		p.acker.failAcks(port.ErrDeposed)
 		r.stopServing(r.notLeader())
 	}
 	r.release(&r.confirming, func(*heldRequest) bool { return true })

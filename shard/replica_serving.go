@@ -30,7 +30,7 @@ func (r *localReplica) startServing(writer replica.Replica, previous []hostedPar
 	for _, part := range p.parts {
 		part.Start()
 	}
-	p.startUploads()
+	p.createWanted()
 	return p
 }
 
@@ -62,7 +62,7 @@ func (r *localReplica) rebuild(cause error) {
 
 	p := r.startServing(old.Replica, old.parts)
 	// Consumers keep reading, unless they are beyond the log's new end.
-	p.acker.appendedBytes = old.acker.appendedBytes
+	p.AppendedBytes = old.AppendedBytes
 	readers.attach(p)
 	p.fetches.truncated(p.Replica.LogEndOffset())
 	p.subscribers.truncated()

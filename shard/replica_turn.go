@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // This file drives a shard's replicas from metadata changes, turns, ticks and replicator events.
@@ -91,8 +92,8 @@ func (s *replicas) flush() {
 func (s *replicas) failUncommitted() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil {
-			r.serving.Commits.Fail(errDeposed)
-			r.serving.Confirmations.Fail(errDeposed)
+			r.serving.Commits.Fail(port.ErrDeposed)
+			r.serving.Confirmations.Fail(port.ErrDeposed)
 		}
 	}
 }

@@ -22,8 +22,7 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 	} {
 		seen := map[uint64]core.Term{}
 		for _, epoch := range []core.Term{3, 3 + core.LeaderEpochGap, 3 + 2*core.LeaderEpochGap} {
-			m := &Machine{}
-			m.progress.Shard = &m.Shard
+			m := registered()
 			before, after := newPartition(m, 2, &core.Topic{Name: topic}, 0), newPartition(m, 2, &core.Topic{Name: topic}, 0)
 			if topic == "jobs" {
 				before.partBySection(sectionQueues)

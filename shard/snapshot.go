@@ -7,10 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
-	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
-	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
-	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
 // PartitionSnapshot is a partition's statistics at one moment.
@@ -60,16 +57,7 @@ type Snapshot struct {
 	Queues      []progress.QueueStats // the queue groups among those in Lags
 	QueueOthers progress.QueueStats   // the sum of the remaining queue groups
 
-	Transactions            coordinator.Stats
-	Intents                 intent.Counts
-	OpenIntents             int   `metric:"pulsemq_transaction_intents Unfinished transactional writes in the partitions that the shard leads: one for each transaction's messages, staged offset or held jobs in a partition."`
-	OldestIntentNanos       int64 `metric:"pulsemq_transaction_intent_oldest_seconds Age of the oldest unfinished transactional write. It starts over when the partition's leader changes."`
-	TransactionOverdueNanos int64 `metric:"pulsemq_transaction_overdue_seconds Longest time by which an unfinished transaction has outlived its timeout, or for which it has been waiting for a coordinator that is down."`
-	TransactionLoss         bool  `metric:"pulsemq_transaction_loss 1 if the shard found in the last hour that corruption or lost history may have left a transaction partly committed."`
-
-	Remote           RemoteStats // the sum of RemotePartitions
-	Cold             cold.Stats
-	RemotePartitions []RemoteStats // those that it leads and that use the bucket
+	PartStats
 
 	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -107,21 +95,15 @@ func (m *Machine) Snapshot() *Snapshot {
 		s.Total.clone()
 	var coordinators []*group.Coordinator
 	m.replicas.snapshot(s)
-	for _, p := range sortedByID(m.partitions) {
+	serving := sortedByID(m.partitions)
+	for _, p := range serving {
 		if p.acker.ackTimeout.timer.Armed {
 			s.Waiters += p.acker.acks.count - 1 // all acks of a partition have one timer
 		}
 		if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
 			s.Scheduled = append(s.Scheduled, scheduler.Stats())
 		}
-		s.addRemote(p)
-		if p.intents != nil {
-			count, oldest := p.intents.OpenIntents()
-			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
-			s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, p.intents.OverdueNanos())
-		}
-		if p.kind == kindGroups {
-			c := p.coordinator()
+		if c := p.coordinator(); c != nil {
 			coordinators = append(coordinators, c)
 			s.Groups += len(c.ByName)
 			s.GroupMembers += c.Tally.Members
@@ -129,10 +111,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
-	s.Cold = m.cold.Stats
-	s.Transactions = m.coordinators.Stats()
-	s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, s.Transactions.OverdueNanos)
-	s.Intents, s.TransactionLoss = m.intents.Counts, m.RecentTransactionLoss()
+	s.PartStats = m.partStats(serving)
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lags()
 	s.Readers = m.progress.Lag.DoneReaders
@@ -142,7 +121,7 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (p *partitionState) stats(now int64) PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
-		Producers: len(p.producers.byID), IDs: p.ids.table.Len()}
+		Producers: p.producers.Len(), IDs: p.ids.Len()}
 	if p.Log == nil {
 		s.Unavailable = true
 		return s

@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/transaction/coordinator"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // This file holds the methods that the loop calls in each turn.
@@ -26,31 +28,32 @@ func (m *Machine) Tick() {
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
-	if m.ids.inUse.Load() && m.Now >= m.ids.sweepAt {
-		m.sweepIDs()
+	if m.Memory.Tracked.Load() && m.Now >= m.countMemoryAt {
+		m.countMemory()
 	}
 }
 
-// sweepIDs expires old deduplication IDs in all partitions and recounts the remaining ones. It
-// reports their memory to the pool, together with that of the transactional IDs.
-func (m *Machine) sweepIDs() {
-	m.ids.sweepAt = m.Now + idSweepInterval
-	m.ids.usage.Reset()
-	transactional, coordinates := 0, false
-	sweep := func(s *partitionState) {
-		s.ids.sweep()
-		if c := existing[*coordinator.Coordinator](s); c != nil {
-			transactional, coordinates = transactional+c.IDMemory(), true
-		}
+// countMemoryInterval is how often a shard asks its parts for their memory.
+const countMemoryInterval = int64(time.Second)
+
+// countMemory reports the memory of all parts, both committed and serving, to the node's pool.
+func (m *Machine) countMemory() {
+	m.countMemoryAt = m.Now + countMemoryInterval
+	m.Memory.Tracked.Store(false)
+	for _, recount := range m.registry.recounts {
+		recount()
 	}
+	var bytes int64
 	for _, p := range m.partitions {
-		sweep(&p.partitionState)
+		bytes += p.countMemory()
 	}
 	for _, r := range m.replicas.byID {
-		sweep(r.applied)
+		bytes += r.applied.countMemory()
 	}
-	m.ids.inUse.Store(m.ids.usage.Total() > 0 || coordinates)
-	m.Options.IDLoan.Use(m.ids.usage.Total()*idMemoryBytes + transactional)
+	if bytes > 0 {
+		m.TrackMemory()
+	}
+	m.Options.IDLoan.Use(int(bytes))
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to
@@ -59,25 +62,12 @@ func (m *Machine) Flush() {
 	m.BeginTurn()
 	m.advance()
 	m.runReads()
-	m.coordinators.SendMarkers()
-	m.queues.RunDeadLetterWriters()
-	m.schedules.Run()
-	if m.metadata != nil {
-		m.metadata.Run()
-	}
-	m.progress.CheckClaims()
+	m.registry.run(port.Sends)
 	m.ReceiveLoopback(m.Message)
-	m.queues.Flush()
-	m.progress.Flush()
-	if m.intents.Busy() { // a coordinator on this shard logs the joins with the same fsync as their writes
-		m.intents.Flush()
-		m.ReceiveLoopback(m.Message)
-	}
-	m.groups.FlushGroups()
-	m.coordinators.Flush()
-	m.remote.Run()
+	m.registry.run(port.Appends)
+	m.registry.run(port.LateAppends)
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
-	m.intents.Flush()
+	m.registry.run(port.BeforeSubmit)
 	m.Store.Flush(m.Now)
 	m.advance()
 	m.SendPending()
@@ -89,27 +79,27 @@ func (m *Machine) Flush() {
 // runReads serves fetches and pushes within the turn's read budget.
 func (m *Machine) runReads() {
 	m.BeginReads()
-	m.queues.RefreshSettings()
+	m.registry.run(port.BeforeReads)
 	for n := m.awaitingWorker.Len(); n > 0; n-- {
 		m.awaitingWorker.Pop().runHeld()
 	}
 	m.ResumeReaders(m.MayReadMore)
 	m.fetches.run(m.MayReadMore)
 	m.subscriptions.pushable.Serve(m.MayReadMore)
-	m.queues.Leasable.Serve(m.MayReadMore)
+	m.registry.run(port.Reads)
 }
 
 // Busy reports whether the machine has work left for the next turn. No incoming request or disk
 // completion would wake the loop for that work, so the loop must not park.
 func (m *Machine) Busy() bool {
-	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.advanced.Len() > 0 ||
-		m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() || m.schedules.Busy() ||
-		m.HasPendingMessages() || m.CanResumeReader() || m.progress.Busy() || m.queues.Busy() {
-		return true
+	for _, busy := range m.registry.busy {
+		if busy() {
+			return true
+		}
 	}
-	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
-		m.intents.Busy() || m.coordinators.Busy() || m.remote.Busy() ||
-		m.clustered() && m.replicas.busy()
+	return m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.CanResumeReader() ||
+		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
+		m.HasPendingMessages() || m.HasPendingAnswers() || m.clustered() && m.replicas.busy()
 }
 
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.
@@ -121,8 +111,12 @@ func (m *Machine) ParkTimeout(limit int64) int64 {
 // Idle reports whether the machine can go without turns for a while: the store is quiet, and no
 // write that it rejected is waiting to be retried.
 func (m *Machine) Idle() bool {
-	return m.groups.Idle() && m.queues.Idle() && m.progress.Idle() &&
-		m.intents.Idle() && m.coordinators.Idle() && m.Store.Quiet()
+	for _, idle := range m.registry.idle {
+		if !idle() {
+			return false
+		}
+	}
+	return m.Store.Quiet()
 }
 
 // Err returns the fatal error that must end the process, or nil.

@@ -39,6 +39,24 @@ type Receiver interface {
 	Receive(r mail.Request)
 }
 
+// MessageReceiver is a part that handles the RPCs of other shards. They may be duplicated or late.
+type MessageReceiver interface {
+	Message(r *mail.Message)
+}
+
+// BatchGate is a part that may reject a batch before it is appended. A later gate or the store may
+// still reject a batch that it has admitted.
+type BatchGate interface {
+	AdmitBatch(batch proto.Batch, b *Batch) *proto.Error
+}
+
+// BatchWatcher is a part whose state depends on produced batches. The committed instance learns of
+// the same batches by replaying data frames.
+type BatchWatcher interface {
+	// BatchAppended is called on the serving instance, before the batch is committed.
+	BatchAppended(b *Batch)
+}
+
 // LogWatcher is a part that reacts when the log's start, end or commit point has moved.
 type LogWatcher interface {
 	LogAdvanced()
@@ -57,10 +75,37 @@ type Inheritor interface {
 	Inherit(previous Part)
 }
 
-// RetentionHolder is a part that still needs some records, however old they are.
+// RetentionHolder is a part that still needs some records, however old they are. Retention
+// asks the committed instance, and keeps everything from the lowest offset that any part returns.
 type RetentionHolder interface {
-	// RetentionHold returns the first offset that retention by age must keep.
+	// RetentionHold returns the first offset that retention by age must keep, or segment.NoHold.
 	RetentionHold() core.Offset
+}
+
+// MemoryUser is a part whose memory is reported to the node's pool. Counting visits every partition,
+// so a shard starts only when a part calls Shard.TrackMemory, and stops when the sum is 0.
+type MemoryUser interface {
+	// CountMemory returns the bytes that this instance holds. It is called once a second, and may
+	// first drop data that has expired.
+	CountMemory() int64
+}
+
+// GapWatcher is a part that must know when log entries are missing, because of compaction or
+// corruption. Only the committed instance is called.
+type GapWatcher interface {
+	// ReplayGap is called before a frame is replayed if the entries before it are missing.
+	ReplayGap(h *format.FrameHeader)
+	// Recovered is called after recovery. tailLost is set if the log's last entries were corrupt, so
+	// that no frame follows their gap. It reports whether the state is known to be incomplete.
+	Recovered(tailLost bool) (incomplete bool)
+}
+
+// PointEditor is a part whose committed state cannot go into a restore point as it is.
+type PointEditor interface {
+	// EditPoint is called on an empty instance, and takes from the committed one what a restore point
+	// up to an offset keeps. It may also change the parts that are registered as editable, because
+	// its partition has copies of them.
+	EditPoint(committed Part, end core.Offset)
 }
 
 // EraCounter is a part with counters that other partitions remember, such as epochs and sequence

@@ -33,6 +33,11 @@ type Partition struct {
 	Stats       PartitionStats
 	// AttributesEnd is an offset at and after which no batch has attributes.
 	AttributesEnd core.Offset
+	// CorruptUntil is the last recovered index if recovery skipped corrupt entries, and otherwise 0.
+	CorruptUntil core.Index
+	// PendingBytes is the size of the batches that are not acknowledged yet. AppendedBytes counts all
+	// batches since startup, and tells waiting fetches how much has arrived.
+	PendingBytes, AppendedBytes int64
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts

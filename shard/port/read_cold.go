@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/lookup"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
@@ -17,6 +18,16 @@ type ColdReader interface {
 	Read(p *Partition, r *segment.Read)
 	// Page returns the entries of a page. If it is not cached, Page starts a download and returns false.
 	Page(id core.PartitionID, page *object.Entry) (object.Entries, bool)
+	// Lookup searches the offloaded records for a better result than the local log's.
+	Lookup(p *Partition, q lookup.Query, local segment.Lookup, owner ColdLookupOwner)
+}
+
+// ColdLookupOwner receives the result of a lookup in the bucket.
+type ColdLookupOwner interface {
+	// ColdLookupDone is called once. StorageError converts the error.
+	ColdLookupDone(found segment.Lookup, err error)
+	// Expired reports whether nobody waits for the result anymore.
+	Expired() bool
 }
 
 // ErrCorruptInBucket is in the chain of a segment.CorruptError for offloaded records.

@@ -32,6 +32,10 @@ var (
 	ErrTimedOutRequest = &proto.Error{Code: proto.CodeTimedOut,
 		Text: "the request timed out; it may still take effect"}
 
+	// ErrDeposed is the error for a batch that a former leader has appended but not committed.
+	ErrDeposed = &proto.Error{Code: proto.CodeTimedOut,
+		Text: "the partition's leader changed before the batch was committed; it may or may not be stored, so send it again"}
+
 	errStorageFull = &proto.Error{Code: proto.CodeStorageFull,
 		Text: "the disk is full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
 	errFollowersFull = &proto.Error{Code: proto.CodeStorageFull,

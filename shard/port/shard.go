@@ -48,6 +48,7 @@ type Shard struct {
 	reads       int   // bytes read in this turn
 
 	// Scratch space, used by one call at a time.
+	batch   Batch
 	Entry   segment.Entry
 	Records proto.RecordIterator
 }

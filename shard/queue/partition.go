@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -53,8 +54,12 @@ func (p *Partition) Restore(state []byte) error { return p.Cursors.Table.Restore
 // identity, derived from era, a number that rises with each such loss (see port.EraCounter).
 func (p *Partition) Restored(era int64) { p.Cursors.Table.Restored(era) }
 
-// RetentionHold returns the offset of the oldest job that a group has not finished.
+// RetentionHold returns the offset of the oldest job that a group has not finished, if the topic
+// keeps such jobs.
 func (p *Partition) RetentionHold() core.Offset {
+	if !p.Topic.Config.KeepsUnfinished() {
+		return segment.NoHold
+	}
 	return core.Offset(p.Cursors.Table.OldestUnfinished())
 }
 

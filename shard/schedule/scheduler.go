@@ -35,9 +35,9 @@ func (s *Scheduler) Restore(state []byte) error { return s.Table.Apply(state) }
 // Start starts the engine. All frames applied to the table must be committed.
 func (s *Scheduler) Start() { s.engine = newEngine(s.shared, s.partition, &s.Table) }
 
-// Admit validates a batch of scheduled messages before it is appended, and converts it to its
-// stored form.
-func (s *Scheduler) Admit(batch proto.Batch) *proto.Error {
+// AdmitBatch validates a batch of scheduled messages before it is appended, and converts it to
+// its stored form.
+func (s *Scheduler) AdmitBatch(batch proto.Batch, _ *port.Batch) *proto.Error {
 	if !batch.HasAttributes() {
 		return ErrScheduleTopic
 	}

@@ -67,22 +67,25 @@ var folderRules = []folderRule{
 		"segment/aborted", "shard/transaction/intent", "shard/transaction/coordinator",
 		"cluster", "cluster/controller", "cluster/replica", "shard/metadata",
 		"shard/port", "shard/push", "shard/group", "shard/progress", "shard/queue", "shard/schedule",
-		"shard/dedup", "shard/expiry", "ring/mail", "segment/aborted",
+		"shard/dedup", "shard/producer", "shard/expiry", "ring/mail",
 		"segment/lookup", "segment/object", "segment/point", "segment/transfer", "shard/remote/..."},
 		[]string{"github.com/HdrHistogram/hdrhistogram-go"}},
 	{"shard/port", []string{"core", "proto", "segment", "segment/object",
-		"segment/aborted", "segment/format",
+		"segment/aborted", "segment/format", "segment/lookup",
 		"cluster", "cluster/replica", "ring/mail"},
 		nil},
 	{"shard/metadata", []string{"core", "proto", "segment", "segment/format", "segment/object", "cluster",
 		"cluster/access", "cluster/consensus", "cluster/controller", "cluster/replica", "shard/port",
 		"ring/mail"}, nil},
 	{"shard/transaction/intent", []string{"core", "proto", "segment", "segment/aborted",
-		"segment/format", "shard/port", "ring/mail"}, nil},
+		"segment/format", "shard/port", "shard/producer", "ring/mail"}, nil},
 	{"shard/remote", []string{"core", "proto", "segment", "segment/aborted", "segment/format",
-		"segment/object", "segment/transfer", "cluster", "shard/port"}, nil},
+		"segment/object", "segment/transfer", "cluster", "shard/port", "ring/mail"}, nil},
 	{"shard/remote/cold", []string{"core", "proto", "segment", "segment/format", "segment/lookup",
 		"segment/object", "shard/port"}, nil},
+	{"shard/producer", []string{"core", "proto", "segment", "segment/format", "shard/port", "shard/dedup",
+		"shard/schedule", "ring/mail"}, nil},
+	{"shard/shardtest/counter", []string{"core", "proto", "segment/format", "shard/port", "ring/mail"}, nil},
 	{"shard/dedup", []string{"core", "proto"}, nil},
 	{"shard/expiry", []string{"core", "proto", "segment", "shard/port"}, nil},
 	{"shard/push", []string{"core", "proto", "segment", "shard/port", "ring/mail"}, nil},
@@ -158,6 +161,11 @@ var folderRules = []folderRule{
 	{"tools", []string{"/..."}, []string{""}},
 }
 
+// registered are the packages that package shard may import only in its registry of parts.
+var registered = []string{"shard/transaction/", "shard/remote"}
+
+const registryFile = "shard/parts.go"
+
 // ruleOf returns the rule of a folder, or nil.
 func ruleOf(folder string) *folderRule {
 	var best *folderRule
@@ -216,6 +224,12 @@ func TestImports(t *testing.T) {
 			}
 			if !rule.allows(imported) {
 				t.Errorf("%s imports %s, which %s may not", name, imported, rule.folder)
+			}
+			for _, prefix := range registered {
+				if folder == "shard" && name != registryFile && strings.HasPrefix(imported, module+"/"+prefix) {
+					t.Errorf("%s imports %s: add a hook to shard/port, or an adapter to %s", name, imported,
+						registryFile)
+				}
 			}
 		}
 	}

@@ -12,14 +12,6 @@ import (
 // lookupsMax limits the lookups in progress. Beyond it, lookups get OVERLOADED.
 const lookupsMax = 1024
 
-// LookupOwner receives the result of a lookup in the bucket.
-type LookupOwner interface {
-	// ColdLookupDone is called once. port.StorageError converts the error.
-	ColdLookupDone(found segment.Lookup, err error)
-	// Expired reports whether nobody waits for the result anymore.
-	Expired() bool
-}
-
 // search is a lookup by timestamp. Each step descends from the manifest to the most promising block,
 // which a worker then searches. Usually that block has the result. But the maximum timestamps that
 // guide the descent may belong to records below the log start, so the search may have to try others.
@@ -28,7 +20,7 @@ type search struct {
 	partition *port.Partition
 	query     lookup.Query
 	best      segment.Lookup
-	owner     LookupOwner
+	owner     port.ColdLookupOwner
 	searched  map[place]bool
 	wait      port.DownloadWait
 
@@ -49,7 +41,7 @@ const whole = -1
 // Lookup looks for an offloaded record that answers a query better than the local log's result. The
 // local lookup must come first, because records may be offloaded while it runs. Lookup may call the
 // owner before it returns.
-func (c *Cache) Lookup(p *port.Partition, q lookup.Query, local segment.Lookup, owner LookupOwner) {
+func (c *Cache) Lookup(p *port.Partition, q lookup.Query, local segment.Lookup, owner port.ColdLookupOwner) {
 	q.Limit = p.OffloadedEnd()
 	s := &search{cache: c, partition: p, query: q, best: local, owner: owner, searched: map[place]bool{}}
 	c.lookups++

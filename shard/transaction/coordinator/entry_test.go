@@ -138,7 +138,7 @@ func TestASnapshotRemembersALostFrame(t *testing.T) {
 		{"retiring the producers", "01 0a 0000000000000006 0c 0000000001000006", false},
 	} {
 		if step.frame == "" {
-			c.EntriesSkipped()
+			c.ReplayGap(nil)
 		} else if err := c.Replay(nil, fromHex(step.frame)); err != nil {
 			t.Fatal(err)
 		}

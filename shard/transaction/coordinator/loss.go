@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -54,8 +55,16 @@ func (h history) append(b []byte) []byte {
 	return append(appendHeader(b, entryHistory, h.lastFrame), byte(h.loss))
 }
 
-// EntriesSkipped is called when replay skips log entries that are missing.
-func (s *state) EntriesSkipped() { s.history.loss = max(s.history.loss, lossPossible) }
+// ReplayGap records that one of the coordinator's frames may be lost.
+func (s *state) ReplayGap(*format.FrameHeader) { s.history.loss = max(s.history.loss, lossPossible) }
+
+// Recovered reports whether the recovered state is incomplete.
+func (s *state) Recovered(tailLost bool) bool {
+	if tailLost {
+		s.ReplayGap(nil)
+	}
+	return s.Incomplete()
+}
 
 // Incomplete reports whether the state may lack the effect of a lost frame.
 func (s *state) Incomplete() bool { return s.history.loss != lossNone }

@@ -25,7 +25,7 @@ func TestTheMemoryEstimateCoversAnID(t *testing.T) {
 	}
 	used := live() - before
 	t.Logf("an ID uses %d bytes of heap, and %d in a snapshot", used/ids, c.bytes/ids)
-	if estimate := c.IDMemory(); used > estimate || used < estimate/2 {
+	if estimate := c.idMemory; used > estimate || used < estimate/2 {
 		t.Errorf("the IDs use %d bytes, but the estimate is %d", used, estimate)
 	}
 }

@@ -189,7 +189,7 @@ func TestACoordinatorThatLostStateWaitsForAHealthyReplica(t *testing.T) {
 	placement := &partition.Topic.Partitions[partition.Number]
 	placement.Voters = append(placement.Voters[:1:1], 2) // a node that never reports
 	c := (&coordinator.Shard{Shard: partition.Shard}).NewCoordinator(partition)
-	c.EntriesSkipped()
+	c.ReplayGap(nil)
 	c.Start()
 	f.pass(time.Minute)
 	if err := p.Command(mail.TransactionCommand{Op: mail.TransactionDescribe}); err == nil ||

@@ -83,15 +83,9 @@ func (in *intent) wait(transactionalID string, owner port.CommitWaiter) *waiter 
 	return w
 }
 
-// Expiring is implemented by a write that can time out while it waits.
-type Expiring interface {
-	// Answered reports whether the write no longer needs a response.
-	Answered() bool
-}
-
-// TimedOut frees the slots of a producer's timed-out writes. Otherwise one coordinator that is down
+// timedOut frees the slots of a producer's timed-out writes. Otherwise one coordinator that is down
 // could use up the slots of all the partition's transactions.
-func (s *State) TimedOut(producer core.Producer) {
+func (s *State) timedOut(producer core.Producer) {
 	if in := s.byProducer[producer]; in != nil {
 		in.dropAnswered()
 	}
@@ -102,7 +96,7 @@ func (s *State) TimedOut(producer core.Producer) {
 func (in *intent) dropAnswered() {
 	for in.waiters.Len() > 0 {
 		w := *in.waiters.Front()
-		if owner, ok := w.owner.(Expiring); !ok || !w.committed || !owner.Answered() {
+		if owner, ok := w.owner.(*ack); !ok || !w.committed || !owner.Answered {
 			return
 		}
 		in.state.waiters--

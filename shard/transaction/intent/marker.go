@@ -29,8 +29,12 @@ type requestKey struct {
 	id   uint64
 }
 
-// EndIntents handles mail.MessageEndIntents. It responds once all markers are committed.
-func (s *State) EndIntents(r *mail.Message) {
+// Message handles mail.MessageEndIntents. It responds once all markers are committed.
+func (s *State) Message(r *mail.Message) {
+	if !Enabled(s.Shard) { // this node's metadata is behind, so the coordinator must resend the request
+		s.Shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeNotLeader})
+		return
+	}
 	key := requestKey{r.From, r.RequestID}
 	if s.requests[key] || len(s.requests) >= markerRequestsMax {
 		return

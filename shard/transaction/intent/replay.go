@@ -33,8 +33,14 @@ func (s *State) ReplayBatches(h *format.FrameHeader, excerpt []byte) {
 	}
 }
 
-// Replay applies a marker.
+// Replay applies a marker or a data frame.
 func (s *State) Replay(h *format.FrameHeader, payload []byte) error {
+	if h.Kind == format.FrameData {
+		if s.active {
+			s.ReplayBatches(h, payload)
+		}
+		return nil
+	}
 	var m format.Marker
 	if err := m.Parse(payload); err != nil {
 		return err
@@ -89,9 +95,11 @@ func (s *State) endDecidedRuns() {
 	}
 }
 
-// Incomplete reports whether a recovered state needs a repair: its state file says that entries were
-// lost, or the marker of a run that was decided is missing.
-func (s *State) Incomplete() bool {
+// Recovered puts the open intents in doubt if recovery has skipped entries, because those may have
+// been their markers. It reports whether the state file says that entries were lost, or the marker of a
+// run that was decided is missing.
+func (s *State) Recovered(bool) (incomplete bool) {
+	s.Doubt(s.CorruptUntil)
 	return s.incomplete || s.oldestRun() < s.stable && s.runs.Front().Value.(*intent).inDoubt()
 }
 

@@ -39,9 +39,9 @@ func TestReplayEndsRunsBelowTheStableOffset(t *testing.T) {
 		if c.doubt {
 			s.Doubt(7)
 		}
-		if marker(c.stable); s.ReadLimit() != c.limit || s.Incomplete() != c.doubt {
+		if marker(c.stable); s.ReadLimit() != c.limit || s.Recovered(false) != c.doubt {
 			t.Errorf("%s: readers stop at %d, want %d; an outcome is lost: %t", c.name, s.ReadLimit(), c.limit,
-				s.Incomplete())
+				s.Recovered(false))
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestAnIntactReplicaDoesNotCommitARunThatItsLeaderLost(t *testing.T) {
 	if replay(format.Marker{Commit: true}); s.ReadLimit() != 10 {
 		t.Errorf("readers stop at %d, although the run at offset 10 is open", s.ReadLimit())
 	}
-	if s.Incomplete() {
+	if s.Recovered(false) {
 		t.Error("the intact replica asks to be repaired")
 	}
 	if replay(format.Marker{Intents: []core.IntentID{id}}); !s.Aborted().Hides(id.Producer.ID, 10) {

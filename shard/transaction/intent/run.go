@@ -30,9 +30,9 @@ func (t *logTail) skip(base, next core.Offset) {
 	t.trackedEnd = next
 }
 
-// CheckRun returns an error if the transaction has an open run that cannot accept the request's
+// checkRun returns an error if the transaction has an open run that cannot accept the request's
 // batches.
-func (s *State) CheckRun(t *mail.Transaction) *proto.Error {
+func (s *State) checkRun(t *mail.Transaction) *proto.Error {
 	in := s.byProducer[t.Producer]
 	switch {
 	case in == nil:
@@ -47,17 +47,20 @@ func (s *State) CheckRun(t *mail.Transaction) *proto.Error {
 	return nil
 }
 
-// AdmitBatch returns an error if the partition has no room for a producer's next batch.
-func (s *State) AdmitBatch(producer core.Producer) *proto.Error {
-	if s.byProducer[producer] != nil {
+// AdmitBatch returns an error if the partition has no room for a transaction's next batch.
+func (s *State) AdmitBatch(_ proto.Batch, b *port.Batch) *proto.Error {
+	switch {
+	case b.Source != port.FromTransaction:
+		return nil
+	case s.byProducer[core.Producer{ID: b.Producer, Epoch: b.Epoch}] != nil:
 		return s.Admit(0)
 	}
 	return s.Admit(1)
 }
 
-// Appended records the batch that was just appended. It notifies w once the batch is committed and
+// appended records the batch that was just appended. It notifies w once the batch is committed and
 // its run is registered.
-func (s *State) Appended(b Batch, transactionalID string, w port.CommitWaiter) {
+func (s *State) appended(b Batch, transactionalID string, w port.CommitWaiter) {
 	index := s.Replica.LastIndex()
 	in := s.extendRun(b, core.Term(s.LeaderEpoch()), index)
 	in.lastIndex = index
@@ -66,10 +69,10 @@ func (s *State) Appended(b Batch, transactionalID string, w port.CommitWaiter) {
 	}
 }
 
-// Retried handles a batch with the sequence numbers of the stored batch at b.Base. It returns an
+// checkRetry checks a batch with the sequence numbers of the stored batch at b.Base. It returns an
 // error unless that batch is in the open run, because acknowledging a batch of an earlier
-// transaction would drop this one silently. Otherwise it notifies w like Appended.
-func (s *State) Retried(b Batch, transactionalID string, w port.CommitWaiter) *proto.Error {
+// transaction would drop this one silently.
+func (s *State) checkRetry(b Batch) *proto.Error {
 	in := s.byProducer[b.Producer]
 	switch {
 	case in == nil || b.Base < in.first:
@@ -80,13 +83,15 @@ func (s *State) Retried(b Batch, transactionalID string, w port.CommitWaiter) *p
 		return proto.CodeOutOfOrderSequence.Errorf("producer %d reused the sequence numbers of a stored batch for different records",
 			b.Producer.ID)
 	}
-	if err := s.Admit(0); err != nil {
-		return err
-	}
+	return s.Admit(0)
+}
+
+// retried notifies w like appended, for a batch that has passed checkRetry.
+func (s *State) retried(producer core.Producer, transactionalID string, w port.CommitWaiter) {
+	in := s.byProducer[producer]
 	if waiter := in.wait(transactionalID, w); !s.awaitQuorumSync(waiter) {
 		s.Confirm(in.lastIndex, waiter) // a deposed leader would not know that the run has ended
 	}
-	return nil
 }
 
 // extendRun adds a batch in the given frame to its producer's run, which it opens if necessary.
@@ -143,9 +148,6 @@ func (s *State) Evict(id core.ProducerID) bool {
 	if s.runCounts[id] > 0 {
 		return false
 	}
-	s.evicted = true
+	s.evicted = s.evicted || s.active
 	return true
 }
-
-// HasEvicted reports whether the partition has ever forgotten a transactional producer.
-func (s *State) HasEvicted() bool { return s.evicted }

@@ -9,14 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/producer"
 )
 
 // Host connects a State to the partition's other parts.
 type Host interface {
 	// IntentHolder returns the part that stores staged offsets and held jobs, or nil.
 	IntentHolder() port.IntentHolder
-	// TransactionsActivated is called at the partition's first transactional batch or marker.
-	TransactionsActivated()
 	// MayLackEntries reports whether the state may lack the effect of entries that this replica has lost.
 	MayLackEntries() bool
 }
@@ -29,8 +28,9 @@ type Host interface {
 // have more than one only after a gap in the log. open and runs are in log order.
 type State struct {
 	*port.Partition
-	shared *Shard
-	host   Host
+	shared    *Shard
+	host      Host
+	producers *producer.Table
 
 	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
@@ -59,6 +59,7 @@ type State struct {
 	unsynced   []*waiter           // writes that need a marker to be fsynced by a quorum
 	waiters    int                 // in all intents
 	dirty      bool                // in Shard.dirty
+	batchCRC   uint32              // of the records in the batch that is being appended
 }
 
 // intent is an open intent.
@@ -79,22 +80,20 @@ type intent struct {
 }
 
 // New returns the transaction state of an empty log.
-func (m *Shard) New(of *port.Partition, host Host) *State {
-	s := &State{Partition: of, shared: m, host: host, byID: map[core.IntentID]*intent{},
+func (m *Shard) New(of *port.Partition, producers *producer.Table, host Host) *State {
+	s := &State{Partition: of, shared: m, host: host, producers: producers,
+		doubtfulUntil: of.CorruptUntil, byID: map[core.IntentID]*intent{},
 		byProducer: map[core.Producer]*intent{}, runCounts: map[core.ProducerID]int{}}
-	s.aborted.Limit = of.Shard.Options.AbortedRangesMax
+	s.aborted.Limit, producers.Runs = of.Shard.Options.AbortedRangesMax, s
 	return s
 }
-
-// Active reports whether the log has had a transactional batch or a marker. s may be nil.
-func (s *State) Active() bool { return s != nil && s.active }
 
 // Activate must be called for a transactional batch at an offset, before the partition remembers its
 // producer.
 func (s *State) Activate(at core.Offset) {
 	if !s.active {
 		s.active, s.Transactions, s.tail = true, s, logTail{at, at}
-		s.host.TransactionsActivated()
+		s.producers.ForgetTransactional()
 	}
 }
 
@@ -197,9 +196,20 @@ func (s *State) GapStart(stable core.Offset) core.Offset {
 	return min(stable, max(s.gapStart, s.Replica.LogStartOffset()))
 }
 
-// KeepFinalGap copies the gap at the end of another state's log, if there is one, to an empty state.
-// After a restore, a group that has read every record would otherwise lag by the size of that gap.
-func (s *State) KeepFinalGap(from *State, end core.Offset) {
+// EditPoint makes a restore point look as if every open transaction had been aborted and its producer
+// forgotten. Of the transaction state, it keeps only the gap at the log's end. After a restore, a group
+// that has read every record would otherwise lag by the size of that gap.
+func (s *State) EditPoint(committed port.Part, end core.Offset) {
+	from := committed.(*State)
+	if from.active {
+		s.producers.ForgetTransactional()
+	}
+	holder := s.host.IntentHolder()
+	for e := from.open.Front(); e != nil && holder != nil; e = e.Next() {
+		if in := e.Value.(*intent); in.Kind != core.IntentRun {
+			holder.EndIntent(in.ID, false)
+		}
+	}
 	if from.stable == end && from.gapStart < end {
 		s.Activate(end)
 		s.stable, s.gapStart, s.tail.committedEnd = end, from.gapStart, from.gapStart
@@ -216,16 +226,6 @@ func (s *State) OpenIntents() (count int, oldestNanos int64) {
 		oldestNanos = s.Shard.Now - e.Value.(*intent).since
 	}
 	return len(s.byID), oldestNanos
-}
-
-// Held returns the open staged offsets and sets of held jobs, in log order.
-func (s *State) Held() (ids []core.IntentID) {
-	for e := s.open.Front(); e != nil; e = e.Next() {
-		if in := e.Value.(*intent); in.Kind != core.IntentRun {
-			ids = append(ids, in.ID)
-		}
-	}
-	return ids
 }
 
 // OldestTransaction returns the transactional ID of the oldest open run, or "" if no request to this

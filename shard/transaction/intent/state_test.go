@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/producer"
 	"github.com/pulsemq/pulsemq/shard/transaction/intent"
 )
 
@@ -19,7 +20,6 @@ import (
 type recorder struct{ calls []string }
 
 func (r *recorder) IntentHolder() port.IntentHolder { return r }
-func (r *recorder) TransactionsActivated()          {}
 func (r *recorder) MayLackEntries() bool            { return false }
 func (r *recorder) Committed()                      { r.calls = append(r.calls, "joined") }
 func (r *recorder) Failed(err *proto.Error)         { r.calls = append(r.calls, "failed") }
@@ -37,7 +37,7 @@ func (r *recorder) expect(t *testing.T, want ...string) {
 }
 
 func newState(host intent.Host) *intent.State {
-	return new(intent.Shard).New(&port.Partition{Shard: new(port.Shard)}, host)
+	return new(intent.Shard).New(&port.Partition{Shard: new(port.Shard)}, new(producer.Table), host)
 }
 
 func TestStagedOffsetsJoinAndDoNotHoldUpReaders(t *testing.T) {

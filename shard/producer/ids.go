@@ -1,9 +1,8 @@
-package shard
+package producer
 
 import (
 	"encoding/binary"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -20,23 +19,15 @@ const (
 	// idStateEnd limits the size of a state snapshot that includes IDs. It leaves room for the log
 	// entries that are sent to another replica along with the snapshot.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
-	// idSweepInterval is how often the IDs of idle partitions are checked for expiry.
-	idSweepInterval = int64(time.Second)
 )
 
-// idBudget counts the message IDs that a shard's partitions remember: those found by the last
-// sweep, plus those admitted since.
-type idBudget struct {
-	inUse   atomic.Bool // a partition may have IDs; concurrent recoveries set it
-	usage   dedup.Usage
-	sweepAt int64 // monotonic
-}
-
-// messageIDs is the port.Part that appends batches with attributes, dropping duplicate IDs.
-type messageIDs struct {
+// IDs is the port.Part that appends batches with attributes, dropping duplicate IDs.
+type IDs struct {
 	partition *port.Partition
-	budget    *idBudget
-	table     *dedup.Table
+	// usage counts the IDs of all of the shard's partitions: those found by the last CountMemory, plus
+	// those admitted since.
+	usage *dedup.Usage
+	table *dedup.Table
 	// On a single broker, a partition's committed state and the copy of it that serves requests
 	// share one table. This field is set in the committed state once that copy exists. The copy
 	// adds IDs to the table before they are committed, so only the IDs at offsets below
@@ -45,78 +36,107 @@ type messageIDs struct {
 	records *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
 }
 
-func (d *messageIDs) window() time.Duration {
-	if t := d.partition.Topic; t.HonorsAttributes() {
+// NewIDs returns a partition's empty table of IDs.
+func NewIDs(p *port.Partition, usage *dedup.Usage) IDs {
+	return IDs{partition: p, usage: usage, table: new(dedup.Table)}
+}
+
+// DedupWindow returns how long a topic remembers message IDs. It is 0 if the topic ignores them.
+func DedupWindow(t *core.Topic) time.Duration {
+	if t.HonorsAttributes() {
 		return t.Config.Message.DedupWindow
 	}
 	return 0
 }
 
+// Len returns the number of IDs.
+func (d *IDs) Len() int { return d.table.Len() }
+
 // evictExpired drops the IDs that have left the window, and returns how many remain.
-func (d *messageIDs) evictExpired() int {
+func (d *IDs) evictExpired() int {
 	if d.table.Len() > 0 {
-		m, window := d.partition.Shard, int64(d.window())
+		m, window := d.partition.Shard, int64(DedupWindow(d.partition.Topic))
 		d.table.Evict(func(at int64) bool { return window == 0 || m.Age(at) >= window })
 	}
 	return d.table.Len()
 }
 
-// shareTable shares the committed state's table with the copy of the state that serves requests. It
+// ShareTable shares the committed state's table with the copy of the state that serves requests. It
 // first drops the IDs that an earlier copy added but did not commit. A cluster node cannot share
 // the table, because the uncommitted batches of a former leader may still be committed later.
-func (d *messageIDs) shareTable(with *messageIDs) {
+func (d *IDs) ShareTable(with *IDs) {
 	d.table.Truncate(d.partition.AttributesEnd)
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
 }
 
-// sweep calls evictExpired and adds the remaining IDs to the budget. A shared table is counted
-// once.
-func (d *messageIDs) sweep() {
-	if n := d.evictExpired(); n > 0 && !d.shared {
-		d.budget.usage.Add(d.partition.Topic.ID, n)
+// CountMemory drops the expired IDs, and adds the others to the shard's usage. A shared table is
+// counted once.
+func (d *IDs) CountMemory() int64 {
+	n := d.evictExpired()
+	if n == 0 || d.shared {
+		return 0
 	}
+	d.usage.Add(d.partition.Topic.ID, n)
+	return int64(n) * idMemoryBytes
 }
 
 // copies returns how many copies of an ID a leader keeps. In a cluster, the committed state holds a
 // second one.
-func (d *messageIDs) copies() int {
+func (d *IDs) copies() int {
 	if d.partition.Shard.Options.Cluster != nil {
 		return 2
 	}
 	return 1
 }
 
-// append is like Replica.Append, but drops duplicate messages and returns them. Their originals are
-// earlier in the log, so the ack for this batch also confirms that the originals are stored.
-func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
-	[]proto.DuplicateRecord, error) {
+// Append is like Replica.Append, but sets b.Base. It drops duplicate messages, and lists them in
+// b.Dropped. Their originals are earlier in the log, so the ack for this batch also confirms that the
+// originals are stored.
+func (d *IDs) Append(batch proto.Batch, e *segment.Entry, b *port.Batch) (err error) {
 	p := d.partition
 	if !batch.HasAttributes() {
-		base, err := p.Replica.Append(batch, e)
-		return base, nil, err
+		b.Base, err = p.Replica.Append(batch, e)
+		return err
 	}
-	base, before := p.Replica.LogEndOffset(), d.evictExpired()
-	found, err := d.admit(batch, base)
-	if err == nil {
-		err = d.appendWithout(batch, e, found)
+	b.Base = p.Replica.LogEndOffset()
+	before := d.evictExpired()
+	if b.Source == port.FromMirror {
+		err = d.appendMirrored(batch, e)
+	} else if b.Dropped, err = d.admit(batch, b.Base); err == nil {
+		err = d.appendWithout(batch, e, b.Dropped)
 	}
 	if err != nil {
-		d.table.Truncate(base)
-		return 0, nil, err
+		d.table.Truncate(b.Base)
+		return err
 	}
 	p.AttributesEnd = p.Replica.LogEndOffset()
-	p.Stats.Deduplicated += int64(len(found))
-	d.budget.usage.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
-	d.budget.inUse.Store(true)
-	return base, found, nil
+	p.Stats.Deduplicated += int64(len(b.Dropped))
+	d.usage.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
+	p.Shard.TrackMemory()
+	return nil
 }
 
-func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecord, error) {
-	if d.window() == 0 {
+// appendMirrored drops no messages, because the source has stored them all. It remembers their IDs
+// as a follower does, so that deduplication continues after a promotion.
+func (d *IDs) appendMirrored(batch proto.Batch, e *segment.Entry) error {
+	p := d.partition
+	var ids []byte
+	if DedupWindow(p.Topic) > 0 {
+		ids = dedup.AppendExcerpt(nil, &p.Shard.Records, batch)
+	}
+	_, err := p.Replica.Append(batch, e)
+	if err == nil {
+		d.table.Replay(ids, p.Shard.Stamp)
+	}
+	return err
+}
+
+func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecord, error) {
+	if DedupWindow(d.partition.Topic) == 0 {
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	room := d.budget.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
+	room := d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
@@ -131,7 +151,7 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 
 // appendWithout removes the duplicates in place and appends the batch. A rejected batch is
 // restored, because it may be delayed and retried.
-func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
+func (d *IDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	duplicates []proto.DuplicateRecord) error {
 	var overwritten []byte
 	if len(duplicates) > 0 {
@@ -149,19 +169,19 @@ func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	return err
 }
 
-// originalDuplicates is for a batch that a producer has retried. It returns the duplicate messages
-// that append dropped when the batch was first stored.
-func (d *messageIDs) originalDuplicates(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
+// OriginalDuplicates is for a batch that a producer has retried. It returns the duplicate messages
+// that Append dropped when the batch was first stored.
+func (d *IDs) OriginalDuplicates(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
 	if !batch.HasAttributes() {
 		return nil
 	}
 	return d.table.Duplicates(&d.partition.Shard.Records, batch, base)
 }
 
-// appendExcerpt appends a batch's IDs, preceded by their length. See port.NextBatchExcerpt.
-func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
+// AppendExcerpt appends a batch's IDs, preceded by their length. See port.NextBatchExcerpt.
+func (d *IDs) AppendExcerpt(b []byte, batch proto.Batch) []byte {
 	b = append(b, 0, 0, 0, 0)
-	if d.shared || d.window() == 0 {
+	if d.shared || DedupWindow(d.partition.Topic) == 0 {
 		return b
 	}
 	if d.records == nil {
@@ -174,12 +194,12 @@ func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
 }
 
 // Replay remembers the IDs in a data frame.
-func (d *messageIDs) Replay(h *format.FrameHeader, excerpt []byte) error {
+func (d *IDs) Replay(h *format.FrameHeader, excerpt []byte) error {
 	for len(excerpt) > 0 {
 		batch, ids, rest := port.NextBatchExcerpt(excerpt)
 		if excerpt = rest; batch.HasAttributes() {
 			d.partition.AttributesEnd = core.Offset(batch.NextOffset())
-			d.budget.inUse.Store(true)
+			d.partition.Shard.TrackMemory()
 			// A transaction may have IDs only while deduplication is off, and may have been aborted.
 			if d.partition.Transactions == nil || !core.ProducerID(batch.ProducerID()).Transactional() {
 				d.table.Replay(ids, h.AppendTime)
@@ -189,15 +209,15 @@ func (d *messageIDs) Replay(h *format.FrameHeader, excerpt []byte) error {
 	return nil
 }
 
-// Start does nothing, because the shard's sweep expires the IDs.
-func (d *messageIDs) Start() {}
+// Start does nothing, because CountMemory expires the IDs.
+func (d *IDs) Start() {}
 
 // Stop does nothing, because no request waits for the table.
-func (d *messageIDs) Stop(*proto.Error) {}
+func (d *IDs) Stop(*proto.Error) {}
 
 // AppendState appends the offset after the last batch with attributes (i64), then the table. This
 // is the last section of the state, so it may use all the space left by the sections already in b.
-func (d *messageIDs) AppendState(b []byte) []byte {
+func (d *IDs) AppendState(b []byte) []byte {
 	if d.partition.AttributesEnd == 0 {
 		return b
 	}
@@ -211,11 +231,11 @@ func (d *messageIDs) AppendState(b []byte) []byte {
 }
 
 // Restore loads the output of AppendState.
-func (d *messageIDs) Restore(state []byte) error {
+func (d *IDs) Restore(state []byte) error {
 	if len(state) < 8 {
 		return errors.New("the stored deduplication state is truncated")
 	}
 	d.partition.AttributesEnd = core.Offset(binary.BigEndian.Uint64(state))
-	d.budget.inUse.Store(true)
+	d.partition.Shard.TrackMemory()
 	return d.table.Restore(state[8:])
 }

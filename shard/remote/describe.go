@@ -1,4 +1,4 @@
-package shard
+package remote
 
 import (
 	"strings"
@@ -6,20 +6,20 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/remote"
 )
 
-// describeRemote starts the request's operation, if it has one, and responds with the partition's
-// tiered storage. It sends nothing to the bucket.
-func (p *partition) describeRemote(r *mail.Request) *proto.Error {
-	m, start := p.machine, p.Replica.LogStartOffset()
+// Describe starts the request's operation, if it has one, and responds with the partition's
+// tiered storage. It sends nothing to the bucket. part is nil if the partition has never been tiered.
+func Describe(p *port.Partition, log *segment.Log, part *Part, r *mail.Request) *proto.Error {
+	m, start := p.Shard, p.Replica.LogStartOffset()
 	d := &proto.RemotePartition{Partition: uint32(p.Number), LeaderEpoch: int32(p.LeaderEpoch()),
 		Mode: m.RemoteMode().String(), BucketUsable: m.BucketUsable(),
-		LogStartOffset: int64(start), LocalStartOffset: int64(max(start, p.Log.LocalStart())), RemoteEndOffset: -1,
-		LogEndOffset: int64(p.Replica.LogEndOffset()), LocalBytes: uint64(max(p.Log.SizeBytes(), 0)),
-		RemoteBytes: uint64(p.Manifest.Bytes(start)), TotalBytes: uint64(max(p.Log.TotalBytes(), 0)),
+		LogStartOffset: int64(start), LocalStartOffset: int64(max(start, log.LocalStart())), RemoteEndOffset: -1,
+		LogEndOffset: int64(p.Replica.LogEndOffset()), LocalBytes: uint64(max(log.SizeBytes(), 0)),
+		RemoteBytes: uint64(p.Manifest.Bytes(start)), TotalBytes: uint64(max(log.TotalBytes(), 0)),
 		RestorePointMs: -1, VerifiedMs: -1}
 	if d.RemoteBytes > 0 {
 		d.RemoteEndOffset = int64(p.Manifest.Next)
@@ -29,9 +29,9 @@ func (p *partition) describeRemote(r *mail.Request) *proto.Error {
 			}
 		}
 	}
-	if part := p.remotePart(); part != nil {
+	if part != nil {
 		if action, ok := r.Body.(proto.RemoteAction); ok {
-			if err := startRemote(part, action, d.RemoteBytes > 0); err != nil {
+			if err := startAction(part, action, d.RemoteBytes > 0); err != nil {
 				return err
 			}
 		}
@@ -42,9 +42,9 @@ func (p *partition) describeRemote(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// startRemote starts an operation. It skips a partition to which the operation does not apply, because
+// startAction starts an operation. It skips a partition to which the operation does not apply, because
 // a request can select many topics. The partition's description tells the client why.
-func startRemote(part *remote.Part, action proto.RemoteAction, hasObjects bool) *proto.Error {
+func startAction(part *Part, action proto.RemoteAction, hasObjects bool) *proto.Error {
 	switch status := part.Status(); {
 	case action == proto.RemoteActionResume:
 		return part.Resume()
@@ -57,7 +57,7 @@ func startRemote(part *remote.Part, action proto.RemoteAction, hasObjects bool) 
 	return nil
 }
 
-func describeUploads(d *proto.RemotePartition, s *remote.Status) {
+func describeUploads(d *proto.RemotePartition, s *Status) {
 	const ms = int64(time.Millisecond)
 	d.Uploading, d.Index, d.RestorePointIndex = s.Uploading, uint64(s.Index), uint64(s.PointIndex)
 	d.RestorePointIntervalMs, d.UnprotectedMs = s.PointIntervalNanos/ms, (s.UnprotectedNanos+ms-1)/ms

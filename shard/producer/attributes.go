@@ -1,14 +1,13 @@
-package shard
+package producer
 
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// checkAttributes validates a batch whose records have message attributes, and converts it to the
+// CheckAttributes validates a batch whose records have message attributes, and converts it to the
 // form in which it is stored.
-func (p *appender) checkAttributes(batch proto.Batch) *proto.Error {
-	it := &p.Shard.Records
+func CheckAttributes(it *proto.RecordIterator, batch proto.Batch) *proto.Error {
 	it.Reset(batch, core.DecompressedBytesMax)
 	for n := 0; it.Next(); n++ {
 		a, err := proto.AttributesOf(it.Record().Headers)

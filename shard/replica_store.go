@@ -1,10 +1,25 @@
 package shard
 
 import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
-// This file implements segment.TieredOwner.
+// This file implements segment.TransactionOwner, segment.RetentionHolder and segment.TieredOwner.
+
+// Transactions returns the committed state's aborted ranges and stable offset.
+func (r *localReplica) Transactions() (recent *aborted.Table, stable core.Offset) {
+	t := r.applied.Transactions
+	if t == nil {
+		return nil, 0
+	}
+	return t.Aborted(), t.ReadLimit()
+}
+
+// RetentionHold returns the first offset that retention by age must keep. It uses the committed
+// state, because every future leader starts from that.
+func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }
 
 // Manifest returns the manifest of the committed state, or nil.
 func (r *localReplica) Manifest() *object.Manifest { return r.applied.Manifest }

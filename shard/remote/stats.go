@@ -1,9 +1,12 @@
-package shard
+package remote
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+)
 
-// RemoteStats describes the tiered storage of one partition that the shard leads, or of all of them.
-type RemoteStats struct {
+// Stats describes the tiered storage of one partition that the shard leads, or of all of them.
+type Stats struct {
 	Topic     string
 	BlockedBy string // the transactional ID that delays the next restore point, or ""
 
@@ -17,18 +20,14 @@ type RemoteStats struct {
 	MissingObjects   int   `topic:"pulsemq_topic_remote_missing_objects Objects that the last verification did not find in the bucket."`
 }
 
-// addRemote adds a partition to the snapshot if it uses the bucket. It reads only memory.
-func (s *Snapshot) addRemote(p *partition) {
-	part := p.remotePart()
-	if part == nil || p.Log == nil {
-		return
-	}
-	status, stored := part.Status(), p.Manifest.Bytes(p.Replica.LogStartOffset())
+// Stats describes the partition, and reports whether it uses the bucket. It reads only memory.
+func (p *Part) Stats(log *segment.Log) (one Stats, used bool) {
+	status, stored := p.Status(), p.Manifest.Bytes(p.Replica.LogStartOffset())
 	if !status.Uploading && !status.Fenced && stored == 0 {
-		return
+		return one, false
 	}
-	one := RemoteStats{Topic: p.Topic.Name, BlockedBy: status.BlockedBy, Partitions: 1, RemoteBytes: stored,
-		LocalBytes: p.Log.SizeBytes(), PendingBytes: status.PendingBytes,
+	one = Stats{Topic: p.Topic.Name, BlockedBy: status.BlockedBy, Partitions: 1, RemoteBytes: stored,
+		LocalBytes: log.SizeBytes(), PendingBytes: status.PendingBytes,
 		UnprotectedNanos: status.UnprotectedNanos, MissingObjects: status.MissingObjects}
 	if status.UnprotectedNanos > core.RemoteOverdueIntervals*status.PointIntervalNanos {
 		one.OverdueNanos = status.UnprotectedNanos
@@ -36,9 +35,11 @@ func (s *Snapshot) addRemote(p *partition) {
 	if status.Fenced {
 		one.Fenced = 1
 	}
-	s.RemotePartitions = append(s.RemotePartitions, one)
+	return one, true
+}
 
-	sum := &s.Remote
+// Add adds one partition to a sum.
+func (sum *Stats) Add(one Stats) {
 	sum.Partitions++
 	sum.RemoteBytes += one.RemoteBytes
 	sum.LocalBytes += one.LocalBytes

@@ -1,0 +1,94 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/queue"
+)
+
+// This file routes the requests and messages of groups, offsets and queues that need the machine's
+// help, such as a confirmation of the leader.
+
+// coordinator returns the partition's group coordinator, or nil unless it is of kindGroups.
+func (s *partitionState) coordinator() *group.Coordinator { return existing[*group.Coordinator](s) }
+
+// cursors returns the progress log of a data partition, and creates it on first use.
+func (s *partitionState) cursors() *progress.Log {
+	return s.partBySection(sectionCursors).(*progress.Log)
+}
+
+// coordinate passes a group command to the coordinator. A command that would create a group may
+// have to pass a quota check first.
+func coordinate(p *partition, r mail.Request) *proto.Error {
+	c := p.coordinator()
+	if c == nil {
+		return p.unsupported(&r)
+	}
+	if name := c.Receive(&r); name != "" {
+		return p.machine.countGroups(&r, name)
+	}
+	return nil
+}
+
+// handleGroupMessage handles another shard's request about a group.
+func (m *Machine) handleGroupMessage(r *mail.Message) {
+	switch p := m.addressee(r, kindGroups); {
+	case p == nil:
+	case r.Kind == mail.MessageShareGroup:
+		p.coordinator().ShareGroup(r)
+	case r.Kind == mail.MessageCountGroups:
+		m.AnswerRPC(r.From, r.RequestID, m.answerGroupCount(p, r))
+	case p.coordinator().ByName[r.Group] == nil:
+		// Confirm leadership first, because the sender deletes an unknown group's offsets.
+		p.answerConfirmed(r, findGroup)
+	default:
+		findGroup(p, r)
+	}
+}
+
+func findGroup(p *partition, r *mail.Message) { p.coordinator().FindGroup(r) }
+
+// handleOffsetMessage reads or writes a group's offset in a partition, on behalf of its
+// coordinator.
+func (m *Machine) handleOffsetMessage(r *mail.Message) {
+	switch p := m.addressee(r, kindData); {
+	case p == nil:
+	case core.TopicReserved(p.Topic.Name):
+		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeInvalidRequest})
+	case r.Kind == mail.MessageSetOffset:
+		p.cursors().SetOffset(r)
+	case r.Kind == mail.MessageStageOffset:
+		p.cursors().StageOffset(r)
+	default:
+		p.answerConfirmed(r, func(p *partition, r *mail.Message) { p.cursors().GetOffset(r) })
+	}
+}
+
+// onceAllServe wraps the handler of a query that goes to all shards. The query is ignored, and so sent
+// again, while the response could miss a partition.
+func (m *Machine) onceAllServe(handle func(*mail.Message)) func(*mail.Message) {
+	return func(r *mail.Message) {
+		if !m.clustered() || m.replicas.servesAll(r) {
+			handle(r)
+		}
+	}
+}
+
+// reportQueue passes a partition's report to the limiter of a queue group that this shard coordinates.
+func (m *Machine) reportQueue(r *mail.Message) {
+	if p := m.addressee(r, kindGroups); p != nil {
+		m.queues.Report(&p.Partition, r)
+	}
+}
+
+// permitsReserved tells a partition's queue group that its limiter has permits for it.
+func (m *Machine) permitsReserved(r *mail.Message) {
+	if p := m.partitions[r.Partition]; p != nil {
+		if queues := existing[*queue.Partition](&p.partitionState); queues != nil {
+			queues.PermitsReserved(r.Group)
+		}
+	}
+}

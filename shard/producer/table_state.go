@@ -1,0 +1,94 @@
+package producer
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// reset forgets everything.
+func (t *Table) reset() { *t = Table{expiry: t.expiry, Runs: t.Runs} }
+
+// stateVersion is the version of the snapshot's layout:
+//
+//	version u16 | producers u32 | longest idle first:
+//	    id i64 | appended i64 | epoch i16 | batches u8 | (sequence u32, span u32, offset u64)...
+const stateVersion = 1
+
+const (
+	storedProducerBytes = 8 + 8 + 2 + 1
+	storedBatchBytes    = 4 + 4 + 8
+)
+
+// AppendState appends the table to b; nothing when it is empty.
+func (t *Table) AppendState(b []byte) []byte {
+	if len(t.byID) == 0 {
+		return b
+	}
+	b = binary.BigEndian.AppendUint16(b, stateVersion)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(t.byID)))
+	for p := t.oldest; p != nil; p = p.next {
+		b = binary.BigEndian.AppendUint64(b, uint64(p.id))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.appended))
+		b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
+		b = append(b, p.count)
+		for _, batch := range p.batches[:p.count] {
+			b = binary.BigEndian.AppendUint32(b, uint32(batch.sequence))
+			b = binary.BigEndian.AppendUint32(b, uint32(batch.span))
+			b = binary.BigEndian.AppendUint64(b, uint64(batch.offset))
+		}
+	}
+	return b
+}
+
+// Restore replaces the table with the output of AppendState. After an error, the table is empty.
+func (t *Table) Restore(state []byte) error {
+	t.reset()
+	if len(state) == 0 {
+		return nil
+	}
+	if len(state) < 6 || binary.BigEndian.Uint16(state) != stateVersion {
+		return fmt.Errorf("producer state of %d bytes: unsupported format; this build reads version %d",
+			len(state), stateVersion)
+	}
+	count := binary.BigEndian.Uint32(state[2:])
+	rest := state[6:]
+	for range count {
+		if len(rest) < storedProducerBytes {
+			t.reset()
+			return fmt.Errorf("producer state of %d bytes is truncated", len(state))
+		}
+		id := core.ProducerID(binary.BigEndian.Uint64(rest))
+		appended := int64(binary.BigEndian.Uint64(rest[8:]))
+		epoch, batches := int16(binary.BigEndian.Uint16(rest[16:])), rest[18]
+		rest = rest[storedProducerBytes:]
+		if batches < 1 || int(batches) > core.ProducerBatchesRemembered ||
+			len(rest) < int(batches)*storedBatchBytes ||
+			t.byID[id] != nil || len(t.byID) == core.ProducersPerPartitionMax {
+			t.reset()
+			return fmt.Errorf("producer state of %d bytes: producer %d is malformed", len(state),
+				id)
+		}
+		if t.byID == nil {
+			t.byID = make(map[core.ProducerID]*producer, count)
+		}
+		p := &producer{id: id, appended: appended, epoch: epoch, count: batches}
+		for i := range p.batches[:batches] {
+			p.batches[i] = producerBatch{
+				sequence: int32(binary.BigEndian.Uint32(rest)),
+				span:     int32(binary.BigEndian.Uint32(rest[4:])),
+				offset:   core.Offset(binary.BigEndian.Uint64(rest[8:])),
+			}
+			rest = rest[storedBatchBytes:]
+		}
+		t.byID[id] = p
+		t.link(p)
+	}
+	if len(rest) != 0 {
+		t.reset()
+		return fmt.Errorf("producer state of %d bytes: %d unexpected trailing bytes", len(state),
+			len(rest))
+	}
+	return nil
+}
