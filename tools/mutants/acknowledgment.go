@@ -49,8 +49,8 @@ var acknowledgment = []mutant{
 	{
 		Name:  "duplicate-joins-its-original",
 		Rule:  "A duplicate is answered with its original, never earlier.",
-		Find:  "	a.base, a.nextOffset, a.duplicate = original, original+span, true\n",
-		Put:   "	a.base, a.nextOffset, a.duplicate = original, 0, true\n",
+		Find:  "if !b.Duplicate { a.bytes = b.Bytes }",
+		Put:   "if a.bytes = b.Bytes; b.Duplicate { a.bytes, a.nextOffset = 0, 0 }",
 		Tests: []string{"TestDuplicateJoinsTheOriginal"},
 	},
 	{

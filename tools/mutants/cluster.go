@@ -54,8 +54,8 @@ var cluster = []mutant{
 	{
 		Name:  "message-double-letter",
 		Rule:  "Dead letters that come twice are stored once.",
-		Find:  "p.producers.stored(b); w.records > 0 {",
-		Put:   "p.producers.stored(b); w.records > 1<<30 {",
+		Find:  "p.producers.Stored(b.BatchHeader); w.records > 0 {",
+		Put:   "p.producers.Stored(b.BatchHeader); w.records > 1<<30 {",
 		Tests: []string{"TestDeadLettersWithFaultyMessages"},
 	},
 	{
@@ -75,7 +75,7 @@ var cluster = []mutant{
 	{
 		Name:  "failover-maybe-stored",
 		Rule:  "A deposed leader does not say of a batch in its log that it is not stored.",
-		Find:  "p.acker.failAcks(errDeposed)",
+		Find:  "p.acker.failAcks(port.ErrDeposed)",
 		Put:   "p.acker.failAcks(r.notLeader())",
 		Tests: []string{"TestClustersWithCuts"},
 	},

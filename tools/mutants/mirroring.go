@@ -5,15 +5,15 @@ var mirroring = []mutant{
 	{
 		Name:  "mirror-only-at-log-end",
 		Rule:  "A mirrored batch is stored only at its own base offset.",
-		Find:  "case base != end:\n\t\treturn proto.CodeOutOfOrderSequence",
-		Put:   "case false:\n\t\treturn proto.CodeOutOfOrderSequence",
+		Find:  "!b.Duplicate && b.Base != end {",
+		Put:   "false {",
 		Tests: []string{"TestMirroredBatchIsStoredOnlyAtTheLogEnd"},
 	},
 	{
 		Name:  "mirror-duplicate-waits",
 		Rule:  "A duplicate is acknowledged only once its original is durable.",
-		Find:  "p.ackMirrored(r, base, next, 0)",
-		Put:   "p.ackMirrored(r, base, 0, 0)",
+		Find:  "a.acks, a.nextOffset = r.Acks, b.Next()",
+		Put:   "if a.acks, a.nextOffset = r.Acks, b.Next(); b.Duplicate && r.Mirrored { a.nextOffset = 0 }",
 		Tests: []string{"TestMirroredDuplicateIsAcknowledgedOnlyWithItsOriginal"},
 	},
 	{

@@ -61,8 +61,8 @@ var queues = []mutant{
 	{
 		Name:  "jobs-retention",
 		Rule:  "Retention waits for unfinished jobs.",
-		Find:  "case !s.Topic.Config.KeepsUnfinished():",
-		Put:   "case true:",
+		Find:  "hold = min(hold, holder.RetentionHold())",
+		Put:   "hold = max(hold, holder.RetentionHold())",
 		Tests: []string{"TestJobsAreNeitherLostNorRerun"},
 	},
 	{

@@ -165,7 +165,7 @@ var recovery = []mutant{
 	{
 		Name:  "producer-state-replayed",
 		Rule:  "What is remembered of producers comes back from the state and the log behind it.",
-		Find:  "		t.append(producedBatchOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)\n",
+		Find:  "		t.Append(port.HeaderOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)\n",
 		Put:   "",
 		Tests: []string{"TestRestartKeepsEverything"},
 	},

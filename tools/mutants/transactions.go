@@ -100,8 +100,8 @@ var transactions = []mutant{
 		Rule: "A transactional batch is fsynced before it is acknowledged, whatever the topic's durability.",
 		Find: "s.Commits.Wait(index, port.CommitDurable, waiter)",
 		Put:  "s.Commits.Wait(index, port.CommitWritten, waiter)",
-		Also: []overlay.Edit{{Find: "p.entry(r, core.DurabilitySync, uint32(b.span), maxTimestamp)",
-			Put: "p.entry(r, core.DurabilityBatch, uint32(b.span), maxTimestamp)"}},
+		Also: []overlay.Edit{{Find: "e.Level, e.Flags = core.DurabilitySync,",
+			Put: "e.Level, e.Flags = core.DurabilityBatch,"}},
 		Tests: []string{"TestAcksWaitForAnFsyncAtEveryDurability"},
 	},
 	{
