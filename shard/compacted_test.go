@@ -62,10 +62,10 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 	n.ReturnBatches(id, a.Batches)
 	n.RunUntilIdle()
 	n.Answers() // further chunks
-	n.Ask(mail.Request{Kind: mail.RequestSubscribe, ID: testSubscription, Partition: id,
+	n.Ask(mail.Request{Kind: mail.RequestSubscribe, ID: shardtest.Subscription, Partition: id,
 		Offset: end - 1, LeaderEpoch: -1, LastEpoch: 1})
 	pushed := 0
-	for _, a := range lend(n, n.Owner(id), 1<<20) {
+	for _, a := range n.Lend(n.Owner(id), 1<<20) {
 		if a.Err != nil {
 			t.Errorf("a push behind epoch 1: %v", a.Err)
 		}

@@ -73,11 +73,11 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestProduce:
 		return p.inspector.produce(r)
 	case mail.RequestFetch:
-		return p.fetches.fetch(r)
+		return p.readers.Fetch(r)
 	case mail.RequestSubscribe:
-		return p.subscribers.subscribe(r)
+		return p.readers.Subscribe(r)
 	case mail.RequestListOffset:
-		return listOffset(&p.Partition, r, &p.machine.lookups)
+		return p.readers.ListOffset(r)
 	case mail.RequestDescribe, mail.RequestVerify:
 		p.describe(r)
 		return nil

@@ -21,46 +21,32 @@
 // committed offsets, which parts.go lists. Each part is rebuilt by replaying the log's entries,
 // which are called frames. replica_serving.go creates and drops the copy.
 //
+// A part's entry in parts.go also names its requests, its messages and its work in each turn.
+// registry.go turns the entries into the tables that receive.go and turn.go use. The partition calls
+// the hooks in port/part.go on every part that implements them.
+//
 // # A produce
 //
 // A partition's write path is a chain in which each stage knows only the stages after it.
 //
-//	Receive ─> receive.go ─> inspect.go ─> delay.go ─> produce.go ─> producer_state.go: sequence
-//	           partition     compressed    waits for   validates,     │
-//	                         records       memory      appends        v
-//	response <──────────────────────────────────────────────────── ack.go
+//	Receive ─> receive.go ─> inspect.go ─> delay.go ─> append.go ─> ack.go ─> response
+//	           partition     compressed    waits for   checks,      waits for
+//	                         records       memory      appends      durability
 //
 // A partition's produces are acknowledged in offset order, once the log has reached the topic's
 // durability level at their offsets. A duplicate takes its original's position in that queue, so it
 // is never acknowledged before the original. A transactional batch also waits for its coordinator,
-// so it is acknowledged outside that queue (transaction_produce.go).
+// so it is acknowledged outside that queue (transaction/intent/produce.go). Dead letters and due
+// messages come from other shards (internal_write.go), and share the last steps of append.go.
 //
-// # A fetch
+// # Reads
 //
-//	Receive ─> receive.go ─> fetch.go ─> fetch_wait.go: waits for enough data
-//	                            │  ^
-//	                            │  └── the reactor has sent a chunk: read the next one
-//	                            v
-//	                         port.Partition.Read ─> response
-//
-// A fetch without enough data waits on its partition, with a timer in the shard's timer wheel.
-//
-// A Kafka fetch of many partitions arrives as one request per shard (fetch_set.go). It does not wait.
-// Watches tell the reactor when there is enough to read (fetch_watch.go).
-//
-// # A push
-//
-//	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> port.Partition.Read ─> response
-//	                         partitions with    one push,
-//	                         unread data        with its memory
-//
-// Package push holds the code that subscriptions share with leases. A partition without new data is
-// not in any queue.
+// Package read serves fetches, subscriptions and offset lookups.
 //
 // # The metadata
 //
 // One shard runs the metadata service, which is package metadata. The service sends each shard
-// orders to create, configure, assign or delete its partitions (order.go).
+// orders to create, configure, assign or delete its partitions (metadata.go).
 //
 // # In a cluster
 //
@@ -69,7 +55,7 @@
 //
 // # Bounds
 //
-// Every queue has a limit in limits.go, beyond which a request gets OVERLOADED with a backoff time
-// (overload.go). Responses that do not fit in a reactor's ring are retried in the next turn. The
+// Every queue has a limit in limits.go, beyond which a request gets OVERLOADED with a backoff time.
+// Responses that do not fit in a reactor's ring are retried in the next turn. The
 // connections' flow-control windows bound their number.
 package shard

@@ -5,45 +5,28 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/producer"
-	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/shardtest/counter"
 )
 
 // Internals exported for the external test package.
 
 const AcksNone = acksNone
-const DeliverBytesShared = deliverBytesShared
-const DeliveriesPerSubscriptionMax = deliveriesPerSubscriptionMax
 const ThrottleNanosMax = throttleNanosMax
 
-func (x *Machine) Counts() *Counts                                    { return &x.counts }
-func (x *Machine) Delaying() *core.Queue[*delayer]                    { return &x.delaying }
-func (x *Machine) Fetches() *fetchShard                               { return &x.fetches }
-func (x *Machine) Lookups() int                                       { return x.lookups }
-func (x *Machine) Partitions() map[core.PartitionID]*partition        { return x.partitions }
-func (x *Machine) Settle()                                            { x.advance() }
-func (x *ack) Next() *ack                                             { return x.next }
-func (x *ack) NextOffset() core.Offset                                { return x.nextOffset }
-func (x *ackQueue) Count() int                                        { return x.count }
-func (x *ackQueue) First() *ack                                       { return x.first }
-func (x *partition) Acks() *ackQueue                                  { return &x.acker.acks }
-func (x *partition) Producers() *producer.Table                       { return &x.producers }
-func (x *fetch) Begin(want int64)                                     { x.begin(want) }
-func (x *fetch) Queued() *bool                                        { return &x.queued }
-func (x *fetch) Read() *segment.Read                                  { return &x.read }
-func (x *fetchShard) PopRunnable() *fetch                             { return x.runnable.Pop().(*fetch) }
-func (x *fetches) Waiters() []*fetch                                  { return x.waiters }
-func (x *partition) Inspect() *inspection                             { return x.inspector.inspect }
-func (x *partition) Fetches() *fetches                                { return &x.fetches }
-func (x *partition) Subscribers() *subscribers                        { return &x.subscribers }
-func (x *subscribedPartition) Reserve(want int64) *delivery           { return x.reserve(want) }
-func (x *subscribedPartition) Subscription() *subscription            { return x.subscription }
-func (x *subscribers) Shares() []*subscribedPartition                 { return x.list }
-func (x *subscription) Ready() *push.RoundRobin[*subscribedPartition] { return &x.ready }
+func (x *Machine) Counts() *Counts                             { return &x.counts }
+func (x *Machine) Delaying() *core.Queue[*delayer]             { return &x.delaying }
+func (x *Machine) Partitions() map[core.PartitionID]*partition { return x.partitions }
+func (x *Machine) Settle()                                     { x.advance() }
+func (x *ack) Next() *ack                                      { return x.next }
+func (x *ack) NextOffset() core.Offset                         { return x.nextOffset }
+func (x *ackQueue) Count() int                                 { return x.count }
+func (x *ackQueue) First() *ack                                { return x.first }
+func (x *partition) Acks() *ackQueue                           { return &x.acker.acks }
+func (x *partition) Producers() *producer.Table                { return &x.producers }
+func (x *partition) Inspect() *inspection                      { return x.inspector.inspect }
 
 // CommittedState returns the contents of a state file for a partition's committed state.
 func (x *Machine) CommittedState(id core.PartitionID) []byte {

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/read"
 )
 
 // This file covers a shard's lifecycle, from recovery to shutdown.
@@ -15,7 +16,7 @@ import (
 func New(store *segment.Store, ports port.Ports, options port.Options) *Machine {
 	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(store, ports, options)
-	m.subscriptions.Shard = &m.Shard
+	m.reads = read.Shard{Shard: &m.Shard, Route: m.receiveForPartition}
 	m.services.init(&m.Shard)
 	m.register()
 	m.counts.init()
@@ -99,5 +100,5 @@ func (m *Machine) Stopped() bool {
 	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
-	return !m.HasPendingAnswers() && m.fetches.runnable.Len() == 0
+	return !m.HasPendingAnswers() && !m.reads.Fetching()
 }

@@ -1,6 +1,9 @@
 package shard
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
 
 // Bounds of a machine's queues. Payload memory is bounded by Options.MemoryBytes.
 const (
@@ -8,20 +11,20 @@ const (
 	// compressed records are being checked.
 	heldPerPartitionMax = 4096
 
-	// fetchesPerConnectionMax limits a connection's pending fetches.
-	fetchesPerConnectionMax = 4096
-
-	// deliveriesPerSubscriptionMax limits read-ahead: a subscription's pushes on one shard that are
-	// being read or have not reached the socket.
-	deliveriesPerSubscriptionMax = 4
-
 	// trimsPerPartitionMax limits the trims that wait for their new log start to be durable.
 	trimsPerPartitionMax = 64
+)
 
-	// lookupsMax bounds the lookups by time that wait for the disk or a worker.
-	lookupsMax = 1024
+// Errors with fixed text are allocated once, because an overloaded shard must not allocate for each
+// request that it rejects. They are never modified.
+var (
+	errOverloadedTrim  = port.Overloaded("too many trim requests are waiting for this partition")
+	errOverloadedDelay = port.Overloaded("too many batches for this partition are waiting for memory")
+	errOverloadedCheck = port.Overloaded("too many compressed batches for this partition are waiting to be validated")
 
-	// deliverBytesShared limits one push while other partitions of the subscription also have
-	// unread data. Otherwise a push may fill a whole chunk.
-	deliverBytesShared = core.AnswerChunkBytesMax / 4
+	errTimedOut = &proto.Error{Code: proto.CodeTimedOut,
+		Text: "timed out before the batch reached the topic's durability level; it may still be stored"}
+
+	errBrokerProducer = &proto.Error{Code: proto.CodeUnknownProducer,
+		Text: "this producer ID is reserved for the broker: request one with INIT_PRODUCER"}
 )

@@ -64,8 +64,8 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
-	subscribe(n, id, 0)
-	lend(n, n.Machines[0], 1<<20)
+	n.Subscribe(id, 0)
+	n.Lend(n.Machines[0], 1<<20)
 	if got := n.LoseWrite(id); len(got) != 0 {
 		t.Fatalf("the subscriber gets %+v, want nothing", got)
 	}

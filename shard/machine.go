@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/read"
 )
 
 // Machine is one shard. See the package's documentation.
@@ -30,14 +31,12 @@ type Machine struct {
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches
 
-	fetches       fetchShard
-	subscriptions subscriptionShard
+	reads read.Shard
 	services
 	registry registry
 
-	lookups int // pending lookups by time
-	counts  Counts
-	fatal   error
+	counts Counts
+	fatal  error
 }
 
 func (m *Machine) clustered() bool { return m.Options.Cluster != nil }

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/read"
 )
 
 // partition serves the requests for a topic partition. It works on its own copy of the partition's
@@ -24,23 +25,9 @@ type partition struct {
 	delayer   delayer
 	appender  appender
 	acker     acker
-	*readPath
 
-	trims int // in the commit queue
-}
-
-// readPath holds a partition's waiting fetches and subscriptions. They depend only on the log, so
-// they can be handed over when the partition struct is replaced with a new one.
-type readPath struct {
-	fetches     fetches
-	subscribers subscribers
-}
-
-// attach makes p the partition that the readers read.
-func (r *readPath) attach(p *partition) {
-	r.fetches.Partition, r.fetches.shard = &p.Partition, &p.machine.fetches
-	r.subscribers.Partition, r.subscribers.shard = &p.Partition, &p.machine.subscriptions
-	p.readPath = r
+	readers *read.Partition
+	trims   int // in the commit queue
 }
 
 func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
@@ -53,7 +40,7 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
 	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker,
 		awaitingWorker: &m.awaitingWorker}
-	new(readPath).attach(p)
+	p.readers = m.reads.NewPartition(of)
 	return p
 }
 
@@ -100,9 +87,7 @@ func (p *partition) advance() {
 	p.acker.releaseAcks()
 	p.Commits.Advance(&p.Replica)
 	p.AdvanceConfirmations()
-	if p.fetches.wake() {
-		p.subscribers.wake()
-	}
+	p.readers.Wake()
 	for _, part := range p.parts {
 		if watcher, ok := part.Part.(port.LogWatcher); ok {
 			watcher.LogAdvanced()
@@ -113,7 +98,7 @@ func (p *partition) advance() {
 // configured is called after the topic's configuration has changed. It resumes any waiting work
 // that the new configuration allows.
 func (p *partition) configured() {
-	p.fetches.configured()
+	p.readers.Configured()
 	p.createWanted()
 	for watcher := range each[port.ConfigWatcher](&p.partitionState) {
 		watcher.Configured()
@@ -139,8 +124,7 @@ func (p *partition) retire(why *proto.Error) {
 // already in the log still get their responses while the store stops.
 func (p *partition) stop(why *proto.Error) {
 	p.inspector.failHeld(why)
-	p.fetches.end(why)
-	p.subscribers.end(why)
+	p.readers.End(why)
 	for i := len(p.parts) - 1; i >= 0 && p.started; i-- {
 		p.parts[i].Stop(why)
 	}

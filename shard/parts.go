@@ -14,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/read"
 	"github.com/pulsemq/pulsemq/shard/remote"
 	"github.com/pulsemq/pulsemq/shard/remote/cold"
 	"github.com/pulsemq/pulsemq/shard/schedule"
@@ -297,6 +298,7 @@ func (m *Machine) partStats(serving []*partition) (s PartStats) {
 type Parts struct {
 	*port.Partition
 	Log         *segment.Log
+	Readers     *read.Partition
 	Progress    *progress.Shard // shard-wide, like Queues
 	Queues      *queue.Shard
 	Coordinator *group.Coordinator  // nil except on core.GroupsTopic
@@ -311,7 +313,7 @@ func (m *Machine) Parts(id core.PartitionID) Parts {
 	parts := Parts{Progress: &m.progress, Queues: &m.queues}
 	if p := m.partitions[id]; p != nil {
 		s := &p.partitionState
-		parts.Partition, parts.Log = &s.Partition, s.Log
+		parts.Partition, parts.Log, parts.Readers = &s.Partition, s.Log, p.readers
 		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*progress.Log](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
 		parts.Remote = existing[*remote.Part](s)

@@ -21,19 +21,20 @@ func (m *Machine) Receive(r *mail.Request) {
 		m.counts.Fetches++
 		m.receiveForPartition(r)
 	case mail.RequestFetchSet:
-		m.receiveFetchSet(r)
+		m.counts.Fetches++
+		m.reads.FetchSet(r)
 	case mail.RequestAlarm:
-		m.watcher(r).setAlarm(r)
+		m.reads.SetAlarm(r)
 	case mail.RequestUnwatch:
-		m.watcher(r).End()
+		m.reads.Unwatch(r)
 	case mail.RequestUnsubscribe:
 		if r.Partition == 0 {
-			m.subscriptions.unsubscribe(r, nil)
+			m.reads.Unsubscribe(r, nil)
 		} else if p := m.readablePartition(r.Partition); p != nil {
-			m.subscriptions.unsubscribe(r, &p.subscribers)
+			m.reads.Unsubscribe(r, p.readers)
 		}
 	case mail.RequestCredit:
-		m.subscriptions.credit(r)
+		m.reads.Credit(r)
 	case mail.RequestLagging:
 		m.handleLaggingRequest(r)
 	case mail.RequestReturn:

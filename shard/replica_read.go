@@ -45,8 +45,6 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 		p.Log, p.Replica, r.followerReads = from.Log, from.Replica, p
 		r.shareManifest()
 		p.Follower = true
-		// A follower does not count appended bytes, so every commit wakes the waiting fetches.
-		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes
 		r.limitFollowerReads()
 		r.watch()

@@ -56,16 +56,14 @@ func (r *localReplica) rebuild(cause error) {
 	if why.Code != proto.CodeStorageError { // the protocol allows STORAGE_FULL only for produces
 		why = proto.CodeStorageError.Errorf("a write to the partition failed: %v; try again", cause)
 	}
-	readers := old.readPath
-	new(readPath).attach(old)
+	readers := old.readers
+	old.readers = r.machine().reads.NewPartition(&old.Partition)
 	r.stopServing(why)
 
 	p := r.startServing(old.Replica, old.parts)
 	// Consumers keep reading, unless they are beyond the log's new end.
-	p.AppendedBytes = old.AppendedBytes
-	readers.attach(p)
-	p.fetches.truncated(p.Replica.LogEndOffset())
-	p.subscribers.truncated()
+	p.readers = readers
+	readers.MoveTo(&p.Partition)
 	p.Advanced(p.Log)
 	if p.Shard.Stopping {
 		p.stop(port.ErrShuttingDown)

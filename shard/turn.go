@@ -84,8 +84,7 @@ func (m *Machine) runReads() {
 		m.awaitingWorker.Pop().runHeld()
 	}
 	m.ResumeReaders(m.MayReadMore)
-	m.fetches.run(m.MayReadMore)
-	m.subscriptions.pushable.Serve(m.MayReadMore)
+	m.reads.Run()
 	m.registry.run(port.Reads)
 }
 
@@ -97,7 +96,7 @@ func (m *Machine) Busy() bool {
 			return true
 		}
 	}
-	return m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.CanResumeReader() ||
+	return m.reads.Busy() || m.CanResumeReader() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingAnswers() || m.clustered() && m.replicas.busy()
 }

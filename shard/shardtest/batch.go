@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard"
 )
 
 // BatchSpec describes a batch to build.
@@ -159,4 +160,24 @@ func (n *Node) ProduceAttributes(id core.PartitionID, list ...proto.Attributes) 
 		n.T.Fatal(err)
 	}
 	return n.One(n.ProduceBatch(id, batch))
+}
+
+// Subscription is the ID of the subscription that Subscribe and Lend use.
+const Subscription = 77
+
+// Subscribe adds a partition to the subscription.
+func (n *Node) Subscribe(id core.PartitionID, offset core.Offset) {
+	n.T.Helper()
+	a := n.One(mail.Request{Kind: mail.RequestSubscribe, ID: Subscription, Partition: id,
+		LeaderEpoch: -1, LastEpoch: -1, Offset: offset})
+	if a.Kind != mail.AnswerSubscribe || a.Err != nil {
+		n.T.Fatalf("subscribe: %+v", a)
+	}
+}
+
+// Lend gives the subscription credit on one shard, and returns what was pushed.
+func (n *Node) Lend(m *shard.Machine, bytes uint32) []mail.Answer {
+	m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: Subscription, Bytes: bytes})
+	n.RunUntilIdle()
+	return n.Answers()
 }

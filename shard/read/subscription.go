@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -14,14 +14,8 @@ import (
 // Invariant: the ready list holds each partition with unread data once, and no other partition.
 type subscription struct {
 	push.Subscription[*subscribedPartition]
-	shard *subscriptionShard
+	shard *Shard
 	ready push.RoundRobin[*subscribedPartition]
-}
-
-// subscriptionShard holds the state shared by all of a shard's subscriptions.
-type subscriptionShard struct {
-	*port.Shard
-	pushable push.RunQueue // subscriptions with credit and unread data
 }
 
 type pushState uint8
@@ -36,25 +30,18 @@ const (
 type subscribedPartition struct {
 	push.SubscribedPartition
 	subscription *subscription
-	partition    *subscribers
+	partition    *Partition
 	offset       core.Offset
 	lastEpoch    core.LeaderEpoch // of the last record pushed
 	state        pushState
 	download     port.DownloadWait
 }
 
-// subscribers holds the subscriptions to one partition.
-type subscribers struct {
-	*port.Partition
-	shard *subscriptionShard
-	list  []*subscribedPartition
-}
-
 // PartitionID returns the ID of the partition.
 func (h *subscribedPartition) PartitionID() core.PartitionID { return h.partition.ID }
 
 // subscription finds or creates the subscription that a request names.
-func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto.Error) {
+func (m *Shard) subscription(r *mail.Request) (*subscription, *proto.Error) {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *subscription {
 		s := &subscription{shard: m}
@@ -64,8 +51,8 @@ func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto
 	})
 }
 
-// subscribe adds a partition to a subscription, or restarts it if it is already there.
-func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
+// Subscribe adds a partition to a subscription, or restarts it if it is already there.
+func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
@@ -78,32 +65,32 @@ func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.StableOffset(),
 		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received}
 	p.Shard.Send(r.Reactor)
-	if old := s.Find(p.ID, p.list); old != nil {
+	if old := s.Find(p.ID, p.subscribers); old != nil {
 		old.end()
 	}
 	h := &subscribedPartition{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch}
-	s.Add(h, &p.list)
+	s.Add(h, &p.subscribers)
 	h.wake()
 	return nil
 }
 
-// unsubscribe removes a partition from a subscription, or ends the subscription if p is nil.
-func (m *subscriptionShard) unsubscribe(r *mail.Request, p *subscribers) {
+// Unsubscribe removes a partition from a subscription, or ends the subscription if p is nil.
+func (m *Shard) Unsubscribe(r *mail.Request, p *Partition) {
 	s := push.Lookup[*subscription](m.Shard, r)
 	if s == nil {
 		return
 	}
 	if p == nil {
 		s.End()
-	} else if h := s.Find(p.ID, p.list); h != nil {
+	} else if h := s.Find(p.ID, p.subscribers); h != nil {
 		h.end()
 	}
 	m.ReleaseConnection(s.Client)
 }
 
-// credit lets a subscription push more. The reactor holds the client's credit and lends it to
+// Credit lets a subscription push more. The reactor holds the client's credit and lends it to
 // shards in portions. Credit lent to this shard stays here until it is used.
-func (m *subscriptionShard) credit(r *mail.Request) {
+func (m *Shard) Credit(r *mail.Request) {
 	s, err := m.subscription(r)
 	if err != nil {
 		m.Refuse(r, err)
@@ -148,31 +135,7 @@ func (h *subscribedPartition) fail(err *proto.Error) {
 // it is skipped when its turn comes or the read finishes.
 func (h *subscribedPartition) end() {
 	h.download.Cancel()
-	if s := h.subscription; s.Remove(h, &h.partition.list) {
+	if s := h.subscription; s.Remove(h, &h.partition.subscribers) {
 		s.ready.Purge(len(s.Partitions))
-	}
-}
-
-// wake readies the subscribers that have unread data.
-func (p *subscribers) wake() {
-	for _, h := range p.list {
-		h.wake()
-	}
-}
-
-// truncated fails the subscribers that have read past the log's new end.
-func (p *subscribers) truncated() {
-	for i := len(p.list) - 1; i >= 0; i-- {
-		h := p.list[i]
-		if err := p.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
-			h.fail(err)
-		}
-	}
-}
-
-// end fails all subscribers.
-func (p *subscribers) end(err *proto.Error) {
-	for len(p.list) > 0 {
-		p.list[len(p.list)-1].fail(err)
 	}
 }

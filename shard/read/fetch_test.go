@@ -1,4 +1,4 @@
-package shard_test
+package read_test
 
 import (
 	"testing"
@@ -168,7 +168,7 @@ func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 		id := topic.Partitions[0].ID
 		shardtest.ProduceN(n, id, 2, 1, 10) // the first write of an epoch is fsynced at any durability
 		m := n.Machines[0]
-		p := m.Partitions()[id]
+		p := m.Parts(id)
 		raised := *topic
 		raised.Config.Durability = core.DurabilitySync
 		n.Held = true
@@ -176,14 +176,14 @@ func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 		if way == "fetch" {
 			r := n.FetchRequest(id, 0)
 			m.Receive(&r)
-			f := m.Fetches().PopRunnable()
+			f := p.Readers.PopRunnable()
 			*f.Queued() = false
 			f.Begin(1000)
 			read = f.Read()
 		} else {
-			subscribe(n, id, 0)
-			m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: testSubscription, Bytes: 1000})
-			share := p.Subscribers().Shares()[0]
+			n.Subscribe(id, 0)
+			m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: shardtest.Subscription, Bytes: 1000})
+			share := p.Readers.Shares()[0]
 			share.Subscription().Ready().Pop()
 			read = &share.Reserve(1000).Read
 		}

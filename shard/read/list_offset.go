@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -12,12 +12,11 @@ import (
 // offsetLookup is an offset lookup by time. It searches the local log, and then the bucket.
 type offsetLookup struct {
 	port.RequestTimeout
-	partition *port.Partition
-	waiting   *int // the shard's count of pending lookups
+	partition *Partition
 }
 
-// listOffset looks up one offset. Earliest and latest are in memory, but times need a read.
-func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
+// ListOffset looks up one offset. Earliest and latest are in memory, but times need a read.
+func (p *Partition) ListOffset(r *mail.Request) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
 	case mail.LookupEarliest:
@@ -31,11 +30,11 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	case mail.LookupEpochEnd:
 		answerEpochEnd(p, r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
-		if *waiting >= lookupsMax {
+		if p.shard.lookups >= lookupsMax {
 			return errOverloadedLookup
 		}
-		*waiting++
-		l := &offsetLookup{partition: p, waiting: waiting}
+		p.shard.lookups++
+		l := &offsetLookup{partition: p}
 		m.StartTimeout(&l.RequestTimeout, r)
 		switch {
 		case r.Lookup == mail.LookupTime:
@@ -53,7 +52,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 }
 
 // latestTiered returns the last offset that has been uploaded, or -1 if the bucket has no records.
-func latestTiered(p *port.Partition) core.Offset {
+func latestTiered(p *Partition) core.Offset {
 	if m := p.Manifest; m != nil && len(m.Entries.From(p.Replica.LogStartOffset())) > 0 {
 		return m.Next - 1
 	}
@@ -64,12 +63,12 @@ func latestTiered(p *port.Partition) core.Offset {
 // pending, so that it doesn't keep local ones out.
 func (l *offsetLookup) LookupDone(found segment.Lookup, err error) {
 	p, r := l.partition, &l.Request
-	*l.waiting--
+	p.shard.lookups--
 	if err != nil || p.Retired || !p.Offloaded(p.Replica.LogStartOffset()) {
 		l.ColdLookupDone(found, err)
 		return
 	}
-	p.Shard.Cold.Lookup(p, lookup.Query{Timestamp: r.Timestamp, Max: r.Lookup == mail.LookupMaxTimestamp}, found, l)
+	p.Shard.Cold.Lookup(p.Partition, lookup.Query{Timestamp: r.Timestamp, Max: r.Lookup == mail.LookupMaxTimestamp}, found, l)
 }
 
 // ColdLookupDone sends the response. A record that the client can't read yet counts as not found.
@@ -91,11 +90,11 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 
 // answerLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
-func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timestamp int64) {
+func answerLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
 	m := p.Shard
 	epoch := core.LeaderEpoch(-1)
 	if offset >= 0 {
-		epoch = epochAt(p, offset)
+		epoch = epochAt(p.Partition, offset)
 	}
 	stable, blocked := p.Watermarks()
 	m.Answer = mail.Answer{
@@ -109,7 +108,7 @@ func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timest
 
 // answerEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start for
 // an epoch that is older than the log.
-func answerEpochEnd(p *port.Partition, r *mail.Request) {
+func answerEpochEnd(p *Partition, r *mail.Request) {
 	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
 	if epoch < 0 || epoch > p.LeaderEpoch() {
 		epoch, end = -1, -1

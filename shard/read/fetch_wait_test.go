@@ -1,4 +1,4 @@
-package shard_test
+package read_test
 
 import (
 	"testing"
@@ -24,7 +24,7 @@ func TestFetchWaitsForData(t *testing.T) {
 		t.Fatalf("answers %+v", got)
 	}
 	if n.Timers() != 0 ||
-		len(n.Machines[0].Partitions()[id].Fetches().Waiters()) != 0 {
+		len(n.Machines[0].Parts(id).Readers.Waiters()) != 0 {
 		t.Error("the waiter is still there")
 	}
 }
@@ -83,12 +83,12 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 		t.Errorf("answers for a closed connection: %+v", got)
 	}
 	m := n.Machines[0]
-	p := m.Partitions()[id]
-	if m.ConnectionCount() != 0 || len(p.Fetches().Waiters()) != 0 || len(p.Subscribers().Shares()) != 0 ||
+	p := m.Parts(id)
+	if m.ConnectionCount() != 0 || len(p.Readers.Waiters()) != 0 || len(p.Readers.Shares()) != 0 ||
 		m.Memory.Answers != 0 ||
 		n.Timers() != 0 {
 		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.ConnectionCount(),
-			len(p.Fetches().Waiters()), len(p.Subscribers().Shares()), m.Memory.Answers,
+			len(p.Readers.Waiters()), len(p.Readers.Shares()), m.Memory.Answers,
 			n.Timers())
 	}
 }
@@ -101,7 +101,7 @@ func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID
 	shardtest.ProduceN(n, id, 2, 1, 10) // the first write of an epoch is fsynced at any durability
-	p := n.Machines[0].Partitions()[id]
+	p := n.Machines[0].Parts(id)
 	if p.HighWatermark() != 2 || p.Replica.CommittedOffset(core.DurabilitySync) != 1 {
 		t.Fatalf("high watermark %d, durable %d", p.HighWatermark(),
 			p.Replica.CommittedOffset(core.DurabilitySync))

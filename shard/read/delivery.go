@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"

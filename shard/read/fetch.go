@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -18,7 +18,7 @@ import (
 type fetch struct {
 	read      segment.Read
 	timer     port.Timer
-	partition *fetches
+	partition *Partition
 	client    *port.Connection
 	connIndex int // index in the connection's fetches
 
@@ -57,18 +57,6 @@ type fetch struct {
 	downloadUntil  int64 // the end of the wait for the records at downloadOffset
 }
 
-// fetchShard holds the fetch state shared by all of a shard's partitions.
-type fetchShard struct {
-	runnable core.Queue[interface{ ReadNow() }] // fetches and sets, to be read in this turn or the next
-}
-
-// run serves the runnable fetches while more returns true.
-func (s *fetchShard) run(more func() bool) {
-	for n := s.runnable.Len(); n > 0 && more(); n-- {
-		s.runnable.Pop().ReadNow()
-	}
-}
-
 var fetchPool = port.NewPool[fetch]()
 
 // release returns the fetch to the pool.
@@ -78,8 +66,8 @@ func (f *fetch) release() {
 	fetchPool.Put(shard, f)
 }
 
-// fetch accepts a FETCH. All fetches are read together when the turn is flushed.
-func (p *fetches) fetch(r *mail.Request) *proto.Error {
+// Fetch accepts a FETCH. All fetches are read together when the turn is flushed.
+func (p *Partition) Fetch(r *mail.Request) *proto.Error {
 	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
@@ -96,7 +84,7 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 }
 
 // newFetch creates the fetch for a request, and adds it to its connection.
-func (p *fetches) newFetch(r *mail.Request, client *port.Connection) *fetch {
+func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	m := p.Shard
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received

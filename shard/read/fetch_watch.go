@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -10,7 +10,7 @@ import (
 // until the connection closes. It has at most one watch per partition, and the reactor accounts for
 // their memory.
 type watcher struct {
-	machine *Machine
+	shard   *Shard
 	client  *port.Connection
 	conn    mail.ConnRef
 	reactor uint8
@@ -29,7 +29,7 @@ type watcher struct {
 // Invariant: an active watch is source.watches[index]. Otherwise, source is nil.
 type watch struct {
 	watcher *watcher
-	source  *fetches
+	source  *Partition
 	index   int
 	id      uint64
 
@@ -40,10 +40,10 @@ type watch struct {
 }
 
 // watcher returns the watcher of a request's connection, creating it if necessary.
-func (m *Machine) watcher(r *mail.Request) *watcher {
+func (m *Shard) watcher(r *mail.Request) *watcher {
 	client := m.Connection(r)
 	w, _ := port.FindSubscription(client, 0, func() *watcher {
-		w := &watcher{machine: m, client: client, conn: r.Conn, reactor: r.Reactor,
+		w := &watcher{shard: m, client: client, conn: r.Conn, reactor: r.Reactor,
 			watches: make(map[core.PartitionID]*watch)}
 		w.set.watcher = w
 		return w
@@ -60,21 +60,25 @@ func (w *watcher) End() {
 		each.stop()
 	}
 	w.ended, w.watches = true, nil
-	w.machine.Wheel.Disarm(&w.alarm)
+	w.shard.Wheel.Disarm(&w.alarm)
 	w.client.RemoveSubscription(w)
-	w.machine.ReleaseConnection(w.client)
+	w.shard.ReleaseConnection(w.client)
 }
 
-// setAlarm handles RequestAlarm.
-func (w *watcher) setAlarm(r *mail.Request) {
+// Unwatch handles RequestUnwatch.
+func (m *Shard) Unwatch(r *mail.Request) { m.watcher(r).End() }
+
+// SetAlarm handles RequestAlarm.
+func (m *Shard) SetAlarm(r *mail.Request) {
+	w := m.watcher(r)
 	w.alarmID = r.ID
-	w.machine.Wheel.Arm(&w.alarm, w, r.Received+r.Wait)
+	w.shard.Wheel.Arm(&w.alarm, w, r.Received+r.Wait)
 }
 
 // Expire sends the alarm.
 func (w *watcher) Expire() {
-	w.machine.Answer = mail.Answer{Kind: mail.AnswerAlarm, Conn: w.conn, ID: w.alarmID}
-	w.machine.Send(w.reactor)
+	w.shard.Answer = mail.Answer{Kind: mail.AnswerAlarm, Conn: w.conn, ID: w.alarmID}
+	w.shard.Send(w.reactor)
 }
 
 // watch stores the current state of a part's partition in the part, and starts its watch if it has
@@ -113,7 +117,7 @@ func (w *watcher) watch(source setSource, part *mail.FetchPart, uncommitted bool
 }
 
 // count adds the bytes that have become visible, and reports whether there were any.
-func (t *watch) count(p *fetches) bool {
+func (t *watch) count(p *Partition) bool {
 	visible, missing := p.ReadEnd(t.uncommitted), t.readyBytes-t.available
 	if visible <= t.counted || t.download.Waiting() {
 		return false
@@ -131,10 +135,10 @@ func (t *watch) count(p *fetches) bool {
 // signal reports the available bytes, and ends the watch if they are enough.
 func (t *watch) signal(stable, blocked, logStartOffset core.Offset) {
 	w := t.watcher
-	w.machine.Answer = mail.Answer{Kind: mail.AnswerWatch, Conn: w.conn, ID: t.id,
+	w.shard.Answer = mail.Answer{Kind: mail.AnswerWatch, Conn: w.conn, ID: t.id,
 		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: stable, Blocked: blocked,
 		LogStartOffset: logStartOffset}
-	w.machine.Send(w.reactor)
+	w.shard.Send(w.reactor)
 	if t.available >= t.readyBytes {
 		t.stop()
 	}
@@ -155,7 +159,7 @@ func (t *watch) stop() {
 }
 
 // signalWatches reports new records to the partition's watches.
-func (p *fetches) signalWatches() {
+func (p *Partition) signalWatches() {
 	for i := len(p.watches) - 1; i >= 0; i-- {
 		if t := p.watches[i]; t.count(p) {
 			stable, blocked := p.Watermarks()
@@ -165,7 +169,7 @@ func (p *fetches) signalWatches() {
 }
 
 // endWatches makes the reactors read the partition again, which gives them its error if it has one.
-func (p *fetches) endWatches() {
+func (p *Partition) endWatches() {
 	for len(p.watches) > 0 {
 		t := p.watches[len(p.watches)-1]
 		t.available = t.readyBytes

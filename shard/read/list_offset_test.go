@@ -1,4 +1,4 @@
-package shard_test
+package read_test
 
 import (
 	"testing"
@@ -57,9 +57,9 @@ func TestLookupTimesOut(t *testing.T) {
 		t.Fatalf("answers %+v", got)
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 0 || n.Machines[0].Lookups() != 0 ||
+	if got := n.Answers(); len(got) != 0 || n.Owner(id).Parts(id).Readers.Lookups() != 0 ||
 		n.Timers() != 0 {
-		t.Errorf("answers %+v, %d look-ups", got, n.Machines[0].Lookups())
+		t.Errorf("answers %+v, %d look-ups", got, n.Owner(id).Parts(id).Readers.Lookups())
 	}
 }
 
@@ -106,7 +106,7 @@ func TestOffsetsByTime(t *testing.T) {
 	if a.Offset != 29 || a.Timestamp != base+290 {
 		t.Errorf("max timestamp: %+v", a)
 	}
-	if n.Machines[0].Lookups() != 0 {
-		t.Errorf("%d look-ups left", n.Machines[0].Lookups())
+	if n.Owner(id).Parts(id).Readers.Lookups() != 0 {
+		t.Errorf("%d look-ups left", n.Owner(id).Parts(id).Readers.Lookups())
 	}
 }

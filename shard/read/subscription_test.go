@@ -1,4 +1,4 @@
-package shard_test
+package read_test
 
 import (
 	"testing"
@@ -6,51 +6,33 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/push"
+	"github.com/pulsemq/pulsemq/shard/read"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
-
-const testSubscription = 77
-
-func subscribe(n *shardtest.Node, id core.PartitionID, offset core.Offset) {
-	n.T.Helper()
-	a := n.One(mail.Request{Kind: mail.RequestSubscribe, ID: testSubscription, Partition: id,
-		LeaderEpoch: -1, LastEpoch: -1, Offset: offset})
-	if a.Kind != mail.AnswerSubscribe || a.Err != nil {
-		n.T.Fatalf("subscribe: %+v", a)
-	}
-}
-
-// lend gives credit on one shard and returns what was pushed.
-func lend(n *shardtest.Node, m *shard.Machine, bytes uint32) []mail.Answer {
-	m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: testSubscription, Bytes: bytes})
-	n.RunUntilIdle()
-	return n.Answers()
-}
 
 func TestPushNeedsCredit(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 4, 1, 1000)
-	subscribe(n, id, 0)
+	n.Subscribe(id, 0)
 	if got := n.Answers(); len(got) != 0 {
 		t.Fatalf("pushed without credit: %+v", got)
 	}
 	m := n.Machines[0]
-	got := lend(n, m, 1) // the last push may overdraw by one batch
+	got := n.Lend(m, 1) // the last push may overdraw by one batch
 	if len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 ||
-		got[0].ID != testSubscription {
+		got[0].ID != shardtest.Subscription {
 		t.Fatalf("pushes %+v", got)
 	}
 	n.ReturnBatches(id, got[0].Batches)
 	n.RunUntilIdle()
 	size := uint32(got[0].Batches.Bytes)
-	if got = lend(n, m, 1000); len(got) != 0 {
+	if got = n.Lend(m, 1000); len(got) != 0 {
 		t.Fatalf("the overdraft was forgotten: %+v", got)
 	}
 	_ = size
-	got = lend(n, m, 1<<20)
+	got = n.Lend(m, 1<<20)
 	if len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 3 {
 		t.Fatalf("the rest: %+v", got)
 	}
@@ -70,32 +52,32 @@ func TestPushIsFairAndIdlePartitionsCostNothing(t *testing.T) {
 	busy := []core.PartitionID{topic.Partitions[10].ID, topic.Partitions[20].ID,
 		topic.Partitions[30].ID}
 	for _, p := range topic.Partitions {
-		subscribe(n, p.ID, 0)
+		n.Subscribe(p.ID, 0)
 	}
 	for _, id := range busy {
 		shardtest.ProduceN(n, id, 12, 1, 100<<10)
 	}
 	m := n.Machines[0]
-	s := m.Partitions()[busy[0]].Subscribers().Shares()[0].Subscription()
+	s := m.Parts(busy[0]).Readers.Shares()[0].Subscription()
 	if s.Ready().Len() != len(busy) {
 		t.Errorf("%d ready of %d with data", s.Ready().Len(), len(busy))
 	}
 	order := map[core.PartitionID]int{}
-	got := lend(n, m, 2<<20)
+	got := n.Lend(m, 2<<20)
 	for rounds := 0; len(got) > 0; rounds++ {
 		for _, a := range got {
 			if a.Kind != mail.AnswerDeliver {
 				t.Fatalf("answer %+v", a)
 			}
 			order[a.Partition] += a.Batches.Bytes
-			if rounds == 0 && a.Batches.Bytes > shard.DeliverBytesShared {
+			if rounds == 0 && a.Batches.Bytes > read.DeliverBytesShared {
 				t.Errorf("one partition took %d bytes at once", a.Batches.Bytes)
 			}
 		}
 		if rounds == 0 {
-			if len(got) != shard.DeliveriesPerSubscriptionMax {
+			if len(got) != read.DeliveriesPerSubscriptionMax {
 				t.Errorf("%d pushes out, read-ahead is %d", len(got),
-					shard.DeliveriesPerSubscriptionMax)
+					read.DeliveriesPerSubscriptionMax)
 			}
 		}
 		for _, a := range got {
@@ -108,7 +90,7 @@ func TestPushIsFairAndIdlePartitionsCostNothing(t *testing.T) {
 	for _, id := range busy {
 		least, most = min(least, order[id]), max(most, order[id])
 	}
-	if len(order) != len(busy) || most-least > shard.DeliverBytesShared {
+	if len(order) != len(busy) || most-least > read.DeliverBytesShared {
 		t.Errorf("unfair: %v", order)
 	}
 }
@@ -117,17 +99,17 @@ func TestUnsubscribeStopsOnePartition(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 2)
 	a, b := topic.Partitions[0].ID, topic.Partitions[1].ID
-	subscribe(n, a, 0)
-	subscribe(n, b, 0)
-	lend(n, n.Machines[0], 1<<20)
-	n.Send(&mail.Request{Kind: mail.RequestUnsubscribe, ID: testSubscription, Partition: a})
+	n.Subscribe(a, 0)
+	n.Subscribe(b, 0)
+	n.Lend(n.Machines[0], 1<<20)
+	n.Send(&mail.Request{Kind: mail.RequestUnsubscribe, ID: shardtest.Subscription, Partition: a})
 	for _, id := range []core.PartitionID{a, b} {
 		got := n.Ask(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: -1}))
 		if want := map[core.PartitionID]int{a: 1, b: 2}[id]; len(got) != want {
 			t.Errorf("partition %d: %d answers, want %d", id, len(got), want)
 		}
 	}
-	n.Machines[0].Receive(&mail.Request{Kind: mail.RequestUnsubscribe, ID: testSubscription})
+	n.Machines[0].Receive(&mail.Request{Kind: mail.RequestUnsubscribe, ID: shardtest.Subscription})
 	if got := n.Ask(n.ProduceRequest(b,
 		shardtest.BatchSpec{Records: 1, Producer: -1})); len(got) != 1 {
 		t.Errorf("pushed after the end: %+v", got)
@@ -137,7 +119,7 @@ func TestUnsubscribeStopsOnePartition(t *testing.T) {
 func TestPushTellsOfDeletion(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
-	subscribe(n, id, 0)
+	n.Subscribe(id, 0)
 	f := n.FetchRequest(id, 0)
 	f.Conn.Slot, f.BytesMin, f.Wait = 4, 1, 1e9
 	n.Send(&f)
@@ -162,8 +144,8 @@ func TestPushTellsOfDeletion(t *testing.T) {
 		t.Errorf("answers %+v", got)
 	}
 	m := n.Machines[0]
-	if len(m.Partitions()) != 0 || m.Memory.Pending != 0 || n.View.Topics() != 0 {
-		t.Errorf("left behind: %d partitions, %d bytes", len(m.Partitions()), m.Memory.Pending)
+	if len(m.Snapshot().Partitions) != 0 || m.Memory.Pending != 0 || n.View.Topics() != 0 {
+		t.Errorf("left behind: %d partitions, %d bytes", len(m.Snapshot().Partitions), m.Memory.Pending)
 	}
 	if a := n.One(n.ProduceRequest(id,
 		shardtest.BatchSpec{Records: 1, Producer: -1})); a.Err == nil ||
@@ -178,16 +160,16 @@ func TestSeeksWithoutCreditAreForgotten(t *testing.T) {
 	topic := n.Create("t", 2)
 	for _, p := range topic.Partitions {
 		shardtest.ProduceN(n, p.ID, 1, 1, 10)
-		subscribe(n, p.ID, 0)
+		n.Subscribe(p.ID, 0)
 	}
 	for range 500 {
-		subscribe(n, topic.Partitions[0].ID, 0)
+		n.Subscribe(topic.Partitions[0].ID, 0)
 	}
-	s := n.Machines[0].Partitions()[topic.Partitions[0].ID].Subscribers().Shares()[0].Subscription()
+	s := n.Machines[0].Parts(topic.Partitions[0].ID).Readers.Shares()[0].Subscription()
 	if push.MostlyEnded(s.Ready().Len(), 2) || len(s.Partitions) != 2 {
 		t.Errorf("%d in the queue of %d shares", s.Ready().Len(), len(s.Partitions))
 	}
-	got := lend(n, n.Machines[0], 1<<20)
+	got := n.Lend(n.Machines[0], 1<<20)
 	if len(got) != 2 || len(shardtest.RecordsIn(t,
 		got[0].Batches))+len(shardtest.RecordsIn(t,
 		got[1].Batches)) != 2 {

@@ -1,4 +1,4 @@
-package shard
+package read
 
 import (
 	"github.com/pulsemq/pulsemq/core"
@@ -37,16 +37,15 @@ type fetchSet struct {
 
 // setSource is where a part's records come from.
 type setSource struct {
-	partition *fetches       // nil if the part was rejected
+	partition *Partition     // nil if the part was rejected
 	download  *port.Download // set if the part's read needs one
 }
 
-// receiveFetchSet accepts a RequestFetchSet. Its parts are read when the turn is flushed.
-func (m *Machine) receiveFetchSet(r *mail.Request) {
+// FetchSet accepts a RequestFetchSet. Its parts are read when the turn is flushed.
+func (m *Shard) FetchSet(r *mail.Request) {
 	s, body := &m.watcher(r).set, r.Body.(*mail.FetchSet)
 	core.Assert(s.parts == nil && len(body.Parts) > 0,
 		"a connection sends a shard one fetch set at a time, and never an empty one")
-	m.counts.Fetches++
 	s.request, s.parts, s.next = *r, body.Parts, 0
 	s.room, s.batchBytes = int(r.BytesMax), body.BatchBytes
 	s.enqueue()
@@ -55,17 +54,17 @@ func (m *Machine) receiveFetchSet(r *mail.Request) {
 func (s *fetchSet) enqueue() {
 	if !s.queued {
 		s.queued = true
-		s.watcher.machine.fetches.runnable.Push(s)
+		s.watcher.shard.runnable.Push(s)
 	}
 }
 
 // ReadNow starts more parts, and responds once all have ended.
 func (s *fetchSet) ReadNow() {
-	m := s.watcher.machine
+	m := s.watcher.shard
 	// The set stays marked as queued in this loop, because reads from memory end immediately.
 	for started := 0; s.next < len(s.parts) && !s.watcher.ended && !s.awaitsReads(); started++ {
 		if started == setPartsPerTurn || !m.MayReadMore() {
-			m.fetches.runnable.Push(s)
+			m.runnable.Push(s)
 			return
 		}
 		s.start()
@@ -91,12 +90,12 @@ func (s *fetchSet) start() {
 		ID: part.ID, Partition: part.Partition, LeaderEpoch: part.LeaderEpoch, LastEpoch: -1,
 		Offset: part.Offset, RecordsMax: r.RecordsMax, Received: r.Received, Body: s,
 		Uncommitted: r.Uncommitted}
-	s.watcher.machine.receiveForPartition(&s.routed)
+	s.watcher.shard.Route(&s.routed)
 	s.next++
 }
 
 // accept reads the part that is being started, if it has records and there is room for them.
-func (s *fetchSet) accept(p *fetches) {
+func (s *fetchSet) accept(p *Partition) {
 	part := &s.parts[s.next]
 	s.sources[s.next].partition, part.Next, part.Outcome = p, part.Offset, mail.FetchWatched
 	limit := min(int(part.BytesMax), s.room, core.AnswerChunkBytesMax)
@@ -145,7 +144,7 @@ func (s *fetchSet) ended(f *fetch) {
 // overtaking the response.
 func (s *fetchSet) finish() {
 	w, r := s.watcher, &s.request
-	if m := w.machine; w.ended {
+	if m := w.shard; w.ended {
 		m.Returned(s.batches)
 	} else {
 		for i, source := range s.sources {
