@@ -1,7 +1,7 @@
 // Package shard is the state machine that owns a node's partitions. It handles produces, fetches,
 // pushes, offset lookups and trims. One shard also owns the metadata.
 //
-// A Machine is event-driven. Its event loop (shard/reactor, or a simulator) calls it on one thread.
+// A Machine is event-driven. Its event loop (shard/loop, or a simulator) calls it on one thread.
 // One iteration of that loop is a turn, and a reactor is a network thread.
 //
 //	Receive   a request from a reactor

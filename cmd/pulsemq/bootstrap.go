@@ -9,8 +9,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/netio/peer"
+	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/metadata"
-	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 // startNode starts the shards. A standalone broker that has data and is one of its own seeds
 // bootstraps the cluster once it has seen that the other seeds are empty. It doesn't listen until
 // then, so the other seeds can't bootstrap a cluster without it.
-func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Node, error) {
-	node, err := reactor.Start(o)
+func (b *broker) startNode(ctx context.Context, o loop.Options) (*loop.Node, error) {
+	node, err := loop.Start(o)
 	if !errors.Is(err, metadata.ErrHasData) {
 		return node, err
 	}
@@ -40,7 +40,7 @@ func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Nod
 	}
 	b.log.Info("the other seeds have no data, so this broker bootstraps the cluster with its own data")
 	o.Cluster.Bootstrap = true
-	return reactor.Start(o)
+	return loop.Start(o)
 }
 
 // awaitEmptySeed waits until a seed responds, and fails unless it belongs to no cluster.
@@ -67,7 +67,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		select {
 		case <-time.After(seedProbePause):
 		case <-ctx.Done():
-			return reactor.ErrStopped
+			return loop.ErrStopped
 		}
 	}
 }

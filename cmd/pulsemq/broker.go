@@ -21,7 +21,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bucket"
 	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/disk"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // broker is the running process: the shards, the client listener and the admin port.
@@ -36,7 +36,7 @@ type broker struct {
 	bucket   *bucket.Driver // nil on a cluster node without remote.url
 	device   *bulk.Device   // nil without a bucket
 	progress *startProgress
-	node     *reactor.Node
+	node     *loop.Node
 	nodes    *peer.Nodes      // nil without a cluster
 	kafka    []netio.Listener // empty if the Kafka listener is off
 	members  *mail.Views      // nil without a cluster
@@ -88,7 +88,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	if err := b.start(ctx); err != nil {
-		stopped := errors.Is(err, reactor.ErrStopped)
+		stopped := errors.Is(err, loop.ErrStopped)
 		if stopped { // a requested shutdown
 			err = nil
 		}
@@ -141,8 +141,8 @@ func (b *broker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	options := reactor.Options{
-		Config: b.config, Disks: reactor.NewDirDisks(b.folder, b.log), Clock: b.clock,
+	options := loop.Options{
+		Config: b.config, Disks: loop.NewDirDisks(b.folder, b.log), Clock: b.clock,
 		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool,

@@ -9,11 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // cluster returns the broker's cluster configuration, or nil for a standalone broker.
-func (b *broker) cluster() (*reactor.Cluster, error) {
+func (b *broker) cluster() (*loop.Cluster, error) {
 	c := b.config
 	if !c.Cluster.Enabled() {
 		return nil, nil
@@ -37,7 +37,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &reactor.Cluster{
+	return &loop.Cluster{
 		Listeners: slices.Insert([]core.Listener{{Name: core.ListenerClients, Address: clients},
 			{Name: core.ListenerNodes, Address: nodes}}, 1, kafka...),
 		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
@@ -45,7 +45,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 }
 
 // connect starts communicating with other nodes.
-func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
+func (b *broker) connect(n *loop.Node, between *mail.Nodes) (err error) {
 	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
 		Node: b.config.Broker.NodeID, DirectoryID: n.DirectoryID, Start: n.Starts,

@@ -7,14 +7,14 @@ import (
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // layout says where the broker's event loops run, and how shards wait for work.
 type layout struct {
 	// These hold the CPU of each thread, or nil if the kernel decides.
 	shards, reactors, links []int
-	spin                    reactor.Spin
+	spin                    loop.Spin
 }
 
 // layOutThreads plans the layout for this host, and raises GOMAXPROCS to fit it.
@@ -48,11 +48,11 @@ func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2]}
 	switch {
 	case free <= 0 || b.OptimizeFor == core.OptimizeCPU:
-		l.spin = reactor.SpinNever
+		l.spin = loop.SpinNever
 	case b.OptimizeFor == core.OptimizeLatency:
-		l.spin = reactor.SpinAlways
+		l.spin = loop.SpinAlways
 	default:
-		l.spin = reactor.SpinAdaptive
+		l.spin = loop.SpinAdaptive
 	}
 	return l
 }
@@ -60,7 +60,7 @@ func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 // maxProcs returns a GOMAXPROCS at which no event loop has to wait for the Go scheduler. The loops
 // and the background workers may all run at once, and a garbage collection takes another quarter.
 func maxProcs(c *core.Config, cpus int) int {
-	threads := c.Broker.Shards + c.Broker.Reactors + c.LinkThreads() + reactor.WorkersFor(cpus)
+	threads := c.Broker.Shards + c.Broker.Reactors + c.LinkThreads() + loop.WorkersFor(cpus)
 	if c.Cluster.Enabled() {
 		threads++ // for pings and Raft
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 func TestThreadLayout(t *testing.T) {
@@ -20,27 +20,27 @@ func TestThreadLayout(t *testing.T) {
 		quota    bool
 		threads  string // shards + reactors + replication threads
 		pinned   string
-		spin     reactor.Spin
+		spin     loop.Spin
 		procs    int
 	}{
-		{1, "", false, "1+1+0", "0+0+0", reactor.SpinNever, 4},
-		{2, "", false, "1+1+0", "1+1+0", reactor.SpinNever, 4},
-		{2, cluster, false, "1+1+1", "1+1+0", reactor.SpinNever, 7},
-		{2, "broker.optimize-for=latency", false, "1+1+0", "1+1+0", reactor.SpinNever, 4},
-		{4, cluster, false, "2+2+1", "2+2+0", reactor.SpinNever, 11},
-		{8, "", false, "4+3+0", "4+3+0", reactor.SpinAdaptive, 15},
-		{8, cluster, false, "4+2+1", "4+2+1", reactor.SpinAdaptive, 16},
-		{8, cluster + " broker.reactors=3 broker.shards=4", false, "4+3+1", "4+3+1", reactor.SpinNever, 18},
-		{32, "", false, "16+13+0", "16+13+0", reactor.SpinAdaptive, 60},
-		{32, cluster, false, "16+9+4", "16+9+4", reactor.SpinAdaptive, 62},
-		{32, "broker.optimize-for=latency", false, "16+13+0", "16+13+0", reactor.SpinAlways, 60},
-		{32, "broker.optimize-for=cpu", false, "16+13+0", "16+13+0", reactor.SpinNever, 60},
-		{32, "broker.optimize-for=latency", true, "16+13+0", "0+0+0", reactor.SpinNever, 60},
-		{32, "broker.pin-threads=false", false, "16+13+0", "0+0+0", reactor.SpinNever, 60},
-		{32, "broker.shards=31", false, "31+1+0", "31+1+0", reactor.SpinNever, 64},
+		{1, "", false, "1+1+0", "0+0+0", loop.SpinNever, 4},
+		{2, "", false, "1+1+0", "1+1+0", loop.SpinNever, 4},
+		{2, cluster, false, "1+1+1", "1+1+0", loop.SpinNever, 7},
+		{2, "broker.optimize-for=latency", false, "1+1+0", "1+1+0", loop.SpinNever, 4},
+		{4, cluster, false, "2+2+1", "2+2+0", loop.SpinNever, 11},
+		{8, "", false, "4+3+0", "4+3+0", loop.SpinAdaptive, 15},
+		{8, cluster, false, "4+2+1", "4+2+1", loop.SpinAdaptive, 16},
+		{8, cluster + " broker.reactors=3 broker.shards=4", false, "4+3+1", "4+3+1", loop.SpinNever, 18},
+		{32, "", false, "16+13+0", "16+13+0", loop.SpinAdaptive, 60},
+		{32, cluster, false, "16+9+4", "16+9+4", loop.SpinAdaptive, 62},
+		{32, "broker.optimize-for=latency", false, "16+13+0", "16+13+0", loop.SpinAlways, 60},
+		{32, "broker.optimize-for=cpu", false, "16+13+0", "16+13+0", loop.SpinNever, 60},
+		{32, "broker.optimize-for=latency", true, "16+13+0", "0+0+0", loop.SpinNever, 60},
+		{32, "broker.pin-threads=false", false, "16+13+0", "0+0+0", loop.SpinNever, 60},
+		{32, "broker.shards=31", false, "31+1+0", "31+1+0", loop.SpinNever, 64},
 		// The number of shards is the same as in 0.2, so that an upgrade migrates no journals.
-		{32, cluster + " broker.reactors=8", false, "24+8+6", "24+8+0", reactor.SpinNever, 74},
-		{32, "memory.limit=192MiB", false, "2+2+0", "2+2+0", reactor.SpinAdaptive, 27},
+		{32, cluster + " broker.reactors=8", false, "24+8+6", "24+8+0", loop.SpinNever, 74},
+		{32, "memory.limit=192MiB", false, "2+2+0", "2+2+0", loop.SpinAdaptive, 27},
 	} {
 		var settings []core.Setting
 		for setting := range strings.FieldsSeq(c.settings) {

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // A request that fails temporarily is repeated after a pause that doubles within these bounds.
@@ -70,7 +70,7 @@ func (b *offlineBucket) Do(ctx context.Context, op *core.BucketOp) {
 
 // options adds the bucket and the configuration to a command's options.
 func (b *offlineBucket) options(o restore.Options) restore.Options {
-	o.Store, o.Config, o.Parallel = b, b.config, reactor.ParallelFor
+	o.Store, o.Config, o.Parallel = b, b.config, loop.ParallelFor
 	return o
 }
 

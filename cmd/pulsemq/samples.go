@@ -12,10 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
-// snapshotSource provides the shards' counters; see reactor.Node.
+// snapshotSource provides the shards' counters; see loop.Node.
 type snapshotSource interface {
 	SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool)
 	Err() error
@@ -30,7 +30,7 @@ func awaitFirstSnapshots(ctx context.Context, node snapshotSource, shards int) e
 		} else if err := node.Err(); err != nil {
 			return err
 		} else if ctx.Err() != nil {
-			return reactor.ErrStopped
+			return loop.ErrStopped
 		} else {
 			time.Sleep(samplePoll)
 		}
@@ -92,7 +92,7 @@ func (s *shardSamples) ShardSample() *admin.ShardSample {
 // nodeSamples provides process-level metrics.
 type nodeSamples struct {
 	config *core.Config
-	node   *reactor.Node
+	node   *loop.Node
 	files  core.FS
 	nodes  *peer.Nodes // nil without a cluster
 }

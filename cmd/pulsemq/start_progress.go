@@ -8,7 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // progressLogEvery bounds how often a long start is logged.
@@ -22,7 +22,7 @@ type startProgress struct {
 	served atomic.Bool
 
 	mu     sync.Mutex
-	shards map[core.ShardID]reactor.Progress
+	shards map[core.ShardID]loop.Progress
 	logged time.Time
 	stages stageTimes
 }
@@ -56,7 +56,7 @@ func (t *stageTimes) fields() (fields []any) {
 }
 
 func newStartProgress(health *admin.Health, log *slog.Logger) *startProgress {
-	return &startProgress{health: health, log: log, shards: map[core.ShardID]reactor.Progress{},
+	return &startProgress{health: health, log: log, shards: map[core.ShardID]loop.Progress{},
 		logged: time.Now(),
 		stages: stageTimes{took: map[string]time.Duration{}}}
 }
@@ -65,7 +65,7 @@ func newStartProgress(health *admin.Health, log *slog.Logger) *startProgress {
 var startStages = []string{"journal", "metadata", "partitions", "ready"}
 
 // note takes one shard's report. Shards call it from their own threads.
-func (p *startProgress) note(one reactor.Progress) {
+func (p *startProgress) note(one loop.Progress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if one.Total == 0 { // the stages before and after the partitions do not count them

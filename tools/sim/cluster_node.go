@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	nodes "github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	reactor "github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // membership is the node state that exists only in a cluster.

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	reactor "github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // load describes a run without faults, in which producers keep a fixed number of requests in flight.

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio/native"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
-	"github.com/pulsemq/pulsemq/shard/reactor"
+	reactor "github.com/pulsemq/pulsemq/shard/loop"
 )
 
 type nodeState uint8

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	reactor "github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
 // tieringRun checks tiered storage on one or more nodes. Sizes and intervals are so small that a

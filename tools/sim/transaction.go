@@ -10,8 +10,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	reactor "github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
 // transactionRun checks transactions on one or more nodes. Each application reads inputs, and

@@ -1,0 +1,43 @@
+package loop
+
+import (
+	"log/slog"
+	"sync"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk"
+)
+
+// DirDisks implements Disks on a local directory.
+type DirDisks struct {
+	Dir    *disk.Dir
+	Limits disk.Limits
+	// Log gets one warning if io_uring was wanted but is unavailable. It may be nil.
+	Log *slog.Logger
+
+	warned *sync.Once
+}
+
+// NewDirDisks returns the Disks for an open directory.
+func NewDirDisks(dataDir *disk.Dir, log *slog.Logger) DirDisks {
+	if err := dataDir.DirectErr(); err != nil && log != nil {
+		log.Warn("direct I/O is unavailable; using the page cache, which is slower", "reason",
+			err.Error())
+	}
+	return DirDisks{Dir: dataDir, Log: log, warned: new(sync.Once)}
+}
+
+// FS returns the directory's blocking file system.
+func (d DirDisks) FS() core.FS { return d.Dir.FS() }
+
+// Driver makes the calling thread's driver.
+func (d DirDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
+	driver, choice, err := d.Dir.Driver(waker, d.Limits)
+	if err == nil && choice.Refused != nil && d.Log != nil && d.warned != nil {
+		d.warned.Do(func() {
+			d.Log.Warn("io_uring cannot be used: worker threads do the disk's work, which is slower",
+				"reason", choice.Refused.Error())
+		})
+	}
+	return driver, err
+}

@@ -1,0 +1,48 @@
+package loop
+
+// Waking a thread takes longer than a turn with a few requests. A thread that has a few requests
+// for a parked shard therefore runs the turn itself, and wakes the shard's thread only for disk I/O
+// (ADR 47).
+
+// inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
+const inlineRequestsMax = 4
+
+// inlineSlack is how late the shard's thread may wake up, in nanoseconds, for a deadline that was
+// set while another thread ran the turn.
+const inlineSlack = 100e3
+
+// inlineKicker takes the place of the shard's waker in a network thread's link to the shard, so
+// that the network thread can run the turn itself.
+type inlineKicker struct {
+	waker waker
+	loop  **Loop // set before the first kick
+	ring  interface{ Len() int }
+}
+
+// Kick runs a turn inline, or wakes the shard's thread to run one.
+func (k inlineKicker) Kick() {
+	if l := *k.loop; !l.parked.Load() || k.ring.Len() > inlineRequestsMax || !l.turnInline() {
+		k.waker.Kick()
+	}
+}
+
+// turnInline runs a turn if the loop is free, and reports whether the shard's thread can stay
+// parked.
+func (l *Loop) turnInline() bool {
+	if !l.owner.TryLock() {
+		return false
+	}
+	done := false
+	if !l.stopping.Load() && l.machine.Err() == nil {
+		l.disk.inline = true
+		_, err := l.turn() // the shard's next turn gets the same error
+		l.disk.inline = false
+		now := l.clock.Monotonic()
+		l.busy += now - l.machine.Now
+		rest := l.wakesAt - now - inlineSlack
+		done = err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.hasInput() &&
+			l.parkTimeout() >= rest
+	}
+	l.owner.Unlock() // not deferred: no turn may run after a failed assertion
+	return done
+}

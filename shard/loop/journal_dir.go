@@ -1,0 +1,80 @@
+package loop
+
+import (
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// openDirs opens the data directory and, on a real file system, its journal directory.
+func (n *Node) openDirs(random io.Reader) (*datafolder.Dir, error) {
+	config := n.options.Config
+	o := datafolder.Options{
+		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
+		JournalFileBytes: int64(config.Storage.JournalFileSize), JournalDir: config.Storage.JournalDir,
+		Log: n.options.Log, Rand: random,
+	}
+	local, ok := n.options.Disks.(DirDisks)
+	if !ok {
+		return datafolder.Open(n.options.Disks.FS(), o)
+	}
+	var err error
+	if o.Path, err = filepath.Abs(config.Storage.DataDir); err != nil {
+		return nil, err
+	}
+	if o.JournalDir != "" {
+		if o.JournalDir, err = filepath.Abs(o.JournalDir); err != nil {
+			return nil, err
+		}
+	}
+	o.OpenJournalDir = local.Dir.OpenJournalDir
+	dataDir, err := datafolder.Open(local.FS(), o)
+	if err != nil {
+		return nil, err
+	}
+	return dataDir, local.Dir.UseJournalDir(dataDir.JournalDir(), format.LayoutDir(dataDir.Layout()))
+}
+
+// journalTokenInterval is how often a running node replaces the token that ties its journal
+// directory to its data directory. After a crash, a copy of either that is older than this is refused.
+const journalTokenInterval = time.Minute
+
+// renewJournalToken runs until the shards have ended.
+func (n *Node) renewJournalToken() {
+	if n.dataDir.JournalDir() == "" {
+		return
+	}
+	ticker := time.NewTicker(journalTokenInterval)
+	defer ticker.Stop()
+	for warned := false; ; {
+		select {
+		case <-n.finished:
+			return
+		case <-ticker.C:
+			if err := n.dataDir.RenewJournalToken(false); err != nil {
+				n.options.Log.Warn("cannot update the journal directory's token; will retry", "error", err)
+			}
+			warned = warned || n.warnAboutRollback() // by now, a new node knows its cluster's level
+		}
+	}
+}
+
+// warnAboutRollback logs a warning, and returns true, if the journal directory would keep the
+// previous release from starting. A new data directory accepts storage.journal-dir before the node
+// has learned its cluster's feature level.
+func (n *Node) warnAboutRollback() bool {
+	if n.dataDir.JournalDir() == "" {
+		return false
+	}
+	level, err := format.ReadLevel(n.options.Disks.FS())
+	if err != nil || level >= core.LevelSafeguards {
+		return false
+	}
+	n.options.Log.Warn("this node uses storage.journal-dir, but has not reached feature level 5; before you roll it back, run it once on this release without that setting",
+		"journal_dir", n.dataDir.JournalDir(), "feature_level", int(level))
+	return true
+}

@@ -1,0 +1,119 @@
+package loop
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+func openWithJournalDir(data, journal *mem.FS) (*datafolder.Dir, error) {
+	return datafolder.Open(data, datafolder.Options{Shards: 1, JournalBytes: 3 << 20,
+		JournalFileBytes: 1 << 20, Path: "/data", JournalDir: "/journal",
+		OpenJournalDir: func(string) (core.FS, error) { return journal, nil }})
+}
+
+// startTokenTimer starts only the token timer of a new node. The returned function stops the timer
+// and returns the node's log.
+func startTokenTimer(t *testing.T, data, journal *mem.FS, level core.Level) (stop func() string) {
+	t.Helper()
+	dir, err := openWithJournalDir(data, journal)
+	if err == nil {
+		err = dir.RaiseLevel(level)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	n := &Node{dataDir: dir, finished: make(chan struct{}),
+		options: Options{Disks: memDisks{data}, Log: slog.New(slog.NewTextHandler(&log, nil))}}
+	n.renewing.Go(n.renewJournalToken)
+	return func() string {
+		close(n.finished)
+		n.renewing.Wait()
+		return log.String()
+	}
+}
+
+func passTokenIntervals(n time.Duration) {
+	time.Sleep(n * journalTokenInterval)
+	synctest.Wait()
+}
+
+func afterPowerLoss(drive *mem.FS) *mem.FS {
+	return drive.Crash(0, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop})
+}
+
+func TestTokenTimerMakesOldCopiesStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, journal := mem.New(), mem.New()
+		stop := startTokenTimer(t, data, journal, core.LevelSafeguards)
+		passTokenIntervals(1)
+		old := afterPowerLoss(journal)
+		passTokenIntervals(1)
+		if log := stop(); log != "" {
+			t.Errorf("the node logged %q", log)
+		}
+		if _, err := openWithJournalDir(afterPowerLoss(data), old); !errors.Is(err, format.ErrJournalStale) {
+			t.Errorf("with an old copy of the journal: got %v, want %v", err, format.ErrJournalStale)
+		}
+		if _, err := openWithJournalDir(afterPowerLoss(data), afterPowerLoss(journal)); err != nil {
+			t.Errorf("with the current journal: %v", err)
+		}
+	})
+}
+
+// One operation of a renewal fails, on either drive. A power loss after that renewal, or after the
+// next one, must not make the node refuse its own journal.
+func TestFailedTokenRenewalKeepsTheDirectoriesMatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for failing := range 2 {
+			for skip, hit := 0, true; hit; skip++ {
+				drives := [2]*mem.FS{mem.New(), mem.New()}
+				stop := startTokenTimer(t, drives[0], drives[1], core.LevelSafeguards)
+				fault := drives[failing].Inject(&mem.Fault{Skip: skip, Count: 1})
+				for renewal := 1; renewal <= 2; renewal++ {
+					passTokenIntervals(1)
+					if renewal == 1 {
+						hit = fault.Hits() > 0
+					}
+					if _, err := openWithJournalDir(afterPowerLoss(drives[0]), afterPowerLoss(drives[1])); err != nil {
+						t.Errorf("drive %d, operation %d, renewal %d: %v", failing, skip, renewal, err)
+					}
+				}
+				if log := stop(); skip == 0 && !strings.Contains(log, "will retry") {
+					t.Errorf("drive %d: the failure was not logged: %q", failing, log)
+				}
+			}
+		}
+	})
+}
+
+func TestJournalDirBelowLevel5WarnsAboutRollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, journal := mem.New(), mem.New()
+		stop := startTokenTimer(t, data, journal, core.LevelSafeguards-1)
+		passTokenIntervals(3)
+		if log := stop(); strings.Count(log, "before you roll it back") != 1 {
+			t.Errorf("want one warning, got %q", log)
+		}
+
+		// Following the advice must leave a layout file that release 0.2 can read.
+		dir, err := datafolder.Open(data, datafolder.Options{Shards: 1, JournalBytes: 3 << 20,
+			JournalFileBytes: 1 << 20, Path: "/data",
+			OpenJournalDir: func(string) (core.FS, error) { return journal, nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if layout, err := format.ReadLayout(data, dir.DirectoryID); err != nil || layout.JournalDir.Path != "" {
+			t.Errorf("the layout has the journal directory %q, error %v", layout.JournalDir.Path, err)
+		}
+	})
+}

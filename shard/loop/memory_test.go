@@ -1,0 +1,107 @@
+package loop
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"unsafe"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
+	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit = 8 * core.GiB })
+	plan := core.PlanMemory(c)
+	pool := core.NewMemoryPool(plan.Pool)
+	n := &Node{budget: planBudget(c), dataDir: new(datafolder.Dir),
+		options: Options{Config: c, Memory: pool,
+			DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
+	for id := range core.ShardID(2) {
+		o := n.machineOptions(id)
+		if o.DecompressBudget != n.options.DecompressBudget ||
+			o.ScheduleMemoryBytes != int64(plan.Scheduled) {
+			t.Errorf("shard %d has no budget for decompression or for scheduled messages", id)
+		}
+		if want := int(256 * core.MiB); o.TransactionalIDMemoryBytes != want {
+			t.Errorf("shard %d has %d bytes for transactional IDs, want %d", id, o.TransactionalIDMemoryBytes, want)
+		}
+		o.IDLoan.Use(int(o.MemoryBytes))
+	}
+	requests := pool.Loan(0)
+	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4 {
+		t.Errorf("message IDs leave %d bytes of the pool's %d, want about a quarter", free, plan.Pool)
+	}
+}
+
+func TestMemoryGrowsWithThreadsAndNotWithPairs(t *testing.T) {
+	const threads = 32
+	n := newNode(Options{Config: testConfig(threads, threads,
+		func(c *core.Config) { c.Memory.Limit = 8 * core.GiB })})
+	for range threads {
+		n.wakers = append(n.wakers, &stepWaker{})
+	}
+	if err := n.wire(); err != nil {
+		t.Fatal(err)
+	}
+	defer n.release()
+	rings := 0
+	for _, links := range n.Links {
+		for _, link := range links {
+			rings += link.Requests.Cap()*int(unsafe.Sizeof(mail.Request{})) +
+				link.Answers.Cap()*int(unsafe.Sizeof(mail.Answer{}))
+			link.Arena.Discard(link.Arena.Get(300))
+		}
+	}
+	if resident := n.Memory().ResidentBytes; resident != threads*core.SlabClassBytesMax || rings > 80<<20 {
+		t.Errorf("arenas use %d bytes and rings %d, want one huge page per reactor and at most 80 MiB",
+			resident, rings)
+	}
+}
+
+// In a small arena, a stalled shard could tie up every block with a few slabs of different sizes.
+func TestSmallArenasAreNotShared(t *testing.T) {
+	n := newNode(Options{Config: testConfig(2, 8, func(c *core.Config) { c.Memory.Limit = 384 * core.MiB })})
+	shares, err := n.reserveIngest(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.release()
+	for size := core.SlabBytesMin; size < core.SlabClassBytesMax; size *= 2 {
+		if slab := shares[0].Get(size); slab != nil {
+			defer shares[0].Discard(slab)
+		}
+	}
+	slab := shares[1].Get(core.SlabClassBytesMax)
+	if slab == nil {
+		t.Fatal("one shard has left no memory for the other")
+	}
+	shares[1].Discard(slab)
+}
+
+// A reactor with a backlog must not have to wait for a response or a timer.
+func TestDrainingAFullRingWakesTheReactor(t *testing.T) {
+	node, err := StartStepwise(StepOptions{
+		Options: Options{Config: testConfig(1, 1), Disks: memDisks{mem.New()}, Clock: &handClock{now: 1},
+			Log: slog.New(slog.DiscardHandler)},
+		Random: rand.NewChaCha8([32]byte{}), Kicked: func(core.ShardID) {}, RequestSlots: 4})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Abandon()
+	link, reactor := node.Links[0][0], &testReactor{kicked: make(chan struct{}, 1)}
+	link.Reactor = reactor
+	for requests := 3; requests <= 4; requests++ {
+		for range requests {
+			link.Requests.Push(mail.Request{Kind: mail.RequestDisconnect}) // it has no response
+		}
+		if _, err := node.loops[0].turn(); err != nil {
+			t.Fatal(err)
+		}
+		if woken := len(reactor.kicked) > 0; woken != (requests == 4) {
+			t.Errorf("after %d requests in a ring of 4, woken is %v", requests, woken)
+		}
+	}
+}

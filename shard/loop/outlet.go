@@ -1,0 +1,108 @@
+package loop
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// outlet is the machine's output. Responses are staged, then published to each reactor once per
+// turn with a single kick.
+type outlet struct {
+	links    []*mail.Link
+	answered []bool // by reactor: staged but not published
+	messages []*ring.SPSC[mail.Message]
+	wakers   []waker // of the shards
+	posted   []bool  // by shard
+	// intercept receives messages instead of the rings. It is nil outside simulations.
+	intercept func(mail.Message)
+
+	// Cluster nodes only.
+	node         core.NodeID
+	shard        core.ShardID
+	nodes        *mail.Nodes
+	peers        *peerLinks
+	remoteStaged bool // messages for other nodes are staged
+	views        *mail.Views
+}
+
+func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers []waker,
+	views *mail.Views) *outlet {
+	return &outlet{links: links, answered: make([]bool, len(links)), messages: messages,
+		wakers: wakers,
+		posted: make([]bool, len(messages)), views: views}
+}
+
+// Answer stages a response for a reactor.
+func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
+	if !o.links[reactor].Answers.Stage(*a) {
+		o.flushAnswers() // publish the staged responses, or the ring never drains
+		return false
+	}
+	o.answered[reactor] = true
+	return true
+}
+
+// Message stages a message for another shard.
+func (o *outlet) Message(m *mail.Message) bool {
+	if o.nodes != nil && m.To.Node != o.node {
+		return o.sendRemote(m)
+	}
+	if o.intercept != nil {
+		o.intercept(*m)
+		return true
+	}
+	to := m.To.Shard
+	if !o.messages[to].Stage(*m) {
+		return false
+	}
+	o.posted[to] = true
+	return true
+}
+
+// sendRemote stages a message for another node. It copies the content, because the shard may reuse
+// the memory before the message is sent.
+func (o *outlet) sendRemote(m *mail.Message) bool {
+	body := m.AppendBody(make([]byte, 0, 64+len(m.Body)+len(m.Batch)+len(m.Group)))
+	staged := o.nodes.Shards[o.shard].Out.Stage(mail.Message{Kind: m.Kind, From: m.From, To: m.To,
+		Body: body})
+	o.remoteStaged = o.remoteStaged || staged
+	return staged
+}
+
+// Publish makes a new view visible to all reactors.
+func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
+
+func (o *outlet) flushAnswers() {
+	for i, staged := range o.answered {
+		if staged {
+			o.answered[i] = false
+			o.links[i].Answers.Publish()
+			o.links[i].Reactor.Kick()
+		}
+	}
+}
+
+func (o *outlet) flush() {
+	o.flushAnswers()
+	for i, staged := range o.posted {
+		if staged {
+			o.posted[i] = false
+			o.messages[i].Publish()
+			o.wakers[i].Kick()
+		}
+	}
+}
+
+// flushNodes publishes everything staged for other nodes, with a single kick for each thread.
+func (o *outlet) flushNodes() {
+	if o.peers == nil {
+		return
+	}
+	o.peers.flush()
+	if o.remoteStaged {
+		o.remoteStaged = false
+		o.nodes.Shards[o.shard].Out.Publish()
+		o.nodes.Kicker.Kick()
+	}
+}

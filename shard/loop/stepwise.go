@@ -1,0 +1,300 @@
+package loop
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// StepOptions configures a node that is driven step by step. A limit of 0 selects the broker's
+// default. Smaller limits fill queues that a real broker rarely fills.
+type StepOptions struct {
+	Options
+	// Random generates a new data directory's identity and topic IDs, so that the same source
+	// reproduces the same run.
+	Random io.Reader
+	// Kicked is called when a sleeping shard has work. It must not call back into the node.
+	Kicked func(core.ShardID)
+	// Intercept, if not nil, receives every message between shards. It must not call back. The
+	// caller passes messages on with Deliver, at any time and any number of times.
+	Intercept                               func(mail.Message)
+	RequestSlots, AnswerSlots, MessageSlots int
+	JobsMax                                 int
+	IngestBytes, LocalBytes                 int64
+	HoldBytes, CacheBytes                   int64
+	ScheduleBytes                           int64
+	Credit                                  uint32 // of a link
+	// LinkThreads is the number of link threads, at most one per shard.
+	LinkThreads int
+	// Spaced keeps a loaded shard's journal groups apart, as in a node with threads. It needs a clock
+	// that advances.
+	Spaced bool
+	// NoPoison saves time by not overwriting freed memory.
+	NoPoison bool
+	// Inline lets the caller that kicks a sleeping shard run its turn, as in a node with threads.
+	Inline bool
+	// BurstBytes is the memory that topics with durability none may use beyond the cache.
+	BurstBytes int64
+	// HistoryBytes is the memory for older frames, in addition to CacheBytes.
+	HistoryBytes int64
+	// Adjust, if not nil, changes each shard's options before the shard starts.
+	Adjust func(*port.Options)
+}
+
+// Stepwise is a node without threads: the caller runs each shard's turns and the workers' jobs on
+// one goroutine. It uses the same code as Start and the same loop turns, so a simulation tests the
+// real broker's behavior.
+type Stepwise struct {
+	*Node
+	noPoison bool
+	inline   bool
+}
+
+// StartStepwise recovers the data directory as Start does and starts serving. The node is Ready
+// after a few turns. On failure, the node is abandoned.
+func StartStepwise(o StepOptions) (*Stepwise, error) {
+	n := newNode(o.Options)
+	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
+		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages),
+		cmp.Or(o.MessageSlots, n.slots.betweenShards)}
+	planned := n.budget
+	n.budget = budget{
+		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
+		burst: cmp.Or(o.BurstBytes, n.budget.burst),
+		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
+		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
+		schedule: o.ScheduleBytes,
+	}
+	n.budget.history = cmp.Or(o.HistoryBytes, planned.history)
+	n.budget.guaranteed, n.budget.shared = planned.guaranteed, planned.shared
+	if o.IngestBytes != 0 { // let shards compete for an arena, however small it is
+		n.budget.guaranteed, n.budget.shared = o.IngestBytes/2, true
+	}
+	n.topicIDs = func() (id core.TopicID) {
+		_, err := io.ReadFull(o.Random, id[:])
+		core.Assert(err == nil, "the random source of a stepwise node must never fail")
+		return id
+	}
+	if err := n.openDataDir(o.Random); err != nil {
+		return nil, err
+	}
+	if !o.Spaced {
+		n.spacing = 0
+	}
+	shards := o.Config.Broker.Shards
+	s := &Stepwise{n, o.NoPoison, o.Inline}
+	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
+	n.adjust, n.prepareArena = o.Adjust, s.poison
+	for i := range shards {
+		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
+	}
+	n.pool = newPool(0, cmp.Or(o.JobsMax, jobsMax))
+	err := n.wire()
+	if err == nil {
+		for _, a := range n.arenas {
+			s.poison(a)
+		}
+		err = s.bringUp()
+	}
+	if err != nil {
+		s.Abandon()
+		return nil, err
+	}
+	return s, nil
+}
+
+// bringUp runs sequentially the startup steps that a node's threads run in parallel.
+func (s *Stepwise) bringUp() error {
+	n := s.Node
+	for i := range n.loops {
+		loop, err := n.open(core.ShardID(i))
+		if err != nil {
+			return err
+		}
+		for _, memory := range loop.memory {
+			s.poison(memory)
+		}
+		n.loops[i] = loop
+	}
+	metadata, err := n.afterRecovery()
+	if err != nil {
+		return err
+	}
+	for _, l := range n.loops {
+		if err := n.openPartitions(l, metadata, func() bool { return false }); err != nil {
+			return err
+		}
+	}
+	n.reportUnavailable()
+	if err := n.connect(); err != nil {
+		return err
+	}
+	for _, l := range n.loops {
+		if err := l.machine.Boot(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// poison makes an arena overwrite freed memory, to expose use after free.
+func (s *Stepwise) poison(m memory) {
+	if m, ok := m.(interface{ Poison() }); ok && !s.noPoison {
+		m.Poison()
+	}
+}
+
+// Ready reports whether every shard serves.
+func (s *Stepwise) Ready() bool {
+	for _, l := range s.loops {
+		if !l.machine.Ready() {
+			return false
+		}
+	}
+	return true
+}
+
+// Turn runs one turn of a shard. It returns how many nanoseconds the shard sleeps, unless it is
+// kicked or a disk operation finishes first. 0 asks for another turn immediately. An error is fatal
+// for the process.
+func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
+	l := s.loops[id]
+	if l.parked.Load() {
+		l.reclaim()
+	}
+	l.waker.Unpark()
+	idle, ended, err := l.step()
+	if err != nil {
+		s.fail(err)
+	}
+	if err != nil || ended || !idle {
+		return 0, ended, err
+	}
+	if sleep = l.parkTimeout(); sleep > 0 {
+		l.waker.PrepareToPark()
+		if l.hasInput() {
+			l.waker.Unpark()
+			sleep = 0
+		} else if s.inline {
+			l.lend(l.clock.Monotonic() + sleep)
+		}
+	}
+	return sleep, false, nil
+}
+
+// Deliver passes a message to its shard, and reports whether there was room.
+func (s *Stepwise) Deliver(m mail.Message) bool {
+	if !s.messages[m.From.Shard][m.To.Shard].Push(m) {
+		return false
+	}
+	s.wakers[m.To.Shard].Kick()
+	return true
+}
+
+// CurrentHistory returns the startup history of a cluster node's data directory. Unlike
+// Node.History, it includes the start tokens that were renewed since startup.
+func (s *Stepwise) CurrentHistory() *core.History {
+	return s.loops[core.ShardOf(core.MetadataPartition, len(s.loops))].machine.Metadata().Status().History
+}
+
+// Jobs is how many jobs wait for RunJob.
+func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
+
+// JobsInFlight returns how many of a shard's jobs have not been handed back to it.
+func (s *Stepwise) JobsInFlight(shard int) int {
+	w := s.loops[shard].workers
+	return w.inFlight - w.requests
+}
+
+// RunJob runs the oldest submitted job, and reports whether there was one.
+func (s *Stepwise) RunJob() bool {
+	select {
+	case j := <-s.pool.queue:
+		j.run()
+		return true
+	default:
+		return false
+	}
+}
+
+// BeginStop asks every shard to finish its in-flight work within limit. Call End once Turn has
+// reported that each shard has ended.
+func (s *Stepwise) BeginStop(limit time.Duration) {
+	for _, l := range s.loops {
+		l.stop(s.options.Clock.Monotonic() + int64(limit))
+	}
+}
+
+// Pending returns a shard's in-flight disk operations, for a caller that waits for them before End.
+func (s *Stepwise) Pending(id core.ShardID) int { return s.loops[id].driver.Pending() }
+
+// Snapshots returns fresh counters for all shards.
+func (s *Stepwise) Snapshots() []*shard.Snapshot {
+	list := make([]*shard.Snapshot, len(s.loops))
+	for i, l := range s.loops {
+		list[i] = l.machine.Snapshot()
+	}
+	return list
+}
+
+// Parts returns the components of a partition that the node serves. See shard.Machine.Parts.
+func (s *Stepwise) Parts(id core.PartitionID) shard.Parts {
+	return s.loops[core.ShardOf(id, len(s.loops))].machine.Parts(id)
+}
+
+// BucketUsable reports whether the node has recently seen its cluster in the bucket.
+func (s *Stepwise) BucketUsable() bool { return s.loops[0].machine.BucketUsable() }
+
+// End closes the drivers of a node that has stopped.
+func (s *Stepwise) End() error {
+	var failed error
+	for _, l := range s.loops {
+		failed = errors.Join(failed, l.close())
+	}
+	s.Abandon()
+	return failed
+}
+
+// Abandon frees the node's memory even if it is in use, as a process exit does. The node must not
+// be used afterward.
+func (s *Stepwise) Abandon() {
+	for _, w := range s.wakers {
+		_ = w.Close()
+	}
+	for _, list := range [][]memory{s.arenas, s.locals} {
+		for _, a := range list {
+			if a, ok := a.(interface{ Abandon() error }); ok {
+				_ = a.Abandon()
+			}
+		}
+	}
+}
+
+// stepWaker replaces ring.Waker in a node without threads. It tells the caller that a shard needs a
+// turn.
+type stepWaker struct {
+	shard  core.ShardID
+	kicked func(core.ShardID)
+	armed  bool
+}
+
+func (w *stepWaker) PrepareToPark() { w.armed = true }
+func (w *stepWaker) Unpark()        { w.armed = false }
+func (w *stepWaker) FD() int        { return -1 }
+
+// Close never fails.
+func (w *stepWaker) Close() error { return nil }
+
+// Kick tells the caller to wake the shard, at most once each time that the shard sleeps.
+func (w *stepWaker) Kick() {
+	if w.armed {
+		w.armed = false
+		w.kicked(w.shard)
+	}
+}
