@@ -28,7 +28,7 @@ func coordinate(p *partition, r mail.Request) *proto.Error {
 		return p.unsupported(&r)
 	}
 	if name := c.Receive(&r); name != "" {
-		return p.machine.countGroups(&r, name)
+		return p.machine.groups.CheckQuota(&r, name)
 	}
 	return nil
 }
@@ -40,7 +40,7 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 	case r.Kind == mail.MessageShareGroup:
 		p.coordinator().ShareGroup(r)
 	case r.Kind == mail.MessageCountGroups:
-		m.AnswerRPC(r.From, r.RequestID, m.answerGroupCount(p, r))
+		m.groups.CountGroups(p.coordinator(), r)
 	case p.coordinator().ByName[r.Group] == nil:
 		// Confirm leadership first, because the sender deletes an unknown group's offsets.
 		p.answerConfirmed(r, findGroup)

@@ -75,7 +75,6 @@ type services struct {
 	idUsage      dedup.Usage
 	progress     progress.Shard
 	groups       group.Shard
-	groupCounts  []*groupCount
 	queues       queue.Shard
 	schedules    schedule.Shard
 	intents      intent.Shard
@@ -84,7 +83,8 @@ type services struct {
 	cold         cold.Cache
 }
 
-func (s *services) init(shard *port.Shard) {
+func (s *services) init(shard *port.Shard, route func(*mail.Request)) {
+	s.groups.Route = route
 	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
 	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard
 	s.cold.Init(shard)

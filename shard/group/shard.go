@@ -1,10 +1,17 @@
 package group
 
-import "github.com/pulsemq/pulsemq/shard/port"
+import (
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
 
 // Shard holds the groups that a shard coordinates through its partitions of core.GroupsTopic.
 type Shard struct {
 	*port.Shard
+	// Route passes a request to its partition, or fails it if the partition cannot serve.
+	Route func(*mail.Request)
+
+	quotaChecks []*groupCount
 
 	groupsDirty []*Coordinator // with records for this turn's frames
 	payload     []byte         // payload of one frame; reused

@@ -1,4 +1,4 @@
-package shard
+package group
 
 import (
 	"slices"
@@ -26,7 +26,7 @@ var errGroupsUncounted = port.Overloaded(
 // also count other requests that are waiting for this check, so concurrent requests cannot exceed
 // the quota together.
 type groupCount struct {
-	machine *Machine
+	shard   *Shard
 	request mail.Request
 	group   string
 
@@ -43,17 +43,17 @@ type groupCountRPC struct {
 	count *groupCount
 }
 
-// countGroups checks the quota for a request that would create the named group, and then dispatches
+// CheckQuota checks the quota for a request that would create the named group, and then dispatches
 // the request again.
-func (m *Machine) countGroups(r *mail.Request, group string) *proto.Error {
-	if len(m.groupCounts) >= groupCountsMax || !m.CanSendRPC() {
+func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
+	if len(m.quotaChecks) >= groupCountsMax || !m.CanSendRPC() {
 		return errGroupsUncounted
 	}
 	command := r.Body.(*mail.GroupCommand)
 	coordinators := command.View.TopicByName(core.GroupsTopic).Partitions
-	c := &groupCount{machine: m, request: *r, group: group, outstanding: len(coordinators),
+	c := &groupCount{shard: m, request: *r, group: group, outstanding: len(coordinators),
 		rpcs: make([]groupCountRPC, len(coordinators))}
-	m.groupCounts = append(m.groupCounts, c)
+	m.quotaChecks = append(m.quotaChecks, c)
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(groupCountTimeout))
 	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
 	for i := range coordinators {
@@ -65,29 +65,30 @@ func (m *Machine) countGroups(r *mail.Request, group string) *proto.Error {
 	return nil
 }
 
-// answerGroupCount handles mail.MessageCountGroups for a partition that coordinates groups.
-func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.Message) {
+// CountGroups handles mail.MessageCountGroups for one of the shard's coordinators.
+func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
+	var answer mail.Message
 	wanted, scope := mail.ParseGroupCount(r.Body)
-	for name := range p.coordinator().ByName {
+	for name := range of.ByName {
 		if name != wanted && scope.Contains(name) {
 			answer.Records++
 		}
 	}
 	waiting := map[string]bool{}
-	for _, c := range m.groupCounts {
+	for _, c := range m.quotaChecks {
 		if c.request.Partition == r.Partition && c.group != wanted && scope.Contains(c.group) &&
-			p.coordinator().ByName[c.group] == nil {
+			of.ByName[c.group] == nil {
 			waiting[c.group] = true
 		}
 	}
 	answer.Owner = int64(len(waiting))
-	return answer
+	m.AnswerRPC(r.From, r.RequestID, answer)
 }
 
 // Answered adds one coordinator's count to the total. After the last response, it accepts or
 // rejects the waiting request.
 func (q *groupCountRPC) Answered(answer *mail.Message) {
-	c, m := q.count, q.count.machine
+	c, m := q.count, q.count.shard
 	c.existing += int(answer.Records)
 	c.waiting += int(answer.Owner)
 	c.failed = c.failed || answer.Code != proto.CodeNone
@@ -107,7 +108,7 @@ func (q *groupCountRPC) Answered(answer *mail.Message) {
 		m.Refuse(&c.request, errGroupsUncounted)
 	default:
 		command.Quota = nil
-		m.receiveForPartition(&c.request)
+		m.Route(&c.request)
 	}
 }
 
@@ -117,11 +118,11 @@ func (c *groupCount) Expire() {
 		c.rpcs[i].Cancel()
 	}
 	c.end()
-	c.machine.Refuse(&c.request, errGroupsUncounted)
+	c.shard.Refuse(&c.request, errGroupsUncounted)
 }
 
 func (c *groupCount) end() {
-	m := c.machine
+	m := c.shard
 	m.Wheel.Disarm(&c.timer)
-	m.groupCounts = slices.DeleteFunc(m.groupCounts, func(other *groupCount) bool { return other == c })
+	m.quotaChecks = slices.DeleteFunc(m.quotaChecks, func(other *groupCount) bool { return other == c })
 }
