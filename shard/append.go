@@ -168,10 +168,7 @@ func (p *appender) validate(batch proto.Batch) *proto.Error {
 	if p.kind&kindsCoordinator != 0 {
 		return errInternalTopic(p.Topic)
 	}
-	if limit := config.MessageBytesMax; int64(len(batch)) > int64(limit) {
-		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
-			len(batch), p.TopicLabel(), limit)
-		err.Limit = uint64(limit)
+	if err := p.checkSize(batch); err != nil {
 		return err
 	}
 	if count := int(batch.Count()); count > m.Options.BatchRecordsMax {
@@ -193,6 +190,17 @@ func (p *appender) validate(batch proto.Batch) *proto.Error {
 			return proto.CodeInvalidTimestamp.Errorf("the batch has a negative timestamp (base %d, maximum %d)",
 				batch.BaseTimestamp(), newest)
 		}
+	}
+	return nil
+}
+
+// checkSize enforces max.message.bytes.
+func (p *appender) checkSize(batch proto.Batch) *proto.Error {
+	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) {
+		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
+			len(batch), p.TopicLabel(), limit)
+		err.Limit = uint64(limit)
+		return err
 	}
 	return nil
 }

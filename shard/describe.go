@@ -23,15 +23,8 @@ func (p *partition) describe(r *mail.Request) {
 	storage := partitionStorage(m.Store, p.Log)
 	storage.Verifying = p.local.followersScrubbing() || storage.Verifying
 	storage.Followers = p.local.followerResults()
-	stable, blocked := p.Watermarks()
-	m.Answer = mail.Answer{
-		Kind: mail.AnswerDescribe, Conn: r.Conn, ID: r.ID, Partition: p.ID,
-		LeaderEpoch: p.LeaderEpoch(),
-		Offset:      -1, Timestamp: -1, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: stable, Blocked: blocked,
-		LogEndOffset: p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
-		Body: storage,
-	}
+	a := p.NewAnswer(mail.AnswerDescribe, r.Conn, r.ID, r.Received)
+	a.SizeBytes, a.Body = p.Log.SizeBytes(), storage
 	m.Send(r.Reactor)
 }
 

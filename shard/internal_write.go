@@ -52,12 +52,9 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 			return nil // a retry: the response follows once the batch is durable
 		}
 	}
-	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
-		!schedule.IsProducer(b.Producer) { // scheduled messages were checked when they were accepted
-		// max.message.bytes was lowered after the sender built the batch.
-		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
-			len(batch), p.Topic.Name, limit)
-		err.Limit = uint64(limit)
+	// max.message.bytes may have been lowered since the sender built the batch. Scheduled messages were
+	// checked when they were accepted.
+	if err := p.appender.checkSize(batch); err != nil && !schedule.IsProducer(b.Producer) {
 		return err
 	}
 	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}

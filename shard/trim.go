@@ -54,13 +54,6 @@ func (t *trim) Failed(err *proto.Error) {
 }
 
 func (p *partition) answerTrim(r *mail.Request) {
-	m := p.Shard
-	m.Answer = mail.Answer{
-		Kind: mail.AnswerTrim, Conn: r.Conn, ID: r.ID, Partition: p.ID,
-		LeaderEpoch: p.LeaderEpoch(),
-		Offset:      -1, Timestamp: -1, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: p.StableOffset(),
-		LogEndOffset:  p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
-	}
-	m.Send(r.Reactor)
+	p.NewAnswer(mail.AnswerTrim, r.Conn, r.ID, r.Received).SizeBytes = p.Log.SizeBytes()
+	p.Shard.Send(r.Reactor)
 }

@@ -43,6 +43,17 @@ func (s *Shard) HasPendingAnswers() bool {
 	return false
 }
 
+// NewAnswer starts Shard.Answer as a response with the partition's leader epoch and offsets. The caller adds
+// its own fields, and then calls Send.
+func (p *Partition) NewAnswer(kind mail.AnswerKind, conn mail.ConnRef, id uint64, received int64) *mail.Answer {
+	a := &p.Shard.Answer // already zero; filled in place
+	a.Kind, a.Conn, a.ID, a.Received, a.Offset, a.Timestamp = kind, conn, id, received, -1, -1
+	a.Partition, a.LeaderEpoch = p.ID, p.LeaderEpoch()
+	a.LogStartOffset, a.LogEndOffset = p.Replica.LogStartOffset(), p.Replica.LogEndOffset()
+	a.HighWatermark, a.Blocked = p.Watermarks()
+	return a
+}
+
 // Reply responds to a metadata or group request.
 func (s *Shard) Reply(r *mail.Request, body any) {
 	s.Answer = mail.Answer{Kind: mail.AnswerAdmin, Conn: r.Conn, ID: r.ID, Received: r.Received,

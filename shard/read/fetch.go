@@ -305,14 +305,8 @@ func (f *fetch) send(batches *mail.Batches) {
 		return
 	}
 	p := f.partition
-	stable, blocked := p.Watermarks()
-	p.Shard.Answer = mail.Answer{
-		Kind: mail.AnswerFetch, More: f.moreFollows && batches != nil, Conn: f.conn, ID: f.id,
-		Partition: p.ID, LeaderEpoch: p.LeaderEpoch(), Offset: f.offset, Timestamp: -1,
-		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: stable, Blocked: blocked,
-		LogEndOffset: p.Replica.LogEndOffset(),
-		Received:     f.received, Batches: batches,
-	}
+	a := p.NewAnswer(mail.AnswerFetch, f.conn, f.id, f.received)
+	a.Offset, a.Batches, a.More = f.offset, batches, f.moreFollows && batches != nil
 	p.Shard.Send(f.reactor)
 }
 

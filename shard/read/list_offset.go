@@ -91,19 +91,11 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 // answerLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
 func answerLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
-	m := p.Shard
-	epoch := core.LeaderEpoch(-1)
-	if offset >= 0 {
-		epoch = epochAt(p.Partition, offset)
+	a := p.NewAnswer(mail.AnswerListOffset, r.Conn, r.ID, r.Received)
+	if a.Offset, a.Timestamp, a.LeaderEpoch = offset, timestamp, -1; offset >= 0 {
+		a.LeaderEpoch = epochAt(p.Partition, offset)
 	}
-	stable, blocked := p.Watermarks()
-	m.Answer = mail.Answer{
-		Kind: mail.AnswerListOffset, Conn: r.Conn, ID: r.ID, Partition: p.ID, LeaderEpoch: epoch,
-		Offset: offset, Timestamp: timestamp, LogStartOffset: p.Replica.LogStartOffset(),
-		HighWatermark: stable, Blocked: blocked, LogEndOffset: p.Replica.LogEndOffset(),
-		Received: r.Received,
-	}
-	m.Send(r.Reactor)
+	p.Shard.Send(r.Reactor)
 }
 
 // answerEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start for

@@ -60,10 +60,7 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if err != nil {
 		return err
 	}
-	p.Shard.Answer = mail.Answer{Kind: mail.AnswerSubscribe, Conn: r.Conn, ID: r.ID,
-		Partition: r.Partition, LeaderEpoch: p.LeaderEpoch(), Offset: r.Offset, Timestamp: -1,
-		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.StableOffset(),
-		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received}
+	p.NewAnswer(mail.AnswerSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
 	p.Shard.Send(r.Reactor)
 	if old := s.Find(p.ID, p.subscribers); old != nil {
 		old.end()
