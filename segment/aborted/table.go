@@ -1,5 +1,3 @@
-// Package aborted decides which batches belong to aborted transactions, and removes them. Reads,
-// lookups and compaction all use its Filter.
 package aborted
 
 import (
