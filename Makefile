@@ -69,7 +69,7 @@ test-race: ## Run the quick tests, and the Go client and HTTP API against real b
 	@"$(ROOT)/tools/test/run" race
 
 .PHONY: race-build
-race-build:
+race-build: ## Compile what test-race needs, without running it
 	@"$(ROOT)/tools/test/run" race-build
 
 .PHONY: test-process
