@@ -206,15 +206,24 @@ func (m *DescribeQueueRequest) Decode(b []byte) error {
 type DescribeQueueResponse struct {
 	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []QueuePartition
+	// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed
+	// 256 KiB. To be sure of a partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
+	Coverage *Coverage
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeQueueResponse) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+		n += sizeTag(0, m.Coverage.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -224,7 +233,16 @@ func (m *DescribeQueueResponse) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Coverage != nil {
+		b = appendTag(b, 0, m.Coverage.size())
+		b = m.Coverage.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -236,7 +254,17 @@ func (m *DescribeQueueResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_queue_response")
+	m.Coverage = nil
+	tags := r.tags("describe_queue_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Coverage = new(Coverage)
+			m.Coverage.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -74,15 +74,24 @@ func (m *FetchOffsetsRequest) Decode(b []byte) error {
 type FetchOffsetsResponse struct {
 	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []FetchOffsetsResult
+	// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed
+	// 256 KiB. To be sure of a partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
+	Coverage *Coverage
 }
 
 // size is the number of bytes that append writes.
 func (m *FetchOffsetsResponse) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+		n += sizeTag(0, m.Coverage.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -92,7 +101,16 @@ func (m *FetchOffsetsResponse) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Coverage != nil {
+		b = appendTag(b, 0, m.Coverage.size())
+		b = m.Coverage.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -104,7 +122,17 @@ func (m *FetchOffsetsResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("fetch_offsets_response")
+	m.Coverage = nil
+	tags := r.tags("fetch_offsets_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Coverage = new(Coverage)
+			m.Coverage.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

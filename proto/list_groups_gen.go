@@ -95,16 +95,25 @@ type ListGroupsResponse struct {
 	Groups []ListedGroup
 	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
+	// The partitions of `__groups` whose last group is on this page. Absent before release 0.4. (Tag 0; omitted if
+	// nil.)
+	Coverage *Coverage
 }
 
 // size is the number of bytes that append writes.
 func (m *ListGroupsResponse) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeUvarint(uint64(len(m.Groups)))
 	for i := range m.Groups {
 		n += m.Groups[i].size()
 	}
 	n += sizeBytes(len(m.Cursor))
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+		n += sizeTag(0, m.Coverage.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -115,7 +124,16 @@ func (m *ListGroupsResponse) append(b []byte) []byte {
 		b = m.Groups[i].append(b)
 	}
 	b = appendBytes(b, m.Cursor)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Coverage != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Coverage != nil {
+		b = appendTag(b, 0, m.Coverage.size())
+		b = m.Coverage.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -128,7 +146,17 @@ func (m *ListGroupsResponse) decode(r *reader) {
 		}
 	}
 	m.Cursor = r.bytes("list_groups_response.cursor")
-	r.skipTags("list_groups_response")
+	m.Coverage = nil
+	tags := r.tags("list_groups_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Coverage = new(Coverage)
+			m.Coverage.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -365,6 +365,84 @@ func (m *TopicPartition) decode(r *reader) {
 	r.skipTags("topic_partition")
 }
 
+// Coverage is the partitions that a response is complete for. Leaders can change while a client asks one broker
+// after another, so the client must check that the responses cover every partition. If one is missing, it
+// retries or reports that partition.
+type Coverage struct {
+	// The partitions by topic.
+	Topics []CoveredTopic
+}
+
+// size is the number of bytes that append writes.
+func (m *Coverage) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Topics)))
+	for i := range m.Topics {
+		n += m.Topics[i].size()
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *Coverage) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(m.Topics)))
+	for i := range m.Topics {
+		b = m.Topics[i].append(b)
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *Coverage) decode(r *reader) {
+	m.Topics = grow(m.Topics, r.count("coverage.topics", 18))
+	for i := range m.Topics {
+		m.Topics[i].decode(r)
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("coverage")
+}
+
+// CoveredTopic is a topic with the partitions that a response is complete for.
+type CoveredTopic struct {
+	// The topic ID.
+	TopicID [16]byte
+	// The partition numbers in ascending order.
+	Partitions []uint32
+}
+
+// size is the number of bytes that append writes.
+func (m *CoveredTopic) size() int {
+	n := 17 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Partitions)))
+	n += 4 * len(m.Partitions)
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *CoveredTopic) append(b []byte) []byte {
+	b = append(b, m.TopicID[:]...)
+	b = binary.AppendUvarint(b, uint64(len(m.Partitions)))
+	for i := range m.Partitions {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions[i]))
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *CoveredTopic) decode(r *reader) {
+	m.TopicID = r.topicID("covered_topic.topic_id")
+	m.Partitions = grow(m.Partitions, r.count("covered_topic.partitions", 4))
+	for i := range m.Partitions {
+		m.Partitions[i] = r.u32("covered_topic.partitions")
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("covered_topic")
+}
+
 // PartitionError is the error for one partition.
 type PartitionError struct {
 	// The topic ID.

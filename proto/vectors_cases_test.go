@@ -343,6 +343,9 @@ func frameCases() []frameCase {
 		{"list_groups.json", "list groups response", 25, &ListGroupsResponse{Groups: []ListedGroup{
 			{Group: "billing", Kind: GroupKindStream, State: GroupStateSettled, Epoch: 12,
 				Members: 2}}, Cursor: []byte{1, 3}}},
+		{"list_groups.json", "list groups response with coverage", 25, &ListGroupsResponse{Coverage: vectorCoverage}},
+		{"fetch_offsets.json", "fetch offsets response with coverage", 24, &FetchOffsetsResponse{Coverage: vectorCoverage}},
+		{"describe_queue.json", "describe queue response with coverage", 33, &DescribeQueueResponse{Coverage: vectorCoverage}},
 		{"describe_group.json", "describe group request", 26,
 			&DescribeGroupRequest{Group: "billing"}},
 		{"describe_group.json", "describe group response", 26,
@@ -652,3 +655,5 @@ var vectorSchedule = RecurringSchedule{Name: "report", Cron: "0 9 * * MON-FRI",
 		Value: []byte("v"), Headers: []ScheduledHeader{{Key: []byte("h"), Value: []byte("1")}}}}
 
 var vectorTransaction = TransactionRef{Name: "5f2c9a", ProducerID: 1<<52 | 5<<10 | 3, ProducerEpoch: 7}
+
+var vectorCoverage = &Coverage{Topics: []CoveredTopic{{TopicID: vectorTopic, Partitions: []uint32{0, 3}}}}

@@ -127,7 +127,7 @@ func (m *Machine) partTypes() []partType {
 				mail.RequestUnlease:     m.queues.Unlease,
 				mail.RequestLeaseCredit: m.queues.LeaseCredit,
 				mail.RequestLeaseRecall: m.queues.LeaseRecall,
-				mail.RequestQueues:      m.queues.DescribeQueues,
+				mail.RequestQueues:      m.withCoverage(m.queues.DescribeQueues),
 			},
 			Messages: messages{
 				mail.MessageQueuePermits: m.permitsReserved,
@@ -156,7 +156,7 @@ func (m *Machine) partTypes() []partType {
 		},
 		requests: []mail.RequestKind{mail.RequestCursor},
 		service: port.Service{
-			Requests: requests{mail.RequestCursors: m.progress.Committed},
+			Requests: requests{mail.RequestCursors: m.withCoverage(m.progress.Committed)},
 			Messages: messages{
 				mail.MessageFindOffsets:     m.onceAllServe(m.progress.FindOffsets),
 				mail.MessageDeleteOffsets:   m.onceAllServe(m.progress.DeleteOffsets),

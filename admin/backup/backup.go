@@ -66,7 +66,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	// Read committed offsets before end offsets, so a restored group may reread records but misses
 	// none.
 	began := time.Now().UTC()
-	groups, err := j.completeGroups(ctx)
+	groups, err := j.groupsByTopic(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -151,53 +151,6 @@ func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, er
 		groups = append(groups, g)
 	}
 	return groups, nil
-}
-
-// groupReadsMax limits how often the committed offsets are read because a leader has changed.
-const groupReadsMax = 10
-
-// completeGroups reads the committed offsets while no leader changes. A broker reports groups and
-// offsets only for the partitions that it is serving, and omits those that it is still taking over.
-func (j *Job) completeGroups(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
-	leaders := func() ([]pulsemq.TopicDescription, error) {
-		// This fails if there are no groups, or if the user may not see the internal topic.
-		coordinators, _ := j.describeTopic(ctx, core.GroupsTopic)
-		topics, err := j.describe(ctx)
-		return append(topics, coordinators), err
-	}
-	before, err := leaders()
-	if err != nil {
-		return nil, err
-	}
-	for range groupReadsMax {
-		groups, err := j.groupsByTopic(ctx)
-		if err != nil {
-			return nil, err
-		}
-		after, err := leaders()
-		if err != nil || !leaderChanged(before, after) {
-			return groups, err
-		}
-		before = after
-	}
-	return nil, errors.New("partition leaders kept changing while the committed offsets were read; try again when the cluster is stable")
-}
-
-// leaderChanged reports whether any partition that is in both lists has a different leader epoch.
-func leaderChanged(before, after []pulsemq.TopicDescription) bool {
-	partitions := map[pulsemq.TopicID][]pulsemq.PartitionDescription{}
-	for _, d := range after {
-		partitions[d.ID] = d.Partitions
-	}
-	for _, d := range before {
-		now := partitions[d.ID]
-		for i := range min(len(d.Partitions), len(now)) {
-			if d.Partitions[i].LeaderEpoch != now[i].LeaderEpoch {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {

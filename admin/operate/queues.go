@@ -27,18 +27,13 @@ type QueueSummary struct {
 	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"Dead-lettered messages that have not been replayed, from all groups that share the dead-letter topics. Absent if they cannot be counted."`
 
 	Incomplete string `json:"incomplete,omitempty" doc:"Why some counts are incomplete."`
+	// Unavailable is true if the cause is an outage, and not a missing permission.
+	Unavailable bool `json:"-"`
 }
 
 func (q *QueueSummary) addPartition(p *pulsemq.QueuePartition) {
-	if p.Topic == "" {
-		return // the topic is being deleted
-	}
 	if !slices.Contains(q.Topics, p.Topic) {
 		q.Topics = append(q.Topics, p.Topic)
-	}
-	if p.Err != nil {
-		q.Incomplete = fmt.Sprintf("topic %s partition %d: %v", p.Topic, p.Partition, p.Err)
-		return
 	}
 	q.Add(p)
 	if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
@@ -111,6 +106,7 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 			i, _ := slices.BinarySearch(topics, topic)
 			if errs[i] != nil && q.Incomplete == "" {
 				q.Incomplete = fmt.Sprintf("topic %s: %v", topic, errs[i])
+				q.Unavailable = !errors.Is(errs[i], pulsemq.ErrNotAllowed) && !errors.Is(errs[i], pulsemq.ErrUnknownTopic)
 			}
 			q.Scheduled += found[i].scheduled
 			if name := found[i].deadLetter; name != "" && !slices.Contains(q.DeadLetterTopics, name) {

@@ -18,7 +18,7 @@ type ResetEffect struct {
 func SeekEffects(ctx context.Context, a *pulsemq.Admin, group, topic string,
 	moves []Move) (map[uint32]ResetEffect, error) {
 	effects := map[uint32]ResetEffect{}
-	partitions, err := a.DescribeQueue(ctx, group)
+	partitions, err := a.DescribeQueueIn(ctx, group, topic)
 	for _, p := range partitions {
 		i := slices.IndexFunc(moves, func(m Move) bool { return m.Partition == p.Partition })
 		if p.Topic == topic && i >= 0 {

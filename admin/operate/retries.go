@@ -29,18 +29,24 @@ type RetryingJob struct {
 type Retries struct {
 	Items []RetryingJob `json:"items"`
 	More  bool          `json:"more" doc:"True if the limit cut the list short."`
+
+	Missing string `json:"missing,omitempty" doc:"The partitions that are missing because they are unavailable."`
 }
 
 // ListRetries returns up to limit retrying jobs.
 func ListRetries(ctx context.Context, a *pulsemq.Admin, group string, limit int) (Retries, error) {
 	list := Retries{Items: []RetryingJob{}}
 	for job, err := range a.RetryingJobs(ctx, group) {
-		if list.More = len(list.Items) == limit; err != nil || list.More {
+		if err != nil {
 			return list, err
+		}
+		if list.More = len(list.Items) == limit; list.More {
+			break
 		}
 		list.Items = append(list.Items, RetryingJob{JobRef{job.Topic, job.Partition, job.Offset},
 			job.Attempt, job.Until.UTC(), job.Reason})
 	}
+	list.Missing = errorText(a.Missing())
 	return list, nil
 }
 

@@ -1,9 +1,9 @@
 package pulsemq
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -11,27 +11,27 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// partialWait is how long a partial Admin waits for one broker of a cluster.
+// partialWait is how long a partial Admin waits for a broker or an election.
 const partialWait = 3 * time.Second
 
-// ErrPartial means that a result is missing the partitions of unreachable brokers.
+// ErrPartial means that a result is missing unavailable partitions.
 var ErrPartial = errors.New("pulsemq: the result is incomplete")
 
-// absences are the brokers and transaction coordinators that a partial Admin has left out.
+// absences are the partitions and transaction coordinators that a partial Admin has left out.
 type absences struct {
-	mu    sync.Mutex
-	nodes []uint32
+	mu         sync.Mutex
+	partitions map[partKey]error
 	// coordinators are partitions of proto.TransactionsTopic.
 	coordinators []uint32
 }
 
 // Partial returns an Admin for a single inspection of a cluster in which a broker may be down. Its
-// GroupOffsets, GroupOffsetsIn and DescribeQueue methods skip the partitions of an unresponsive
-// broker and do not contact that broker again. A regular Admin waits for a new leader instead, but
-// a partition with one replica cannot elect one. ListTransactions skips unavailable coordinators.
+// GroupOffsets and DescribeQueue methods skip a partition that stays unavailable for a few seconds,
+// and do not ask for it again. A regular Admin waits for a new leader instead, but a partition with
+// one replica cannot elect one. ListTransactions skips unavailable coordinators.
 // Call [Admin.Missing] afterward to find out whether anything was skipped.
 func (a *Admin) Partial() *Admin {
-	return &Admin{client: a.client, absent: &absences{}}
+	return &Admin{client: a.client, absent: &absences{partitions: map[partKey]error{}}}
 }
 
 // Missing returns an [ErrPartial] that lists what a partial Admin skipped, or nil if it skipped
@@ -42,12 +42,13 @@ func (a *Admin) Missing() error {
 	}
 	a.absent.mu.Lock()
 	defer a.absent.mu.Unlock()
-	if len(a.absent.nodes)+len(a.absent.coordinators) == 0 {
+	if len(a.absent.partitions)+len(a.absent.coordinators) == 0 {
 		return nil
 	}
 	err := ErrPartial
-	for _, node := range slices.Sorted(slices.Values(a.absent.nodes)) {
-		err = fmt.Errorf("%w: node %d is not responding, so the partitions it leads are missing", err, node)
+	if len(a.absent.partitions) > 0 {
+		// The cause is not wrapped, so that callers don't take the result for a failed call.
+		err = fmt.Errorf("%w: it lacks %v", err, missingError(a.absent.partitions))
 	}
 	if skipped := a.absent.coordinators; len(skipped) > 0 {
 		err = fmt.Errorf("%w: partitions %v of %s are unavailable, so the transactions that they coordinate are missing",
@@ -56,23 +57,19 @@ func (a *Admin) Missing() error {
 	return err
 }
 
-// askLeader is like askNode, but returns a nil response if a partial Admin skips the node.
-func askLeader[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
-	request proto.Message) (*R, error) {
-	if a.absent == nil || !a.client.cluster.Several() {
-		return askNode[R, P](ctx, a, node, request)
+// skip records partitions that later calls must not wait for again.
+func (x *absences) skip(partitions map[partKey]error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	maps.Copy(x.partitions, partitions)
+}
+
+// skipped reports whether an earlier call has skipped a partition. x is nil in a regular Admin.
+func (x *absences) skipped(key partKey) bool {
+	if x == nil {
+		return false
 	}
-	a.absent.mu.Lock()
-	defer a.absent.mu.Unlock()
-	if slices.Contains(a.absent.nodes, node) {
-		return nil, nil
-	}
-	short, cancel := context.WithTimeout(ctx, partialWait)
-	defer cancel()
-	answer, err := askNode[R, P](short, a, node, request)
-	if err != nil && ctx.Err() == nil && (errors.Is(err, ErrUnreachable) || short.Err() != nil) {
-		a.absent.nodes = append(a.absent.nodes, node)
-		return nil, nil
-	}
-	return answer, err
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.partitions[key] != nil
 }

@@ -1,8 +1,8 @@
 package pulsemq
 
 import (
-	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -143,46 +143,60 @@ func (a *Admin) ListGroups(ctx context.Context) iter.Seq2[GroupListing, error] {
 	}
 }
 
+// listGroups asks each coordinator for its groups, and checks that no partition was left out.
 func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) error {
-	nodes, err := a.groupNodes(ctx)
-	for _, node := range nodes {
-		for cursor := []byte(nil); ; {
-			answer, err := askNode[proto.ListGroupsResponse](ctx, a, node,
-				&proto.ListGroupsRequest{Cursor: cursor})
+	t, err := a.client.cluster.Refresh(ctx, groupsTopic)
+	if errors.Is(err, ErrUnknownTopic) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	missing := map[partKey]error{}
+	for number := range t.Partitions {
+		missing[partKey{groupsTopic, uint32(number)}] =
+			ErrPartitionUnavailable.Errorf("its groups cannot be listed, because it has no leader or its leader is changing")
+	}
+	asked := map[uint32]bool{0: true}
+	for number, p := range t.Partitions {
+		for cursor := []byte(nil); !asked[p.Leader]; asked[p.Leader] = len(cursor) == 0 {
+			page, err := askNode[proto.ListGroupsResponse](ctx, a, p.Leader, &proto.ListGroupsRequest{Cursor: cursor})
 			if err != nil {
-				return a.client.answeredBy(node, err)
+				return missingError(map[partKey]error{{groupsTopic, uint32(number)}: a.client.answeredBy(p.Leader, err)})
 			}
-			for _, g := range answer.Groups {
+			for _, g := range page.Groups {
 				if !each(GroupListing{Group: g.Group, Kind: g.Kind, State: g.State, Epoch: g.Epoch,
 					Members: int(g.Members)}) {
 					return nil
 				}
 			}
-			if cursor = answer.Cursor; len(cursor) == 0 {
-				break
+			for _, finished := range finishedBy(page, t, p.Leader) {
+				delete(missing, partKey{groupsTopic, finished})
 			}
+			cursor = page.Cursor
 		}
 	}
-	return err
+	if len(missing) > 0 {
+		return missingError(missing)
+	}
+	return nil
 }
 
-// groupNodes returns the brokers that coordinate groups.
-func (a *Admin) groupNodes(ctx context.Context) (nodes []uint32, err error) {
-	t, err := a.client.cluster.Refresh(ctx, groupsTopic)
-	if errors.Is(err, ErrUnknownTopic) {
-		return nil, nil
+// finishedBy returns the partitions of groupsTopic whose last group is on a node's page.
+func finishedBy(page *proto.ListGroupsResponse, t *cluster.Topic, node uint32) []uint32 {
+	last := len(t.Partitions) - 1
+	switch {
+	case page.Coverage != nil && len(page.Coverage.Topics) > 0:
+		return page.Coverage.Topics[0].Partitions
+	case page.Coverage != nil:
+	// Before 0.4, the cursor after a finished partition is the next one's number. There is no cursor after
+	// the last partition, so only the metadata says whether the node has listed that one.
+	case len(page.Cursor) == 2:
+		return []uint32{uint32(binary.BigEndian.Uint16(page.Cursor)) - 1}
+	case len(page.Cursor) == 0 && t.Partitions[last].Leader == node:
+		return []uint32{uint32(last)}
 	}
-	if err != nil {
-		return nil, err
-	}
-	seen := map[uint32]bool{0: true}
-	for _, p := range t.Partitions {
-		if !seen[p.Leader] {
-			seen[p.Leader] = true
-			nodes = append(nodes, p.Leader)
-		}
-	}
-	return nodes, nil
+	return nil
 }
 
 // DescribeGroup returns a group's members and their partitions.
@@ -225,69 +239,41 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	return err
 }
 
-// leaders returns the names of all topics (or only the given one) and the brokers that lead their
-// partitions.
-func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]string,
-	leaders map[uint32]bool, err error) {
-	names, leaders = map[TopicID]string{}, map[uint32]bool{}
-	for topic, err := range a.Topics(ctx) {
-		if err != nil {
-			return nil, nil, err
-		}
-		if only != "" && topic.Name != only {
-			continue
-		}
-		names[topic.ID] = topic.Name
-		for _, p := range topic.Partitions {
-			leaders[p.Leader] = true
-		}
-	}
-	delete(leaders, 0) // 0 stands for partitions without a leader
-	return names, leaders, nil
-}
-
 // GroupOffsets returns a group's progress in every partition that it has ever owned or committed
-// to, sorted by topic and partition.
+// to, sorted by topic and partition. The group may have an offset in any partition, so the call waits
+// for elections, and fails with the name of a partition that stays unavailable.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
-	return retried(ctx, a.client, func() ([]GroupOffset, error) {
-		return a.groupOffsets(ctx, group, "")
-	})
+	return a.GroupOffsetsIn(ctx, group, "")
 }
 
-// GroupOffsetsIn is like [Admin.GroupOffsets] for one topic. Only the brokers that lead that
-// topic's partitions need to be up.
+// GroupOffsetsIn is like [Admin.GroupOffsets] for one topic. Only that topic's partitions need to be
+// available.
 func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]GroupOffset, error) {
-	all, err := retried(ctx, a.client, func() ([]GroupOffset, error) {
-		return a.groupOffsets(ctx, group, topic)
-	})
-	return slices.DeleteFunc(all, func(o GroupOffset) bool { return o.Topic != topic }), err
-}
-
-func (a *Admin) groupOffsets(ctx context.Context, group, only string) ([]GroupOffset, error) {
-	names, leaders, err := a.leaders(ctx, only)
-	if err != nil {
-		return nil, err
-	}
+	s := survey[proto.FetchOffsetsResult]{admin: a,
+		ask: func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]proto.FetchOffsetsResult, *proto.Coverage, error) {
+			request := &proto.FetchOffsetsRequest{Group: group, All: named == nil}
+			for _, p := range named {
+				request.Items = append(request.Items,
+					proto.FetchOffsetsItem{TopicID: p.TopicID, Partition: p.Partition, OwnerEpoch: -1})
+			}
+			response, err := askNode[proto.FetchOffsetsResponse](ctx, a, node, request)
+			if err != nil {
+				return nil, nil, err
+			}
+			return response.Items, response.Coverage, nil
+		},
+		identify: func(r *proto.FetchOffsetsResult) (proto.TopicPartition, *proto.Error) {
+			return proto.TopicPartition{TopicID: r.TopicID, Partition: r.Partition}, &r.Error
+		}}
+	results, err := s.run(ctx, topic)
 	var all []GroupOffset
-	for node := range leaders {
-		answer, err := askLeader[proto.FetchOffsetsResponse](ctx, a, node,
-			&proto.FetchOffsetsRequest{Group: group, All: true})
-		if err != nil {
-			return nil, err
-		}
-		if answer == nil {
-			continue
-		}
-		for i := range answer.Items {
-			o := groupOffset(&answer.Items[i])
-			o.Topic = names[o.TopicID]
+	for i := range results {
+		if o := groupOffset(&results[i]); o.Committed >= 0 || o.OwnerEpoch >= 0 {
+			o.Topic = s.names[o.TopicID]
 			all = append(all, o)
 		}
 	}
-	slices.SortFunc(all, func(a, b GroupOffset) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return all, nil
+	return all, err
 }
 
 func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {

@@ -1,10 +1,8 @@
 package pulsemq
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -82,36 +80,32 @@ type QueueBlocker struct {
 }
 
 // DescribeQueue returns a queue group's state in every partition that it has started consuming,
-// sorted by topic and partition.
+// sorted by topic and partition. Like [Admin.GroupOffsets], it never leaves a partition out.
 func (a *Admin) DescribeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
-	return retried(ctx, a.client, func() ([]QueuePartition, error) {
-		return a.describeQueue(ctx, group)
-	})
+	return a.DescribeQueueIn(ctx, group, "")
 }
 
-func (a *Admin) describeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
-	names, leaders, err := a.leaders(ctx, "")
-	if err != nil {
-		return nil, err
-	}
+// DescribeQueueIn is like [Admin.DescribeQueue] for one topic. Only that topic's partitions need to be
+// available.
+func (a *Admin) DescribeQueueIn(ctx context.Context, group, topic string) ([]QueuePartition, error) {
+	s := survey[proto.QueuePartition]{admin: a,
+		ask: func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]proto.QueuePartition, *proto.Coverage, error) {
+			response, err := askNode[proto.DescribeQueueResponse](ctx, a, node,
+				&proto.DescribeQueueRequest{Group: group, All: named == nil, Items: named})
+			if err != nil {
+				return nil, nil, err
+			}
+			return response.Items, response.Coverage, nil
+		},
+		identify: func(r *proto.QueuePartition) (proto.TopicPartition, *proto.Error) {
+			return proto.TopicPartition{TopicID: r.TopicID, Partition: r.Partition}, &r.Error
+		}}
+	results, err := s.run(ctx, topic)
 	var all []QueuePartition
-	for node := range leaders {
-		answer, err := askLeader[proto.DescribeQueueResponse](ctx, a, node,
-			&proto.DescribeQueueRequest{Group: group, All: true})
-		if err != nil {
-			return nil, err
-		}
-		if answer == nil {
-			continue
-		}
-		for i := range answer.Items {
-			all = append(all, queuePartition(&answer.Items[i], names))
-		}
+	for i := range results {
+		all = append(all, queuePartition(&results[i], s.names))
 	}
-	slices.SortFunc(all, func(a, b QueuePartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return all, nil
+	return all, err
 }
 
 func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePartition {

@@ -140,7 +140,7 @@ func (a *Admin) startQueueGroup(ctx context.Context, group string,
 	for started := 0; started < len(topic.Partitions) && err == nil; {
 		time.Sleep(queueStartPoll)
 		var partitions []QueuePartition
-		partitions, err = a.DescribeQueue(ctx, group)
+		partitions, err = a.DescribeQueueIn(ctx, group, topic.Name)
 		if errors.Is(err, ErrUnknownGroup) { // it has not joined yet
 			err = ctx.Err()
 		}

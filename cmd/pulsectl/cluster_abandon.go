@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,8 +54,7 @@ cluster.force-controller.`,
 
 // abandonWarning describes the cost of the moves that abandoning a node causes.
 func abandonWarning(ctx context.Context, a *pulsemq.Admin, moves []operate.PlannedMove) string {
-	// If the broker cannot list the tiered topics, the warning assumes the worst.
-	topics, _ := a.DescribeRemote(ctx, "")
+	topics, err := a.DescribeRemote(ctx, "")
 	tiered := map[string]bool{core.GroupsTopic: len(topics) > 0} // it is uploaded once any topic is
 	for _, t := range topics {
 		tiered[t.Name] = tiered[t.Name] || t.Enabled
@@ -75,6 +75,9 @@ func abandonWarning(ctx context.Context, a *pulsemq.Admin, moves []operate.Plann
 	if restored > 0 {
 		warning += fmt.Sprintf("; %s will be restored from the bucket, without the messages that were not uploaded",
 			counted(restored, "tiered partition"))
+	}
+	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) {
+		warning += fmt.Sprintf("; tiered partitions are counted as lost, because they could not be listed: %v", err)
 	}
 	return warning
 }

@@ -177,9 +177,6 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	}
 	var lags []groupLag
 	for _, o := range offsets {
-		if o.Topic == "" || o.Err != nil {
-			continue // the topic was deleted concurrently
-		}
 		lags = append(lags, groupLag{Group: group, Topic: o.Topic, Partition: o.Partition,
 			Committed: o.Committed, End: o.HighWatermark, Lag: o.Lag(),
 			Member: readers[place{o.TopicID, o.Partition}]})

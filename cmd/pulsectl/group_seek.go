@@ -130,7 +130,7 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 // warnOfUnconsumedTopic warns if a queue group has never consumed a topic, because resetting its
 // offsets does not attach it to the topic.
 func (s *session) warnOfUnconsumedTopic(ctx context.Context, a *pulsemq.Admin, group, topic string) {
-	partitions, err := a.DescribeQueue(ctx, group)
+	partitions, err := a.DescribeQueueIn(ctx, group, topic)
 	if err == nil &&
 		!slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic == topic }) {
 		fmt.Fprintf(s.err,

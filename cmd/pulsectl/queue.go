@@ -81,9 +81,6 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 	}
 	var list []queuePartition
 	for _, p := range found {
-		if p.Topic == "" || p.Err != nil {
-			continue // the topic was deleted concurrently
-		}
 		one := queuePartition{group, p.Topic, p.Partition, p.LowOffset, p.HighOffset,
 			p.HighWatermark, p.Available, p.Leased, p.Delayed, p.Dying, p.Dead,
 			p.Window, p.WindowMax, []queueBlocker{}, nil, p.KeyWaiting, ""}

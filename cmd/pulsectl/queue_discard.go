@@ -88,7 +88,7 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 		return usagef("-p %d: topic %s has %s", f.partition, f.topic,
 			counted(len(d.Partitions), "partition"))
 	}
-	list, err := a.DescribeQueue(ctx, f.group)
+	list, err := a.DescribeQueueIn(ctx, f.group, f.topic)
 	if err != nil {
 		return err
 	}

@@ -48,14 +48,18 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 	if err != nil {
 		return err
 	}
+	var partial error
 	for _, q := range queues {
 		if q.Incomplete != "" {
 			fmt.Fprintf(s.err, "pulsectl: the counts of group %q are incomplete: %s\n", q.Group,
 				printable(q.Incomplete))
 		}
+		if q.Unavailable {
+			partial = cmp.Or(a.Missing(), pulsemq.ErrPartial)
+		}
 	}
 	if s.output == outputJSON {
-		return printJSON(s, queues...)
+		return cmp.Or(printJSON(s, queues...), partial)
 	}
 	t := topTable{header: []string{"GROUP", "TOPICS", "WORKERS", "READY", "IN FLIGHT", "RETRYING",
 		"SCHEDULED", "DEAD-LETTERED", "DEAD", "ACKS/S", "FAILS/S", "HELD BY"}}
@@ -71,7 +75,7 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 			q.InFlight, q.Retrying, q.Scheduled, deadLettered, q.Dead, acks, failures,
 			cmp.Or(q.Hold, "-"))
 	}
-	return s.table(t.header, t.rows)
+	return cmp.Or(s.table(t.header, t.rows), partial)
 }
 
 func listQueues(ctx context.Context, a *pulsemq.Admin) (queues []listedQueue, _ error) {

@@ -100,7 +100,7 @@ func (f *queuePurge) count(ctx context.Context, a *pulsemq.Admin) (map[string]*p
 	if err := wantQueueGroup(ctx, a, f.group); err != nil {
 		return nil, err
 	}
-	partitions, err := a.DescribeQueue(ctx, f.group)
+	partitions, err := a.DescribeQueueIn(ctx, f.group, f.topic)
 	if err != nil {
 		return nil, err
 	}

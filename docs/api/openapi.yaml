@@ -2804,6 +2804,9 @@ components:
           items:
             $ref: "#/components/schemas/RetryingJob"
           type: array
+        missing:
+          description: The partitions that are missing because they are unavailable.
+          type: string
         more:
           description: True if the limit cut the list short.
           type: boolean

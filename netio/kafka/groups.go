@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -12,6 +14,10 @@ import (
 func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
+	if lacksLeader(topic) {
+		s.answer(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
+		return
+	}
 	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
 		if s.reactor.CheckLeader(&topic.Partitions[i]) != nil {
 			continue
@@ -30,6 +36,12 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 			})
 	}
 	p.answer(response)
+}
+
+// lacksLeader reports whether a partition of a coordinators' topic has no leader. Each node lists only
+// the partitions that it leads, so a client would take the sum of their lists for complete.
+func lacksLeader(topic *core.Topic) bool {
+	return topic != nil && slices.ContainsFunc(topic.Partitions, func(p core.TopicPartition) bool { return p.Leader == 0 })
 }
 
 func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {

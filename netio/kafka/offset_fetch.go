@@ -31,20 +31,24 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 		}
 		groups = append(groups, g)
 	}
-	if !slices.ContainsFunc(groups,
-		func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }) {
-		s.fetchGroups(m, groups, true)
+	all := slices.ContainsFunc(groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+	s.checkView(all, func(current bool) { s.fetchGroups(m, groups, current) })
+}
+
+// checkView reports to next whether this node's metadata is current, if the request asks for all
+// offsets of a group. To find them, the coordinator asks the partition leaders that the metadata lists,
+// and a former leader would miss offsets that were committed on the new one.
+func (s *session) checkView(all bool, next func(current bool)) {
+	if !all {
+		next(true)
 		return
 	}
-	// To find all offsets of a group, the coordinator asks the partition leaders that this node's
-	// metadata lists. A former leader would miss offsets that were committed on the new leader, so
-	// first check that the metadata is current.
 	p, current := &plan{session: s}, false
 	p.admin(&mail.MetadataEpoch{}, func(a *mail.Answer, e *proto.Error) {
 		s.reactor.Refresh()
 		current = e == nil && s.reactor.View().Epoch() >= a.Body.(*mail.MetadataEpoch).Epoch
 	})
-	p.next(func() { s.fetchGroups(m, groups, current) })
+	p.next(func() { next(current) })
 }
 
 func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFetchRequestGroup,

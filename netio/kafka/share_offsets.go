@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,6 +13,11 @@ import (
 
 // describeShareOffsets returns the offset of a group's oldest unsettled record in each partition.
 func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
+	all := slices.ContainsFunc(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool { return g.Topics == nil })
+	s.checkView(all, func(current bool) { s.fetchShareOffsets(m, current) })
+}
+
+func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, viewIsCurrent bool) {
 	p := &plan{session: s}
 	requested := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
 		return g.GroupID
@@ -23,10 +29,13 @@ func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest)
 			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
 				Partitions: t.Partitions})
 		}
-		if found[i].Group = g.GroupID; g.Topics == nil {
-			p.fetchAllOffsets(false, &found[i])
-		} else {
+		switch found[i].Group = g.GroupID; {
+		case g.Topics != nil:
 			p.fetchOffsets(topics, false, &found[i])
+		case viewIsCurrent:
+			p.fetchAllOffsets(false, &found[i])
+		default:
+			found[i].ErrorCode = int16(codeCoordinatorLoading)
 		}
 	}
 	p.then(func() kmsg.Response {

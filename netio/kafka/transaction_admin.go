@@ -130,6 +130,9 @@ func (s *session) listTransactions(m *kmsg.ListTransactionsRequest) {
 	l := &transactionListing{session: s, filter: filter,
 		topic: s.reactor.View().TopicByName(core.TransactionsTopic)}
 	l.response.UnknownStateFilters = unknown
+	if lacksLeader(l.topic) {
+		l.fail(codeCoordinatorNotAvailable)
+	}
 	l.proceed()
 }
 

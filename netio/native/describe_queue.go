@@ -22,16 +22,12 @@ func (s *session) describeQueue(id uint64, p []byte) {
 		return
 	}
 	if m.All {
-		if len(m.Items) > 0 {
-			s.refuse(id,
-				proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries",
-					len(m.Items)))
-			return
-		}
-		parts := &allQueueParts{scope: topics, request: m}
-		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
-			sc.advance()
-		}
+		all := &survey[proto.QueuePartition]{scope: topics, group: m.Group, respond: allQueues,
+			request: mail.Request{Kind: mail.RequestQueues, Offset: core.Offset(m.RetryingFrom), RecordsMax: m.RetryingMax},
+			partitionOf: func(p *proto.QueuePartition) proto.TopicPartition {
+				return proto.TopicPartition{TopicID: p.TopicID, Partition: p.Partition}
+			}}
+		all.start(s, id, len(m.Items))
 		return
 	}
 	parts := &queueParts{scope: topics, request: m}
@@ -107,45 +103,9 @@ func fitting(list []proto.QueueBlocker, remaining int) []proto.QueueBlocker {
 // blockerBytes is slightly more than the encoded size of a proto.QueueBlocker without its strings.
 const blockerBytes = 64
 
-// allQueueParts collects a queue group's state from every shard.
-type allQueueParts struct {
-	scope   scope
-	request proto.DescribeQueueRequest
-	refusal *proto.Error
-	found   []proto.QueuePartition
-}
-
-func (o *allQueueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
-	q.Kind, q.Version, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueues, 1, -1,
-		o.scope.settings.RequestTimeout, o.request.Group
-	q.Offset, q.RecordsMax = core.Offset(o.request.RetryingFrom), o.request.RetryingMax
-	return core.ShardID(i), nil
-}
-
-func (o *allQueueParts) failed(_ int, e *proto.Error) {
-	o.scope.Stats.Fail(e.Code)
-	o.refusal = e
-}
-
-func (o *allQueueParts) answered(_ int, a *mail.Answer) {
-	o.found = append(o.found, a.Body.([]proto.QueuePartition)...)
-}
-
-func (o *allQueueParts) finish() proto.Message {
-	if o.refusal != nil {
-		return o.refusal
+func allQueues(found []proto.QueuePartition, coverage *proto.Coverage) proto.Message {
+	for i := range found {
+		boundBlockers(&found[i], len(found))
 	}
-	o.found = slices.DeleteFunc(o.found, func(p proto.QueuePartition) bool {
-		return o.scope.hides(p.TopicID)
-	})
-	slices.SortFunc(o.found, func(a, b proto.QueuePartition) int {
-		if c := slices.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {
-			return c
-		}
-		return int(a.Partition) - int(b.Partition)
-	})
-	for i := range o.found {
-		boundBlockers(&o.found[i], len(o.found))
-	}
-	return &proto.DescribeQueueResponse{Items: o.found}
+	return &proto.DescribeQueueResponse{Items: found, Coverage: coverage}
 }

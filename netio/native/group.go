@@ -138,29 +138,34 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	}
 	if topic == nil || number >= len(topic.Partitions) {
 		s.endPending(id)
-		s.push(id, &proto.ListGroupsResponse{})
+		s.push(id, &proto.ListGroupsResponse{Coverage: &proto.Coverage{}})
 		return
 	}
 	if s.listing == nil {
 		s.listing = make(map[uint64]groupPage)
 	}
-	s.listing[id] = groupPage{number, len(topic.Partitions)}
+	s.listing[id] = groupPage{topic, number}
 	s.sendGroup(id, m, &topic.Partitions[number])
 }
 
-// groupPage is the partition that a LIST_GROUPS is reading, and the number of partitions.
-type groupPage struct{ number, partitions int }
+// groupPage is the partition of core.GroupsTopic that a LIST_GROUPS is reading.
+type groupPage struct {
+	topic  *core.Topic
+	number int
+}
 
-// convertGroupCursor converts the cursor in a coordinator's page to the client's format.
+// convertGroupCursor converts the cursor in a coordinator's page to the client's format, and reports
+// whether the page finishes its partition.
 func (s *session) convertGroupCursor(id uint64, m *proto.ListGroupsResponse) {
 	page := s.listing[id]
 	delete(s.listing, id)
-	next := []byte{byte(page.number >> 8), byte(page.number)}
-	switch {
-	case len(m.Cursor) > 0:
-		m.Cursor = append(next, m.Cursor...)
-	case page.number+1 < page.partitions:
-		page.number++
-		m.Cursor = []byte{byte(page.number >> 8), byte(page.number)}
+	m.Coverage = &proto.Coverage{}
+	if len(m.Cursor) > 0 {
+		m.Cursor = append([]byte{byte(page.number >> 8), byte(page.number)}, m.Cursor...)
+		return
+	}
+	m.Coverage.Topics = []proto.CoveredTopic{{TopicID: page.topic.ID, Partitions: []uint32{uint32(page.number)}}}
+	if next := page.number + 1; next < len(page.topic.Partitions) {
+		m.Cursor = []byte{byte(next >> 8), byte(next)}
 	}
 }

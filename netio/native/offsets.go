@@ -1,8 +1,6 @@
 package native
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -123,16 +121,12 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 		return
 	}
 	if m.All {
-		if len(m.Items) > 0 {
-			s.refuse(id,
-				proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries",
-					len(m.Items)))
-			return
-		}
-		parts := &allOffsetParts{scope: topics, group: m.Group}
-		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
-			sc.advance()
-		}
+		all := &survey[mail.CursorState]{scope: topics, group: m.Group,
+			request: mail.Request{Kind: mail.RequestCursors}, respond: allOffsets,
+			partitionOf: func(c *mail.CursorState) proto.TopicPartition {
+				return proto.TopicPartition{TopicID: c.Topic, Partition: uint32(c.Number)}
+			}}
+		all.start(s, id, len(m.Items))
 		return
 	}
 	parts := &fetchOffsetParts{scope: topics, request: m}
@@ -193,45 +187,10 @@ func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
 	return r
 }
 
-// allOffsetParts collects a group's committed offsets from every shard.
-type allOffsetParts struct {
-	scope   scope
-	group   string
-	refusal *proto.Error
-	found   []mail.CursorState
-}
-
-func (o *allOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
-	q.Kind, q.Version, q.LeaderEpoch, q.Wait, q.Body = mail.RequestCursors, 1, -1,
-		o.scope.settings.RequestTimeout, o.group
-	return core.ShardID(i), nil
-}
-
-func (o *allOffsetParts) failed(_ int, e *proto.Error) {
-	o.scope.Stats.Fail(e.Code)
-	o.refusal = e
-}
-
-func (o *allOffsetParts) answered(_ int, a *mail.Answer) {
-	o.found = append(o.found, a.Body.([]mail.CursorState)...)
-}
-
-func (o *allOffsetParts) finish() proto.Message {
-	if o.refusal != nil {
-		return o.refusal
-	}
-	o.found = slices.DeleteFunc(o.found, func(c mail.CursorState) bool {
-		return o.scope.hides(c.Topic)
-	})
-	slices.SortFunc(o.found, func(a, b mail.CursorState) int {
-		if c := slices.Compare(a.Topic[:], b.Topic[:]); c != 0 {
-			return c
-		}
-		return int(a.Number) - int(b.Number)
-	})
-	response := &proto.FetchOffsetsResponse{Items: make([]proto.FetchOffsetsResult, len(o.found))}
-	for i := range o.found {
-		response.Items[i] = offsetsOf(&o.found[i])
+func allOffsets(found []mail.CursorState, coverage *proto.Coverage) proto.Message {
+	response := &proto.FetchOffsetsResponse{Items: make([]proto.FetchOffsetsResult, len(found)), Coverage: coverage}
+	for i := range found {
+		response.Items[i] = offsetsOf(&found[i])
 	}
 	return response
 }

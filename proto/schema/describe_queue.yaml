@@ -18,6 +18,8 @@ response:
   doc: Reports the state of each partition.
   fields:
     - {name: items, type: '[]queue_partition', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
+  tagged:
+    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
 structs:
   - name: queue_partition
     doc: The state of a queue group in one partition.

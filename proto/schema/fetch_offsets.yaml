@@ -17,6 +17,8 @@ response:
   doc: Reports the committed offsets.
   fields:
     - {name: items, type: '[]fetch_offsets_result', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
+  tagged:
+    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
 structs:
   - name: fetch_offsets_item
     doc: One requested partition.

@@ -50,6 +50,15 @@ structs:
     fields:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
+  - name: coverage
+    doc: The partitions that a response is complete for. Leaders can change while a client asks one broker after another, so the client must check that the responses cover every partition. If one is missing, it retries or reports that partition.
+    fields:
+      - {name: topics, type: '[]covered_topic', doc: 'The partitions by topic.'}
+  - name: covered_topic
+    doc: A topic with the partitions that a response is complete for.
+    fields:
+      - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+      - {name: partitions, type: '[]u32', doc: 'The partition numbers in ascending order.'}
   - name: partition_error
     doc: The error for one partition.
     fields:

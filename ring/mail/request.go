@@ -46,7 +46,7 @@ const (
 	// RequestCursor carries a *Cursor in Body for Partition.
 	RequestCursor
 	// RequestCursors asks a shard for a group's commits to all of the shard's partitions. Body is
-	// the group name, a string.
+	// a *Survey.
 	RequestCursors
 	// RequestLease adds Partition to lease subscription (Conn, ID). Body is a *Lease. The shard
 	// sends AnswerLease once the group's start is durable, and then AnswerLeased as records and
@@ -71,7 +71,7 @@ const (
 	// The response lists up to RecordsMax retrying jobs, starting at Offset.
 	RequestQueue
 	// RequestQueues asks a shard for a queue group's state in all of the shard's partitions where
-	// the group has started. Body is the group name, a string.
+	// the group has started. Body is a *Survey.
 	RequestQueues
 	// RequestLagging makes a shard collect the lagging voters from the shards of all nodes. The
 	// response is an AnswerAdmin with a Lagging in Body.

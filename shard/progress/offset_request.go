@@ -167,7 +167,7 @@ func (m *Shard) Committed(r *mail.Request) {
 		m.Refuse(r, port.ErrShuttingDown)
 		return
 	}
-	group := r.Body.(string)
+	group := r.Body.(*mail.Survey).Group
 	var found []mail.CursorState
 	for _, cs := range m.logs {
 		if s, _ := cs.Table.Get(group); s != cursor.None && !cs.Retired {

@@ -48,7 +48,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 		m.Refuse(r, port.ErrShuttingDown)
 		return
 	}
-	group := r.Body.(string)
+	group := r.Body.(*mail.Survey).Group
 	var found []proto.QueuePartition
 	for _, p := range m.partitions {
 		if q := p.byName[group]; q != nil && q.started() && !p.Retired {

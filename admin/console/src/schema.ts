@@ -857,6 +857,7 @@ export interface Replayed {
 
 export interface Retries {
   items: RetryingJob[];
+  missing?: string;
   more: boolean;
 }
 

@@ -95,6 +95,10 @@ func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.M
 			return nil, err
 		}
 		return s.describe(t), nil
+	case *proto.FetchOffsetsRequest:
+		return s.fetchOffsets(r), nil
+	case *proto.ListGroupsRequest:
+		return s.listGroups(r), nil
 	case *proto.DescribeTransactionsRequest: // each coordinator lists two IDs, one per page
 		id := fmt.Sprintf("%d-a", r.Partition)
 		if r.After == id {

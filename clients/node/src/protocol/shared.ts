@@ -281,6 +281,56 @@ export function writeTopicPartition(w: Writer, m: TopicPartition): void {
   w.noTags();
 }
 
+/**
+ * The partitions that a response is complete for. Leaders can change while a client asks one
+ * broker after another, so the client must check that the responses cover every partition. If
+ * one is missing, it retries or reports that partition.
+ */
+export interface Coverage {
+  /** The partitions by topic. */
+  topics: CoveredTopic[];
+}
+
+export function readCoverage(r: Reader): Coverage {
+  const m: Coverage = {
+    topics: r.list('coverage.topics', 18, () => readCoveredTopic(r)),
+  };
+  r.skipTags('coverage');
+  return m;
+}
+
+export function writeCoverage(w: Writer, m: Coverage): void {
+  w.list(m.topics, (x) => {
+    writeCoveredTopic(w, x);
+  });
+  w.noTags();
+}
+
+/** A topic with the partitions that a response is complete for. */
+export interface CoveredTopic {
+  /** The topic ID. */
+  topicId: string;
+  /** The partition numbers in ascending order. */
+  partitions: number[];
+}
+
+export function readCoveredTopic(r: Reader): CoveredTopic {
+  const m: CoveredTopic = {
+    topicId: r.topicId('covered_topic.topic_id'),
+    partitions: r.list('covered_topic.partitions', 4, () => r.u32('covered_topic.partitions')),
+  };
+  r.skipTags('covered_topic');
+  return m;
+}
+
+export function writeCoveredTopic(w: Writer, m: CoveredTopic): void {
+  w.topicId(m.topicId);
+  w.list(m.partitions, (x) => {
+    w.u32(x);
+  });
+  w.noTags();
+}
+
 /** The error for one partition. */
 export interface PartitionError {
   /** The topic ID. */

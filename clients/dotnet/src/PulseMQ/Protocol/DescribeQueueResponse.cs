@@ -13,6 +13,13 @@ public sealed record DescribeQueueResponse : IMessage<DescribeQueueResponse>
     /// </summary>
     public required IReadOnlyList<QueuePartition> Items { get; init; }
 
+    /// <summary>
+    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
+    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
+    /// `items`.
+    /// </summary>
+    public Coverage? Coverage { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 33;
 
@@ -29,7 +36,18 @@ public sealed record DescribeQueueResponse : IMessage<DescribeQueueResponse>
         {
             Items = r.List("describe_queue_response.items", 106, () => QueuePartition.Read(r)),
         };
-        r.SkipTags("describe_queue_response");
+        foreach (var tag in r.Tags("describe_queue_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Coverage = Coverage.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -37,6 +55,11 @@ public sealed record DescribeQueueResponse : IMessage<DescribeQueueResponse>
     public void Write(Writer w)
     {
         w.List(Items, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Coverage is { } coverage)
+        {
+            tags.Add(0, t => coverage.Write(t));
+        }
+        w.Tags(tags);
     }
 }

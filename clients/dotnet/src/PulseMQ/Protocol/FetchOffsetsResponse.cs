@@ -13,6 +13,13 @@ public sealed record FetchOffsetsResponse : IMessage<FetchOffsetsResponse>
     /// </summary>
     public required IReadOnlyList<FetchOffsetsResult> Items { get; init; }
 
+    /// <summary>
+    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
+    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
+    /// `items`.
+    /// </summary>
+    public Coverage? Coverage { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 24;
 
@@ -29,7 +36,18 @@ public sealed record FetchOffsetsResponse : IMessage<FetchOffsetsResponse>
         {
             Items = r.List("fetch_offsets_response.items", 70, () => FetchOffsetsResult.Read(r)),
         };
-        r.SkipTags("fetch_offsets_response");
+        foreach (var tag in r.Tags("fetch_offsets_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Coverage = Coverage.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -37,6 +55,11 @@ public sealed record FetchOffsetsResponse : IMessage<FetchOffsetsResponse>
     public void Write(Writer w)
     {
         w.List(Items, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Coverage is { } coverage)
+        {
+            tags.Add(0, t => coverage.Write(t));
+        }
+        w.Tags(tags);
     }
 }

@@ -13,6 +13,11 @@ public sealed record ListGroupsResponse : IMessage<ListGroupsResponse>
     /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
+    /// <summary>
+    /// The partitions of `__groups` whose last group is on this page. Absent before release 0.4.
+    /// </summary>
+    public Coverage? Coverage { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 26;
 
@@ -30,7 +35,18 @@ public sealed record ListGroupsResponse : IMessage<ListGroupsResponse>
             Groups = r.List("list_groups_response.groups", 16, () => ListedGroup.Read(r)),
             Cursor = r.Bytes("list_groups_response.cursor"),
         };
-        r.SkipTags("list_groups_response");
+        foreach (var tag in r.Tags("list_groups_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Coverage = Coverage.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -39,6 +55,11 @@ public sealed record ListGroupsResponse : IMessage<ListGroupsResponse>
     {
         w.List(Groups, x => x.Write(w));
         w.Bytes(Cursor);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Coverage is { } coverage)
+        {
+            tags.Add(0, t => coverage.Write(t));
+        }
+        w.Tags(tags);
     }
 }

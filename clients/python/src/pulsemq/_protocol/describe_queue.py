@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import Failure, TopicPartition
+from pulsemq._protocol.shared import Coverage, Failure, TopicPartition
 from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">I")
@@ -136,10 +136,14 @@ class DescribeQueueResponse(Message):
 
     items: One result per request item, in the same order. If `all` is set, results are
         sorted by topic ID and partition.
+    coverage: If `all` is set, the partitions that the broker searched. Absent before
+        release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it,
+        name the partition in `items`.
     """
 
     __slots__ = (
         "items",
+        "coverage",
     )
     COMMAND = 33
     VERSION = 1
@@ -148,20 +152,32 @@ class DescribeQueueResponse(Message):
     def __init__(
         self,
         items: list[QueuePartition],
+        coverage: Coverage | None = None,
     ) -> None:
         self.items = items
+        self.coverage = coverage
 
     @classmethod
     def read(cls, r: Reader) -> DescribeQueueResponse:
         items = [QueuePartition.read(r) for _ in range(r.count("describe_queue_response.items", 106))]
-        r.skip_tags("describe_queue_response")
-        return cls(items)
+        coverage: Coverage | None = None
+        for tag in r.tags("describe_queue_response"):
+            if tag == 0:
+                coverage = Coverage.read(r)
+            else:
+                r.skip_value()
+        return cls(items, coverage)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.items))
         for a_items in self.items:
             a_items.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.coverage is not None:
+            value = bytearray()
+            self.coverage.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class QueuePartition(Structure):

@@ -3,8 +3,8 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import Failure
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._protocol.shared import Coverage, Failure
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sIq")
 _L1 = Struct(">16sI")
@@ -62,10 +62,14 @@ class FetchOffsetsResponse(Message):
 
     items: One result per request item, in the same order. If `all` is set, results are
         sorted by topic ID and partition.
+    coverage: If `all` is set, the partitions that the broker searched. Absent before
+        release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it,
+        name the partition in `items`.
     """
 
     __slots__ = (
         "items",
+        "coverage",
     )
     COMMAND = 24
     VERSION = 1
@@ -74,20 +78,32 @@ class FetchOffsetsResponse(Message):
     def __init__(
         self,
         items: list[FetchOffsetsResult],
+        coverage: Coverage | None = None,
     ) -> None:
         self.items = items
+        self.coverage = coverage
 
     @classmethod
     def read(cls, r: Reader) -> FetchOffsetsResponse:
         items = [FetchOffsetsResult.read(r) for _ in range(r.count("fetch_offsets_response.items", 70))]
-        r.skip_tags("fetch_offsets_response")
-        return cls(items)
+        coverage: Coverage | None = None
+        for tag in r.tags("fetch_offsets_response"):
+            if tag == 0:
+                coverage = Coverage.read(r)
+            else:
+                r.skip_value()
+        return cls(items, coverage)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.items))
         for a_items in self.items:
             a_items.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.coverage is not None:
+            value = bytearray()
+            self.coverage.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class FetchOffsetsItem(Structure):

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Data, Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._protocol.shared import Coverage
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">I")
 _L1 = Struct(">BBqI")
@@ -63,11 +64,14 @@ class ListGroupsResponse(Message):
 
     groups: The groups.
     cursor: The cursor for the next page, or empty on the last page.
+    coverage: The partitions of `__groups` whose last group is on this page. Absent
+        before release 0.4.
     """
 
     __slots__ = (
         "groups",
         "cursor",
+        "coverage",
     )
     COMMAND = 26
     VERSION = 1
@@ -77,23 +81,35 @@ class ListGroupsResponse(Message):
         self,
         groups: list[ListedGroup],
         cursor: Data,
+        coverage: Coverage | None = None,
     ) -> None:
         self.groups = groups
         self.cursor = cursor
+        self.coverage = coverage
 
     @classmethod
     def read(cls, r: Reader) -> ListGroupsResponse:
         groups = [ListedGroup.read(r) for _ in range(r.count("list_groups_response.groups", 16))]
         cursor = r.bytes("list_groups_response.cursor")
-        r.skip_tags("list_groups_response")
-        return cls(groups, cursor)
+        coverage: Coverage | None = None
+        for tag in r.tags("list_groups_response"):
+            if tag == 0:
+                coverage = Coverage.read(r)
+            else:
+                r.skip_value()
+        return cls(groups, cursor, coverage)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.groups))
         for a_groups in self.groups:
             a_groups.write(b)
         put_bytes(b, self.cursor)
-        b.append(0)
+        tags = TagWriter()
+        if self.coverage is not None:
+            value = bytearray()
+            self.coverage.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class ListedGroup(Structure):

@@ -13,8 +13,8 @@ _L4 = Struct(">iq")
 _L5 = Struct(">qq")
 _L6 = Struct(">BB")
 _L7 = Struct(">16sI")
-_L8 = Struct(">q")
-_L9 = Struct(">16s")
+_L8 = Struct(">16s")
+_L9 = Struct(">q")
 _L10 = Struct(">Iq")
 _L11 = Struct(">III")
 _L12 = Struct(">qi")
@@ -380,6 +380,72 @@ class TopicPartition(Structure):
         b.append(0)
 
 
+class Coverage(Structure):
+    """The partitions that a response is complete for. Leaders can change while a client asks
+    one broker after another, so the client must check that the responses cover every
+    partition. If one is missing, it retries or reports that partition.
+
+    topics: The partitions by topic.
+    """
+
+    __slots__ = (
+        "topics",
+    )
+
+    def __init__(
+        self,
+        topics: list[CoveredTopic],
+    ) -> None:
+        self.topics = topics
+
+    @classmethod
+    def read(cls, r: Reader) -> Coverage:
+        topics = [CoveredTopic.read(r) for _ in range(r.count("coverage.topics", 18))]
+        r.skip_tags("coverage")
+        return cls(topics)
+
+    def write(self, b: bytearray) -> None:
+        put_uvarint(b, len(self.topics))
+        for a_topics in self.topics:
+            a_topics.write(b)
+        b.append(0)
+
+
+class CoveredTopic(Structure):
+    """A topic with the partitions that a response is complete for.
+
+    topic_id: The topic ID.
+    partitions: The partition numbers in ascending order.
+    """
+
+    __slots__ = (
+        "topic_id",
+        "partitions",
+    )
+
+    def __init__(
+        self,
+        topic_id: bytes,
+        partitions: list[int],
+    ) -> None:
+        self.topic_id = topic_id
+        self.partitions = partitions
+
+    @classmethod
+    def read(cls, r: Reader) -> CoveredTopic:
+        topic_id = r.one(_L8, "covered_topic.topic_id")
+        partitions = [r.one(_L1, "covered_topic.partitions") for _ in range(r.count("covered_topic.partitions", 4))]
+        r.skip_tags("covered_topic")
+        return cls(topic_id, partitions)
+
+    def write(self, b: bytearray) -> None:
+        b += _L8.pack(self.topic_id)
+        put_uvarint(b, len(self.partitions))
+        for a_partitions in self.partitions:
+            b += _L1.pack(a_partitions)
+        b.append(0)
+
+
 class PartitionError(Structure):
     """The error for one partition.
 
@@ -444,14 +510,14 @@ class GroupAssignment(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> GroupAssignment:
-        version = r.one(_L8, "group_assignment.version")
+        version = r.one(_L9, "group_assignment.version")
         settled = r.bool("group_assignment.settled")
         topics = [AssignedTopic.read(r) for _ in range(r.count("group_assignment.topics", 19))]
         r.skip_tags("group_assignment")
         return cls(version, settled, topics)
 
     def write(self, b: bytearray) -> None:
-        b += _L8.pack(self.version)
+        b += _L9.pack(self.version)
         b.append(self.settled)
         put_uvarint(b, len(self.topics))
         for a_topics in self.topics:
@@ -485,14 +551,14 @@ class AssignedTopic(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> AssignedTopic:
-        topic_id = r.one(_L9, "assigned_topic.topic_id")
+        topic_id = r.one(_L8, "assigned_topic.topic_id")
         name = r.text("assigned_topic.name")
         partitions = [AssignedPartition.read(r) for _ in range(r.count("assigned_topic.partitions", 13))]
         r.skip_tags("assigned_topic")
         return cls(topic_id, name, partitions)
 
     def write(self, b: bytearray) -> None:
-        b += _L9.pack(self.topic_id)
+        b += _L8.pack(self.topic_id)
         put_bytes(b, self.name.encode())
         put_uvarint(b, len(self.partitions))
         for a_partitions in self.partitions:
@@ -990,7 +1056,7 @@ class RemotePartition(Structure):
         blocking_transaction = r.text("remote_partition.blocking_transaction")
         fenced_by = r.text("remote_partition.fenced_by")
         verifying = r.bool("remote_partition.verifying")
-        verified_ms = r.one(_L8, "remote_partition.verified_ms")
+        verified_ms = r.one(_L9, "remote_partition.verified_ms")
         verify_error = r.text("remote_partition.verify_error")
         missing_objects = r.one(_L1, "remote_partition.missing_objects")
         missing_key = r.text("remote_partition.missing_key")
@@ -1051,7 +1117,7 @@ class RemotePartition(Structure):
         put_bytes(b, self.blocking_transaction.encode())
         put_bytes(b, self.fenced_by.encode())
         b.append(self.verifying)
-        b += _L8.pack(self.verified_ms)
+        b += _L9.pack(self.verified_ms)
         put_bytes(b, self.verify_error.encode())
         b += _L1.pack(self.missing_objects)
         put_bytes(b, self.missing_key.encode())

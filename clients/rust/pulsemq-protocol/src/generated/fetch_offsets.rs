@@ -53,20 +53,35 @@ pub struct FetchOffsetsResponse {
     /// One result per request item, in the same order. If `all` is set, results are sorted by
     /// topic ID and partition.
     pub items: Vec<FetchOffsetsResult>,
+    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
+    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
+    /// `items`.
+    pub coverage: Option<Coverage>,
 }
 
 impl Structure for FetchOffsetsResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             items: r.list("fetch_offsets_response.items", 70, FetchOffsetsResult::read)?,
+            ..Self::default()
         };
-        r.skip_tags("fetch_offsets_response")?;
+        r.tags("fetch_offsets_response", |tag, r| {
+            match tag {
+                0 => m.coverage = Some(Coverage::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_list(&self.items, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.coverage {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 

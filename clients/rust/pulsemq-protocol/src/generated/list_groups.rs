@@ -62,22 +62,35 @@ pub struct ListGroupsResponse {
     pub groups: Vec<ListedGroup>,
     /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
+    /// The partitions of `__groups` whose last group is on this page. Absent before release 0.4.
+    pub coverage: Option<Coverage>,
 }
 
 impl Structure for ListGroupsResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             groups: r.list("list_groups_response.groups", 16, ListedGroup::read)?,
             cursor: r.bytes("list_groups_response.cursor")?,
+            ..Self::default()
         };
-        r.skip_tags("list_groups_response")?;
+        r.tags("list_groups_response", |tag, r| {
+            match tag {
+                0 => m.coverage = Some(Coverage::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_list(&self.groups, |b, x| x.write(b));
         b.put_sized(&self.cursor);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.coverage {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -270,6 +270,56 @@ impl Structure for TopicPartition {
     }
 }
 
+/// The partitions that a response is complete for. Leaders can change while a client asks one
+/// broker after another, so the client must check that the responses cover every partition. If
+/// one is missing, it retries or reports that partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Coverage {
+    /// The partitions by topic.
+    pub topics: Vec<CoveredTopic>,
+}
+
+impl Structure for Coverage {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            topics: r.list("coverage.topics", 18, CoveredTopic::read)?,
+        };
+        r.skip_tags("coverage")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_list(&self.topics, |b, x| x.write(b));
+        b.put_no_tags();
+    }
+}
+
+/// A topic with the partitions that a response is complete for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CoveredTopic {
+    /// The topic ID.
+    pub topic_id: [u8; 16],
+    /// The partition numbers in ascending order.
+    pub partitions: Vec<u32>,
+}
+
+impl Structure for CoveredTopic {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            topic_id: r.topic_id("covered_topic.topic_id")?,
+            partitions: r.list("covered_topic.partitions", 4, |r| r.u32("covered_topic.partitions"))?,
+        };
+        r.skip_tags("covered_topic")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.extend_from_slice(self.topic_id.as_slice());
+        b.put_list(&self.partitions, |b, x| b.put_number(*x));
+        b.put_no_tags();
+    }
+}
+
 /// The error for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionError {

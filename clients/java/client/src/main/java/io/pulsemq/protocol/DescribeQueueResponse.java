@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -10,19 +11,44 @@ import java.util.List;
  *
  * @param items One result per request item, in the same order. If `all` is set, results are
  *     sorted by topic ID and partition.
+ * @param coverage If `all` is set, the partitions that the broker searched. Absent before
+ *     release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name
+ *     the partition in `items`.
  */
 public record DescribeQueueResponse(
-    List<QueuePartition> items) {
+    List<QueuePartition> items,
+    Coverage coverage) {
+  /** Omits the tagged fields. */
+  public DescribeQueueResponse(
+      List<QueuePartition> items) {
+    this(items, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeQueueResponse withCoverage(Coverage coverage) {
+    return new DescribeQueueResponse(items, coverage);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeQueueResponse read(Reader r) {
     List<QueuePartition> items = r.list("describe_queue_response.items", 106, () -> QueuePartition.read(r));
-    r.skipTags("describe_queue_response");
-    return new DescribeQueueResponse(items);
+    Coverage coverage = null;
+    for (Reader.TaggedFields tags = r.tags("describe_queue_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> coverage = Coverage.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new DescribeQueueResponse(items, coverage);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.list(items, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (coverage != null) {
+      tags.add(0, t -> coverage.write(t));
+    }
+    w.tags(tags);
   }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -11,22 +12,47 @@ import java.util.List;
  *
  * @param groups The groups.
  * @param cursor The cursor for the next page, or empty on the last page.
+ * @param coverage The partitions of `__groups` whose last group is on this page. Absent
+ *     before release 0.4.
  */
 public record ListGroupsResponse(
     List<ListedGroup> groups,
-    ByteBuffer cursor) {
+    ByteBuffer cursor,
+    Coverage coverage) {
+  /** Omits the tagged fields. */
+  public ListGroupsResponse(
+      List<ListedGroup> groups,
+      ByteBuffer cursor) {
+    this(groups, cursor, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ListGroupsResponse withCoverage(Coverage coverage) {
+    return new ListGroupsResponse(groups, cursor, coverage);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ListGroupsResponse read(Reader r) {
     List<ListedGroup> groups = r.list("list_groups_response.groups", 16, () -> ListedGroup.read(r));
     ByteBuffer cursor = r.bytes("list_groups_response.cursor");
-    r.skipTags("list_groups_response");
-    return new ListGroupsResponse(groups, cursor);
+    Coverage coverage = null;
+    for (Reader.TaggedFields tags = r.tags("list_groups_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> coverage = Coverage.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new ListGroupsResponse(groups, cursor, coverage);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.list(groups, x -> x.write(w));
     w.bytes(cursor);
-    w.noTags();
+    Tags tags = new Tags();
+    if (coverage != null) {
+      tags.add(0, t -> coverage.write(t));
+    }
+    w.tags(tags);
   }
 }

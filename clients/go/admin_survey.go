@@ -1,0 +1,181 @@
+package pulsemq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// surveyItemsMax limits the partitions that one request of a survey names.
+const surveyItemsMax = 1000
+
+// A survey collects a group's state from every partition. Leaders can change while it asks one broker
+// after another, so it keeps track of the partitions that no response has covered yet.
+type survey[T any] struct {
+	admin *Admin
+	// ask requests the named partitions from a broker, or all that it leads if none are named.
+	ask func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]T, *proto.Coverage, error)
+	// identify returns a result's partition and error.
+	identify func(*T) (proto.TopicPartition, *proto.Error)
+
+	names   map[TopicID]string
+	results map[proto.TopicPartition]*T // nil if the group doesn't use the partition
+	missing map[partKey]error           // in the last round
+}
+
+// run returns the results of all topics, or only of the given one, sorted by topic and partition. It
+// waits for elections, and fails if a partition stays unavailable. A partial Admin skips that partition.
+func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
+	a := s.admin
+	s.names, s.results = map[TopicID]string{}, map[proto.TopicPartition]*T{}
+	var last error
+	for r, began := (failover{client: a.client}), time.Now(); ; {
+		err := s.round(ctx, only)
+		incomplete := err == nil && len(s.missing) > 0
+		if incomplete {
+			err = missingError(s.missing)
+		}
+		if err == nil {
+			break
+		}
+		if ctx.Err() == nil || last == nil {
+			last = err // an interrupted round doesn't know which partition is at fault
+		}
+		skip := incomplete && a.absent != nil && ctx.Err() == nil
+		if (!skip || time.Since(began) < partialWait) && r.again(ctx, err) {
+			continue
+		}
+		if skip && ctx.Err() == nil {
+			a.absent.skip(s.missing)
+			break
+		}
+		if ctx.Err() != nil && !errors.Is(last, ctx.Err()) {
+			last = fmt.Errorf("%w: %w", last, ctx.Err())
+		}
+		return nil, last
+	}
+	var all []T
+	for _, p := range slices.SortedFunc(maps.Keys(s.results), func(p, q proto.TopicPartition) int {
+		return cmp.Or(cmp.Compare(s.names[p.TopicID], s.names[q.TopicID]), cmp.Compare(p.Partition, q.Partition))
+	}) {
+		if s.results[p] != nil {
+			all = append(all, *s.results[p])
+		}
+	}
+	return all, nil
+}
+
+// round asks the current leaders for the partitions that have no result yet.
+func (s *survey[T]) round(ctx context.Context, only string) error {
+	s.missing = map[partKey]error{}
+	pending := map[uint32][]proto.TopicPartition{}
+	for topic, err := range s.admin.Topics(ctx) {
+		if err != nil {
+			return err
+		}
+		if only != "" && topic.Name != only {
+			continue
+		}
+		s.names[topic.ID] = topic.Name
+		for _, p := range topic.Partitions {
+			id := proto.TopicPartition{TopicID: topic.ID, Partition: p.Number}
+			if _, done := s.results[id]; !done && !s.admin.absent.skipped(partKey{topic.Name, p.Number}) {
+				pending[p.Leader] = append(pending[p.Leader], id)
+			}
+		}
+	}
+	for node, partitions := range pending {
+		err := error(ErrPartitionUnavailable.Errorf("the partition currently has no leader"))
+		if node != 0 {
+			if err = s.askLeader(ctx, node, partitions); err == nil {
+				continue
+			}
+			if !leaderless(err) && !errors.Is(err, context.DeadlineExceeded) {
+				return err // the request is rejected, whichever partition it is about
+			}
+			err = fmt.Errorf("node %d is not responding: %w", node, s.admin.client.answeredBy(node, err))
+		}
+		for _, p := range partitions {
+			if _, done := s.results[p]; !done {
+				s.missing[partKey{s.names[p.TopicID], p.Partition}] = err
+			}
+		}
+	}
+	return nil
+}
+
+// askLeader asks a broker for all its partitions, and then by name for the expected ones that it did not
+// cover. A broker before 0.4 covers none.
+func (s *survey[T]) askLeader(ctx context.Context, node uint32, expected []proto.TopicPartition) error {
+	if s.admin.absent != nil && s.admin.client.cluster.Several() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, partialWait)
+		defer cancel()
+	}
+	items, coverage, err := s.ask(ctx, node, nil)
+	if err != nil {
+		return err
+	}
+	found := map[proto.TopicPartition]*T{}
+	for i := range items {
+		p, _ := s.identify(&items[i])
+		found[p] = &items[i]
+	}
+	covered := coveredBy(coverage)
+	var uncovered []proto.TopicPartition
+	for _, p := range expected {
+		if covered[p] {
+			s.results[p] = found[p]
+		} else {
+			uncovered = append(uncovered, p)
+		}
+	}
+	for named := range slices.Chunk(uncovered, surveyItemsMax) {
+		if items, _, err = s.ask(ctx, node, named); err != nil {
+			return err
+		}
+		if len(items) != len(named) {
+			return ErrInternal.Errorf("the broker returned %d results for %d partitions", len(items), len(named))
+		}
+		for i, p := range named {
+			switch _, e := s.identify(&items[i]); e.Code {
+			case proto.CodeNone:
+				s.results[p] = &items[i]
+			case ErrUnknownGroup, ErrGroupKindMismatch, ErrUnknownTopic:
+				s.results[p] = nil
+			default:
+				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.answeredBy(node, e)
+			}
+		}
+	}
+	return nil
+}
+
+// coveredBy returns the set of partitions in a coverage, which may be nil.
+func coveredBy(c *proto.Coverage) map[proto.TopicPartition]bool {
+	covered := map[proto.TopicPartition]bool{}
+	for i := 0; c != nil && i < len(c.Topics); i++ {
+		for _, number := range c.Topics[i].Partitions {
+			covered[proto.TopicPartition{TopicID: c.Topics[i].TopicID, Partition: number}] = true
+		}
+	}
+	return covered
+}
+
+// missingError names the first of the partitions that a result lacks, and wraps its error.
+func missingError(missing map[partKey]error) error {
+	first := slices.MinFunc(slices.Collect(maps.Keys(missing)), func(a, b partKey) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.number, b.number))
+	})
+	more := ""
+	if len(missing) > 1 {
+		more = fmt.Sprintf(" (and %d more)", len(missing)-1)
+	}
+	return fmt.Errorf("topic %q partition %d%s: %w", first.topic, first.number, more, missing[first])
+}

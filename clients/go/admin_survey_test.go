@@ -1,0 +1,81 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// movingCluster returns a cluster in which node 1 leads both partitions of a topic, and loses partition 0
+// to node 2 after the client has read the metadata.
+func movingCluster(t *testing.T, topic string, old bool) *fakebroker.Cluster {
+	c := fake(t, 2)
+	if c.Create(topic, 2); old {
+		c.OmitCoverage()
+	}
+	c.MoveLeader(topic, 1, 1)
+	move := sync.OnceFunc(func() { c.MoveLeader(topic, 0, 2) })
+	c.SetFault(func(request proto.Message) fakebroker.Fault {
+		if request.Command() == proto.CommandFetchOffsets || request.Command() == proto.CommandListGroups {
+			move()
+		}
+		return fakebroker.Fault{}
+	})
+	return c
+}
+
+func withOldAndNewBrokers(t *testing.T, test func(t *testing.T, old bool)) {
+	t.Run("0.3", func(t *testing.T) { test(t, true) })
+	t.Run("current", func(t *testing.T) { test(t, false) })
+}
+
+func TestGroupOffsetsIncludeAPartitionWhoseLeaderMoves(t *testing.T) {
+	withOldAndNewBrokers(t, func(t *testing.T, old bool) {
+		offsets, err := connect(t, movingCluster(t, "t", old)).Admin().GroupOffsets(within(t), "g")
+		if err != nil || len(offsets) != 2 || offsets[0].Committed != 7 || offsets[1].Partition != 1 {
+			t.Errorf("got %+v and %v, want both partitions", offsets, err)
+		}
+	})
+}
+
+func TestListGroupsIncludesAPartitionWhoseLeaderMoves(t *testing.T) {
+	withOldAndNewBrokers(t, func(t *testing.T, old bool) {
+		var names []string
+		for g, err := range connect(t, movingCluster(t, groupsTopic, old)).Admin().ListGroups(within(t)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			names = append(names, g.Group)
+		}
+		if slices.Sort(names); !slices.Equal(names, []string{"g0", "g1"}) {
+			t.Errorf("got the groups %v, want g0 and g1", names)
+		}
+	})
+}
+
+func TestGroupOffsetsNameAPartitionWithoutALeader(t *testing.T) {
+	c := fake(t, 2)
+	c.Create("t", 2)
+	c.MoveLeader("t", 1, 0)
+	a := connect(t, c).Admin()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	const name = `topic "t" partition 1`
+	if _, err := a.GroupOffsets(ctx, "g"); !errors.Is(err, ErrPartitionUnavailable) || !strings.Contains(err.Error(), name) {
+		t.Errorf("got %v, want an error that names the partition", err)
+	}
+	a = a.Partial()
+	if offsets, err := a.GroupOffsets(within(t), "g"); err != nil || len(offsets) != 1 {
+		t.Errorf("a partial Admin got %+v and %v, want partition 0", offsets, err)
+	}
+	if err := a.Missing(); !errors.Is(err, ErrPartial) || !strings.Contains(err.Error(), name) {
+		t.Errorf("Missing returned %v, want the partition's name", err)
+	}
+}
