@@ -1,6 +1,7 @@
 package ceiling
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -18,7 +19,6 @@ type Disk struct {
 	// FileBytes is the size of the test file. Like the broker's journal, the file is filled once
 	// and then overwritten in a loop.
 	FileBytes int64
-	Duration  time.Duration
 }
 
 // Operation is one kind of access.
@@ -36,6 +36,11 @@ type Access struct {
 	Operation Operation
 	Bytes     int // per operation; a multiple of sectorBytes
 	InFlight  int
+}
+
+func (a Access) String() string {
+	name := [...]string{Write: "write, O_DIRECT", WriteSync: "write+fdatasync", Read: "read, O_DIRECT"}[a.Operation]
+	return fmt.Sprintf("%s, %d KiB, %d in flight", name, a.Bytes>>10, a.InFlight)
 }
 
 // NewFiles measures writes to files that are preallocated but were never written, like the broker's

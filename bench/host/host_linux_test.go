@@ -48,12 +48,12 @@ func TestSettingsOfABroker(t *testing.T) {
 }
 
 func TestPageIsSummedByName(t *testing.T) {
-	page, err := parsePage(strings.NewReader("# HELP a text\n# TYPE a counter\na{shard=\"0\"} 1.5\na{shard=\"1 2\"} 2\nprocess_cpu_seconds_total 1.25\nprocess_resident_memory_bytes 4096\n"))
+	page, err := ParsePage(strings.NewReader("# HELP a text\n# TYPE a counter\na{shard=\"0\"} 1.5\na{shard=\"1 2\"} 2\nprocess_cpu_seconds_total 1.25\nprocess_resident_memory_bytes 4096\n"))
 	if err != nil || page["a"] != 3.5 ||
 		page.Usage() != (Usage{CPU: 1250 * time.Millisecond, Resident: 4096}) {
 		t.Errorf("%v, %v", page, err)
 	}
-	if _, err := parsePage(strings.NewReader("a x\n")); err == nil {
+	if _, err := ParsePage(strings.NewReader("a x\n")); err == nil {
 		t.Error("a page of words is read")
 	}
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,59 +13,54 @@ import (
 	"time"
 )
 
+// pageTimeout and pageBytesMax limit a scrape. With many partitions, the metrics take megabytes.
 const (
-	// pageTimeout and pageBytesMax limit a scrape. With many partitions, the metrics take
-	// megabytes.
 	pageTimeout  = 10 * time.Second
 	pageBytesMax = 256 << 20
-
-	settingsBytesMax = 1 << 20
 )
 
 // Page holds a broker's metrics by name. Series with labels are summed.
 type Page map[string]float64
 
-// ReadPage scrapes the metrics from an admin address.
-func ReadPage(ctx context.Context, admin string) (Page, error) {
+// Get returns the response body for a path on an admin address.
+func Get(ctx context.Context, admin, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/metrics", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("read the metrics from %s: %s", admin, answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("read %s from the broker at %s: %s", path, admin, response.Status)
 	}
-	return parsePage(io.LimitReader(answer.Body, pageBytesMax))
+	return io.ReadAll(io.LimitReader(response.Body, pageBytesMax))
+}
+
+// ReadPage scrapes the metrics from an admin address.
+func ReadPage(ctx context.Context, admin string) (Page, error) {
+	text, err := Get(ctx, admin, "/metrics")
+	if err != nil {
+		return nil, err
+	}
+	return ParsePage(bytes.NewReader(text))
 }
 
 // ReadSettings returns a broker's effective settings by key.
-func ReadSettings(ctx context.Context, admin string) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/config", nil)
-	if err != nil {
-		return nil, err
+func ReadSettings(ctx context.Context, admin string) (settings map[string]string, err error) {
+	text, err := Get(ctx, admin, "/config")
+	if err == nil {
+		err = json.Unmarshal(text, &settings)
 	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	settings := make(map[string]string)
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("read the settings of the broker at %s: %s", admin, answer.Status)
-	}
-	return settings, json.NewDecoder(io.LimitReader(answer.Body,
-		settingsBytesMax)).Decode(&settings)
+	return settings, err
 }
 
-func parsePage(r io.Reader) (Page, error) {
+// ParsePage reads metrics in the Prometheus text format.
+func ParsePage(r io.Reader) (Page, error) {
 	page := make(Page)
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)

@@ -119,6 +119,14 @@ func (s *Server) CPUTime() time.Duration {
 	return u.CPU
 }
 
+// RestartCold restarts the broker, and evicts its files from the page cache while it is down.
+func (s *Server) RestartCold() error {
+	if err := errors.Join(s.Terminate(), s.DropCaches()); err != nil {
+		return err
+	}
+	return s.Start()
+}
+
 // DropCaches evicts the broker's files from the page cache, so that reads go to the disk.
 func (s *Server) DropCaches() error {
 	return filepath.WalkDir(s.Data, func(name string, entry fs.DirEntry, err error) error {

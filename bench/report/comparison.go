@@ -1,9 +1,9 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -20,9 +20,25 @@ type Row struct {
 	Seconds  float64  `json:"seconds"`         // time taken by the row
 }
 
-// Add adds a figure.
-func (r *Row) Add(what, unit string, values []float64, floor *Bound) {
-	r.Figures = append(r.Figures, NewFigure(what, unit, values, floor))
+// Add adds one value per run to a figure, and creates the figure if the row lacks it.
+func (r *Row) Add(what, unit string, values []float64) {
+	if f := r.Figure(what); f != nil {
+		*f = NewFigure(what, unit, append(f.Values, values...), f.Floor)
+	} else {
+		r.Figures = append(r.Figures, NewFigure(what, unit, values, nil))
+	}
+}
+
+// Record adds the value of one run to a figure.
+func (r *Row) Record(what, unit string, value float64) { r.Add(what, unit, []float64{value}) }
+
+// Latest describes the last value of the row's first figures, for a progress message.
+func (r *Row) Latest() string {
+	var parts []string
+	for _, f := range r.Figures[:min(len(r.Figures), 4)] {
+		parts = append(parts, f.label()+": "+amount(f.Values[len(f.Values)-1], f.Unit)+" "+f.Unit)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // Figure returns the figure with a name, or nil.
@@ -53,13 +69,18 @@ func NewComparison(title string, runs int, each time.Duration,
 	return &Comparison{Title: title, Runs: runs, Duration: each.Seconds(), Environment: environment}
 }
 
-// WriteJSON writes the table as one object.
-func (c *Comparison) WriteJSON(w io.Writer) error {
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", "  ")
-	return encoder.Encode(c)
+// Row returns the row with a name, and adds it if it is missing. The result is valid until another
+// row is added.
+func (c *Comparison) Row(name string) *Row {
+	at := slices.IndexFunc(c.Rows, func(r Row) bool { return r.Name == name })
+	if at < 0 {
+		at, c.Rows = len(c.Rows), append(c.Rows, Row{Name: name})
+	}
+	return &c.Rows[at]
 }
+
+// WriteJSON writes the table as one object.
+func (c *Comparison) WriteJSON(w io.Writer) error { return writeJSON(w, c) }
 
 // WriteTable prints the comparison as a text table.
 func (c *Comparison) WriteTable(w io.Writer) error {

@@ -1,3 +1,3 @@
-// Package report formats benchmark results as text, Markdown and JSON, with the context needed to
-// interpret and reproduce them.
+// Package report formats benchmark results as text, Markdown, JSON and SVG charts, with the context
+// needed to interpret and reproduce them.
 package report

@@ -48,6 +48,11 @@ func (e Environment) Public(command string) Environment {
 	return e
 }
 
+var filePath = regexp.MustCompile(`(\.{0,2}/[\w.@+-]+){2,}`)
+
+// WithoutPaths removes the paths from an error message, so that a report doesn't reveal them.
+func WithoutPaths(text string) string { return filePath.ReplaceAllString(text, "PATH") }
+
 // Broker holds the information that the broker reports about itself.
 type Broker struct {
 	Addresses      string            `json:"addresses"`

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // Figure is one measured quantity of several runs.
@@ -64,6 +65,23 @@ func NewFigure(what, unit string, values []float64, floor *Bound) Figure {
 	return f
 }
 
+// Check compares the median with a regression threshold, which may be nil.
+func (f *Figure) Check(floor *Bound) { *f = NewFigure(f.What, f.Unit, f.Values, floor) }
+
+// Median returns the median of the values, or 0 if there are none.
+func Median(values []float64) float64 { return NewFigure("", "", values, nil).Median }
+
+// Ratios divides each value by the baseline of the same run.
+func Ratios(values, baselines []float64) (ratios []float64) {
+	for i := range min(len(values), len(baselines)) {
+		ratios = append(ratios, values[i]/baselines[i])
+	}
+	return ratios
+}
+
+// Millis converts a duration to milliseconds.
+func Millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
 // Text formats a bound for a table. It returns "" for nil.
 func (b *Bound) Text(unit string) string {
 	word, value := "at most", 0.0
@@ -77,7 +95,7 @@ func (b *Bound) Text(unit string) string {
 	}
 	text := strconv.FormatFloat(value, 'f', -1, 64)
 	if value >= 1000 {
-		text = grouped(int64(math.Round(value)))
+		text = Grouped(int64(math.Round(value)))
 	}
 	return word + " " + text + " " + unit
 }
@@ -88,7 +106,7 @@ func amount(v float64, unit string) string {
 	case math.IsNaN(v):
 		return "-"
 	case unit == UnitRecords, unit == UnitOperations, unit == UnitRequests:
-		return grouped(int64(math.Round(v)))
+		return Grouped(int64(math.Round(v)))
 	case unit == UnitBytes, unit == UnitMemory:
 		return fmt.Sprintf("%.1f", v)
 	case unit == UnitObjects:

@@ -34,8 +34,12 @@ func TestComparisonIsWrittenThreeWays(t *testing.T) {
 		Environment{CPUModel: "a processor", Cores: 2, Kernel: "Linux 6", FileSystem: "ext4",
 			Command: "pulsebench table"})
 	row := Row{Name: "batch", Workload: "batches", Commands: []string{"bin/pulsebench produce"}}
-	row.Add("broker", UnitRecords, []float64{3_000_000, 2_000_000, 4_000_000}, AtLeast(3_500_000))
-	row.Add("of the echo ceiling", UnitShare, []float64{0.5, 0.4, 0.6}, AtLeast(0.4))
+	for _, run := range [][2]float64{{3e6, 0.5}, {2e6, 0.4}, {4e6, 0.6}} {
+		row.Record("broker", UnitRecords, run[0])
+		row.Record("of the echo ceiling", UnitShare, run[1])
+	}
+	row.Figures[0].Check(AtLeast(3_500_000))
+	row.Figures[1].Check(AtLeast(0.4))
 	c.Rows = append(c.Rows, row, Row{Name: "restart", Workload: "a restart",
 		Skipped: "no broker of its own"})
 	var table, page, text bytes.Buffer

@@ -18,14 +18,6 @@ func memoryBytes() uint64 {
 	return n
 }
 
-func kernel() string {
-	var name unix.Utsname
-	if unix.Uname(&name) != nil {
-		return ""
-	}
-	return unix.ByteSliceToString(name.Sysname[:]) + " " + unix.ByteSliceToString(name.Release[:])
-}
-
 // fileSystem returns a directory's file system type, or "" if it is unknown.
 func fileSystem(dir string) string {
 	var stat unix.Statfs_t

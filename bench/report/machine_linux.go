@@ -33,14 +33,6 @@ func memoryBytes() uint64 {
 	return uint64(info.Totalram) * uint64(info.Unit)
 }
 
-func kernel() string {
-	var name unix.Utsname
-	if unix.Uname(&name) != nil {
-		return ""
-	}
-	return unix.ByteSliceToString(name.Sysname[:]) + " " + unix.ByteSliceToString(name.Release[:])
-}
-
 // fileSystem returns a directory's file system and device, such as "ext4 on /dev/vda1", or "" if
 // they are unknown.
 func fileSystem(dir string) string {

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// grouped formats an integer with thousands separators.
-func grouped(n int64) string {
+// Grouped formats an integer with thousands separators.
+func Grouped(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	first := 0
 	if n < 0 {

@@ -22,13 +22,14 @@ func (c *Comparison) WriteMarkdown(w io.Writer, pictures ...Picture) error {
 		fmt.Fprintf(&b, "\n![%s](%s)\n", p.Of, p.Name)
 	}
 	c.writeFigures(&b)
-	b.WriteString("\n## Commands\n\nTo repeat a workload against a running broker, add `--brokers`.\n\n```\n")
+	var commands []string
 	for i := range c.Rows {
-		for _, command := range c.Rows[i].Commands {
-			b.WriteString(command + "\n")
-		}
+		commands = append(commands, c.Rows[i].Commands...)
 	}
-	b.WriteString("```\n")
+	if len(commands) > 0 {
+		fmt.Fprintf(&b, "\n## Commands\n\nTo repeat a workload against a running broker, add `--brokers`.\n\n```\n%s\n```\n",
+			strings.Join(commands, "\n"))
+	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -40,11 +41,13 @@ func (c *Comparison) writeContext(b *strings.Builder) {
 		"%s, %d cores, %s of memory, %s %s, %s. The broker, baseline and load generator share this machine.\n",
 		or(env.CPUModel), env.Cores, bytesText(float64(env.Memory)), or(env.Kernel), env.Arch,
 		or(env.FileSystem))
+	fmt.Fprintf(b, "Version %s, built with %s, measured %s. %s", env.Version, env.Go,
+		env.Time.Format("2006-01-02 15:04 UTC"), medians(c.Runs))
+	if c.Duration > 0 {
+		fmt.Fprintf(b, " of %g s, unless a row says otherwise", c.Duration)
+	}
 	fmt.Fprintf(b,
-		"Version %s, built with %s, measured %s. %s of %g s, unless a row says otherwise.\nThe broker alternates with its baseline.\n",
-		env.Version, env.Go, env.Time.Format("2006-01-02 15:04 UTC"), medians(c.Runs), c.Duration)
-	fmt.Fprintf(b,
-		"Every produced record was read back and verified. The broker runs with %s.\n\n```\n%s\n```\n",
+		".\nThe broker alternates with its baseline. Every run was verified. The broker runs with %s.\n\n```\n%s\n```\n",
 		settings(c.BrokerArguments), env.Command)
 }
 

@@ -59,10 +59,10 @@ func (p *Progress) draw(what string, count func() (records, errors int64)) {
 		case now := <-ticker.C:
 			records, refused := count()
 			line := fmt.Sprintf("%s  %3.0f s  %s records  %s/s", what, now.Sub(start).Seconds(),
-				grouped(records),
-				grouped(int64(float64(records-before)/now.Sub(last).Seconds())))
+				Grouped(records),
+				Grouped(int64(float64(records-before)/now.Sub(last).Seconds())))
 			if refused > 0 {
-				line += fmt.Sprintf("  %s rejected", grouped(refused))
+				line += fmt.Sprintf("  %s rejected", Grouped(refused))
 			}
 			fmt.Fprintf(p.out, "\r%-*s", width, line)
 			before, last, width = records, now, max(width, len(line))

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -75,12 +74,7 @@ func (s *Sweep) Public(command string) *Sweep {
 }
 
 // WriteJSON writes the sweep as one object.
-func (s *Sweep) WriteJSON(w io.Writer) error {
-	encoder := json.NewEncoder(w)
-	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", "  ")
-	return encoder.Encode(s)
-}
+func (s *Sweep) WriteJSON(w io.Writer) error { return writeJSON(w, s) }
 
 // WriteTable prints the steps in their order.
 func (s *Sweep) WriteTable(w io.Writer) error {
@@ -98,7 +92,7 @@ func (s *Sweep) WriteTable(w io.Writer) error {
 			verdict = step.Why
 		}
 		fmt.Fprintf(t, "%s\t%g\t%s\t%.1f%%\t%.1f\t%s\t%s\t%s\t%s\t  %s\n",
-			grouped(int64(step.Offered)), step.Seconds, grouped(int64(step.Offered*step.Achieved)),
+			Grouped(int64(step.Offered)), step.Seconds, Grouped(int64(step.Offered*step.Achieved)),
 			100*step.Achieved,
 			step.Result.MegabytesPerSecond, millis(l.P50), millis(l.P99), millis(l.P999),
 			millis(l.P9999), verdict)
@@ -108,7 +102,7 @@ func (s *Sweep) WriteTable(w io.Writer) error {
 	}
 	knee := "no rate passed"
 	if s.Knee > 0 {
-		knee = fmt.Sprintf("saturation point: %s records/s", grouped(int64(s.Knee)))
+		knee = fmt.Sprintf("saturation point: %s records/s", Grouped(int64(s.Knee)))
 	}
 	if s.Omitted {
 		knee += " or more (higher rates do not fit on the disk)"

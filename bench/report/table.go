@@ -20,13 +20,13 @@ func (r *Result) WriteTable(w io.Writer) error {
 	}
 
 	load, env := &r.Workload, &r.Environment
-	row("throughput", "%s records/s, %.1f MB/s", grouped(int64(r.RecordsPerSecond)),
+	row("throughput", "%s records/s, %.1f MB/s", Grouped(int64(r.RecordsPerSecond)),
 		r.MegabytesPerSecond)
 	size := ""
 	if load.RecordBytes > 0 {
 		size = " of " + bytesText(float64(load.RecordBytes))
 	}
-	row("records", "%s%s in %.2f s", grouped(r.Records), size, r.Seconds)
+	row("records", "%s%s in %.2f s", Grouped(r.Records), size, r.Seconds)
 	row("CPU time", "pulsebench %.2f s, %.0f%% of a core", r.CPUSeconds,
 		100*r.CPUSeconds/max(r.Seconds, 1e-9))
 	if r.BrokerCPUSeconds > 0 {
@@ -44,8 +44,8 @@ func (r *Result) WriteTable(w io.Writer) error {
 	}
 	if r.ReadBack != nil {
 		row("read back", "%s records in %.2f s: %s records/s, %.1f MB/s",
-			grouped(r.ReadBack.Records), r.ReadBack.Seconds,
-			grouped(int64(r.ReadBack.RecordsPerSecond)), r.ReadBack.MegabytesPerSecond)
+			Grouped(r.ReadBack.Records), r.ReadBack.Seconds,
+			Grouped(int64(r.ReadBack.RecordsPerSecond)), r.ReadBack.MegabytesPerSecond)
 	}
 	if r.Failure != "" {
 		row("not verified", "%s", r.Failure)
@@ -60,13 +60,13 @@ func (r *Result) WriteTable(w io.Writer) error {
 		row("", "%s", place)
 	}
 	if r.ForeignRecords > 0 {
-		row("", "%s records that pulsebench did not send", grouped(r.ForeignRecords))
+		row("", "%s records that pulsebench did not send", Grouped(r.ForeignRecords))
 	}
 	row("rejected", "%s", r.refusals())
 	if r.Unsent > 0 {
 		row("not sent",
 			"%s scheduled requests were still waiting at the end; their wait is included in the latency",
-			grouped(r.Unsent))
+			Grouped(r.Unsent))
 	}
 
 	row("", "")
@@ -87,7 +87,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 		row("broker settings", "%s", strings.Join(some, " "))
 	}
 	row("window", "%s and %s requests per connection",
-		bytesText(float64(env.Broker.WindowBytes)), grouped(int64(env.Broker.WindowRequests)))
+		bytesText(float64(env.Broker.WindowBytes)), Grouped(int64(env.Broker.WindowRequests)))
 	row("CPU", "%s, %d cores", or(env.CPUModel), env.Cores)
 	row("memory", "%s", bytesText(float64(env.Memory)))
 	row("kernel", "%s %s", or(env.Kernel), env.Arch)
@@ -135,7 +135,7 @@ func (r *Result) client() string {
 	load := &r.Workload
 	pace := "unlimited rate"
 	if load.Rate > 0 {
-		pace = fmt.Sprintf("%s records/s offered", grouped(int64(load.Rate)))
+		pace = fmt.Sprintf("%s records/s offered", Grouped(int64(load.Rate)))
 	}
 	if load.Client == "sdk" {
 		var who []string
@@ -174,9 +174,9 @@ func (r *Result) refusals() string {
 	}
 	var codes []string
 	for _, code := range slices.Sorted(maps.Keys(r.ErrorsByCode)) {
-		codes = append(codes, fmt.Sprintf("%s %s", code, grouped(r.ErrorsByCode[code])))
+		codes = append(codes, fmt.Sprintf("%s %s", code, Grouped(r.ErrorsByCode[code])))
 	}
-	return fmt.Sprintf("%s requests: %s", grouped(r.Errors), strings.Join(codes, ", "))
+	return fmt.Sprintf("%s requests: %s", Grouped(r.Errors), strings.Join(codes, ", "))
 }
 
 func or(text string) string {

@@ -35,8 +35,6 @@ func RecordTimeline(ticks <-chan time.Time, clock, count func() int64) (stop fun
 
 // summary describes how much a nonempty timeline varies.
 func (t Timeline) summary() string {
-	sorted := slices.Sorted(slices.Values(t))
-	n := len(sorted)
-	return fmt.Sprintf("slowest %s, median %s, fastest %s records/s", grouped(int64(sorted[0])),
-		grouped(int64(sorted[(n-1)/2]+sorted[n/2])/2), grouped(int64(sorted[n-1])))
+	return fmt.Sprintf("slowest %s, median %s, fastest %s records/s", Grouped(int64(slices.Min(t))),
+		Grouped(int64(Median(t))), Grouped(int64(slices.Max(t))))
 }

@@ -20,10 +20,10 @@ func records(offsets ...int64) (some []pulsemq.Record) {
 // count as lost, and repeated ones as duplicates.
 func TestOffsetsLeftOutAndReadAgainAreCounted(t *testing.T) {
 	survey := ledger.NewSurvey()
-	c := &Consumers{spec: ConsumersSpec{Account: survey, Records: 9}, places: make([]place, 1)}
-	one, other := &consumer{tally: load.NewTally()}, &consumer{tally: load.NewTally()}
+	c := &Consumers{members: members{spec: ConsumersSpec{Account: survey}, records: 9}, places: make([]place, 1)}
+	one, other := &member{tally: load.NewTally()}, &member{tally: load.NewTally()}
 	for _, part := range []struct {
-		of   *consumer
+		of   *member
 		some []pulsemq.Record
 	}{
 		{one, records(0, 1, 2)},
@@ -40,7 +40,7 @@ func TestOffsetsLeftOutAndReadAgainAreCounted(t *testing.T) {
 		t.Errorf("%v, want 2 lost and 3 duplicated", v)
 	}
 	if !c.enough() || c.read.Load() != 9 {
-		t.Errorf("%d of %d records were read", c.read.Load(), c.spec.Records)
+		t.Errorf("%d of %d records were read", c.read.Load(), c.records)
 	}
 	if err := c.take(one, []pulsemq.Record{{Partition: 1}}, 0); err == nil {
 		t.Error("a partition that was not there before is read")

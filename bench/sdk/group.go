@@ -21,12 +21,12 @@ const (
 )
 
 // seek resets a group's offsets to the start of the run.
-func seek(ctx context.Context, client *pulsemq.Client, group, topic string, from []int64) error {
+func seek(ctx context.Context, client *pulsemq.Client, spec ConsumersSpec) error {
 	offsets := make(map[uint32]int64)
-	for p, offset := range from {
+	for p, offset := range spec.From {
 		offsets[uint32(p)] = offset
 	}
-	return client.Admin().SeekGroup(ctx, group, topic, offsets, false)
+	return client.Admin().SeekGroup(ctx, spec.Group, spec.Topic, offsets, false)
 }
 
 // watchStall ends a run whose group has made no progress for too long.

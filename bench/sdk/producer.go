@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/ledger"
-	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -18,26 +17,12 @@ import (
 // closeTimeout limits the wait for outstanding results.
 const closeTimeout = 60 * time.Second
 
-// ProducerSpec configures a producer.
-type ProducerSpec struct {
-	Brokers      string
-	Version      string // of this program
-	Topic        string
-	Run          payload.Run
-	Number       int
-	RecordBytes  int
-	Compression  pulsemq.Compression
-	BatchRecords int // 0 uses the SDK's default
-	InFlight     int // batches per partition; 0 uses the SDK's default
-	Stream       *ledger.Stream
-	Pace         load.Pace
-	Budget       *load.Budget // in records
-	Clock        load.Clock
-}
-
 // producer sends records from one goroutine. The SDK reports their results on other goroutines.
 type producer struct {
-	spec     ProducerSpec
+	spec     ProducersSpec
+	number   int
+	stream   *ledger.Stream
+	budget   *load.Budget // in records; shared by all producers
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 	tally    *load.Tally
@@ -56,9 +41,8 @@ type pending struct {
 }
 
 // connectProducer creates a separate client, so that producers do not share connections.
-func connectProducer(ctx context.Context, spec ProducerSpec) (*producer, error) {
-	client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
-		pulsemq.ClientVersion(spec.Version))
+func connectProducer(ctx context.Context, spec ProducersSpec, number int, budget *load.Budget) (*producer, error) {
+	client, err := connect(ctx, spec.Brokers)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +53,8 @@ func connectProducer(ctx context.Context, spec ProducerSpec) (*producer, error) 
 	if spec.InFlight > 0 {
 		options = append(options, pulsemq.ProducerInFlight(spec.InFlight))
 	}
-	p := &producer{spec: spec, client: client, tally: load.NewTally()}
+	p := &producer{spec: spec, number: number, stream: spec.Ledger.Stream(number), budget: budget,
+		client: client, tally: load.NewTally()}
 	if p.producer, err = client.NewProducer(options...); err != nil {
 		client.Close()
 		return nil, err
@@ -78,8 +63,8 @@ func connectProducer(ctx context.Context, spec ProducerSpec) (*producer, error) 
 }
 
 // run sends until the schedule or the budget ends, and waits for every result.
-func (p *producer) run(ctx context.Context) error {
-	schedule := p.spec.Pace.Schedule(p.spec.Number)
+func (p *producer) run(ctx context.Context, pace load.Pace) error {
+	schedule := pace.Schedule(p.number)
 	sendErr := p.send(ctx, &schedule)
 	closeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
@@ -116,7 +101,7 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 			}
 			continue
 		}
-		if !p.spec.Budget.Take() {
+		if !p.budget.Take() {
 			return nil
 		}
 		schedule.Sent()
@@ -124,8 +109,8 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 		if err != nil {
 			return nil // run reports it
 		}
-		waiting.counter, waiting.due = p.spec.Stream.Send(), due
-		mark := payload.Mark{Records: 1, Run: p.spec.Run, Producer: uint32(p.spec.Number),
+		waiting.counter, waiting.due = p.stream.Send(), due
+		mark := payload.Mark{Records: 1, Run: p.spec.Run, Producer: uint32(p.number),
 			Counter: waiting.counter, Sent: due}
 		mark.Put(message.Value)
 		if err := p.producer.SendAsync(ctx, &message, waiting.done); err != nil {
@@ -165,13 +150,13 @@ func (w *pending) result(r pulsemq.Result, err error) {
 		if !known || !code.Retriable() {
 			p.err = fmt.Errorf("a record was not stored: %w", err)
 		}
-		p.spec.Budget.Return()
+		p.budget.Return()
 		return
 	}
 	if r.Offset == pulsemq.OffsetUnknown {
-		p.spec.Stream.Expect(counter)
+		p.stream.Expect(counter)
 	} else {
-		p.spec.Stream.Ack(counter, ledger.Place{Partition: r.Partition, BaseOffset: r.Offset})
+		p.stream.Ack(counter, ledger.Place{Partition: r.Partition, BaseOffset: r.Offset})
 	}
 	load.Record(p.tally.Latency, now-due)
 	p.tally.Records.Add(1)

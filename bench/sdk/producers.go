@@ -14,14 +14,13 @@ import (
 // ProducersSpec configures a set of producers.
 type ProducersSpec struct {
 	Brokers      string
-	Version      string
 	Topic        string
 	Run          payload.Run
 	Producers    int
 	RecordBytes  int
 	Compression  pulsemq.Compression
-	BatchRecords int
-	InFlight     int
+	BatchRecords int // 0 uses the SDK's default
+	InFlight     int // batches per partition; 0 uses the SDK's default
 	Rate         float64
 	Duration     time.Duration // 0: until Records are stored
 	Records      int64         // 0: for Duration
@@ -44,13 +43,7 @@ func OpenProducers(ctx context.Context, spec ProducersSpec) (*Producers, error) 
 		budget = load.NewBudget(spec.Records)
 	}
 	for i := range spec.Producers {
-		one, err := connectProducer(ctx, ProducerSpec{
-			Brokers: spec.Brokers, Version: spec.Version, Topic: spec.Topic, Run: spec.Run,
-			Number:      i,
-			RecordBytes: spec.RecordBytes, Compression: spec.Compression,
-			BatchRecords: spec.BatchRecords, InFlight: spec.InFlight,
-			Stream: spec.Ledger.Stream(i), Budget: budget, Clock: spec.Clock,
-		})
+		one, err := connectProducer(ctx, spec, i, budget)
 		if err != nil {
 			p.Close()
 			return nil, err
@@ -68,9 +61,8 @@ func (p *Producers) Run(ctx context.Context) error {
 	pace := load.NewPace(p.start, p.spec.Duration, p.spec.Rate, 1, p.spec.Producers)
 	var running sync.WaitGroup
 	for _, one := range p.producers {
-		one.spec.Pace = pace
 		running.Go(func() {
-			if err := one.run(ctx); err != nil {
+			if err := one.run(ctx, pace); err != nil {
 				cancel(err)
 			}
 		})

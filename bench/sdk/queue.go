@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,12 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"github.com/pulsemq/pulsemq/bench/ledger"
-	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/load"
-	"github.com/pulsemq/pulsemq/bench/payload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -22,42 +17,20 @@ import (
 // acksMax limits a worker's acknowledgments in flight.
 const acksMax = 1 << 14
 
-// QueueSpec configures the workers of a queue group.
-type QueueSpec struct {
-	Brokers string
-	Version string
-	Topic   string
-	Queue   string // the group's name
-	Members int
-	// messages leased to each worker at a time; 0 uses the SDK's default
-	Prefetch int
-	From     []int64 // start offset by partition; its length is the partition count
-	To       []int64 // end offset by partition; nil runs until stopped
-	Account  load.Account
-	Filler   []byte // the expected value after the mark; nil if unknown
-	EndToEnd bool
-	Clock    load.Clock
-}
-
-// Queue is a queue group whose workers acknowledge each message individually. Each has its own
-// client.
+// Queue is a queue group whose workers acknowledge each message individually.
 type Queue struct {
-	spec       QueueSpec
-	members    []*queueMember
+	members
+	workers    []worker
 	deliveries *ledger.Deliveries
-	records    int64 // to acknowledge; 0 is unlimited
 	acked      atomic.Int64
 }
 
-// queueMember is a worker. Unless noted, its fields belong to the polling goroutine.
-type queueMember struct {
-	client  *pulsemq.Client
-	queue   *pulsemq.QueueConsumer
-	latency *hdrhistogram.Histogram // end to end
-	foreign int64
-	acks    chan ack
-
-	tally *load.Tally // of the goroutine that waits for acknowledgements
+// worker is a member of a queue group. Its tally belongs to the goroutine that waits for
+// acknowledgments, and its other fields to the polling goroutine.
+type worker struct {
+	*member
+	queue *pulsemq.QueueConsumer
+	acks  chan ack
 }
 
 // ack is an acknowledgment in flight.
@@ -68,41 +41,24 @@ type ack struct {
 }
 
 // OpenQueue resets the group's offsets to the start of the run, and joins its workers.
-func OpenQueue(ctx context.Context, spec QueueSpec) (_ *Queue, err error) {
-	q := &Queue{spec: spec, deliveries: ledger.NewDeliveries(spec.From)}
-	defer func() {
-		if err != nil {
-			q.Close()
-		}
-	}()
-	for p := range spec.To {
-		q.records += max(spec.To[p]-spec.From[p], 0)
+func OpenQueue(ctx context.Context, spec ConsumersSpec) (*Queue, error) {
+	q := &Queue{members: members{spec: spec}, deliveries: ledger.NewDeliveries(spec.From)}
+	options := []pulsemq.QueueOption{pulsemq.QueueTopics(spec.Topic), pulsemq.QueueClientName("pulsebench")}
+	if spec.Prefetch > 0 {
+		options = append(options, pulsemq.QueuePrefetch(spec.Prefetch))
 	}
-	for i := range spec.Members {
-		client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
-			pulsemq.ClientVersion(spec.Version))
-		if err != nil {
-			return nil, err
-		}
-		q.members = append(q.members, &queueMember{client: client, tally: load.NewTally(),
-			latency: load.NewLatency(), acks: make(chan ack, acksMax)})
+	return q, q.open(ctx, spec.Consumers, func(i int, m *member) error {
 		if i == 0 {
-			if err := beginQueue(ctx, client, spec); err != nil {
-				return nil, err
+			if err := beginQueue(ctx, m.client, spec); err != nil {
+				return err
 			}
 		}
-	}
-	for _, m := range q.members {
-		options := []pulsemq.QueueOption{pulsemq.QueueTopics(spec.Topic),
-			pulsemq.QueueClientName("pulsebench")}
-		if spec.Prefetch > 0 {
-			options = append(options, pulsemq.QueuePrefetch(spec.Prefetch))
+		queue, err := m.client.NewQueueConsumer(spec.Group, options...)
+		if err == nil {
+			q.workers, m.close = append(q.workers, worker{m, queue, make(chan ack, acksMax)}), queue.Close
 		}
-		if m.queue, err = m.client.NewQueueConsumer(spec.Queue, options...); err != nil {
-			return nil, err
-		}
-	}
-	return q, nil
+		return err
+	})
 }
 
 // joinCheck is the time between checks on a joining worker.
@@ -110,8 +66,8 @@ const joinCheck = 5 * time.Millisecond
 
 // beginQueue resets the group's offsets. A worker first joins and leaves to create the group,
 // because setting offsets for an unknown group would create a consumer group.
-func beginQueue(ctx context.Context, client *pulsemq.Client, spec QueueSpec) error {
-	first, err := client.NewQueueConsumer(spec.Queue, pulsemq.QueueTopics(spec.Topic),
+func beginQueue(ctx context.Context, client *pulsemq.Client, spec ConsumersSpec) error {
+	first, err := client.NewQueueConsumer(spec.Group, pulsemq.QueueTopics(spec.Topic),
 		pulsemq.QueueStartNone())
 	if err != nil {
 		return err
@@ -130,7 +86,7 @@ func beginQueue(ctx context.Context, client *pulsemq.Client, spec QueueSpec) err
 	if err := errors.Join(err, first.Close(closing)); err != nil {
 		return err
 	}
-	return seek(ctx, client, spec.Queue, spec.Topic, spec.From)
+	return seek(ctx, client, spec)
 }
 
 // Run runs the workers until everything is acknowledged. Without end offsets, it runs until ctx is
@@ -143,7 +99,7 @@ func (q *Queue) Run(ctx context.Context) error {
 	defer stop()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, stop) })()
 	var running sync.WaitGroup
-	for _, m := range q.members {
+	for _, m := range q.workers {
 		running.Go(func() {
 			defer close(m.acks)
 			if err := q.poll(ctx, m); ctx.Err() == nil {
@@ -158,7 +114,7 @@ func (q *Queue) Run(ctx context.Context) error {
 	}
 	if q.records > 0 {
 		running.Go(func() {
-			watchStall(ctx, cancel, &q.acked, fmt.Sprintf("queue group %q", q.spec.Queue),
+			watchStall(ctx, cancel, &q.acked, fmt.Sprintf("queue group %q", q.spec.Group),
 				q.records)
 		})
 	}
@@ -173,7 +129,7 @@ func (q *Queue) Run(ctx context.Context) error {
 }
 
 // poll receives and acknowledges messages. It returns the error that stopped it.
-func (q *Queue) poll(ctx context.Context, m *queueMember) error {
+func (q *Queue) poll(ctx context.Context, m worker) error {
 	for {
 		message, err := m.queue.Poll(ctx)
 		if err != nil {
@@ -186,7 +142,7 @@ func (q *Queue) poll(ctx context.Context, m *queueMember) error {
 			return fmt.Errorf("partition %d of topic %q: offset %d was delivered, but is not part of this run",
 				at.Partition, q.spec.Topic, at.BaseOffset)
 		case q.deliveries.Deliver(at):
-			q.record(m, message, at, now)
+			q.verify(m.member, message.Value, at, now)
 		default:
 			q.spec.Account.Again(at, 1)
 		}
@@ -194,26 +150,8 @@ func (q *Queue) poll(ctx context.Context, m *queueMember) error {
 	}
 }
 
-// record verifies a message.
-func (q *Queue) record(m *queueMember, message *pulsemq.QueueMessage, at ledger.Place, now int64) {
-	mark, ok := payload.ReadMark(message.Value)
-	if !ok {
-		m.foreign++
-		return
-	}
-	if mark.Index != 0 || !q.spec.Account.Find(mark, at) {
-		return
-	}
-	if q.spec.Filler != nil && !bytes.Equal(message.Value[payload.MarkBytes:], q.spec.Filler) {
-		q.spec.Account.Damage(at, "the record's value differs from what was sent")
-	}
-	if q.spec.EndToEnd {
-		load.Record(m.latency, now-mark.Sent)
-	}
-}
-
 // await waits until an acknowledgement is on the broker's disk.
-func (q *Queue) await(ctx context.Context, m *queueMember, a ack, cancel context.CancelCauseFunc) {
+func (q *Queue) await(ctx context.Context, m worker, a ack, cancel context.CancelCauseFunc) {
 	if err := a.settling.Wait(ctx); err != nil {
 		if code, ok := proto.CodeOf(err); ok {
 			m.tally.Refuse(code)
@@ -229,50 +167,4 @@ func (q *Queue) await(ctx context.Context, m *queueMember, a ack, cancel context
 	if n := q.acked.Add(1); q.records > 0 && n == q.records {
 		cancel(load.ErrEnough)
 	}
-}
-
-// Tally returns the combined statistics. Latency is from receiving a message until its
-// acknowledgment is on disk.
-func (q *Queue) Tally() *load.Tally {
-	sum := load.Merge(q.Tallies())
-	if q.spec.EndToEnd {
-		sum.EndToEnd = load.NewLatency()
-		for _, m := range q.members {
-			sum.EndToEnd.Merge(m.latency)
-		}
-	}
-	return sum
-}
-
-// Tallies returns each worker's statistics.
-func (q *Queue) Tallies() []*load.Tally {
-	var tallies []*load.Tally
-	for _, m := range q.members {
-		tallies = append(tallies, m.tally)
-	}
-	return tallies
-}
-
-// Foreign is the number of messages that no run of this program sent.
-func (q *Queue) Foreign() (n int64) {
-	for _, m := range q.members {
-		n += m.foreign
-	}
-	return n
-}
-
-// Close stops the workers concurrently, and closes their clients.
-func (q *Queue) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
-	defer cancel()
-	var closing sync.WaitGroup
-	for _, m := range q.members {
-		closing.Go(func() {
-			if m.queue != nil {
-				_ = m.queue.Close(ctx) // an error does not affect the result
-			}
-			m.client.Close()
-		})
-	}
-	closing.Wait()
 }

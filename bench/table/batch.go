@@ -19,7 +19,7 @@ const (
 
 // batched returns a row that alternates between the no-op server and the broker, and also measures
 // the raw disk.
-func batched(durability string) func(context.Context, *Table, *report.Row) error {
+func batched(durability string) measureFunc {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
 		if err := t.pairs(ctx, row, with(batchArgs, "--durability="+durability),
 			newFiles); err != nil || t.Brokers != "" {
@@ -31,26 +31,23 @@ func batched(durability string) func(context.Context, *Table, *report.Row) error
 		if durability == "sync" {
 			what, access.Operation = "raw writes with fdatasync to new files", ceiling.WriteSync
 		}
-		var raw []float64
-		for i := range t.Runs {
+		files := ceiling.NewFiles{Dir: t.Dir, Files: newFiles, FileBytes: newFileBytes}
+		err := t.repeat(row, func() error {
 			if err := t.awaitQuietDisk(ctx, t.Dir); err != nil {
 				return err
 			}
-			m, err := (ceiling.NewFiles{Dir: t.Dir, Files: newFiles,
-				FileBytes: newFileBytes}).Measure(ctx, access, t.Duration)
-			if err != nil {
-				if ctx.Err() == nil {
-					row.Notes = append(row.Notes,
-						"raw writes to new files could not be measured")
-				}
-				return ctx.Err()
+			m, err := files.Measure(ctx, access, t.Duration)
+			if err == nil {
+				row.Record(what, report.UnitBytes, m.MegabytesPerSecond())
 			}
-			raw = append(raw, m.MegabytesPerSecond())
-			t.progress(row, i, "%s: %.1f MB/s", what, m.MegabytesPerSecond())
+			return err
+		})
+		note := fmt.Sprintf("%s: %d files, %d KiB at a time, %d in flight",
+			what, newFiles, access.Bytes>>10, newFilesFlight)
+		if err != nil {
+			note = "raw writes to new files could not be measured"
 		}
-		row.Add(what, report.UnitBytes, raw, nil)
-		row.Notes = append(row.Notes, fmt.Sprintf("%s: %d files, %d KiB at a time, %d in flight",
-			what, newFiles, access.Bytes>>10, newFilesFlight))
-		return nil
+		row.Notes = append(row.Notes, note)
+		return ctx.Err()
 	}
 }

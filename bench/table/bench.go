@@ -4,7 +4,8 @@
 //	rows.go        the workloads, in order; a row that needs code has its own file
 //	thresholds.go  their regression thresholds
 //	table.go       measures rows and writes the page
-//	bench.go       a single run; pair.go alternates the no-op server and the broker
+//	bench.go       a single run; runs.go repeats runs, starts their brokers and collects their figures
+//	fill.go        fills topics before a run
 //	ceiling.go     what the machine does without a broker
 //	sweep.go       the highest rate that lasts
 package table
@@ -20,8 +21,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -48,14 +47,6 @@ type Bench struct {
 	seen   *report.Broker // the last broker that was measured, or nil
 }
 
-// broker starts a new broker, or returns the one from --brokers.
-func (b *Bench) broker() (*host.Server, error) {
-	if b.Brokers != "" {
-		return &host.Server{Address: b.Brokers, Admin: b.Admin}, nil
-	}
-	return host.StartBroker(b.Program, b.Dir, b.BrokerArguments()...)
-}
-
 // BrokerArguments returns a new broker's arguments, except for its addresses and data directory.
 func (b *Bench) BrokerArguments() []string {
 	var arguments []string
@@ -76,6 +67,7 @@ func (b *Bench) newTopic() string {
 
 // runSpec is one run against one server.
 type runSpec struct {
+	label  string // distinguishes it from the row's other workloads in progress messages
 	server *host.Server
 	nodes  host.Nodes // whose CPU time is measured; nil for the server alone
 	args   []string   // for pulsebench, without --brokers
@@ -85,10 +77,16 @@ type runSpec struct {
 	allowEmpty bool
 	countOnly  bool            // check the end offsets instead of reading the records back
 	until      context.Context // ends the sending early; may be nil
+	// around wraps the run in the steps that it needs before and after; may be nil.
+	around func(context.Context, runSpec) (*report.Result, error)
 }
 
 // measure does one run. It returns an error if verification fails or no records were transferred.
 func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) {
+	if around := s.around; around != nil {
+		s.around = nil
+		return around(ctx, s)
+	}
 	run, err := b.prepare(ctx, s)
 	if err != nil {
 		return nil, err
@@ -133,9 +131,7 @@ func (b *Bench) prepare(ctx context.Context,
 
 // run measures and verifies a prepared run.
 func (s *runSpec) run(ctx context.Context, r *workload.Run) (*report.Result, error) {
-	measure := map[string]func(context.Context) (*report.Result, *hdrhistogram.Histogram,
-		error){"produce": r.Produce, "consume": r.Consume, "e2e": r.EndToEnd}[s.args[0]]
-	result, _, err := measure(ctx)
+	result, _, err := r.Measure(ctx, s.args[0])
 	if !s.noOp && !s.keep {
 		// Delete the topic even after a failure or cancellation, because the broker may be
 		// external.
@@ -166,9 +162,6 @@ func (b *Bench) awaitQuietDisk(ctx context.Context, dir string) error {
 func cores(cpuSeconds float64, result *report.Result) float64 {
 	return cpuSeconds / max(result.Seconds, 1e-9)
 }
-
-// durationArgs returns the arguments that set the duration of a run.
-func durationArgs(d time.Duration) []string { return []string{"--duration", d.String()} }
 
 // number formats an integer as an argument.
 func number(n int64) string { return strconv.FormatInt(n, 10) }

@@ -3,7 +3,6 @@ package table
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
 	"github.com/pulsemq/pulsemq/bench/host"
@@ -57,24 +56,15 @@ func (c *Ceiling) echo(ctx context.Context, row *report.Row) error {
 		return err
 	}
 	defer server.Destroy()
-	var results []*report.Result
-	for range c.Runs {
-		result, err := c.measure(ctx, runSpec{server: server,
-			args: with(c.Frames, durationArgs(c.Duration)...), noOp: true})
-		if err != nil {
-			return err
-		}
-		results = append(results, result)
+	all, err := c.alternate(ctx, row, runSpec{server: server, args: lasting(c.Frames, c.Duration), noOp: true})
+	if err != nil {
+		return err
 	}
-	row.Add("echo", report.UnitRecords,
-		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
-	row.Add("echo, bytes", report.UnitBytes,
-		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	latencies(row, results)
-	row.Add("echo's processors", report.UnitCores,
-		each(results, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
-	row.Add("client's processors", report.UnitCores,
-		each(results, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
+	all[0].add(row, "echo", recordRate)
+	all[0].add(row, "echo, bytes", byteRate)
+	all[0].addLatencies(row)
+	all[0].add(row, "echo's processors", serverCores)
+	all[0].add(row, "client's processors", clientCores)
 	return server.Stop()
 }
 
@@ -89,40 +79,32 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 		return fmt.Errorf("a batch of %d bytes does not fit in --file-size %s", frame,
 			core.Size(c.FileBytes))
 	}
-	file, err := (ceiling.Disk{Dir: c.Dir, FileBytes: c.FileBytes,
-		Duration: c.Duration}).Open(ctx)
+	file, err := c.openDisk(ctx, c.FileBytes)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	type access struct {
-		ceiling.Access
-		name string
-	}
-	accesses := []access{
-		{ceiling.Access{Operation: ceiling.Write, Bytes: frame, InFlight: directDepth},
-			fmt.Sprintf("write, O_DIRECT, %d KiB, %d in flight", frame>>10, directDepth)},
-		{ceiling.Access{Operation: ceiling.Read, Bytes: readBytes, InFlight: 1},
-			fmt.Sprintf("read, O_DIRECT, %d KiB, 1 in flight", readBytes>>10)},
-		{ceiling.Access{Operation: ceiling.Read, Bytes: readBytes, InFlight: directDepth},
-			fmt.Sprintf("read, O_DIRECT, %d KiB, %d in flight", readBytes>>10, directDepth)},
-	}
+	accesses := []ceiling.Access{{Operation: ceiling.Write, Bytes: frame, InFlight: directDepth}}
 	for _, bytes := range groupBytes {
-		accesses = slices.Insert(accesses, len(accesses)-2,
-			access{ceiling.Access{Operation: ceiling.WriteSync, Bytes: bytes, InFlight: 1},
-				fmt.Sprintf("write+fdatasync, %d KiB, 1 in flight", bytes>>10)})
+		accesses = append(accesses, ceiling.Access{Operation: ceiling.WriteSync, Bytes: bytes, InFlight: 1})
+	}
+	for _, inFlight := range []int{1, directDepth} {
+		accesses = append(accesses, ceiling.Access{Operation: ceiling.Read, Bytes: readBytes, InFlight: inFlight})
 	}
 	for _, a := range accesses {
-		var measures []*ceiling.Measure
+		row := report.Row{Name: a.String(), Workload: a.String()}
 		for range c.Runs {
-			m, err := file.Measure(ctx, a.Access, c.Duration)
+			m, err := file.Measure(ctx, a, c.Duration)
 			if err != nil {
-				return fmt.Errorf("%s: %w", a.name, err)
+				return fmt.Errorf("%v: %w", a, err)
 			}
-			measures = append(measures, m)
+			row.Record("bytes", report.UnitBytes, m.MegabytesPerSecond())
+			row.Record("operations", report.UnitOperations, m.OperationsPerSecond())
+			if l := report.LatencyOf(m.Latency); l != nil {
+				row.Record("p50", report.UnitMillis, l.P50)
+				row.Record("p99", report.UnitMillis, l.P99)
+			}
 		}
-		row := report.Row{Name: a.name, Workload: a.name}
-		fillDisk(&row, measures)
 		out.Rows = append(out.Rows, row)
 	}
 	return nil
@@ -131,19 +113,7 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 // recordOverhead is the approximate size of a record besides its value.
 const recordOverhead = 8
 
-// fillDisk turns runs into figures.
-func fillDisk(row *report.Row, measures []*ceiling.Measure) {
-	var bytes, operations, p50, p99 []float64
-	for _, m := range measures {
-		l := report.LatencyOf(m.Latency)
-		bytes, operations = append(bytes, m.MegabytesPerSecond()),
-			append(operations, m.OperationsPerSecond())
-		if l != nil {
-			p50, p99 = append(p50, l.P50), append(p99, l.P99)
-		}
-	}
-	row.Add("bytes", report.UnitBytes, bytes, nil)
-	row.Add("operations", report.UnitOperations, operations, nil)
-	row.Add("p50", report.UnitMillis, p50, nil)
-	row.Add("p99", report.UnitMillis, p99, nil)
+// openDisk creates the test file of a disk baseline.
+func (b *Bench) openDisk(ctx context.Context, bytes int64) (*ceiling.File, error) {
+	return ceiling.Disk{Dir: b.Dir, FileBytes: bytes}.Open(ctx)
 }

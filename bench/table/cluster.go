@@ -83,8 +83,6 @@ type cluster struct {
 	client *pulsemq.Client
 }
 
-type measureFunc = func(context.Context, *Table, *report.Row) error
-
 // onCluster returns a row that runs on a new cluster. Threads are not pinned, because all nodes
 // would pick the same CPUs.
 func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) error) measureFunc {
@@ -111,7 +109,7 @@ func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) erro
 		if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
 			return err
 		}
-		row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
+		setRowCommand(row)
 		return measure(ctx, t, c, row)
 	}
 }
@@ -134,66 +132,49 @@ func (c *cluster) servers() (all host.Nodes) {
 func replicationFactors(args []string, partitions uint32) measureFunc {
 	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
 	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-		single, err := t.broker()
-		if err != nil {
-			return err
-		}
-		defer single.Destroy()
-		if t.Warmup > 0 {
-			warm := runSpec{server: single, args: with(args, durationArgs(t.Warmup)...),
-				allowEmpty: true}
-			if _, err = t.measure(ctx, warm); err == nil {
-				_, err = c.measure(ctx, t, warm, partitions, clusterNodes)
-			}
+		return t.withBroker(nil, func(single *host.Server) error {
+			err := errors.Join(t.warmUp(ctx, runSpec{server: single, args: args}),
+				t.warmUp(ctx, c.spec(t, args, partitions, clusterNodes)))
 			if err != nil {
-				return fmt.Errorf("warm up: %w", err)
-			}
-		}
-		var alone, one, three []*report.Result
-		var shares []float64
-		run := runSpec{server: single, args: with(args, durationArgs(t.Duration)...)}
-		for i := range t.Runs {
-			alone, one, three = append(alone, nil), append(one, nil), append(three, nil)
-			if alone[i], err = t.measure(ctx, run); err != nil {
 				return err
 			}
-			if one[i], err = c.measure(ctx, t, run, partitions, 1); err != nil {
+			args := lasting(args, t.Duration)
+			all, err := t.alternate(ctx, row, runSpec{label: "on a standalone broker", server: single, args: args},
+				c.spec(t, args, partitions, 1), c.spec(t, args, partitions, clusterNodes))
+			if err != nil {
 				return err
 			}
-			if three[i], err = c.measure(ctx, t, run, partitions, clusterNodes); err != nil {
-				return err
-			}
-			shares = append(shares, three[i].RecordsPerSecond/one[i].RecordsPerSecond)
-			t.progress(row, i, "%.0f records/s on a standalone broker, %.0f in a cluster with 1 replica, %.0f with 3 replicas",
-				alone[i].RecordsPerSecond, one[i].RecordsPerSecond, three[i].RecordsPerSecond)
-		}
-		rate := func(r *report.Result) float64 { return r.RecordsPerSecond }
-		row.Add("factor 3", report.UnitRecords, each(three, rate), nil)
-		row.Add(figureFactor, report.UnitShare, shares, thresholdOf(row.Name, figureFactor))
-		row.Add("factor 1 on the same nodes", report.UnitRecords, each(one, rate), nil)
-		row.Add("one broker without a cluster", report.UnitRecords, each(alone, rate), nil)
-		latencies(row, three)
-		brokerCPU(row, three)
-		return nil
+			alone, one, three := all[0], all[1], all[2]
+			three.add(row, "factor 3", recordRate)
+			three.addRatio(row, figureFactor, one)
+			one.add(row, "factor 1 on the same nodes", recordRate)
+			alone.add(row, "one broker without a cluster", recordRate)
+			three.addLatencies(row)
+			brokerCPU(row, three)
+			return nil
+		})
 	})
 }
 
-// measure does a run on a new topic whose leaders have all opened their epochs.
-func (c *cluster) measure(ctx context.Context, t *Table, s runSpec, partitions uint32,
-	replicas uint16) (*report.Result, error) {
-	topic := pulsemq.TopicSpec{Name: t.newTopic(), Partitions: partitions, Replicas: replicas}
-	if _, err := c.client.Admin().CreateTopic(ctx, topic); err != nil {
-		return nil, err
+// spec returns a run on a new topic whose leaders have all opened their epochs.
+func (c *cluster) spec(t *Table, args []string, partitions uint32, replicas uint16) runSpec {
+	around := func(ctx context.Context, s runSpec) (*report.Result, error) {
+		topic := pulsemq.TopicSpec{Name: t.newTopic(), Partitions: partitions, Replicas: replicas}
+		if _, err := c.client.Admin().CreateTopic(ctx, topic); err != nil {
+			return nil, err
+		}
+		if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
+			return nil, err
+		}
+		s.args = with(s.args, "--topic="+topic.Name)
+		result, err := t.measure(ctx, s)
+		if err == nil {
+			_, err = c.client.Admin().DeleteTopic(ctx, topic.Name)
+		}
+		return result, err
 	}
-	if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
-		return nil, err
-	}
-	s.server, s.nodes, s.args = c.server(0), c.servers(), with(s.args, "--topic="+topic.Name)
-	result, err := t.measure(ctx, s)
-	if err == nil {
-		_, err = c.client.Admin().DeleteTopic(ctx, topic.Name)
-	}
-	return result, err
+	return runSpec{label: fmt.Sprint("with replication factor ", replicas), server: c.server(0), nodes: c.servers(),
+		args: args, around: around}
 }
 
 func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
@@ -211,16 +192,7 @@ func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.R
 		return err
 	}
 	c.client.Close()
-	var busy, resident []float64
-	for i := range t.Runs {
-		cores, megabytes, err := t.watchIdle(ctx, c.server(i%clusterNodes))
-		if err != nil {
-			return err
-		}
-		busy, resident = append(busy, cores), append(resident, megabytes)
-		t.progress(row, i, "%.3f cores, %.1f MB", cores, megabytes)
-	}
-	row.Add(figureCPU, report.UnitCores, busy, thresholdOf(row.Name, figureCPU))
-	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
-	return nil
+	return t.repeat(row, func() error {
+		return t.watchIdle(ctx, c.server((nextRun(row)-1)%clusterNodes), row)
+	})
 }

@@ -49,20 +49,18 @@ func measureFailover(ctx context.Context, t *Table, c *cluster, row *report.Row)
 		{figureTransfer, transfer, func(*process.Node) error { return nil }},
 		{"SIGTERM", (*process.Node).Terminate, start},
 	} {
-		var waits []float64
-		for i := range t.Runs {
+		err := t.repeat(row, func() error {
 			n, err := c.balanced(ctx)
 			if err != nil {
 				return err
 			}
 			outage, err := canary.Outage(ctx, func() error { return fault.begin(n) })
-			if err = errors.Join(err, fault.end(n)); err != nil {
-				return err
-			}
-			waits = append(waits, outage.Seconds()*1000)
-			t.progress(row, i, "%s: %v", fault.figure, outage.Round(time.Millisecond))
+			row.Record(fault.figure, report.UnitMillis, report.Millis(outage))
+			return errors.Join(err, fault.end(n))
+		})
+		if err != nil {
+			return err
 		}
-		row.Add(fault.figure, report.UnitMillis, waits, thresholdOf(row.Name, fault.figure))
 	}
 	_, err = canary.Verify(ctx)
 	return err

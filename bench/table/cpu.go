@@ -14,13 +14,13 @@ const threadReplication = "replication"
 
 // brokerCPU adds the broker's CPU time per message and per thread, if they are known. For a
 // cluster, they are the mean per node.
-func brokerCPU(row *report.Row, results []*report.Result) {
+func brokerCPU(row *report.Row, results runs) {
 	if first := results[0]; first.BrokerCPUSeconds == 0 && len(first.BrokerThreadSeconds) == 0 {
 		return
 	}
-	row.Add(figureCPUPerMessage, report.UnitMicros, each(results, func(r *report.Result) float64 {
+	results.add(row, figureCPUPerMessage, quantity{report.UnitMicros, func(r *report.Result) float64 {
 		return perMessage(r.BrokerCPUSeconds, r)
-	}), thresholdOf(row.Name, figureCPUPerMessage))
+	}})
 	named := false
 	for _, kind := range threadKinds {
 		count := len(threadSeconds(results[0], kind))
@@ -28,24 +28,23 @@ func brokerCPU(row *report.Row, results []*report.Result) {
 			continue
 		}
 		named = true
-		row.Add(kind+" threads", report.UnitCores, each(results, func(r *report.Result) float64 {
+		results.add(row, kind+" threads", quantity{report.UnitCores, func(r *report.Result) float64 {
 			return cores(sum(threadSeconds(r, kind)), r)
-		}), nil)
+		}})
 		if count > 1 {
-			row.Add("busiest "+kind+" thread", report.UnitCores,
-				each(results, func(r *report.Result) float64 { return cores(busiest(r, kind), r) }),
-				nil)
+			results.add(row, "busiest "+kind+" thread", quantity{report.UnitCores,
+				func(r *report.Result) float64 { return cores(busiest(r, kind), r) }})
 		}
 	}
 	if named {
 		// The remainder includes threads that have exited, such as the kernel's io_uring workers.
-		row.Add("other threads", report.UnitCores, each(results, func(r *report.Result) float64 {
+		results.add(row, "other threads", quantity{report.UnitCores, func(r *report.Result) float64 {
 			remainder := r.BrokerCPUSeconds
 			for _, kind := range threadKinds {
 				remainder -= sum(threadSeconds(r, kind))
 			}
 			return cores(max(remainder, 0), r)
-		}), nil)
+		}})
 	}
 }
 

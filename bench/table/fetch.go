@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,121 +24,73 @@ const (
 	tailInFlight     = 8
 )
 
-// fill produces the records to be read.
-func (t *Table) fill(ctx context.Context, broker *host.Server, bytes int64,
-	batchRecords int) error {
-	_, err := t.measure(ctx, runSpec{server: broker, keep: true,
-		args: []string{"produce", "--topic=" + fetchTopic,
-			fmt.Sprintf("--partitions=%d", fetchPartitions), "--durability=batch",
-			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
-			fmt.Sprintf("--batch-records=%d", batchRecords),
-			"--records=" + number(bytes/fetchRecordBytes)}})
-	return err
-}
+var (
+	fetchFill = []string{"--durability=batch", fmt.Sprint("--batch-records=", fillBatchRecords)}
+	coldArgs  = []string{"consume", "--topic=" + fetchTopic, "--connections=1"}
+)
 
 // measureFetchCold reads a log from the disk, after restarting the broker and dropping the page
 // cache.
-func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
-	file, err := (ceiling.Disk{Dir: t.Dir, FileBytes: t.FileBytes,
-		Duration: t.Duration}).Open(ctx)
+func measureFetchCold(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	file, err := t.openDisk(ctx, t.FileBytes)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	broker, err := t.broker()
-	if err != nil {
+	if err := t.fill(ctx, broker, fetchTopic, fetchPartitions, t.FetchBytes, fetchFill...); err != nil {
 		return err
 	}
-	defer broker.Destroy()
-	if err := t.fill(ctx, broker, t.FetchBytes, fillBatchRecords); err != nil {
-		return fmt.Errorf("fill the log: %w", err)
-	}
-	args := []string{"consume", "--topic=" + fetchTopic, "--connections=1"}
-	row.Commands = append(row.Commands, commandLine(args))
-	var raw, shares []float64
-	var results []*report.Result
-	for i := range t.Runs {
-		bare, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.Read, Bytes: readBytes,
-			InFlight: directDepth}, t.Duration)
+	addCommand(row, coldArgs)
+	var results runs
+	err = t.repeat(row, func() error {
+		raw, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.Read, Bytes: readBytes, InFlight: directDepth},
+			t.Duration)
+		if err = cmp.Or(err, broker.RestartCold()); err != nil {
+			return err
+		}
+		result, err := t.measure(ctx, runSpec{server: broker, args: coldArgs, keep: true})
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(broker.Terminate(), broker.DropCaches()); err != nil {
-			return err
-		}
-		if err := broker.Start(); err != nil {
-			return err
-		}
-		result, err := t.measure(ctx, runSpec{server: broker, args: args, keep: true})
-		if err != nil {
-			return err
-		}
-		raw, shares = append(raw, bare.MegabytesPerSecond()),
-			append(shares, result.MegabytesPerSecond/bare.MegabytesPerSecond())
 		results = append(results, result)
-		t.progress(row, i, "%.1f MB/s raw, %.1f MB/s through the broker", bare.MegabytesPerSecond(),
-			result.MegabytesPerSecond)
+		row.Record(figureBroker, report.UnitBytes, result.MegabytesPerSecond)
+		row.Record("raw reads of 1 MiB, 4 in flight", report.UnitBytes, raw.MegabytesPerSecond())
+		row.Record("of the raw reads", report.UnitShare, result.MegabytesPerSecond/raw.MegabytesPerSecond())
+		return nil
+	})
+	if err == nil {
+		results.addCores(row)
+		brokerCPU(row, results)
 	}
-	row.Add(figureBroker, report.UnitBytes,
-		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }),
-		thresholdOf(row.Name, figureBroker))
-	row.Add("raw reads of 1 MiB, 4 in flight", report.UnitBytes, raw, nil)
-	row.Add("of the raw reads", report.UnitShare, shares, nil)
-	cpuUse(row, results)
-	brokerCPU(row, results)
-	return broker.Stop()
-}
-
-// cpuUse adds the CPU use of the broker and the client.
-func cpuUse(row *report.Row, results []*report.Result) {
-	row.Add("broker's processors", report.UnitCores,
-		each(results, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
-	row.Add("client's processors", report.UnitCores,
-		each(results, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
+	return err
 }
 
 // measureFetchTail repeatedly reads the newest records, which are in the broker's cache.
-func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
+func measureFetchTail(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	echo, err := t.echoLog(t.TailBytes)
 	if err != nil {
 		return err
 	}
 	defer echo.Destroy()
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=fetch-tail"}))
-	var values, ceilings, shares, broke, mine []float64
-	for i := range t.Runs {
-		memory, memoryTook, err := t.readTail(ctx, echo)
+	err = t.repeat(row, func() error {
+		echoBytes, echoTook, err := t.readTail(ctx, echo)
 		if err != nil {
 			return fmt.Errorf("echo: %w", err)
 		}
-		ceilings = append(ceilings, float64(memory)/1e6/memoryTook.Seconds())
-		if err := t.fill(ctx, broker, t.TailBytes, fillBatchRecords); err != nil {
-			return fmt.Errorf("fill the log: %w", err)
-		}
-		before, busy := broker.CPUTime(), report.CPUTime()
-		bytes, took, err := t.readTail(ctx, broker)
-		if err != nil {
+		if err := t.fill(ctx, broker, fetchTopic, fetchPartitions, t.TailBytes, fetchFill...); err != nil {
 			return err
 		}
-		values = append(values, float64(bytes)/1e6/took.Seconds())
-		broke = append(broke, (broker.CPUTime()-before).Seconds()/took.Seconds())
-		mine = append(mine, (report.CPUTime()-busy).Seconds()/took.Seconds())
-		shares = append(shares, values[i]/ceilings[i])
-		t.progress(row, i, "%.1f MB/s from the no-op server, %.1f MB/s from the broker",
-			ceilings[i],
-			values[i])
-	}
-	row.Add(figureBroker, report.UnitBytes, values, thresholdOf(row.Name, figureBroker))
-	row.Add("echo ceiling", report.UnitBytes, ceilings, nil)
-	row.Add(figureShare, report.UnitShare, shares, nil)
-	row.Add("broker's processors", report.UnitCores, broke, nil)
-	row.Add("client's processors", report.UnitCores, mine, nil)
-	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
+		brokerBefore, clientBefore := broker.CPUTime(), report.CPUTime()
+		bytes, took, err := t.readTail(ctx, broker)
+		rate, echoRate := megabytes(bytes)/took.Seconds(), megabytes(echoBytes)/echoTook.Seconds()
+		row.Record(figureBroker, report.UnitBytes, rate)
+		row.Record("echo ceiling", report.UnitBytes, echoRate)
+		row.Record(figureShare, report.UnitShare, rate/echoRate)
+		row.Record(figureCPU, report.UnitCores, (broker.CPUTime()-brokerBefore).Seconds()/took.Seconds())
+		row.Record("client's processors", report.UnitCores, (report.CPUTime()-clientBefore).Seconds()/took.Seconds())
+		return err
+	})
+	return cmp.Or(err, t.deleteTopic(ctx, broker, fetchTopic), echo.Stop())
 }
 
 // echoLog starts a no-op server that serves as many bytes from memory as the broker's topic has.
@@ -200,14 +153,9 @@ func (t *Table) deleteTopic(ctx context.Context, broker *host.Server, name strin
 }
 
 // measureFetchSDK reads a log through the Go SDK, with and without reusing the records' memory.
-func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
+func measureFetchSDK(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	if err := t.fill(ctx, broker, fetchTopic, fetchPartitions, t.FetchBytes, fetchFill...); err != nil {
 		return err
-	}
-	defer broker.Destroy()
-	if err := t.fill(ctx, broker, t.FetchBytes, fillBatchRecords); err != nil {
-		return fmt.Errorf("fill the log: %w", err)
 	}
 	echo, err := t.echoLog(t.FetchBytes)
 	if err != nil {
@@ -216,37 +164,20 @@ func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 	defer echo.Destroy()
 	keeping := []string{"consume", "--sdk", "--topic=" + fetchTopic}
 	args := with(keeping, "--reuse")
-	row.Commands = append(row.Commands, commandLine(args))
-	var ceilings, shares, kept []float64
-	var results []*report.Result
-	for i := range t.Runs {
-		memory, err := t.measure(ctx, runSpec{server: echo, args: args, keep: true})
-		if err != nil {
-			return fmt.Errorf("echo: %w", err)
-		}
-		result, err := t.measure(ctx, runSpec{server: broker, args: args, keep: true})
-		if err != nil {
-			return err
-		}
-		keeper, err := t.measure(ctx, runSpec{server: broker, args: keeping, keep: true})
-		if err != nil {
-			return err
-		}
-		results, kept = append(results, result), append(kept, keeper.RecordsPerSecond)
-		ceilings, shares = append(ceilings, memory.RecordsPerSecond),
-			append(shares, result.RecordsPerSecond/memory.RecordsPerSecond)
-		t.progress(row, i, "%.0f records/s from the no-op server, %.0f records/s from the broker",
-			memory.RecordsPerSecond, result.RecordsPerSecond)
+	addCommand(row, args)
+	all, err := t.alternate(ctx, row, runSpec{label: "from the no-op server", server: echo, args: args, keep: true},
+		runSpec{label: "from the broker", server: broker, args: args, keep: true},
+		runSpec{label: "without ConsumerReuse", server: broker, args: keeping, keep: true})
+	if err != nil {
+		return err
 	}
-	row.Add(figureClient, report.UnitRecords,
-		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		thresholdOf(row.Name, figureClient))
-	row.Add("echo ceiling and client", report.UnitRecords, ceilings, nil)
-	row.Add(figureShare, report.UnitShare, shares, nil)
-	row.Add("records that may be kept", report.UnitRecords, kept, nil)
-	row.Add("bytes", report.UnitBytes,
-		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	cpuUse(row, results)
-	brokerCPU(row, results)
-	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
+	noOp, reusing, kept := all[0], all[1], all[2]
+	reusing.add(row, figureClient, recordRate)
+	noOp.add(row, "echo ceiling and client", recordRate)
+	reusing.addRatio(row, figureShare, noOp)
+	kept.add(row, "records that may be kept", recordRate)
+	reusing.add(row, "bytes", byteRate)
+	reusing.addCores(row)
+	brokerCPU(row, reusing)
+	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), echo.Stop())
 }

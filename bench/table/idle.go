@@ -16,82 +16,50 @@ import (
 const idleTopicPartitions = 100
 
 // measureIdle measures a new broker without clients.
-func measureIdle(ctx context.Context, t *Table, row *report.Row) error {
-	var busy, resident []float64
-	for i := range t.Runs {
-		broker, err := t.broker()
-		if err != nil {
-			return err
-		}
-		c, m, err := t.watchIdle(ctx, broker)
-		if err = errors.Join(err, broker.Stop()); err != nil {
-			broker.Destroy()
-			return err
-		}
-		busy, resident = append(busy, c), append(resident, m)
-		t.progress(row, i, "%.3f cores, %.1f MB", c, m)
-	}
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=idle"}))
-	row.Add(figureCPU, report.UnitCores, busy, thresholdOf(row.Name, figureCPU))
-	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
-	return nil
-}
-
-// watchIdle observes an idle broker, and returns its CPU use and final memory use.
-func (t *Table) watchIdle(ctx context.Context, broker *host.Server) (cores, megabytes float64,
-	err error) {
-	// Let startup work finish first.
-	if err := t.waitSettleTime(ctx); err != nil {
-		return 0, 0, err
-	}
-	before, known := broker.Usage(ctx)
-	if !known {
-		return 0, 0, errors.New("the broker's resource use is unavailable")
-	}
-	start := time.Now()
-	if err := t.waitSettleTime(ctx); err != nil {
-		return 0, 0, err
-	}
-	after, _ := broker.Usage(ctx)
-	return (after.CPU - before.CPU).Seconds() /
-		time.Since(start).Seconds(), float64(after.Resident) / 1e6, nil
-}
-
-// waitSettleTime waits for the settle time.
-func (t *Table) waitSettleTime(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(t.Settle):
-		return nil
-	}
+func measureIdle(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	return t.watchIdle(ctx, broker, row)
 }
 
 // measureIdlePartitions measures a broker with many unused partitions.
-func measureIdlePartitions(ctx context.Context, t *Table, row *report.Row) error {
+func measureIdlePartitions(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	row.Workload = fmt.Sprintf("%d idle partitions, each with a record", t.IdlePartitions)
-	var busy, resident []float64
-	for i := range t.Runs {
-		broker, err := t.broker()
-		if err != nil {
-			return err
-		}
-		var c, m float64
-		if err = t.createIdle(ctx, broker); err == nil {
-			c, m, err = t.watchIdle(ctx, broker)
-		}
-		if err = errors.Join(err, broker.Stop()); err != nil {
-			broker.Destroy()
-			return err
-		}
-		busy, resident = append(busy, c), append(resident, m)
-		t.progress(row, i, "%.3f cores, %.1f MB", c, m)
+	setRowCommand(row, fmt.Sprint("--idle-partitions=", t.IdlePartitions))
+	row.Add(figureResident, report.UnitMemory, nil) // it comes first in this row
+	if err := t.createIdle(ctx, broker); err != nil {
+		return err
 	}
-	row.Commands = append(row.Commands,
-		commandLine([]string{"table", "--rows=idle-partitions",
-			fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))
-	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
-	row.Add(figureCPU, report.UnitCores, busy, nil)
+	return t.watchIdle(ctx, broker, row)
+}
+
+// watchIdle lets a broker finish its startup work, and then records its CPU use and final memory use.
+func (t *Table) watchIdle(ctx context.Context, broker *host.Server, row *report.Row) error {
+	_ = sleep(ctx, t.Settle) // the second call reports a cancellation
+	before, known := broker.Usage(ctx)
+	if !known {
+		return errors.New("the broker's resource use is unavailable")
+	}
+	start := time.Now()
+	err := sleep(ctx, t.Settle)
+	after, _ := broker.Usage(ctx)
+	row.Record(figureCPU, report.UnitCores, (after.CPU-before.CPU).Seconds()/time.Since(start).Seconds())
+	row.Record(figureResident, report.UnitMemory, megabytes(after.Resident))
+	return err
+}
+
+// measureLightLoad measures the broker's CPU use at 1,000 single messages a second, with one consumer.
+func measureLightLoad(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	args := []string{"e2e", "--record-size=256", "--batch-records=1", "--connections=1",
+		"--in-flight=256", "--partitions=1", "--durability=sync", "--rate=1000"}
+	addCommand(row, lasting(args, t.Duration))
+	all, err := t.alternateTimed(ctx, row, runSpec{server: broker, args: args})
+	if err != nil {
+		return err
+	}
+	if t.Brokers == "" || t.Admin != "" { // otherwise the CPU time is unknown
+		all[0].add(row, figureCPU, serverCores)
+	}
+	all[0].addLatencies(row)
+	brokerCPU(row, all[0])
 	return nil
 }
 

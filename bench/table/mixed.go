@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"sync"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -35,27 +35,21 @@ type background struct {
 	run   func(context.Context) error // returns when the work is done
 }
 
-// mixed collects the runs of a row in which a small producer shares the broker with other work.
-type mixed struct {
-	alone, beside []*report.Result
-	seconds       []float64 // that the background work took
-}
-
-// run measures the small producer alone, and then for as long as the background work lasts.
-func (m *mixed) run(ctx context.Context, t *Table, row *report.Row, small runSpec,
-	work background) error {
+// mixed does one run of a row in which a small producer shares the broker with other work. It
+// measures the producer alone, and then for as long as the work lasts.
+func (t *Table) mixed(ctx context.Context, row *report.Row, small runSpec, work background) error {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(mixedProcs, runtime.GOMAXPROCS(0))))
 	ctx, cancel := context.WithTimeout(ctx, backgroundMax)
 	defer cancel()
 	aloneSpec := small
-	aloneSpec.args = with(small.args, durationArgs(t.Duration)...)
+	aloneSpec.args = lasting(small.args, t.Duration)
 	alone, err := t.measure(ctx, aloneSpec)
 	if err != nil {
 		return err
 	}
 	during, done := context.WithCancel(ctx)
 	defer done()
-	small.args, small.until = with(small.args, durationArgs(backgroundMax)...), during
+	small.args, small.until = lasting(small.args, backgroundMax), during
 	measureSmall, err := t.prepare(ctx, small)
 	if err != nil {
 		return err
@@ -65,135 +59,86 @@ func (m *mixed) run(ctx context.Context, t *Table, row *report.Row, small runSpe
 			return err
 		}
 	}
-	var (
-		working       sync.WaitGroup
-		backgroundErr error
-	)
-	working.Go(func() {
-		defer done()
+	var took time.Duration
+	worked := make(chan error)
+	go func() {
 		began := time.Now()
-		backgroundErr = work.run(ctx)
-		m.seconds = append(m.seconds, time.Since(began).Seconds())
-	})
+		err := work.run(ctx)
+		took = time.Since(began)
+		done()
+		worked <- err
+	}()
 	beside, err := measureSmall(ctx)
 	if err != nil {
 		cancel()
 	}
-	working.Wait()
-	if err := errors.Join(err, backgroundErr); err != nil {
+	if err := errors.Join(err, <-worked); err != nil {
 		return err
 	}
 	if n := beside.Latency.Count; n < mixedSamplesMin {
 		row.Notes = append(row.Notes, fmt.Sprintf(
 			"run %d: too few samples (%d), because the background load was short; raise --fetch-size or --duration",
-			len(m.alone)+1, n))
+			nextRun(row), n))
 	}
-	m.alone, m.beside = append(m.alone, alone), append(m.beside, beside)
-	t.progress(row, len(m.alone)-1, "p50 %.3f ms alone, %.3f ms with the background load",
-		alone.Latency.P50, beside.Latency.P50)
+	row.Record(figureSlowdown, report.UnitShare, beside.Latency.P50/alone.Latency.P50)
+	row.Record("p50 alone", report.UnitMillis, alone.Latency.P50)
+	runs{beside}.addLatencies(row)
+	row.Record("duration of the background load", report.UnitSeconds, took.Seconds())
 	return nil
 }
 
-// addTo adds the small producer's figures to a row.
-func (m *mixed) addTo(row *report.Row) {
-	var ratios []float64
-	for i := range m.alone {
-		ratios = append(ratios, m.beside[i].Latency.P50/m.alone[i].Latency.P50)
+// mixedWithLoad is like mixed for work that is a run of its own, and returns that run's result.
+func (t *Table) mixedWithLoad(ctx context.Context, row *report.Row, s runSpec) (result *report.Result, err error) {
+	measure, err := t.prepare(ctx, s)
+	if err != nil {
+		return nil, err
 	}
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
-	row.Add(figureSlowdown, report.UnitShare, ratios, thresholdOf(row.Name, figureSlowdown))
-	row.Add("p50 alone", report.UnitMillis,
-		each(m.alone, func(r *report.Result) float64 { return r.Latency.P50 }), nil)
-	latencies(row, m.beside)
-	row.Add("duration of the background load", report.UnitSeconds, m.seconds, nil)
+	err = t.mixed(ctx, row, runSpec{server: s.server, args: smallArgs},
+		background{run: func(ctx context.Context) (err error) {
+			result, err = measure(ctx)
+			return err
+		}})
+	return result, err
 }
 
 // measureMixedBulk measures the small producer while another topic receives large batches.
-func measureMixedBulk(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
+func measureMixedBulk(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	// Reading the batches back, or deleting them, would be a different background load.
 	topic := t.newTopic()
 	args := with(batchArgs, "--durability=sync", "--topic="+topic)
-	bulk := runSpec{server: broker, args: with(args, durationArgs(t.Duration)...), keep: true,
+	bulk := runSpec{server: broker, args: lasting(args, t.Duration), keep: true,
 		countOnly: true}
-	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, runSpec{server: broker, allowEmpty: true, countOnly: true,
-			args: with(args, durationArgs(t.Warmup)...)}); err != nil {
-			return fmt.Errorf("warm up: %w", err)
-		}
+	if err := t.warmUp(ctx, runSpec{server: broker, countOnly: true, args: args}); err != nil {
+		return err
 	}
-	var m mixed
-	var rates, kept []float64
-	for range t.Runs {
+	row.Notes = []string{"the bulk writer's records are not read back; their count comes from the offsets"}
+	return t.repeat(row, func() error {
 		alone, err := t.measure(ctx, bulk)
 		if err != nil {
 			return err
 		}
-		measureBulk, err := t.prepare(ctx, bulk)
-		if err != nil {
-			return err
+		beside, err := t.mixedWithLoad(ctx, row, bulk)
+		if err == nil {
+			row.Record("bulk writer", report.UnitBytes, beside.MegabytesPerSecond)
+			row.Record(figureBulkKept, report.UnitShare, beside.RecordsPerSecond/alone.RecordsPerSecond)
 		}
-		err = m.run(ctx, t, row, runSpec{server: broker, args: smallArgs},
-			background{run: func(ctx context.Context) error {
-				beside, err := measureBulk(ctx)
-				if err == nil {
-					rates = append(rates, beside.MegabytesPerSecond)
-					kept = append(kept, beside.RecordsPerSecond/alone.RecordsPerSecond)
-				}
-				return err
-			}})
-		if err = errors.Join(err, t.deleteTopic(ctx, broker, topic)); err != nil {
-			return err
-		}
-	}
-	m.addTo(row)
-	row.Add("bulk writer", report.UnitBytes, rates, nil)
-	row.Add(figureBulkKept, report.UnitShare, kept, thresholdOf(row.Name, figureBulkKept))
-	row.Notes = append(row.Notes, "the bulk writer's records are not read back; their count comes from the offsets")
-	return broker.Stop()
+		return errors.Join(err, t.deleteTopic(ctx, broker, topic))
+	})
 }
 
 // measureMixedCold measures the small producer while a consumer reads a log that is in no cache.
-func measureMixedCold(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
+func measureMixedCold(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	if err := t.fill(ctx, broker, fetchTopic, fetchPartitions, t.FetchBytes, fetchFill...); err != nil {
 		return err
 	}
-	defer broker.Destroy()
-	if err := t.fill(ctx, broker, t.FetchBytes, fillBatchRecords); err != nil {
-		return fmt.Errorf("fill the log: %w", err)
-	}
-	var m mixed
-	var rates []float64
-	for range t.Runs {
-		if err := errors.Join(broker.Terminate(), broker.DropCaches()); err != nil {
+	return t.repeat(row, func() error {
+		if err := broker.RestartCold(); err != nil {
 			return err
 		}
-		if err := broker.Start(); err != nil {
-			return err
+		result, err := t.mixedWithLoad(ctx, row, runSpec{server: broker, keep: true, args: coldArgs})
+		if err == nil {
+			row.Record("cold reader", report.UnitBytes, result.MegabytesPerSecond)
 		}
-		read, err := t.prepare(ctx, runSpec{server: broker, keep: true,
-			args: []string{"consume", "--topic=" + fetchTopic, "--connections=1"}})
-		if err != nil {
-			return err
-		}
-		err = m.run(ctx, t, row, runSpec{server: broker, args: smallArgs},
-			background{run: func(ctx context.Context) error {
-				result, err := read(ctx)
-				if err == nil {
-					rates = append(rates, result.MegabytesPerSecond)
-				}
-				return err
-			}})
-		if err != nil {
-			return err
-		}
-	}
-	m.addTo(row)
-	row.Add("cold reader", report.UnitBytes, rates, nil)
-	return broker.Stop()
+		return err
+	})
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/host"
-	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/sdk"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -29,29 +27,18 @@ const (
 
 // measureMixedCompaction measures the small producer while the broker compacts another topic.
 func measureMixedCompaction(ctx context.Context, t *Table, row *report.Row) error {
-	var m mixed
 	arguments := []string{"--set", "storage.compaction-interval=100ms"}
-	for range t.Runs {
-		err := t.onOwnBroker(arguments, func(broker *host.Server) error {
-			client, err := link.Connect(ctx, broker.Address)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+	return t.repeat(row, func() error {
+		return t.withClient(ctx, arguments, func(broker *host.Server, client *pulsemq.Client) error {
 			if err := fillForCompaction(ctx, client, t.FetchBytes/maintenanceShare); err != nil {
 				return fmt.Errorf("fill the log: %w", err)
 			}
-			return m.run(ctx, t, row, runSpec{server: broker, args: smallArgs},
+			return t.mixed(ctx, row, runSpec{server: broker, args: smallArgs},
 				background{run: func(ctx context.Context) error {
 					return compact(ctx, client.Admin())
 				}})
 		})
-		if err != nil {
-			return err
-		}
-	}
-	m.addTo(row)
-	return nil
+	})
 }
 
 // fillForCompaction fills one partition with random keys. About a third of the records are
@@ -59,22 +46,9 @@ func measureMixedCompaction(ctx context.Context, t *Table, row *report.Row) erro
 func fillForCompaction(ctx context.Context, client *pulsemq.Client, bytes int64) error {
 	const segmentBytesMin = 2 << 20 // above the largest batch
 	segment := max(bytes/compactionSegments, segmentBytesMin)
-	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: compactionTopic,
-		Partitions: 1, Config: map[string]string{"segment.bytes": number(segment)}})
-	if err != nil {
-		return err
-	}
-	producer, err := client.NewProducer()
-	if err != nil {
-		return err
-	}
-	records := compactionSegments * segment / compactionRecordBytes
-	random, value := rand.New(rand.NewPCG(1, 1)), make([]byte, compactionRecordBytes)
-	for i := int64(0); i < records && err == nil; i++ {
-		err = producer.SendAsync(ctx, &pulsemq.Message{Topic: compactionTopic, Value: value,
-			Key: fmt.Append(nil, "key-", random.Int64N(records))}, nil)
-	}
-	return errors.Join(err, producer.Close(ctx))
+	records := int(compactionSegments * segment / compactionRecordBytes)
+	return createAndSend(ctx, client, pulsemq.TopicSpec{Name: compactionTopic, Partitions: 1,
+		Config: map[string]string{"segment.bytes": number(segment)}}, records, randomKeys(records, compactionRecordBytes))
 }
 
 // compact turns on compaction, and waits until the log has shrunk by 2%. The log starts to shrink
@@ -103,28 +77,19 @@ func compact(ctx context.Context, admin *pulsemq.Admin) error {
 // measureMixedRebuild measures the small producer, with three replicas, while another topic grows
 // from two replicas to three.
 func measureMixedRebuild(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-	var m mixed
 	admin := c.client.Admin()
-	for range t.Runs {
+	return t.repeat(row, func() error {
 		topic := t.newTopic()
-		_, err := t.measure(ctx, runSpec{server: c.server(0), keep: true, args: []string{"produce",
-			"--topic=" + topic, "--partitions=1", "--replicas=2", "--record-size=256",
-			"--records=" + number(t.FetchBytes/maintenanceShare/256)}})
-		if err != nil {
-			return fmt.Errorf("fill the log: %w", err)
+		if err := t.fill(ctx, c.server(0), topic, 1, t.FetchBytes/maintenanceShare, "--replicas=2"); err != nil {
+			return err
 		}
 		small := runSpec{server: c.server(0), args: with(smallArgs, "--replicas=3")}
-		err = m.run(ctx, t, row, small, rebuild(admin, topic))
+		err := t.mixed(ctx, row, small, rebuild(admin, topic))
 		if err == nil {
 			_, err = sdk.Settled(ctx, admin)
 		}
-		if err = errors.Join(err, t.deleteTopic(ctx, c.server(0), topic)); err != nil {
-			return err
-		}
-	}
-	row.Commands = nil // addTo adds the same command as onCluster
-	m.addTo(row)
-	return nil
+		return errors.Join(err, t.deleteTopic(ctx, c.server(0), topic))
+	})
 }
 
 // rebuild adds a third replica to a topic's only partition. It covers only the time in which the

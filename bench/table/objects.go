@@ -25,16 +25,12 @@ const (
 type allocation struct{ objects, requests float64 }
 
 // measureObjects counts the whole broker process's heap allocations per request.
-func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
+func measureObjects(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	if broker.Admin == "" {
 		return errors.New("the broker's admin port is unknown: pass --admin")
 	}
-	if err := t.fill(ctx, broker, t.FetchBytes, objectsBatchRecords); err != nil {
+	if err := t.fill(ctx, broker, fetchTopic, fetchPartitions, t.FetchBytes, "--durability=batch",
+		fmt.Sprint("--batch-records=", objectsBatchRecords)); err != nil {
 		return err
 	}
 	lasts := "--duration=" + t.Duration.String()
@@ -52,26 +48,23 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	topics := []string{t.newTopic(), t.newTopic(), fetchTopic}
 	for i, s := range sides {
-		row.Commands = append(row.Commands, commandLine(s.args))
+		addCommand(row, s.args)
 		if _, err := t.allocated(ctx, broker, with(s.warm, "--topic="+topics[i])); err != nil {
 			return fmt.Errorf("%s: warm up: %w", s.name, err)
 		}
 	}
 	for i, s := range sides {
-		var values []float64
-		for run := range t.Runs {
+		err := t.repeat(row, func() error {
 			a, err := t.allocated(ctx, broker, with(s.args, "--topic="+topics[i]))
-			if err != nil {
-				return err
-			}
-			if a.requests == 0 {
+			if err == nil && a.requests == 0 {
 				return fmt.Errorf("%s: the broker counted no requests", s.name)
 			}
-			values = append(values, a.objects/a.requests)
-			t.progress(row, run, "%s: %.0f objects for %.0f requests", s.name, a.objects,
-				a.requests)
+			row.Record(s.name, report.UnitObjects, a.objects/a.requests)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		row.Add(s.name, report.UnitObjects, values, thresholdOf(row.Name, s.name))
 	}
 	// Delete the topic only now, because background deletion allocates too.
 	for _, topic := range topics {
@@ -79,7 +72,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 			return err
 		}
 	}
-	return broker.Stop()
+	return nil
 }
 
 // allocated measures one workload, minus the allocations of the scrape itself. It samples while the
@@ -109,11 +102,7 @@ func (t *Table) allocated(ctx context.Context, broker *host.Server, args []strin
 	if err != nil {
 		return allocation{}, err
 	}
-	run := r.Produce
-	if args[0] == "consume" {
-		run = r.Consume
-	}
-	result, _, err := run(ctx)
+	result, _, err := r.Measure(ctx, args[0])
 	if err == nil {
 		err = workload.Judge(result)
 	}

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
-	"github.com/pulsemq/pulsemq/bench/chart"
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -19,17 +18,9 @@ var openArgs = []string{"produce", "--record-size=1024", "--batch-records=100", 
 const openTimes = 3
 
 // measureOpenLoop finds the saturation point, and measures latency at half that rate.
-func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
+func measureOpenLoop(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	if err := t.warmUp(ctx, runSpec{server: broker, args: openArgs}); err != nil {
 		return err
-	}
-	defer broker.Destroy()
-	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, runSpec{server: broker,
-			args: with(openArgs, durationArgs(t.Warmup)...), allowEmpty: true}); err != nil {
-			return fmt.Errorf("warm up: %w", err)
-		}
 	}
 	sweep, err := t.Sweeper.Run(ctx, &t.Bench, broker, openArgs, t.Dir)
 	if err != nil {
@@ -40,7 +31,7 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	if err := t.picture(report.Picture{Name: "open-loop.svg", Of: "Latency by throughput"},
-		func(w io.Writer) error { return chart.WriteCurve(w, CurveOf(sweep)) }); err != nil {
+		sweep.WriteChart); err != nil {
 		return err
 	}
 	if sweep.Knee == 0 {
@@ -48,20 +39,13 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	args := with(openArgs, fmt.Sprintf("--rate=%.0f", sweep.Knee/2),
 		"--duration="+(openTimes*t.Duration).String())
-	row.Commands = append(row.Commands, sweepAgain, commandLine(args))
-	var results []*report.Result
-	for i := range t.Runs {
-		result, err := t.measure(ctx, runSpec{server: broker, args: args})
-		if err != nil {
-			return err
-		}
-		if result.Latency == nil {
-			return errors.New("no requests were acknowledged")
-		}
-		results = append(results, result)
-		t.progress(row, i, "p99 %.3f ms, p99.9 %.3f ms", result.Latency.P99, result.Latency.P999)
+	row.Commands = []string{sweepAgain}
+	addCommand(row, args)
+	all, err := t.alternate(ctx, row, runSpec{server: broker, args: args})
+	if err != nil {
+		return err
 	}
-	row.Add("knee", report.UnitRecords, []float64{sweep.Knee}, nil)
+	row.Add("knee", report.UnitRecords, []float64{sweep.Knee})
 	row.Notes = append(row.Notes,
 		fmt.Sprintf("the saturation point is the highest rate at which the broker handled %.0f%% of the offered load and kept p99 under %g ms for %g s. Latency was measured at half that rate, in runs of %v",
 			100*sweep.AchievedMin, sweep.P99Max, sweep.StepSeconds, openTimes*t.Duration))
@@ -69,18 +53,9 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 		row.Notes = append(row.Notes,
 			"the saturation point may be higher: higher rates do not fit on the disk")
 	}
-	row.Add("rate", report.UnitRecords,
-		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
-	row.Add("p50", report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P50 }), nil)
-	row.Add(figureP99, report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P99 }),
-		thresholdOf(row.Name, figureP99))
-	row.Add(figureP999, report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P999 }),
-		thresholdOf(row.Name, figureP999))
-	row.Add("p99.99", report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P9999 }), nil)
-	brokerCPU(row, results)
-	return broker.Stop()
+	all[0].add(row, "rate", recordRate)
+	all[0].addLatencies(row)
+	all[0].add(row, "p99.99", quantity{report.UnitMillis, func(r *report.Result) float64 { return r.Latency.P9999 }})
+	brokerCPU(row, all[0])
+	return nil
 }

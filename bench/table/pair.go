@@ -2,9 +2,7 @@ package table
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/bench/host"
@@ -37,97 +35,27 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 		return err
 	}
 	defer echo.Destroy()
-	broker, err := b.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
-	ceiling := runSpec{server: echo, args: withoutTopic(args), noOp: true}
-	ours := runSpec{server: broker, args: args}
-	row.Commands = append(row.Commands, commandLine(with(args, durationArgs(b.Duration)...)))
-	if b.Warmup > 0 {
-		for _, s := range []runSpec{ceiling, ours} {
-			// the warmup does not count
-			s.args, s.allowEmpty = append(slices.Clone(s.args), durationArgs(b.Warmup)...), true
-			if _, err := b.measure(ctx, s); err != nil {
-				return fmt.Errorf("warm up: %w", err)
-			}
+	addCommand(row, lasting(args, b.Duration))
+	return b.withBroker(nil, func(server *host.Server) error {
+		all, err := b.alternateTimed(ctx, row,
+			runSpec{label: "to the no-op server", server: echo, args: withoutTopic(args), noOp: true},
+			runSpec{label: "to the broker", server: server, args: args})
+		if err != nil {
+			return err
 		}
-	}
-	var a, o []*report.Result
-	for i := range b.Runs {
-		for _, s := range []runSpec{ceiling, ours} {
-			s.args = append(slices.Clone(s.args), durationArgs(b.Duration)...)
-			result, err := b.measure(ctx, s)
-			if err != nil {
-				return err
-			}
-			name := "broker"
-			if s.noOp {
-				name = "no-op server"
-				a = append(a, result)
-			} else {
-				o = append(o, result)
-			}
-			b.logf("%s: run %d of %d, %s: %.0f records/s, %.1f MB/s", row.Name, i+1, b.Runs, name,
-				result.RecordsPerSecond, result.MegabytesPerSecond)
-		}
-	}
-	fillPairs(row, a, o)
-	return errors.Join(broker.Stop(), echo.Stop())
-}
-
-// fillPairs converts both servers' runs to figures.
-func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
-	row.Add(figureBroker, report.UnitRecords,
-		each(broker, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		thresholdOf(row.Name, figureBroker))
-	row.Add("broker, bytes", report.UnitBytes,
-		each(broker, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	row.Add("echo ceiling", report.UnitRecords,
-		each(ceiling, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
-	var shares []float64
-	for i := range broker {
-		shares = append(shares, broker[i].RecordsPerSecond/ceiling[i].RecordsPerSecond)
-	}
-	row.Add(figureShare, report.UnitShare, shares, thresholdOf(row.Name, figureShare))
-	latencies(row, broker)
-	row.Add("broker's processors", report.UnitCores,
-		each(broker, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
-	row.Add("client's processors beside the broker", report.UnitCores,
-		each(broker, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
-	row.Add("echo's processors", report.UnitCores,
-		each(ceiling, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
-	row.Add("client's processors beside the echo", report.UnitCores,
-		each(ceiling, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
-	brokerCPU(row, broker)
-}
-
-// latencies adds the broker's latencies. Without a rate limit, they mostly reflect the queue depth.
-func latencies(row *report.Row, results []*report.Result) {
-	if results[0].Latency == nil {
-		return
-	}
-	row.Add("p50", report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P50 }), nil)
-	row.Add("p99", report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P99 }), nil)
-	row.Add("p99.9", report.UnitMillis,
-		each(results, func(r *report.Result) float64 { return r.Latency.P999 }), nil)
-}
-
-// each extracts one value from every result.
-func each(results []*report.Result, value func(*report.Result) float64) []float64 {
-	var values []float64
-	for _, r := range results {
-		values = append(values, value(r))
-	}
-	return values
-}
-
-// commandLine returns the command that repeats a run.
-func commandLine(args []string) string {
-	return "bin/pulsebench " + report.CommandLine(args)
+		noOp, broker := all[0], all[1]
+		broker.add(row, figureBroker, recordRate)
+		broker.add(row, "broker, bytes", byteRate)
+		noOp.add(row, "echo ceiling", recordRate)
+		broker.addRatio(row, figureShare, noOp)
+		broker.addLatencies(row)
+		broker.add(row, figureCPU, serverCores)
+		broker.add(row, "client's processors beside the broker", clientCores)
+		noOp.add(row, "echo's processors", serverCores)
+		noOp.add(row, "client's processors beside the echo", clientCores)
+		brokerCPU(row, broker)
+		return echo.Stop()
+	})
 }
 
 // withoutTopic drops the arguments that don't apply to the no-op server. Arguments have the form

@@ -2,9 +2,10 @@ package table
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -37,53 +38,33 @@ var queueArgs = []string{"--sdk", "--queue=" + queueGroup,
 	fmt.Sprintf("--partitions=%d", queuePartitions),
 	fmt.Sprintf("--record-size=%d", fetchRecordBytes), "--durability=sync"}
 
+// catchUpArgs are those workers on a backlog.
+var catchUpArgs = slices.Concat([]string{"consume"}, queueArgs, []string{"--topic=" + queueTopic})
+
 // measureQueue measures workers on live traffic, and on a backlog.
-func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
+func measureQueue(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	if err := t.fill(ctx, broker, queueTopic, queuePartitions, t.FetchBytes/queueFillShare, "--durability=sync",
+		fmt.Sprint("--batch-records=", queueBatchRecords)); err != nil {
 		return err
-	}
-	defer broker.Destroy()
-	filled := "--topic=" + queueTopic
-	_, err = t.measure(ctx, runSpec{server: broker, keep: true,
-		args: []string{"produce", filled, fmt.Sprintf("--partitions=%d", queuePartitions),
-			"--durability=sync",
-			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
-			fmt.Sprintf("--batch-records=%d", queueBatchRecords),
-			"--records=" + number(t.FetchBytes/fetchRecordBytes/queueFillShare)}})
-	if err != nil {
-		return fmt.Errorf("fill the log: %w", err)
 	}
 	endToEnd := append(with([]string{"e2e"}, queueArgs...), fmt.Sprintf("--rate=%d", queueRate),
 		"--duration="+t.Duration.String())
-	catchUp := append(with([]string{"consume"}, queueArgs...), filled)
-	row.Commands = append(row.Commands, commandLine(endToEnd), commandLine(catchUp))
-	var live, late []*report.Result
-	for i := range t.Runs {
-		result, err := t.measure(ctx, runSpec{server: broker, args: endToEnd})
-		if err != nil {
-			return err
-		}
-		live = append(live, result)
-		if result, err = t.measure(ctx, runSpec{server: broker, args: catchUp,
-			keep: true}); err != nil {
-			return err
-		}
-		late = append(late, result)
-		t.progress(row, i, "%.0f messages/s end to end, %.0f messages/s from a backlog",
-			live[i].RecordsPerSecond, late[i].RecordsPerSecond)
+	addCommand(row, endToEnd)
+	addCommand(row, catchUpArgs)
+	all, err := t.alternate(ctx, row, runSpec{label: "end to end", server: broker, args: endToEnd},
+		runSpec{label: "from a backlog", server: broker, args: catchUpArgs, keep: true})
+	if err != nil {
+		return err
 	}
-	row.Add(figureQueue, report.UnitRecords,
-		each(live, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		thresholdOf(row.Name, figureQueue))
-	latencies(row, live)
-	cpuUse(row, live)
-	row.Add("catching up", report.UnitRecords,
-		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
+	live, late := all[0], all[1]
+	live.add(row, figureQueue, recordRate)
+	live.addLatencies(row)
+	live.addCores(row)
+	late.add(row, "catching up", recordRate)
 	brokerCPU(row, live)
 	row.Notes = append(row.Notes,
 		fmt.Sprintf("%d records/s were offered. The end-to-end rate covers the time from the first send to the last stored ack. "+
 			"Latency is the time from when a record was due to be sent until a worker received it",
 			queueRate))
-	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
+	return t.deleteTopic(ctx, broker, queueTopic)
 }

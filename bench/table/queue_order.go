@@ -2,11 +2,9 @@ package table
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 
-	"github.com/pulsemq/pulsemq/bench/link"
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -19,63 +17,35 @@ const (
 
 // measureQueueOrder repeatedly drains a log with one group, both unordered and ordered by key.
 func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
-	client, err := link.Connect(ctx, broker.Address)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	records := t.FetchBytes / fetchRecordBytes / queueFillShare
-	if err := fillWithKeys(ctx, client, records); err != nil {
-		return fmt.Errorf("fill the log: %w", err)
-	}
-	catchUp := append(with([]string{"consume"}, queueArgs...), "--topic="+queueTopic)
-	row.Commands = append(row.Commands, commandLine(catchUp))
-	rates, shares := map[string][]float64{}, []float64(nil)
-	for i := range t.Runs {
-		for _, order := range []string{"none", "key"} {
-			change := pulsemq.QueueChange{Set: map[string]string{"order": order}}
-			if err := client.Admin().AlterQueue(ctx, queueGroup, change); err != nil {
-				return err
-			}
-			result, err := t.measure(ctx, runSpec{server: broker, args: catchUp, keep: true})
-			if err != nil {
-				return err
-			}
-			rates[order] = append(rates[order], result.RecordsPerSecond)
+	return t.withClient(ctx, nil, func(broker *host.Server, client *pulsemq.Client) error {
+		// The keys are random. With round-robin keys, no record would have to wait for another.
+		records := int(t.FetchBytes / fetchRecordBytes / queueFillShare)
+		topic := pulsemq.TopicSpec{Name: queueTopic, Partitions: queuePartitions,
+			Config: map[string]string{"durability": "sync"}}
+		if err := createAndSend(ctx, client, topic, records, randomKeys(queueKeys, fetchRecordBytes),
+			pulsemq.ProducerBatchRecords(queueBatchRecords)); err != nil {
+			return fmt.Errorf("fill the log: %w", err)
 		}
-		shares = append(shares, rates["key"][i]/rates["none"][i])
-		t.progress(row, i, "%.0f messages/s by key, %.0f unordered", rates["key"][i],
-			rates["none"][i])
-	}
-	row.Add("ordered by key", report.UnitRecords, rates["key"], nil)
-	row.Add("unordered", report.UnitRecords, rates["none"], nil)
-	row.Add(figureOrdered, report.UnitShare, shares, thresholdOf(row.Name, figureOrdered))
-	row.Notes = append(row.Notes,
-		fmt.Sprintf("a log of %d records; the group alternates between order=none and order=key",
-			records))
-	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
-}
-
-// fillWithKeys uses random keys. With round-robin keys, no record would have to wait for another.
-func fillWithKeys(ctx context.Context, client *pulsemq.Client, records int64) error {
-	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: queueTopic,
-		Partitions: queuePartitions, Config: map[string]string{"durability": "sync"}})
-	if err != nil {
-		return err
-	}
-	producer, err := client.NewProducer(pulsemq.ProducerBatchRecords(queueBatchRecords))
-	if err != nil {
-		return err
-	}
-	random, value := rand.New(rand.NewPCG(1, 1)), make([]byte, fetchRecordBytes)
-	for ; records > 0 && err == nil; records-- {
-		err = producer.SendAsync(ctx, &pulsemq.Message{Topic: queueTopic, Value: value,
-			Key: fmt.Append(nil, "key-", random.IntN(queueKeys))}, nil)
-	}
-	return errors.Join(err, producer.Close(ctx))
+		addCommand(row, catchUpArgs)
+		ordered := func(order string) runSpec {
+			return runSpec{label: "with order=" + order, server: broker, args: catchUpArgs, keep: true,
+				around: func(ctx context.Context, s runSpec) (*report.Result, error) {
+					change := pulsemq.QueueChange{Set: map[string]string{"order": order}}
+					if err := client.Admin().AlterQueue(ctx, queueGroup, change); err != nil {
+						return nil, err
+					}
+					return t.measure(ctx, s)
+				}}
+		}
+		all, err := t.alternate(ctx, row, ordered("none"), ordered("key"))
+		if err != nil {
+			return err
+		}
+		all[1].add(row, "ordered by key", recordRate)
+		all[0].add(row, "unordered", recordRate)
+		all[1].addRatio(row, figureOrdered, all[0])
+		row.Notes = append(row.Notes,
+			fmt.Sprintf("a log of %d records; the group alternates between order=none and order=key", records))
+		return t.deleteTopic(ctx, broker, queueTopic)
+	})
 }

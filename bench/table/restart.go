@@ -55,15 +55,10 @@ func (r *restartTopic) arguments(batchRecords int, records int64, more ...string
 // measureRestart kills a broker that has a lot of data and a full journal, and measures the time
 // until every partition serves PRODUCE and FETCH again. It then verifies the last records
 // acknowledged before the kill.
-func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
+func measureRestart(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	topics := restartTopics(t.RestartPartitions, t.RestartBytes)
 	row.Workload = fmt.Sprintf("recovery time after kill -9 with a full journal and %d partitions (%v in total; %d partitions have a 72 MiB active segment)",
 		t.RestartPartitions, core.Size(t.RestartBytes), topics[0].partitions)
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
 	for _, topic := range topics {
 		if _, err := t.measure(ctx, runSpec{server: broker,
 			args: topic.arguments(topic.batch, topic.bytes/256), keep: true}); err != nil {
@@ -71,10 +66,8 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 		}
 		t.logf("%s: %s is filled", row.Name, topic.name)
 	}
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=restart"}))
-	var ready, whole []float64
-	for i := range t.Runs {
-		var runs []*workload.Run
+	return t.repeat(row, func() error {
+		var sent []*workload.Run
 		for _, topic := range topics {
 			// Small requests stay in the journal, and the kill follows immediately.
 			r, err := t.sendUnverified(ctx, broker,
@@ -83,7 +76,7 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 			if err != nil {
 				return fmt.Errorf("fill the journal: %w", err)
 			}
-			runs = append(runs, r)
+			sent = append(sent, r)
 		}
 		if err := broker.Kill(); err != nil {
 			return err
@@ -92,24 +85,21 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 		if err := broker.Start(); err != nil {
 			return err
 		}
-		ready = append(ready, time.Since(start).Seconds())
+		ready := time.Since(start)
 		for _, topic := range topics {
 			if err := probeAll(ctx, broker, topic.name); err != nil {
 				return err
 			}
 		}
-		whole = append(whole, time.Since(start).Seconds())
-		t.progress(row, i, "ready after %.2f s, every partition serves after %.2f s", ready[i],
-			whole[i])
-		for _, r := range runs {
+		row.Record(figureAnswers, report.UnitSeconds, time.Since(start).Seconds())
+		row.Record("until the log says ready", report.UnitSeconds, ready.Seconds())
+		for _, r := range sent {
 			if err := r.VerifyAt(ctx, broker.Address); err != nil {
 				return fmt.Errorf("after the restart: %w", err)
 			}
 		}
-	}
-	row.Add(figureAnswers, report.UnitSeconds, whole, thresholdOf("restart", figureAnswers))
-	row.Add("until the log says ready", report.UnitSeconds, ready, nil)
-	return broker.Stop()
+		return nil
+	})
 }
 
 // sendUnverified produces, and leaves reading back for later.

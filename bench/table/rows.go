@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -12,7 +13,7 @@ import (
 type Row struct {
 	Name      string
 	workload  string
-	measure   func(context.Context, *Table, *report.Row) error
+	measure   measureFunc
 	ownBroker bool // cannot use --brokers
 }
 
@@ -44,7 +45,7 @@ func rows() []Row {
 			measure:  paired(singleArgs, "sync")},
 		{Name: "one-sync",
 			workload: "1 connection, 1 in flight, 256 B, `sync`, compared with a raw write+fdatasync",
-			measure:  measureOne},
+			measure:  onBroker(measureOne)},
 		{Name: "sdk-sync",
 			workload: "Go SDK producer, sending one 256 B record per call, `sync`",
 			measure:  paired(sdkArgs, "sync")},
@@ -52,59 +53,59 @@ func rows() []Row {
 			workload: "TLS 1.3 with authentication and permissions, compared with plaintext, 256 B, `none`",
 			measure:  measureTLS, ownBroker: true},
 		{Name: "fetch-cold", workload: "catch-up fetch, one consumer, cold",
-			measure: measureFetchCold, ownBroker: true},
+			measure: onBroker(measureFetchCold), ownBroker: true},
 		{Name: "fetch-tail", workload: "fetch, one consumer, tailing from cache",
-			measure: measureFetchTail},
+			measure: onBroker(measureFetchTail)},
 		{Name: "fetch-sdk", workload: "fetch through the Go SDK, one consumer",
-			measure: measureFetchSDK},
+			measure: onBroker(measureFetchSDK)},
 		{Name: "group",
 			workload: "Go SDK consumer group, 16 members, 128 partitions, 256 B, commits every second",
-			measure:  measureGroup},
+			measure:  onBroker(measureGroup)},
 		{Name: "group-change", workload: "consumer group rebalance when one member joins or leaves",
-			measure: measureRebalance, ownBroker: true},
+			measure: onNewBrokers(measureRebalance), ownBroker: true},
 		{Name: "group-lives", workload: "consumer groups that are created and deleted",
-			measure: measureLives, ownBroker: true},
+			measure: measureLives(false), ownBroker: true},
 		{Name: "group-expiry", workload: "consumer groups that are created and expire",
-			measure: measureExpiry, ownBroker: true},
+			measure: measureLives(true), ownBroker: true},
 		{Name: "group-scrape", workload: "/metrics with many partitions and groups",
 			measure: measureScrape, ownBroker: true},
 		{Name: "queue",
 			workload: "Go SDK queue group, 32 workers, 16 partitions, 256 B, individual acks, `sync`",
-			measure:  measureQueue},
+			measure:  onBroker(measureQueue)},
 		{Name: "queue-order",
 			workload: "the same queue group ordered by key, 100,000 keys, draining a backlog",
 			measure:  measureQueueOrder},
 		{Name: "scheduled-backlog", workload: "messages scheduled over a day, then kill -9",
-			measure: measureScheduledBacklog, ownBroker: true},
+			measure: onNewBrokers(measureScheduledBacklog), ownBroker: true},
 		{Name: "scheduled-accuracy",
 			workload: "how late scheduled messages reach the consumer when 50,000 are due each second",
-			measure:  measureScheduledAccuracy, ownBroker: true},
+			measure:  onNewBrokers(measureScheduledAccuracy), ownBroker: true},
 		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
-			measure: measureOpenLoop},
+			measure: onBroker(measureOpenLoop)},
 		{Name: "light-load", workload: "1,000 single messages a second, one consumer, `sync`",
-			measure: measureLightLoad},
-		{Name: "mixed-bulk", workload: smallProducer + "a bulk writer", measure: measureMixedBulk},
-		{Name: "mixed-cold", workload: smallProducer + "a cold reader", measure: measureMixedCold,
+			measure: onBroker(measureLightLoad)},
+		{Name: "mixed-bulk", workload: smallProducer + "a bulk writer", measure: onBroker(measureMixedBulk)},
+		{Name: "mixed-cold", workload: smallProducer + "a cold reader", measure: onBroker(measureMixedCold),
 			ownBroker: true},
 		{Name: "mixed-compaction", workload: smallProducer + "compaction",
 			measure: measureMixedCompaction, ownBroker: true},
 		{Name: "threads",
 			workload: "16 shards and 16 reactors: 20,000 messages, then 1 MB batches to one partition",
-			measure:  withThreads(16, 16, measureManyThreads), ownBroker: true},
+			measure:  withThreads(16, 16, onNewBrokers(measureManyThreads)), ownBroker: true},
 		{Name: "objects",
 			workload: "heap objects per produce and fetch request in the broker under load",
-			measure:  measureObjects},
-		{Name: "idle", workload: "idle broker", measure: measureIdle, ownBroker: true},
+			measure:  onBroker(measureObjects)},
+		{Name: "idle", workload: "idle broker", measure: onNewBrokers(measureIdle), ownBroker: true},
 		{Name: "idle-partitions", workload: "10,000 idle partitions, each with a record",
-			measure: measureIdlePartitions, ownBroker: true},
+			measure: onNewBrokers(measureIdlePartitions), ownBroker: true},
 		{Name: "restart",
 			workload: "recovery time after kill -9, until all 2,000 partitions accept writes and reads",
-			measure:  measureRestart, ownBroker: true},
+			measure:  onBroker(measureRestart), ownBroker: true},
 	}, append(clusterRows(), tieredRows()...)...)
 }
 
 // paired returns a row that alternates between the no-op server and the broker.
-func paired(args []string, durability string) func(context.Context, *Table, *report.Row) error {
+func paired(args []string, durability string) measureFunc {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
 		return t.pairs(ctx, row, with(args, "--durability="+durability), 128)
 	}
@@ -132,16 +133,11 @@ func Rows(names []string) ([]Row, error) {
 			chosen = append(chosen, tieredRows()...)
 			continue
 		}
-		found := false
-		for _, row := range all {
-			if row.Name == name {
-				chosen, found = append(chosen, row), true
-			}
+		at := slices.IndexFunc(all, func(row Row) bool { return row.Name == name })
+		if at < 0 {
+			return nil, fmt.Errorf("--rows %s: unknown row; the rows are %s", name, strings.Join(RowNames(), ", "))
 		}
-		if !found {
-			return nil, fmt.Errorf("--rows %s: unknown row; the rows are %s", name,
-				strings.Join(RowNames(), ", "))
-		}
+		chosen = append(chosen, all[at])
 	}
 	return chosen, nil
 }
@@ -153,31 +149,4 @@ func RowNames() []string {
 		names = append(names, row.Name)
 	}
 	return names
-}
-
-// progress logs the result of one run.
-func (t *Table) progress(row *report.Row, run int, format string, args ...any) {
-	t.logf("%s: run %d of %d: %s", row.Name, run+1, t.Runs, fmt.Sprintf(format, args...))
-}
-
-// repeat measures a warmup and then --runs runs of one workload.
-func (t *Table) repeat(row *report.Row, s runSpec,
-	measure func(runSpec) (*report.Result, error)) (results []*report.Result, err error) {
-	if t.Warmup > 0 {
-		warmup := s
-		warmup.args, warmup.allowEmpty = with(s.args, durationArgs(t.Warmup)...), true
-		if _, err := measure(warmup); err != nil {
-			return nil, fmt.Errorf("warm up: %w", err)
-		}
-	}
-	s.args = with(s.args, durationArgs(t.Duration)...)
-	for i := range t.Runs {
-		result, err := measure(s)
-		if err != nil {
-			return nil, err
-		}
-		results = append(results, result)
-		t.progress(row, i, "%.0f records/s", result.RecordsPerSecond)
-	}
-	return results, nil
 }

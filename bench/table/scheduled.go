@@ -3,67 +3,101 @@ package table
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/bench/scheduled"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // scheduledRate is how many messages are due per second in the scheduled-accuracy row.
 const scheduledRate = 50_000
 
-// measureScheduledBacklog measures a broker with many pending messages.
-func measureScheduledBacklog(ctx context.Context, t *Table, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%d messages scheduled over a day, then kill -9", t.ScheduledMessages)
-	var resident, disk, restart, rate []float64
-	for i := range t.Runs {
-		var b scheduled.Backlog
-		err := t.onOwnBroker(nil, func(broker *host.Server) (err error) {
-			b, err = scheduled.MeasureBacklog(ctx, broker, t.ScheduledMessages)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		resident = append(resident, megabytes(b.ResidentBytes))
-		disk = append(disk, megabytes(b.DiskBytes))
-		restart = append(restart, b.Restart.Seconds())
-		rate = append(rate, float64(t.ScheduledMessages)/b.Sending.Seconds())
-		t.progress(row, i, "%.1f MB resident, delivery resumed after %.2f s", resident[i], restart[i])
+// measureScheduledBacklog schedules messages over a day, and then kills and restarts the broker.
+func measureScheduledBacklog(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	count := t.ScheduledMessages
+	row.Workload = fmt.Sprintf("%d messages scheduled over a day, then kill -9", count)
+	setRowCommand(row, fmt.Sprint("--scheduled-messages=", count))
+	client, err := connectAndCreate(ctx, broker.Address, 0)
+	if err != nil {
+		return err
 	}
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name,
-		fmt.Sprintf("--scheduled-messages=%d", t.ScheduledMessages)}))
-	row.Add(figureResident, report.UnitMemory, resident, nil)
-	row.Add("disk space", report.UnitMemory, disk, nil)
-	row.Add(figureResumed, report.UnitSeconds, restart, thresholdOf(row.Name, figureResumed))
-	row.Add("scheduling", report.UnitRecords, rate, nil)
-	return nil
+	defer client.Close()
+	began := time.Now()
+	if err := (schedule{count, began.Add(time.Hour), 24 * time.Hour}).send(ctx, client); err != nil {
+		return err
+	}
+	sending := time.Since(began)
+	stored, err := client.Admin().AwaitLeaders(ctx, proto.ScheduleTopic(scheduledTopic))
+	if err != nil {
+		return err
+	}
+	usage, _ := broker.Usage(ctx)
+	client.Close()
+	resumed, err := resumeDelivery(ctx, broker, count)
+	row.Record(figureResident, report.UnitMemory, megabytes(usage.Resident))
+	row.Record("disk space", report.UnitMemory, megabytes(int64(stored.Partitions[0].SizeBytes)))
+	row.Record(figureResumed, report.UnitSeconds, resumed.Seconds())
+	row.Record("scheduling", report.UnitRecords, float64(count)/sending.Seconds())
+	return err
 }
 
-// measureScheduledAccuracy measures how late a consumer receives scheduled messages.
-func measureScheduledAccuracy(ctx context.Context, t *Table, row *report.Row) error {
-	count := max(int(scheduledRate*t.Duration.Seconds()), 1)
-	var p50, p99, longest []float64
-	for i := range t.Runs {
-		var a scheduled.Accuracy
-		err := t.onOwnBroker(nil, func(broker *host.Server) (err error) {
-			a, err = scheduled.MeasureAccuracy(ctx, broker.Address, count, t.Duration/2, t.Duration)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if a.SentLate {
-			row.Notes = append(row.Notes, fmt.Sprintf(
-				"run %d: messages were due before all were sent, which inflates the delays", i+1))
-		}
-		l := report.LatencyOf(a.Delays)
-		p50, p99, longest = append(p50, l.P50), append(p99, l.P99), append(longest, l.Max)
-		t.progress(row, i, "p50 %.1f ms, p99 %.1f ms", l.P50, l.P99)
+// resumeDelivery returns the time from kill -9 until a new message is delivered, which requires the
+// broker to have loaded its schedule. It checks that count messages are still pending.
+func resumeDelivery(ctx context.Context, broker *host.Server, count int) (time.Duration, error) {
+	if err := broker.Kill(); err != nil {
+		return 0, err
 	}
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
-	row.Add("p50", report.UnitMillis, p50, nil)
-	row.Add(figureP99, report.UnitMillis, p99, thresholdOf(row.Name, figureP99))
-	row.Add("max", report.UnitMillis, longest, nil)
-	return nil
+	began := time.Now()
+	if err := broker.Start(); err != nil {
+		return 0, err
+	}
+	client, err := pulsemq.Connect(ctx, broker.Address)
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	probe := schedule{count: 1, from: time.Now()}
+	if err := probe.send(ctx, client); err != nil {
+		return 0, err
+	}
+	if _, err := probe.receive(ctx, client, func(int) {}); err != nil {
+		return 0, err
+	}
+	// The probe may still count as pending just after it has been received.
+	for took := time.Since(began); ; time.Sleep(20 * time.Millisecond) {
+		left, err := client.Admin().DescribeScheduled(ctx, scheduledTopic, 0, nil)
+		if err != nil || left.Waiting == int64(count) {
+			return took, err
+		}
+		if time.Since(began) > took+30*time.Second {
+			return 0, fmt.Errorf("%d of %d messages are pending after the restart", left.Waiting, count)
+		}
+	}
+}
+
+// measureScheduledAccuracy measures how late a consumer receives messages that become due evenly
+// over --duration. Half of that time before is for sending them.
+func measureScheduledAccuracy(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	client, err := connectAndCreate(ctx, broker.Address, 0)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	s := schedule{max(int(scheduledRate*t.Duration.Seconds()), 1), time.Now().Add(t.Duration / 2), t.Duration}
+	if err := s.send(ctx, client); err != nil {
+		return err
+	}
+	if time.Now().After(s.from) {
+		row.Notes = append(row.Notes, fmt.Sprintf(
+			"run %d: messages were due before all were sent, which inflates the delays", nextRun(row)))
+	}
+	l, err := s.receive(ctx, client, func(int) {})
+	if err == nil {
+		row.Record("p50", report.UnitMillis, l.P50)
+		row.Record(figureP99, report.UnitMillis, l.P99)
+		row.Record("max", report.UnitMillis, l.Max)
+	}
+	return err
 }

@@ -1,15 +1,11 @@
 package table
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/chart"
 	"github.com/pulsemq/pulsemq/bench/host"
-	"github.com/pulsemq/pulsemq/bench/knee"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -67,14 +63,14 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 			return step.Good, nil
 		}
 	}
-	search := knee.Search{From: sw.From, Precision: sw.Precision, StepsMax: sw.Steps}
+	search := rateSearch{From: sw.From, Precision: sw.Precision, StepsMax: sw.Steps}
 	if sw.Scout == 0 {
 		_, err := search.Find(try(sw.StepDuration))
 		return out, err
 	}
 	found, err := search.Find(try(sw.Scout))
 	if err == nil && found > 0 {
-		_, err = knee.Confirm(found, confirmSteps*sw.Precision, confirmsMax, try(sw.StepDuration))
+		_, err = confirmRate(found, confirmSteps*sw.Precision, confirmsMax, try(sw.StepDuration))
 	}
 	return out, err
 }
@@ -103,24 +99,4 @@ func (sw *Sweeper) checkRoom(ctx context.Context, b *Bench, server *host.Server,
 			float64(free)/1e9), nil
 	}
 	return "", nil
-}
-
-// CurveOf draws the steps of a sweep by their rate.
-func CurveOf(s *report.Sweep) chart.Curve {
-	curve := chart.Curve{Title: "Latency by throughput", Knee: s.Knee, Bound: s.P99Max}
-	if at := slices.IndexFunc(s.Steps,
-		func(step report.Step) bool { return step.Result.Latency != nil }); at >= 0 {
-		load := &s.Steps[at].Result.Workload
-		curve.Title = fmt.Sprintf("Latency by throughput: %d B x %.0f per batch, %d partitions, %s",
-			load.RecordBytes, load.BatchRecords, load.Partitions, load.Durability)
-	}
-	for _, step := range s.Steps {
-		if l := step.Result.Latency; l != nil {
-			curve.Points = append(curve.Points,
-				chart.Point{Rate: step.Offered * step.Achieved,
-					Latency: [3]float64{l.P50, l.P99, l.P999}})
-		}
-	}
-	slices.SortFunc(curve.Points, func(a, b chart.Point) int { return cmp.Compare(a.Rate, b.Rate) })
-	return curve
 }

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/chart"
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -55,22 +53,24 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 			measured.Skipped = "this row must start its own broker, so it cannot use --brokers"
 		} else {
 			err = row.measure(ctx, t, &measured)
+			if len(measured.Commands) == 0 {
+				setRowCommand(&measured)
+			}
 		}
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
-			measured.Skipped = filePath.ReplaceAllString(err.Error(), "PATH")
+			measured.Skipped = report.WithoutPaths(err.Error())
 			failed = append(failed, fmt.Errorf("row %s: %w", row.Name, err))
 			t.logf("%s: %v", row.Name, err)
 		}
 		measured.Seconds = time.Since(began).Seconds()
 		if after, err := host.Stolen(); err == nil && stolenErr == nil &&
 			len(measured.Figures) > 0 {
-			cores := (after - stolen).Seconds() / measured.Seconds
-			measured.Figures = append(measured.Figures,
-				report.NewFigure(figureStolen, report.UnitCores, []float64{cores}, nil))
+			measured.Record(figureStolen, report.UnitCores, (after-stolen).Seconds()/measured.Seconds)
 		}
+		checkThresholds(&measured)
 		t.logf("%s: took %.0f s", row.Name, measured.Seconds)
 		page.Rows = append(page.Rows, measured)
 		if t.seen != nil {
@@ -84,16 +84,10 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 	return page, errors.Join(failed...)
 }
 
-// filePath matches paths in an error, so that reports don't reveal them.
-var filePath = regexp.MustCompile(`(\.{0,2}/[\w.@+-]+){2,}`)
-
 // save writes the results so far.
 func (t *Table) save(page *report.Comparison) error {
 	if err := t.picture(report.Picture{Name: "shares.svg",
-		Of: "Ratio of each workload to its baseline"}, func(w io.Writer) error {
-		return chart.WriteBars(w,
-			shareBars(page))
-	}); err != nil {
+		Of: "Ratio of each workload to its baseline"}, page.WriteChart); err != nil {
 		return err
 	}
 	if err := t.file("table.json", page.WriteJSON); err != nil {
@@ -118,20 +112,4 @@ func (t *Table) file(name string, write func(io.Writer) error) error {
 		return nil
 	}
 	return report.WriteFile(filepath.Join(t.Out, name), write)
-}
-
-// shareBars charts each row's ratio to its baseline.
-func shareBars(page *report.Comparison) chart.Bars {
-	bars := chart.Bars{Title: "Ratio to the baseline in the same run",
-		Unit: "ratio"}
-	for i := range page.Rows {
-		for _, f := range page.Rows[i].Figures {
-			if f.Unit != report.UnitShare || len(f.Values) == 0 {
-				continue
-			}
-			bars.Bars = append(bars.Bars,
-				chart.Bar{Name: page.Rows[i].Name, Value: f.Median, Low: f.Low, High: f.High})
-		}
-	}
-	return bars
 }

@@ -25,38 +25,24 @@ func withThreads(shards, reactors int, measure measureFunc) measureFunc {
 
 // measureManyThreads measures a new broker's memory after a few messages, and then how often it
 // rejects one producer of large batches that has a consumer attached.
-func measureManyThreads(ctx context.Context, t *Table, row *report.Row) error {
+func measureManyThreads(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
 	few := with(singleArgs, "--durability=sync", "--records=20000")
-	large := with([]string{"e2e", "--record-size=1000", "--batch-records=1000", "--connections=1",
-		"--in-flight=8", "--partitions=1", "--durability=sync"}, durationArgs(t.Duration)...)
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
-	var resident []float64
-	var results []*report.Result
-	for i := range t.Runs {
-		err := t.onOwnBroker(nil, func(broker *host.Server) error {
-			if _, err := t.measure(ctx, runSpec{server: broker, args: few, keep: true}); err != nil {
-				return err
-			}
-			usage, known := broker.Usage(ctx)
-			if !known {
-				return errors.New("the broker's resource use is unavailable")
-			}
-			result, err := t.measure(ctx, runSpec{server: broker, args: large})
-			resident, results = append(resident, megabytes(usage.Resident)), append(results, result)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		t.progress(row, i, "%.1f MB, %d rejected requests", resident[i], results[i].Errors)
+	large := lasting([]string{"e2e", "--record-size=1000", "--batch-records=1000", "--connections=1",
+		"--in-flight=8", "--partitions=1", "--durability=sync"}, t.Duration)
+	if _, err := t.measure(ctx, runSpec{server: broker, args: few, keep: true}); err != nil {
+		return err
 	}
-	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
-	row.Add(figureRejected, report.UnitRequests,
-		each(results, func(r *report.Result) float64 { return float64(r.Errors) }),
-		thresholdOf(row.Name, figureRejected))
-	row.Add("large producer", report.UnitBytes,
-		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	return nil
+	usage, known := broker.Usage(ctx)
+	if !known {
+		return errors.New("the broker's resource use is unavailable")
+	}
+	result, err := t.measure(ctx, runSpec{server: broker, args: large})
+	if err == nil {
+		row.Record(figureResident, report.UnitMemory, megabytes(usage.Resident))
+		row.Record(figureRejected, report.UnitRequests, float64(result.Errors))
+		row.Record("large producer", report.UnitBytes, result.MegabytesPerSecond)
+	}
+	return err
 }
 
 // measureClusterThreads measures a node's CPU time for single messages with three replicas.
@@ -75,31 +61,27 @@ func measureReplicationThreads(ctx context.Context, t *Table, c *cluster, row *r
 }
 
 // replicationShare adds the busiest replication thread's CPU time.
-func replicationShare(row *report.Row, results []*report.Result) {
+func replicationShare(row *report.Row, results runs) {
 	if len(threadSeconds(results[0], threadReplication)) == 0 {
 		row.Notes = append(row.Notes, "this broker does not name its replication threads")
 		return
 	}
-	row.Add(figureBusiestShare, report.UnitShare, each(results, func(r *report.Result) float64 {
+	results.add(row, figureBusiestShare, quantity{report.UnitShare, func(r *report.Result) float64 {
 		return busiest(r, threadReplication) / max(sum(threadSeconds(r, threadReplication)), 1e-9)
-	}), thresholdOf(row.Name, figureBusiestShare))
-	row.Add("busiest replication thread, CPU per message", report.UnitMicros,
-		each(results, func(r *report.Result) float64 {
-			return perMessage(busiest(r, threadReplication), r)
-		}), nil)
+	}})
+	results.add(row, "busiest replication thread, CPU per message", quantity{report.UnitMicros,
+		func(r *report.Result) float64 { return perMessage(busiest(r, threadReplication), r) }})
 }
 
 // replicated runs a produce workload on 128 partitions with three replicas, and adds its rate and
 // CPU time to the row.
 func (c *cluster) replicated(ctx context.Context, t *Table, row *report.Row,
-	args []string) ([]*report.Result, error) {
-	results, err := t.repeat(row, runSpec{args: with(args, "--durability=sync")},
-		func(s runSpec) (*report.Result, error) { return c.measure(ctx, t, s, 128, clusterNodes) })
+	args []string) (runs, error) {
+	all, err := t.alternateTimed(ctx, row, c.spec(t, with(args, "--durability=sync"), 128, clusterNodes))
 	if err != nil {
 		return nil, err
 	}
-	row.Add("factor 3", report.UnitRecords,
-		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
-	brokerCPU(row, results)
-	return results, nil
+	all[0].add(row, "factor 3", recordRate)
+	brokerCPU(row, all[0])
+	return all[0], nil
 }

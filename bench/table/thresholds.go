@@ -124,12 +124,11 @@ var thresholds = []threshold{
 	{"tiered-restore", figureOfShortHistory, report.AtMost(1.5)},
 }
 
-// thresholdOf returns the threshold for a row's figure, or nil.
-func thresholdOf(row, figure string) *report.Bound {
-	for _, f := range thresholds {
-		if f.row == row && f.figure == figure {
-			return f.bound
+// checkThresholds compares a row's figures with their thresholds.
+func checkThresholds(row *report.Row) {
+	for _, t := range thresholds {
+		if f := row.Figure(t.figure); f != nil && t.row == row.Name {
+			f.Check(t.bound)
 		}
 	}
-	return nil
 }

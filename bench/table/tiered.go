@@ -8,7 +8,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/fakes3"
 	"github.com/pulsemq/pulsemq/bench/host"
-	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -66,12 +65,7 @@ type site struct {
 
 // onSite runs a function against a new broker.
 func (t *Table) onSite(ctx context.Context, arguments []string, do func(*site) error) error {
-	return t.onOwnBroker(with(offloadPromptly, arguments...), func(broker *host.Server) error {
-		client, err := link.Connect(ctx, broker.Address)
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	return t.withClient(ctx, with(offloadPromptly, arguments...), func(broker *host.Server, client *pulsemq.Client) error {
 		return do(&site{t, broker, client.Admin()})
 	})
 }
@@ -194,21 +188,3 @@ func requests(ctx context.Context, broker *host.Server) (float64, error) {
 
 // gibibytes returns the size of a run's records.
 func gibibytes(r *report.Result) float64 { return float64(r.Records) * fetchRecordBytes / (1 << 30) }
-
-// ratios divides each value by the baseline of the same run.
-func ratios(values, baselines []float64) (shares []float64) {
-	for i := range values {
-		shares = append(shares, values[i]/baselines[i])
-	}
-	return shares
-}
-
-// addChecked adds a figure that has a threshold.
-func addChecked(row *report.Row, figure, unit string, values []float64) {
-	row.Add(figure, unit, values, thresholdOf(row.Name, figure))
-}
-
-// addRowCommand adds the command that repeats the whole row.
-func addRowCommand(row *report.Row) {
-	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
-}

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -35,7 +36,7 @@ func (s *site) pacedProducer(ctx context.Context, config map[string]string, rate
 	topic := pulsemq.TopicSpec{Name: s.newTopic(), Partitions: tieredPartitions, Config: config}
 	args := []string{"produce", "--topic=" + topic.Name, "--record-size=256", "--batch-records=100",
 		"--connections=1", "--in-flight=256", "--rate=" + number(rate)}
-	return runSpec{server: s.server, keep: true, countOnly: true, args: with(args, durationArgs(s.Duration)...)},
+	return runSpec{server: s.server, keep: true, countOnly: true, args: lasting(args, s.Duration)},
 		s.create(ctx, topic)
 }
 
@@ -89,10 +90,8 @@ func (s *site) reader(ctx context.Context, name string, fraction float64) (load.
 // measureTieredLatency measures a producer alone, next to a local replay, and with tiered storage for
 // both. The second shows how much of the slowdown any replay causes.
 func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error {
-	var alone, local, remote []*report.Latency
-	var rates []float64
-	for i := range t.Runs {
-		err := t.onSite(ctx, nil, func(s *site) error {
+	return t.repeat(row, func() error {
+		return t.onSite(ctx, nil, func(s *site) error {
 			rate, err := s.tenthOfHighest(ctx)
 			if err != nil {
 				return err
@@ -105,29 +104,17 @@ func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error 
 			if err = errors.Join(err, s.server.DropCaches()); err != nil {
 				return err
 			}
-			rates = append(rates, float64(rate))
-			for _, step := range []struct {
-				config map[string]string
-				replay string
-				into   *[]*report.Latency
-			}{{nil, "", &alone}, {nil, fetchTopic, &local}, {tieredDefaults, historyTopic, &remote}} {
-				latency, err := s.latencyWithReplay(ctx, step.config, step.replay, rate)
-				if err != nil {
-					return err
-				}
-				*step.into = append(*step.into, latency)
+			alone, aloneErr := s.latencyWithReplay(ctx, nil, "", rate)
+			local, localErr := s.latencyWithReplay(ctx, nil, fetchTopic, rate)
+			remote, remoteErr := s.latencyWithReplay(ctx, tieredDefaults, historyTopic, rate)
+			if err := cmp.Or(aloneErr, localErr, remoteErr); err != nil {
+				return err
 			}
+			recordLatencies(row, alone, remote, rate)
+			row.Record("p99 untiered, with a local replay", report.UnitMillis, local.P99)
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		t.progress(row, i, "p99 %.2f ms alone, %.2f ms with a local replay, %.2f ms with tiered storage",
-			alone[i].P99, local[i].P99, remote[i].P99)
-	}
-	addLatencies(row, alone, remote, rates)
-	row.Add("p99 untiered, with a local replay", report.UnitMillis, p99s(local), nil)
-	return nil
+	})
 }
 
 // latencyWithReplay measures a producer while a topic, unless it is "", is read at the same rate. The
@@ -157,10 +144,8 @@ func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, 
 
 // measureOutageLatency compares an untiered producer with a tiered one whose bucket hangs.
 func measureOutageLatency(ctx context.Context, t *Table, row *report.Row) error {
-	var alone, hung []*report.Latency
-	var rates []float64
-	for i := range t.Runs {
-		err := t.onFakeS3(ctx, fakes3.Speed{}, func(s *site, bucket *fakes3.Server) error {
+	return t.repeat(row, func() error {
+		return t.onFakeS3(ctx, fakes3.Speed{}, func(s *site, bucket *fakes3.Server) error {
 			rate, err := s.tenthOfHighest(ctx)
 			if err != nil {
 				return err
@@ -189,37 +174,19 @@ func measureOutageLatency(ctx context.Context, t *Table, row *report.Row) error 
 				return err
 			}
 			latency, err := s.latencyBeside(ctx, producer, readers...)
-			alone, hung, rates = append(alone, baseline), append(hung, latency), append(rates, float64(rate))
+			if err == nil {
+				recordLatencies(row, baseline, latency, rate)
+			}
 			return err
 		})
-		if err != nil {
-			return err
-		}
-		t.progress(row, i, "p99 %.2f ms alone, %.2f ms with the hung bucket", alone[i].P99, hung[i].P99)
-	}
-	addLatencies(row, alone, hung, rates)
-	return nil
+	})
 }
 
-func addLatencies(row *report.Row, alone, loaded []*report.Latency, rates []float64) {
-	p50s := func(latencies []*report.Latency) (values []float64) {
-		for _, l := range latencies {
-			values = append(values, l.P50)
-		}
-		return values
-	}
-	addRowCommand(row)
-	addChecked(row, figureP99Slowdown, report.UnitShare, ratios(p99s(loaded), p99s(alone)))
-	row.Add("producer", report.UnitRecords, rates, nil)
-	row.Add("p50", report.UnitMillis, p50s(loaded), nil)
-	row.Add("p50 alone", report.UnitMillis, p50s(alone), nil)
-	row.Add(figureP99, report.UnitMillis, p99s(loaded), nil)
-	row.Add("p99 alone", report.UnitMillis, p99s(alone), nil)
-}
-
-func p99s(latencies []*report.Latency) (values []float64) {
-	for _, l := range latencies {
-		values = append(values, l.P99)
-	}
-	return values
+func recordLatencies(row *report.Row, alone, loaded *report.Latency, rate int64) {
+	row.Record(figureP99Slowdown, report.UnitShare, loaded.P99/alone.P99)
+	row.Record("producer", report.UnitRecords, float64(rate))
+	row.Record("p50", report.UnitMillis, loaded.P50)
+	row.Record("p50 alone", report.UnitMillis, alone.P50)
+	row.Record(figureP99, report.UnitMillis, loaded.P99)
+	row.Record("p99 alone", report.UnitMillis, alone.P99)
 }

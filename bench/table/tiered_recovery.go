@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,24 +58,17 @@ func measureAddReplica(ctx context.Context, t *Table, row *report.Row) error {
 		if err := s.createFilled(ctx, untiered, sizes[1]); err != nil {
 			return err
 		}
-		var seconds [len(topics)][]float64
-		for i := range t.Runs {
-			for n, topic := range topics {
-				took, err := s.setReplicas(ctx, topic, clusterNodes)
-				if err == nil {
-					_, err = s.setReplicas(ctx, topic, clusterNodes-1)
+		return t.repeat(row, func() (err error) {
+			var took [len(topics)]time.Duration
+			for n := 0; n < len(topics) && err == nil; n++ {
+				if took[n], err = s.setReplicas(ctx, topics[n], clusterNodes); err == nil {
+					_, err = s.setReplicas(ctx, topics[n], clusterNodes-1)
 				}
-				if err != nil {
-					return err
-				}
-				seconds[n] = append(seconds[n], took.Seconds())
 			}
-			t.progress(row, i, "%.2f s with the short history, %.2f s with the long one, %.2f s untiered",
-				seconds[0][i], seconds[1][i], seconds[2][i])
-		}
-		addHistories(row, seconds[0], seconds[1])
-		row.Add("long history, untiered", report.UnitSeconds, seconds[2], nil)
-		return nil
+			recordHistories(row, took[0], took[1])
+			row.Record("long history, untiered", report.UnitSeconds, took[2].Seconds())
+			return err
+		})
 	})(ctx, t, row)
 }
 
@@ -123,20 +117,12 @@ func measureRestore(ctx context.Context, t *Table, row *report.Row) error {
 			return err
 		}
 	}
-	var seconds [len(sizes)][]float64
-	for i := range t.Runs {
-		for n, source := range sources {
-			took, err := t.restore(ctx, source, with(t.BrokerArguments(), bucket...))
-			if err != nil {
-				return err
-			}
-			seconds[n] = append(seconds[n], took.Seconds())
-		}
-		t.progress(row, i, "%.2f s with the short history, %.2f s with the long one", seconds[0][i], seconds[1][i])
-	}
-	addRowCommand(row)
-	addHistories(row, seconds[0], seconds[1])
-	return nil
+	return t.repeat(row, func() error {
+		short, shortErr := t.restore(ctx, sources[0], with(t.BrokerArguments(), bucket...))
+		long, longErr := t.restore(ctx, sources[1], with(t.BrokerArguments(), bucket...))
+		recordHistories(row, short, long)
+		return cmp.Or(shortErr, longErr)
+	})
 }
 
 // restoreSource is a broker's cluster ID and the end offset of its historyTopic.
@@ -188,8 +174,8 @@ func (t *Table) restore(ctx context.Context, source restoreSource, arguments []s
 	return took, errors.Join(err, broker.Terminate())
 }
 
-func addHistories(row *report.Row, short, long []float64) {
-	addChecked(row, figureOfShortHistory, report.UnitShare, ratios(long, short))
-	row.Add("short history", report.UnitSeconds, short, nil)
-	row.Add("long history", report.UnitSeconds, long, nil)
+func recordHistories(row *report.Row, short, long time.Duration) {
+	row.Record(figureOfShortHistory, report.UnitShare, long.Seconds()/short.Seconds())
+	row.Record("short history", report.UnitSeconds, short.Seconds())
+	row.Record("long history", report.UnitSeconds, long.Seconds())
 }

@@ -1,12 +1,11 @@
 package table
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/fakes3"
@@ -20,33 +19,27 @@ var distant = fakes3.Speed{FirstByte: 30 * time.Millisecond, BytesPerSecond: 80 
 // measureUpload produces --fetch-size bytes as fast as it can. For a tiered topic, the time includes
 // the wait for the last upload, so the result is the rate that uploads can sustain.
 func measureUpload(ctx context.Context, t *Table, row *report.Row) error {
-	var plain, uploaded, perGiB []float64
-	for i := range t.Runs {
+	return t.repeat(row, func() (err error) {
+		var rates [2]float64
+		var perGiB float64
 		// Each run has its own broker, because a deleted topic stays in the bucket for an hour.
-		err := t.onSite(ctx, nil, func(s *site) error {
-			rate, _, err := s.upload(ctx, nil)
-			plain = append(plain, rate)
-			return err
-		})
-		if err != nil {
-			return err
+		for i, config := range []map[string]string{nil, tieredDefaults} {
+			err = cmp.Or(err, t.onSite(ctx, nil, func(s *site) (err error) {
+				rates[i], perGiB, err = s.upload(ctx, config)
+				return err
+			}))
 		}
-		err = t.onSite(ctx, nil, func(s *site) error {
-			rate, sent, err := s.upload(ctx, tieredDefaults)
-			uploaded, perGiB = append(uploaded, rate), append(perGiB, sent)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		t.progress(row, i, "%.1f MB/s untiered, %.1f MB/s tiered", plain[i], uploaded[i])
-	}
-	addRowCommand(row)
-	addChecked(row, figureOfUntiered, report.UnitShare, ratios(uploaded, plain))
-	row.Add("tiered", report.UnitBytes, uploaded, nil)
-	row.Add("untiered", report.UnitBytes, plain, nil)
-	addChecked(row, figureRequestsPerGiB, report.UnitRequests, perGiB)
-	return nil
+		recordTransfer(row, figureOfUntiered, "tiered", "untiered", rates[1], rates[0], perGiB)
+		return err
+	})
+}
+
+// recordTransfer records a rate in MB/s, its baseline and their ratio, and the requests to the bucket.
+func recordTransfer(row *report.Row, ratioName, rateName, baselineName string, rate, baseline, perGiB float64) {
+	row.Record(ratioName, report.UnitShare, rate/baseline)
+	row.Record(rateName, report.UnitBytes, rate)
+	row.Record(baselineName, report.UnitBytes, baseline)
+	row.Record(figureRequestsPerGiB, report.UnitRequests, perGiB)
 }
 
 // upload fills a new topic, and returns the rate in MB/s and the requests to the bucket per GiB.
@@ -86,41 +79,19 @@ func measureReplay(ctx context.Context, t *Table, row *report.Row) error {
 		if err != nil {
 			return err
 		}
-		var local, remote, perGiB []float64
-		for i := range t.Runs {
-			fromDisk, _, err := s.replay(ctx, fetchTopic)
-			if err != nil {
-				return err
-			}
-			fromBucket, sent, err := s.replay(ctx, historyTopic)
-			if err != nil {
-				return err
-			}
-			local, remote, perGiB = append(local, fromDisk), append(remote, fromBucket), append(perGiB, sent)
-			t.progress(row, i, "%.1f MB/s from the disk, %.1f MB/s from the bucket", fromDisk, fromBucket)
-		}
-		addRowCommand(row)
-		addChecked(row, figureOfLocal, report.UnitShare, ratios(remote, local))
-		row.Add("from the bucket", report.UnitBytes, remote, nil)
-		row.Add("from the disk", report.UnitBytes, local, nil)
-		addChecked(row, figureRequestsPerGiB, report.UnitRequests, perGiB)
-		return nil
+		return t.repeat(row, func() error {
+			local, _, localErr := s.replay(ctx, fetchTopic)
+			remote, perGiB, remoteErr := s.replay(ctx, historyTopic)
+			recordTransfer(row, figureOfLocal, "from the bucket", "from the disk", remote, local, perGiB)
+			return cmp.Or(localErr, remoteErr)
+		})
 	})
 }
 
-// emptyCaches restarts the broker and evicts its files, which include its default bucket, from the
-// page cache. The site's admin client no longer works afterward.
-func (s *site) emptyCaches() error {
-	if err := errors.Join(s.server.Terminate(), s.server.DropCaches()); err != nil {
-		return err
-	}
-	return s.server.Start()
-}
-
 // replay reads a topic that is in no cache, and returns the rate in MB/s and the requests to the
-// bucket per GiB.
+// bucket per GiB. It restarts the broker, so the site's admin client no longer works afterward.
 func (s *site) replay(ctx context.Context, topic string) (rate, perGiB float64, err error) {
-	if err := s.emptyCaches(); err != nil {
+	if err := s.server.RestartCold(); err != nil {
 		return 0, 0, err
 	}
 	consume, err := s.prepare(ctx, runSpec{server: s.server, keep: true,
@@ -146,25 +117,12 @@ func measureDistantReplay(ctx context.Context, t *Table, row *report.Row) error 
 		if err := s.createHistory(ctx, 1, t.FetchBytes/maintenanceShare); err != nil {
 			return err
 		}
-		var raw, replayed, perGiB []float64
-		for i := range t.Runs {
-			downloaded, err := download(ctx, bucket, t.Duration)
-			if err != nil {
-				return err
-			}
-			rate, sent, err := s.replay(ctx, historyTopic)
-			if err != nil {
-				return err
-			}
-			raw, replayed, perGiB = append(raw, downloaded), append(replayed, rate), append(perGiB, sent)
-			t.progress(row, i, "%.1f MB/s raw, %.1f MB/s through the broker", downloaded, rate)
-		}
-		addRowCommand(row)
-		addChecked(row, figureOfDownloads, report.UnitShare, ratios(replayed, raw))
-		row.Add("from the bucket", report.UnitBytes, replayed, nil)
-		row.Add("four parallel GETs of 4 MiB", report.UnitBytes, raw, nil)
-		addChecked(row, figureRequestsPerGiB, report.UnitRequests, perGiB)
-		return nil
+		return t.repeat(row, func() error {
+			raw, rawErr := download(ctx, bucket, t.Duration)
+			rate, perGiB, err := s.replay(ctx, historyTopic)
+			recordTransfer(row, figureOfDownloads, "from the bucket", "four parallel GETs of 4 MiB", rate, raw, perGiB)
+			return cmp.Or(rawErr, err)
+		})
 	})
 }
 
@@ -189,22 +147,15 @@ func download(ctx context.Context, bucket *fakes3.Server, duration time.Duration
 		}
 		return io.Copy(io.Discard, response.Body)
 	}
-	var (
-		running sync.WaitGroup
-		rates   [parallel]float64
-		errs    [parallel]error
-	)
-	for i := range parallel {
-		running.Go(func() {
-			var bytes, n int64
-			began := time.Now()
-			for errs[i] == nil && (bytes == 0 || time.Since(began) < duration) {
-				n, errs[i] = get()
-				bytes += n
-			}
-			rates[i] = megabytes(bytes) / time.Since(began).Seconds()
-		})
-	}
-	running.Wait()
-	return sum(rates[:]), errors.Join(errs[:]...)
+	var rates [parallel]float64
+	err := concurrently(ctx, parallel, parallel, func(i int) (err error) {
+		var bytes, n int64
+		began := time.Now()
+		for ; err == nil && (bytes == 0 || time.Since(began) < duration); bytes += n {
+			n, err = get()
+		}
+		rates[i] = megabytes(bytes) / time.Since(began).Seconds()
+		return err
+	})
+	return sum(rates[:]), err
 }

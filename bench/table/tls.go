@@ -34,39 +34,24 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 	if err != nil {
 		return err
 	}
-	plain, err := t.broker()
-	if err != nil {
-		return err
+	withTLS := func(ctx context.Context, s runSpec) (*report.Result, error) {
+		return t.measure(link.WithSecurity(ctx, security), s)
 	}
-	defer plain.Destroy()
-	secured, err := host.StartBroker(t.Program, t.Dir, with(t.BrokerArguments(), settings...)...)
-	if err != nil {
-		return err
-	}
-	defer secured.Destroy()
-	for _, shape := range []struct {
-		figure string
-		args   []string
-	}{{figureTLSBatches, batchArgs}, {figureTLSSingles, singleArgs}} {
-		args := with(with(shape.args, "--durability=none"), durationArgs(t.Duration)...)
-		row.Commands = append(row.Commands, commandLine(args))
-		var shares []float64
-		for i := range t.Runs {
-			a, err := t.measure(ctx, runSpec{server: plain, args: args})
-			if err != nil {
-				return err
+	return t.withBroker(nil, func(plain *host.Server) error {
+		return t.withBroker(settings, func(secured *host.Server) error {
+			for i, shape := range [][]string{batchArgs, singleArgs} {
+				args := lasting(with(shape, "--durability=none"), t.Duration)
+				addCommand(row, args)
+				all, err := t.alternate(ctx, row, runSpec{label: "in plaintext", server: plain, args: args},
+					runSpec{label: "with TLS", server: secured, args: args, around: withTLS})
+				if err != nil {
+					return err
+				}
+				all[1].addRatio(row, []string{figureTLSBatches, figureTLSSingles}[i], all[0])
 			}
-			b, err := t.measure(link.WithSecurity(ctx, security), runSpec{server: secured, args: args})
-			if err != nil {
-				return err
-			}
-			shares = append(shares, b.RecordsPerSecond/a.RecordsPerSecond)
-			t.progress(row, i, "%.0f records/s plain, %.0f with TLS", a.RecordsPerSecond,
-				b.RecordsPerSecond)
-		}
-		row.Add(shape.figure, report.UnitShare, shares, thresholdOf(row.Name, shape.figure))
-	}
-	return errors.Join(plain.Stop(), secured.Stop())
+			return nil
+		})
+	})
 }
 
 // protect writes a certificate and a user to a directory, and returns the matching broker and

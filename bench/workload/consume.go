@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	if w.Records > 0 && !filled {
 		to = shorten(r.from, to, w.Records)
 	}
-	reading, err := r.openWhole(ctx, to, account)
+	reading, err := r.openReading(ctx, to, account)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -60,12 +61,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	if r.ledger.Missing() > 0 && w.ReadDuration > 0 {
 		account = nil // the read timed out, so missing records cannot be detected
 	}
-	refusals(result, read)
-	batches(result, read)
-	if w.SDK {
-		result.Workload.Consumers, result.Workload.Group, result.Workload.Queue = w.Consumers,
-			w.Group, w.Queue
-	}
+	r.received(result, read)
 	result.Requests = read.Requests
 	bytes := read.Bytes
 	if filled {
@@ -110,36 +106,26 @@ func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, er
 	return r.awaitEnds(ctx, sent.Records.Load())
 }
 
-// openWhole connects readers that stop at the given end offsets.
-func (r *Run) openWhole(ctx context.Context, to []int64, account load.Account) (reading, error) {
-	if r.Queue != "" {
-		return r.openQueue(ctx, to, account, false)
-	}
-	if r.SDK {
-		return sdk.OpenConsumers(ctx, sdk.ConsumersSpec{
-			Brokers: r.Brokers, Version: core.Version, Topic: r.topic.Name, Group: r.Group,
-			Consumers: r.Consumers, Reuse: r.Reuse, From: r.from, Rate: r.Rate,
-			Records: between(r.from, to),
-			Account: account, Clock: r.Clock,
-		})
-	}
-	spec := r.readingSpec()
-	spec.To, spec.Account, spec.Rate = to, account, r.Rate
-	return load.OpenReading(ctx, spec)
-}
-
-// openQueue joins a queue group's workers. Without end offsets, they run until stopped.
-func (r *Run) openQueue(ctx context.Context, to []int64, account load.Account,
-	endToEnd bool) (reading, error) {
-	spec := sdk.QueueSpec{
-		Brokers: r.Brokers, Version: core.Version, Topic: r.topic.Name, Queue: r.Queue,
-		Members: r.Consumers, Prefetch: r.Prefetch, From: r.from, To: to,
-		Account: account, EndToEnd: endToEnd, Clock: r.Clock,
-	}
-	if endToEnd {
+// openReading connects readers that stop at the given end offsets. Without end offsets, they follow
+// the log and measure the end-to-end latency.
+func (r *Run) openReading(ctx context.Context, to []int64, account load.Account) (reading, error) {
+	raw := r.readingSpec()
+	raw.To, raw.Account, raw.Follow, raw.EndToEnd = to, account, to == nil, to == nil
+	spec := sdk.ConsumersSpec{Brokers: r.Brokers, Topic: r.topic.Name, Group: cmp.Or(r.Queue, r.Group),
+		Consumers: r.Consumers, From: r.from, To: to, Reuse: r.Reuse, Prefetch: r.Prefetch,
+		Account: account, Clock: r.Clock}
+	if to == nil {
 		spec.Filler = r.filler()
+	} else {
+		raw.Rate, spec.Rate = r.Rate, r.Rate
 	}
-	return sdk.OpenQueue(ctx, spec)
+	switch {
+	case r.Queue != "":
+		return sdk.OpenQueue(ctx, spec)
+	case r.SDK:
+		return sdk.OpenConsumers(ctx, spec)
+	}
+	return load.OpenReading(ctx, raw)
 }
 
 // runFor reads for a duration, or to the end if it is 0.

@@ -8,8 +8,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/bench/sdk"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -21,7 +19,7 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 		return nil, nil, err
 	}
 	defer sending.Close()
-	reading, err := r.openFollowing(ctx)
+	reading, err := r.openReading(ctx, nil, r.ledger)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,12 +31,7 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 	sent, read := load.Merge(sending.Tallies()), reading.Tally()
 	result := r.result("e2e")
 	r.sent(result, sent)
-	refusals(result, read)
-	batches(result, read)
-	if w.SDK {
-		result.Workload.Consumers, result.Workload.Group, result.Workload.Queue = w.Consumers,
-			w.Group, w.Queue
-	}
+	r.received(result, read)
 	result.SetRates(read.Records.Load(), read.Records.Load()*int64(w.RecordBytes),
 		took(read, sending.Start()))
 	result.Usage = r.usage
@@ -53,21 +46,4 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 	result.ForeignRecords = reading.Foreign()
 	result.Verified, result.Damages = r.ledger.Verdict(), r.ledger.Damages()
 	return result, read.EndToEnd, nil
-}
-
-// openFollowing connects readers that follow the end of the log.
-func (r *Run) openFollowing(ctx context.Context) (reading, error) {
-	if r.Queue != "" {
-		return r.openQueue(ctx, nil, r.ledger, true)
-	}
-	if r.SDK {
-		return sdk.OpenConsumers(ctx, sdk.ConsumersSpec{
-			Brokers: r.Brokers, Version: core.Version, Topic: r.topic.Name, Group: r.Group,
-			Consumers: r.Consumers, Reuse: r.Reuse, From: r.from, Follow: true,
-			Account: r.ledger, Filler: r.filler(), EndToEnd: true, Clock: r.Clock,
-		})
-	}
-	spec := r.readingSpec()
-	spec.Follow, spec.EndToEnd = true, true
-	return load.OpenReading(ctx, spec)
 }

@@ -55,6 +55,15 @@ func (r *Run) sent(result *report.Result, t *load.Tally) {
 	}
 }
 
+// received adds the details of the records that were consumed.
+func (r *Run) received(result *report.Result, t *load.Tally) {
+	refusals(result, t)
+	batches(result, t)
+	if r.SDK {
+		result.Workload.Consumers, result.Workload.Group, result.Workload.Queue = r.Consumers, r.Group, r.Queue
+	}
+}
+
 // batches adds the mean size of the batches that were read, which shows how the Go SDK batched its
 // records.
 func batches(result *report.Result, t *load.Tally) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
+
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/ledger"
 	"github.com/pulsemq/pulsemq/bench/load"
@@ -78,11 +80,22 @@ func (w *Workload) Open(ctx context.Context, progress io.Writer) (*Run, error) {
 	return r, nil
 }
 
+// Measure runs one of the commands produce, consume and e2e.
+func (r *Run) Measure(ctx context.Context, command string) (*report.Result, *hdrhistogram.Histogram, error) {
+	switch command {
+	case "produce":
+		return r.Produce(ctx)
+	case "consume":
+		return r.Consume(ctx)
+	}
+	return r.EndToEnd(ctx)
+}
+
 // openSending connects the producers.
 func (r *Run) openSending(ctx context.Context) (sending, error) {
 	if r.SDK {
 		return sdk.OpenProducers(ctx, sdk.ProducersSpec{
-			Brokers: r.Brokers, Version: core.Version, Topic: r.topic.Name, Run: r.ID,
+			Brokers: r.Brokers, Topic: r.topic.Name, Run: r.ID,
 			Producers:   r.Producers,
 			RecordBytes: r.RecordBytes, Compression: r.Codec, BatchRecords: r.ClientBatchRecords,
 			InFlight: r.ClientInFlight,

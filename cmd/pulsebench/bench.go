@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -102,40 +103,27 @@ func findProgram(b *table.Bench) error {
 
 // parseRun parses the arguments with the flags of the command that they start with.
 func parseRun(args []string) (*workload.Workload, error) {
-	w := &runFlags{Workload: workload.Workload{Producers: 1, Consumers: 1}}
 	cmd := &cobra.Command{Use: args[0], SilenceUsage: true, SilenceErrors: true}
-	w.addShared(cmd)
-	switch args[0] {
-	case "produce":
-		w.addSending(cmd)
-	case "consume":
-		w.addReading(cmd)
-	case "e2e":
-		w.addSending(cmd)
-		w.addReading(cmd)
-	default:
-		return nil, fmt.Errorf("%q is not a workload command", args[0])
-	}
+	w := newRunFlags(cmd)
 	if err := cmd.ParseFlags(args[1:]); err != nil {
 		return nil, usageError{err}
 	}
 	return &w.Workload, w.validate(cmd)
 }
 
+// result is the output of a command.
+type result interface {
+	WriteTable(io.Writer) error
+	WriteJSON(io.Writer) error
+}
+
 // write prints a table, and writes it as JSON if requested.
-func (s *session) write(jsonFile string, c *report.Comparison) error {
-	to := s.out
+func (s *session) write(jsonFile string, r result) error {
 	switch jsonFile {
 	case "":
+		return r.WriteTable(s.out)
 	case "-":
-		to = s.err
-		if err := c.WriteJSON(s.out); err != nil {
-			return err
-		}
-	default:
-		if err := report.WriteFile(jsonFile, c.WriteJSON); err != nil {
-			return err
-		}
+		return errors.Join(r.WriteJSON(s.out), r.WriteTable(s.err))
 	}
-	return c.WriteTable(to)
+	return errors.Join(report.WriteFile(jsonFile, r.WriteJSON), r.WriteTable(s.out))
 }

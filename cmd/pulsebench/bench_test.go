@@ -162,7 +162,7 @@ func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 }
 
 // This test runs the table's rows against a real broker, with minimal workloads. To save time, it
-// skips rows that differ from another only in their arguments.
+// skips rows that differ from another only in their arguments, and those that bench/table tests itself.
 func TestEveryRowMeasures(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("processes and disks are measured on Linux only")
@@ -171,15 +171,15 @@ func TestEveryRowMeasures(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
-			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry"}, name)
+			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry",
+			"group-change", "group-lives", "group-scrape", "scheduled-backlog"}, name)
 	})
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",
 		"--rows", strings.Join(rows, ","), "--fetch-size", "2MiB", "--tail-size", "2MiB",
 		"--restart-size", "1MiB", "--restart-partitions", "5", "--restart-journal", "500",
-		"--idle-partitions", "10", "--scheduled-messages", "1000",
+		"--idle-partitions", "10",
 		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
-		"--group-members", "4", "--group-partitions", "10", "--group-lives", "100",
 		"--file-size", "16MiB", "--step-duration", "200ms", "--settle", "10ms", "--from", "100",
 		"--p99-max", "1h", "--achieved", "1e-9", "--steps", "2", "--scout-duration", "0s")
 	if code != exitOK {

@@ -1,13 +1,9 @@
 package main
 
-import (
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-)
+import "github.com/spf13/cobra"
 
 func newCompare(s *session) *cobra.Command {
 	b := newBench(s)
-	w := new(runFlags)
 	var jsonFile string
 	cmd := &cobra.Command{
 		Use:   "compare",
@@ -24,28 +20,13 @@ To run a standard set of workloads, use pulsebench table.`,
   pulsebench compare --brokers 127.0.0.1:9090 --admin 127.0.0.1:9080 --runs 3`,
 		Args: cobra.NoArgs,
 	}
-	// The load takes the flags of produce, except those that compare sets itself.
-	load := &cobra.Command{Use: "produce"}
-	w.addShared(load)
-	w.addSending(load)
-	taken := map[string]bool{"brokers": true, "admin": true, "topic": true, "duration": true,
-		"records": true, "json": true, "hdr": true, "data-dir": true, "acks": true}
-	load.Flags().VisitAll(func(f *pflag.Flag) {
-		if !taken[f.Name] {
-			cmd.Flags().AddFlag(f)
-		}
-	})
+	_, produceArgs := borrowProduceFlags(cmd, "brokers", "admin", "topic", "duration", "records", "json", "hdr",
+		"data-dir", "acks")
 	addBench(cmd, &b)
 	cmd.Flags().StringVar(&jsonFile, "json", "",
 		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
-	complete(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		args := []string{"produce"}
-		cmd.Flags().Visit(func(f *pflag.Flag) {
-			if load.Flags().Lookup(f.Name) == f {
-				args = append(args, "--"+f.Name+"="+f.Value.String())
-			}
-		})
+		args := produceArgs()
 		if err := validateBench(&b); err != nil {
 			return err
 		}

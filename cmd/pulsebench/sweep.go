@@ -2,13 +2,10 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/pulsemq/pulsemq/bench/chart"
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/table"
@@ -23,7 +20,6 @@ const (
 )
 
 func newSweep(s *session) *cobra.Command {
-	w := new(runFlags)
 	var sw table.Sweeper
 	var jsonFile, svgFile string
 	cmd := &cobra.Command{
@@ -43,29 +39,14 @@ for only one. If the topic already exists, it is used and kept.`,
   pulsebench sweep --batch-records 1 --connections 64 --in-flight 32 --step-duration 10s --json sweep.json`,
 		Args: cobra.NoArgs,
 	}
-	load := &cobra.Command{Use: "produce"}
-	w.addShared(load)
-	w.addSending(load)
-	taken := map[string]bool{"duration": true, "records": true, "rate": true, "json": true,
-		"hdr": true, "acks": true}
-	load.Flags().VisitAll(func(f *pflag.Flag) {
-		if !taken[f.Name] {
-			cmd.Flags().AddFlag(f)
-		}
-	})
+	w, produceArgs := borrowProduceFlags(cmd, "duration", "records", "rate", "json", "hdr", "acks")
 	flags := cmd.Flags()
 	addSweeper(cmd, &sw)
 	flags.StringVar(&jsonFile, "json", "",
 		"write all steps as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	flags.StringVar(&svgFile, "svg", "", "write the chart to `file`")
-	complete(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		args := []string{"produce"}
-		cmd.Flags().Visit(func(f *pflag.Flag) {
-			if load.Flags().Lookup(f.Name) == f && f.Name != "brokers" && f.Name != "admin" {
-				args = append(args, "--"+f.Name+"="+f.Value.String())
-			}
-		})
+		args := produceArgs()
 		if err := validateSweeper(&sw); err != nil {
 			return err
 		}
@@ -119,30 +100,13 @@ func validateSweeper(sw *table.Sweeper) error {
 
 // writeSweep prints the table and writes the requested files.
 func writeSweep(s *session, out *report.Sweep, jsonFile, svgFile string) error {
-	to := s.out
-	switch jsonFile {
-	case "":
-	case "-":
-		to = s.err
-		if err := out.WriteJSON(s.out); err != nil {
-			return err
-		}
-	default:
-		if err := report.WriteFile(jsonFile, out.WriteJSON); err != nil {
-			return err
-		}
+	if err := s.write(jsonFile, out); err != nil {
+		return err
 	}
 	if svgFile != "" {
-		if err := report.WriteFile(svgFile,
-			func(w io.Writer) error {
-				return chart.WriteCurve(w,
-					table.CurveOf(out))
-			}); err != nil {
+		if err := report.WriteFile(svgFile, out.WriteChart); err != nil {
 			return err
 		}
-	}
-	if err := out.WriteTable(to); err != nil {
-		return err
 	}
 	if out.Knee == 0 {
 		return fmt.Errorf("none of the %d rates passed: lower --from or raise --p99-max",

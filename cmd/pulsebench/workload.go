@@ -3,10 +3,12 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
@@ -51,6 +53,41 @@ type runFlags struct {
 	fetchSize   string
 
 	changed func(flag string) bool
+}
+
+// newRunFlags declares the flags of produce, consume or e2e.
+func newRunFlags(cmd *cobra.Command) *runFlags {
+	w := &runFlags{Workload: workload.Workload{Producers: 1, Consumers: 1}}
+	w.addShared(cmd)
+	if cmd.Use != "consume" {
+		w.addSending(cmd)
+	}
+	if cmd.Use != "produce" {
+		w.addReading(cmd)
+	}
+	return w
+}
+
+// borrowProduceFlags gives a command the flags of produce, except for those that it sets itself. The
+// function that it returns converts the flags that were set to arguments of produce.
+func borrowProduceFlags(cmd *cobra.Command, except ...string) (*runFlags, func() []string) {
+	produce := &cobra.Command{Use: "produce"}
+	w := newRunFlags(produce)
+	produce.Flags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(except, f.Name) {
+			cmd.Flags().AddFlag(f)
+		}
+	})
+	complete(cmd)
+	return w, func() []string {
+		args := []string{"produce"}
+		cmd.Flags().Visit(func(f *pflag.Flag) {
+			if produce.Flags().Lookup(f.Name) == f && f.Name != "brokers" && f.Name != "admin" {
+				args = append(args, "--"+f.Name+"="+f.Value.String())
+			}
+		})
+		return args
+	}
 }
 
 // addShared declares the flags that every command has.

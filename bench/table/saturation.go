@@ -1,14 +1,12 @@
-// Package knee finds a broker's saturation point: the highest rate at which its latency and
-// throughput still meet their limits.
-package knee
+package table
 
 import (
 	"fmt"
 	"math"
 )
 
-// Search configures the search for the saturation point.
-type Search struct {
+// rateSearch configures the search for the saturation point.
+type rateSearch struct {
 	From float64 // the first rate
 	// Precision is the largest relative gap between the result and a failing rate: 0.05 is 5%.
 	Precision float64
@@ -23,7 +21,7 @@ const fromShareMin = 1.0 / 1024
 //
 // A failed rate is never retried, because the result should be a rate that the broker sustains
 // reliably.
-func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, error) {
+func (s rateSearch) Find(try func(rate float64) (good bool, err error)) (float64, error) {
 	if s.From <= 0 || s.Precision <= 0 || s.StepsMax < 1 {
 		return 0, fmt.Errorf("start rate %v, precision %v and step limit %d must all be positive",
 			s.From, s.Precision, s.StepsMax)
@@ -56,9 +54,9 @@ func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, er
 	return low, nil
 }
 
-// Confirm verifies a rate that short runs have found. It lowers the rate by a fixed fraction until
+// confirmRate verifies a rate that short runs have found. It lowers the rate by a fixed fraction until
 // a full-length run passes, and returns that rate, or 0 if no attempt passes.
-func Confirm(rate, share float64, triesMax int,
+func confirmRate(rate, share float64, triesMax int,
 	try func(rate float64) (good bool, err error)) (float64, error) {
 	if rate <= 0 || share <= 0 || triesMax < 1 {
 		return 0, fmt.Errorf("the attempt limit (%d), rate (%v) and step (%v) must all be positive", triesMax,
