@@ -205,31 +205,29 @@ bench-transactions: RUNS ?= 9
 sim: RUNS ?= 200
 sim: NODES ?= 1
 
+PEERS_RUN = cd "$(ROOT)" && go build -C bench/peers -o ../../bin/peers . && bin/peers $(1) -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)"
+
 .PHONY: bench
 bench: build ## Run the benchmarks: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results, or ROWS=sdks
 ifeq ($(ROWS),sdks)
-	@cd "$(ROOT)" && go run ./bench/languages -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(ONLY)
+	@$(call PEERS_RUN,sdks) $(if $(ONLY),-only "$(ONLY)")
 else
 	@cd "$(ROOT)" && bin/pulsebench table --dir "$(DIR)" --runs $(RUNS) --out "$(OUT)" $(if $(ROWS),--rows $(ROWS))
 endif
 
 .PHONY: bench-peers
 bench-peers: build ## Compare PulseMQ with other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
-	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
-	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(if $(CONTESTS),-contests $(CONTESTS)) \
-		$(if $(PEERS),-peers $(PEERS)) $(if $(IGGY),-iggy "$(IGGY)") $(if $(KAFKA),-kafka "$(KAFKA)")
+	@$(call PEERS_RUN,) $(if $(CONTESTS),-contests $(CONTESTS)) $(if $(PEERS),-peers $(PEERS)) $(if $(KAFKA),-clients "$(KAFKA)")
 
 .PHONY: bench-kafka
 bench-kafka: build ## Compare PulseMQ with Kafka, using Kafka's own load generators: make bench-kafka RUNS=3 DIR=/mnt/nvme
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
-	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
-	@cd "$(ROOT)" && bin/peers kafka -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
+	@$(call PEERS_RUN,kafka) -clients "$(KAFKA_CLIENTS)"
 
 .PHONY: bench-transactions
 bench-transactions: build ## Compare transactions with plain sends and with Kafka: make bench-transactions RUNS=9 DIR=/mnt/nvme
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
-	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
-	@cd "$(ROOT)" && bin/peers transactions -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
+	@$(call PEERS_RUN,transactions) -clients "$(KAFKA_CLIENTS)"
 
 .PHONY: sim
 sim: ## Run the deterministic simulator: make sim NODES=3 SEED=7 RUNS=1

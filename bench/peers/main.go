@@ -1,166 +1,190 @@
+// Peers compares PulseMQ with other brokers, and its SDKs with Kafka's clients. The contenders take
+// turns on one machine. It is a separate module, so that nothing else depends on their libraries.
+//
+//	main.go          the list of suites, their shared flags and their report
+//	fixture.go       starts and stops brokers and Java clients
+//	contest.go       the default suite; contests.go has its workloads, and peer_*.go its brokers
+//	kafka_tools.go   both brokers under Kafka's own load generators
+//	kafka_rate.go    both brokers at fixed rates, through franz-go
+//	transactions.go  the latency of small transactions
+//	sdks.go          each SDK and a Kafka client in the same language
+//	publish.go       writes results into the manual
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"runtime/debug"
+	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
+// A suite is a command that measures something and records it in the driver's report.
+type suite struct {
+	name, title string
+	// declare adds the suite's own flags, and returns the function that runs it.
+	declare func(*flag.FlagSet) func(context.Context, *fixture) error
+}
+
+// suites lists the commands. The first one is the default.
+var suites = []suite{
+	{"peers", "Comparison with other brokers", declareContests},
+	{"kafka", "Kafka's own load generators", declareKafkaTools},
+	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
+	{"transactions", "Time for one small transaction", declareTransactions},
+	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
+}
+
+// driver holds the options that all suites share, and their results.
+type driver struct {
+	name                   string // of the suite and its report files
+	programs, clients, out string // directories
+	settings               []string
+	runs                   int
+	log                    io.Writer
+	report                 *report.Comparison
+}
+
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if len(os.Args) >= 4 && os.Args[1] == "serve-nats" {
-		exit(nats.Serve(ctx, os.Stderr, os.Args[2], os.Args[3], os.Args[4:]))
-	}
-	if len(os.Args) > 1 && os.Args[1] == "kafka" {
-		exit(runKafka(ctx, os.Args[2:], os.Stdout, os.Stderr))
-	}
-	if len(os.Args) > 1 && os.Args[1] == "kafka-rate" {
-		exit(runKafkaRate(ctx, os.Args[2:], os.Stdout, os.Stderr))
-	}
-	if len(os.Args) > 1 && os.Args[1] == "transactions" {
-		exit(runTransactions(ctx, os.Args[2:], os.Stdout, os.Stderr))
-	}
-	exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
-}
-
-func exit(err error) {
-	switch {
-	case err == nil:
-		os.Exit(0)
-	case errors.Is(err, flag.ErrHelp):
-		os.Exit(0)
-	}
-	fmt.Fprintf(os.Stderr, "peers: %v\n", err)
-	os.Exit(1)
-}
-
-// run runs one invocation.
-func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
-	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
-	flags.SetOutput(log)
-	s := Settings{Logf: func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }}
-	flags.StringVar(&s.Programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
-	flags.StringVar(&s.Dir, "dir", ".",
-		"`directory` on the disk to measure; test data is removed afterward")
-	flags.IntVar(&s.Runs, "runs", 5, "runs per broker; the median is reported")
-	flags.DurationVar(&s.Duration, "duration", 6*time.Second, "duration of each run")
-	flags.DurationVar(&s.Rest, "rest", 3*time.Second,
-		"pause before each turn, to let the disk settle")
-	flags.DurationVar(&s.Warmup, "warmup", 2*time.Second,
-		"duration of the untimed warmup before each run")
-	var c choice
-	flags.StringVar(&c.streams, "streams", "1,8,128",
-		"stream `counts` to try for JetStream, and partition counts for a PulseMQ cluster")
-	flags.StringVar(&c.contests, "contests", "",
-		"`names` of the contests to run; to pick a contest's brokers, add their keys, as in burst:none+iggy "+
-			"(default: the NATS contests, or the short contests if -iggy or -kafka is set)")
-	flags.StringVar(&c.peers, "peers", "",
-		"`keys` of the brokers to measure (default: all): "+strings.Join(peerKeys, ","))
-	flags.StringVar(&c.burst, "burst", "4000000000", "payload `size` of the burst contest")
-	flags.StringVar(&c.keepFree, "keep-free", "5GiB",
-		"stop if free disk space falls below this `size`")
-	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "duration of the sustained contest")
-	flags.StringVar(&s.Iggy, "iggy", "", "`directory` with iggy-server and iggy-bench")
-	s.Kafka = new(kafkaJVMs)
-	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareDir())) }()
-	flags.StringVar(&s.Kafka.clients, "kafka", "", "`directory` created by tools/kafka/install")
-	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
-		"JVM warmup time per batch size, for the Kafka broker and client")
-	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
-	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
-	dir := flags.String("out", "", "`directory` for peers.md and peers.json")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	s.Set = strings.FieldsFunc(*set, func(r rune) bool { return r == ',' })
-	chosen, err := s.choose(c)
-	if err != nil {
-		return err
-	}
-	result := newResult(s, again(flags))
-	for _, contest := range chosen {
-		standings, err := contest.run(ctx, s)
-		if err != nil {
-			return fmt.Errorf("%s: %w", contest.Name, err)
+	process.Main("peers", func(ctx context.Context) error {
+		switch args := os.Args[1:]; {
+		case len(args) >= 3 && args[0] == "serve-nats":
+			return nats.Serve(ctx, os.Stderr, args[1], args[2], args[3:])
+		case len(args) == 2 && args[0] == "publish":
+			return publish(".", args[1])
+		default:
+			return run(ctx, args, os.Stdout, os.Stderr)
 		}
-		result.add(Table{Name: contest.Name, Workload: contest.Workload, Standings: standings})
-		if *dir != "" { // after each contest, in case a later one fails
-			if err := result.save(*dir); err != nil {
-				return err
+	})
+}
+
+// run runs the suite that the arguments name, and prints whatever it has measured.
+func run(ctx context.Context, args []string, out, log io.Writer) error {
+	s := suites[0]
+	if len(args) > 0 {
+		if at := slices.IndexFunc(suites, func(s suite) bool { return s.name == args[0] }); at >= 0 {
+			s, args = suites[at], args[1:]
+		}
+	}
+	d := &driver{name: s.name, log: log}
+	flags := flag.NewFlagSet("peers "+s.name, flag.ContinueOnError)
+	flags.SetOutput(log)
+	flags.StringVar(&d.programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
+	flags.StringVar(&d.clients, "clients", "", "`directory` created by tools/kafka/install")
+	flags.StringVar(&d.out, "out", "", "`directory` for "+s.name+".md and "+s.name+".json")
+	flags.IntVar(&d.runs, "runs", 5, "runs per contender; the median is reported")
+	dir := flags.String("dir", ".", "`directory` on the disk to measure; test data is removed afterward")
+	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
+	measure := s.declare(flags)
+	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
+		return nil
+	} else if err = cmp.Or(err, checkFlags(flags)); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(d.programs, "pulsemq")); err != nil {
+		return fmt.Errorf("-programs: %w; run `make build` first", err)
+	}
+	d.settings = setArguments(list(*set, ",")...)
+	d.report = report.NewComparison(s.title, d.runs, 0,
+		report.NewEnvironment(core.Version, *dir).Public(command(flags)))
+	d.report.BrokerArguments = d.settings
+	err := (&fixture{driver: d, dir: *dir}).nested(func(f *fixture) error { return measure(ctx, f) })
+	if len(d.report.Rows) == 0 {
+		return err
+	}
+	return errors.Join(err, d.report.WriteTable(out), d.save())
+}
+
+// checkFlags requires numbers and durations to be positive. Pauses and warmups may also be zero.
+func checkFlags(flags *flag.FlagSet) (err error) {
+	if flags.NArg() > 0 {
+		var names []string
+		for _, s := range suites {
+			names = append(names, s.name)
+		}
+		return fmt.Errorf("unexpected argument %q: start with %s or `publish DIRECTORY`", flags.Arg(0),
+			strings.Join(names, ", "))
+	}
+	flags.Visit(func(f *flag.Flag) {
+		switch value := f.Value.(flag.Getter).Get(); value.(type) {
+		case int, float64, time.Duration:
+			if optional := f.Name == "rest" || strings.HasSuffix(f.Name, "warmup"); f.Value.String()[0] == '-' {
+				err = errors.Join(err, fmt.Errorf("-%s %v: must not be negative", f.Name, value))
+			} else if !optional && slices.Contains([]string{"0", "0s"}, f.Value.String()) {
+				err = errors.Join(err, fmt.Errorf("-%s %v: must be positive", f.Name, value))
 			}
 		}
-	}
-	if *markdown {
-		return result.WriteMarkdown(out)
-	}
-	return result.WriteTable(out)
-}
-
-// again returns the command that repeats the measurement, without local paths. It is make
-// bench-peers, unless an option has no make variable.
-func again(flags *flag.FlagSet) string {
-	makes, own, plain := "make bench-peers", "bin/peers", true
-	flags.Visit(func(f *flag.Flag) {
-		value := f.Value.String()
-		switch f.Name {
-		case "programs", "dir", "out", "markdown":
-			return
-		case "iggy", "kafka":
-			value = "FOLDER"
-		case "runs", "contests", "peers":
-		default:
-			plain = false
-		}
-		makes += " " + strings.ToUpper(f.Name) + "=" + value
-		own += " -" + f.Name + "=" + value
 	})
-	if plain {
-		return makes
-	}
-	return own
+	return err
 }
 
-// save writes the page and its data.
-func (r *Result) save(dir string) error {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	for name, write := range map[string]func(io.Writer) error{"peers.md": r.WriteMarkdown,
-		"peers.json": r.WriteJSON} {
-		file, err := os.Create(filepath.Join(dir, name))
-		if err != nil {
-			return err
+// command returns the command that repeats the measurement, without local paths.
+func command(flags *flag.FlagSet) string {
+	words := strings.Fields(strings.TrimSuffix("bin/"+flags.Name(), " peers"))
+	flags.Visit(func(f *flag.Flag) {
+		switch f.Name {
+		case "programs", "dir", "out":
+		case "clients":
+			words = append(words, "-clients=bin/kafka")
+		default:
+			words = append(words, "-"+f.Name+"="+f.Value.String())
 		}
-		if err := errors.Join(write(file), file.Close()); err != nil {
-			return err
-		}
+	})
+	return report.CommandLine(words)
+}
+
+// record adds one run's value to the report, and logs it.
+func (d *driver) record(row, figure, unit string, value float64) {
+	fmt.Fprintf(d.log, "%s: %s: %.6g %s\n", row, figure, value, unit)
+	d.report.Row(row).Record(figure, unit, value)
+}
+
+// values returns a figure's value in each run, or nil if it was not measured.
+func (d *driver) values(row, figure string) []float64 {
+	if f := findFigure(d.report, row, figure); f != nil {
+		return f.Values
 	}
 	return nil
 }
 
-// versions returns the versions of PulseMQ and of the peers that are linked in.
-func versions() string {
-	parts := []string{"PulseMQ of this repository"}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, m := range info.Deps {
-			switch m.Path {
-			case "github.com/nats-io/nats-server/v2", "github.com/nats-io/nats.go",
-				"github.com/synadia-io/orbit.go/jetstreamext":
-				parts = append(parts, m.Path+" "+m.Version)
-			}
+func findFigure(c *report.Comparison, row, figure string) *report.Figure {
+	if at := slices.IndexFunc(c.Rows, func(r report.Row) bool { return r.Name == row }); at >= 0 {
+		return c.Rows[at].Figure(figure)
+	}
+	return nil
+}
+
+// addRatios gives every row that has both figures their ratio within each run.
+func (d *driver) addRatios(ours, theirs string) {
+	for _, row := range d.report.Rows {
+		if ratios := report.Ratios(d.values(row.Name, ours), d.values(row.Name, theirs)); ratios != nil {
+			d.report.Row(row.Name).Add(ours+" / "+theirs, report.UnitShare, ratios)
 		}
 	}
-	return strings.Join(parts, ", ")
+}
+
+// save writes the report files, if there is an output directory.
+func (d *driver) save() error {
+	if d.out == "" {
+		return nil
+	}
+	file := filepath.Join(d.out, d.name)
+	return errors.Join(os.MkdirAll(d.out, 0o777), report.WriteFile(file+".json", d.report.WriteJSON),
+		report.WriteFile(file+".md", func(w io.Writer) error { return d.report.WriteMarkdown(w) }))
+}
+
+// list splits a flag's value. An empty value is an empty list.
+func list(text, separators string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(separators, r) })
 }

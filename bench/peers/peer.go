@@ -5,89 +5,87 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/ceiling"
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-const runsMax = 100
-
-// partitions is PulseMQ's partition count when the other broker has no equivalent.
-const partitions = 128
-
-// Workload is the load that every broker receives.
-type Workload struct {
-	RecordBytes int
-	// With 1, each message is its own request. With 0, the client's defaults apply, also to
-	// InFlight.
-	BatchRecords   int
-	Connections    int
-	InFlight       int // on each connection
-	Partitions     int
-	RetentionBytes int64         // of each partition; 0 keeps everything
-	Duration       time.Duration // 0: Records end the run
-	Records        int64         // 0: Duration does
+// A peer is a broker with one configuration.
+type peer struct {
+	key, name string
+	// start starts the broker with new data, and returns the function that measures it.
+	start func(context.Context, *turn) (measureFunc, error)
 }
 
-// Outcome is the result of a broker's run.
-type Outcome struct {
+// A measureFunc creates a topic, calls turn.settle, sends the load, and verifies that the broker has
+// stored every acknowledged message. It is called for the warmup and for the run.
+type measureFunc func(context.Context, shape) (outcome, error)
+
+// peers lists the brokers of the contests. Their keys appear in -peers and in contests.go.
+var peers = []peer{
+	{"none", "PulseMQ, none", pulseMQ("none")},
+	{"batch", "PulseMQ, batch", pulseMQ("batch")},
+	{"sync", "PulseMQ, sync", pulseMQ("sync")},
+	{"kafka", "Apache Kafka, default settings", apacheKafka(0)},
+	{"kafka-flush", "Apache Kafka, flush.messages=1", apacheKafka(1)},
+	{"nats", "NATS JetStream, default settings", jetStream(nats.SyncDefault, false)},
+	{"nats-always", "NATS JetStream, sync_interval: always", jetStream(nats.SyncAlways, false)},
+	{"nats-fast", "NATS JetStream, fast batch publish, default settings", jetStream(nats.SyncDefault, true)},
+	{"disk", "the disk, direct writes", rawDisk(ceiling.Write)},
+	{"disk-sync", "the disk, writes with fdatasync", rawDisk(ceiling.WriteSync)},
+	{"echo", "no-op server", noOpServer},
+}
+
+// shape is the load that every peer receives. Its messages have recordBytes each.
+type shape struct {
+	// With 1, each message is its own request. With 0, the client's defaults apply, also to inFlight.
+	batch          int
+	connections    int
+	inFlight       int           // on each connection
+	retentionBytes int64         // of each partition; 0 keeps everything
+	duration       time.Duration // 0: records end the run
+	records        int64         // 0: duration does
+}
+
+// bulk reports whether a load is too large to read back.
+func (s shape) bulk() bool { return s.records > 0 || s.retentionBytes > 0 }
+
+// outcome is the result of a peer's run. clients/Load.java writes it as JSON.
+type outcome struct {
 	Acked          int64
 	Took           time.Duration
-	P50, P99, P999 time.Duration // of a request; 0 when it was not measured
+	P50, P99, P999 time.Duration // of a request; 0 if it was not measured
 	BySecond       []float64     // messages in each full second, if the client reports them
-	Refused        int64         // rejected requests
-	DiskBytes      uint64        // peak disk use during the turn
-	Version        string        // of a broker that is not linked in
+	Rejected       int64         // requests
+	Version        string        // of another broker
 }
 
-func outcomeOf(r *report.Result) Outcome {
-	o := Outcome{Acked: r.Records, Took: fromMillis(1000 * r.Seconds), BySecond: r.Timeline,
-		Refused: r.Errors}
-	o.setLatency(r.Latency)
-	return o
-}
-
-func (o *Outcome) setLatency(l *report.Latency) {
+func (o *outcome) setLatency(l *report.Latency) {
 	if l != nil {
-		o.P50, o.P99, o.P999 = fromMillis(l.P50), fromMillis(l.P99), fromMillis(l.P999)
+		o.P50, o.P99, o.P999 = time.Duration(l.P50*1e6), time.Duration(l.P99*1e6), time.Duration(l.P999*1e6)
 	}
 }
 
-// counts fails unless the broker has stored as many messages as it has acknowledged.
-func (o Outcome) counts(stored int64) error {
-	if stored != o.Acked {
-		return fmt.Errorf("%d messages acknowledged, but the broker has %d", o.Acked, stored)
+// turn is one run of one peer, in a fixture of its own.
+type turn struct {
+	*fixture
+	series     *series
+	nodes      int // each has a replica
+	partitions int // or streams
+	topics     int
+}
+
+// newTopic returns a name that the turn has not used yet.
+func (t *turn) newTopic() string {
+	t.topics++
+	return fmt.Sprint("peers-", t.topics)
+}
+
+// settle waits for the disk before a load of batches, because the previous one deleted gigabytes.
+func (t *turn) settle(ctx context.Context, s shape) error {
+	if t.series.rest == 0 || s.batch == 1 {
+		return nil
 	}
-	return nil
+	return host.Quiet(ctx, t.dir)
 }
-
-// PerSecond returns the message rate.
-func (o Outcome) PerSecond() float64 { return float64(o.Acked) / max(o.Took.Seconds(), 1e-9) }
-
-// Peer is a broker with one configuration. Its methods are called in this order, with Publish and
-// Verify repeated for each warmup and run.
-type Peer interface {
-	// Start starts the broker as a separate process with new data, and returns when it is ready.
-	Start(ctx context.Context, dir string) error
-
-	// Prepare creates the topic or streams for a run.
-	Prepare(ctx context.Context, w Workload) error
-
-	// Publish runs the workload and waits for all responses.
-	Publish(ctx context.Context, w Workload) (Outcome, error)
-
-	// Verify reads everything back, and fails unless each acknowledged message is stored once and
-	// in its producer's order. It removes what Prepare created.
-	Verify(ctx context.Context, o Outcome) error
-
-	// Stop stops the process. It is also called after a failure.
-	Stop() error
-}
-
-// selfChecked is embedded by a peer whose Publish does its own preparing and checking.
-type selfChecked struct{}
-
-func (selfChecked) Prepare(context.Context, Workload) error { return nil }
-func (selfChecked) Verify(context.Context, Outcome) error   { return nil }
-
-func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
-
-func fromMillis(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }

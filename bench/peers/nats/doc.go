@@ -1,4 +1,4 @@
-// Package nats runs NATS JetStream as a contestant.
+// Package nats runs NATS JetStream as a peer.
 //
 //	serve.go     the embedded server, which runs in its own process
 //	wire.go      a raw protocol connection, so that the server is measured and not a client

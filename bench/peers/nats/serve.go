@@ -18,6 +18,9 @@ const (
 	startWait  = 30 * time.Second
 	retryPause = 100 * time.Millisecond
 
+	// Version names the server that is linked in.
+	Version = "NATS " + server.VERSION
+
 	// Values of sync_interval.
 	SyncAlways  = "always"
 	SyncDefault = "default"

@@ -3,8 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -15,25 +14,25 @@ var blocks = []struct {
 	file, name string
 	render     func(*results) string
 }{
-	{readme, "figures", headline},
-	{performance, "setup", setup},
-	{performance, "sdk", sdk},
-	{performance, "broker", broker},
-	{performance, "latency", latency},
-	{performance, "replication", replication},
-	{performance, "kafka", kafka},
-	{performance, "nats", nats},
+	{readme, "figures", headlineBlock},
+	{performance, "setup", setupBlock},
+	{performance, "sdk", sdkBlock},
+	{performance, "broker", brokerBlock},
+	{performance, "latency", latencyBlock},
+	{performance, "replication", replicationBlock},
+	{performance, "kafka", kafkaBlock},
+	{performance, "nats", natsBlock},
 }
 
 // rawSync names the result for a write and fsync without a broker.
 const rawSync = "raw write+fdatasync, p50"
 
-func headline(r *results) string {
+func headlineBlock(r *results) string {
 	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
 	env := r.table.Environment
 	return table(
 		row{"256-byte messages, fsync before every ack", "Result"},
-		row{"Go SDK, one producer", rate(r.peer("clients", "sync").throughput())},
+		row{"Go SDK, one producer", rate(r.rate("clients", "sync"))},
 		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
 		row{"Prebuilt batches of 1,000 over raw sockets", rate(r.figure("batch-sync", "broker"))},
 		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
@@ -44,14 +43,10 @@ func headline(r *results) string {
 		env.Cores, env.CPUModel)
 }
 
-var natsVersion = regexp.MustCompile(`nats-server/v2 v([^,]+)`)
-
-func setup(r *results) string {
+func setupBlock(r *results) string {
 	env := r.table.Environment
-	versions := []string{"PulseMQ " + env.Version, r.peer("clients", "kafka").Version}
-	if match := natsVersion.FindStringSubmatch(r.peers.Versions); match != nil {
-		versions = append(versions, "NATS "+match[1])
-	}
+	versions := slices.Concat([]string{"PulseMQ " + env.Version}, fastest(&r.peers, "clients", "kafka").Notes,
+		fastest(&r.peers, "singles", "nats").Notes)
 	return fmt.Sprintf("- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
 		"- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
 		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem,
@@ -59,10 +54,10 @@ func setup(r *results) string {
 		env.Time.Format("January 2, 2006"))
 }
 
-func sdk(r *results) string {
+func sdkBlock(r *results) string {
 	return table(
 		row{"Workload", "Messages/s"},
-		row{"One producer, 4 partitions", spread(r.peer("clients", "sync").throughput())},
+		row{"One producer, 4 partitions", spread(r.rate("clients", "sync"))},
 		row{"One consumer", spread(r.figure("fetch-sdk", "records that may be kept"))},
 		row{"One consumer with `ConsumerReuse`",
 			spread(r.figure("fetch-sdk", "broker and client"))},
@@ -70,7 +65,7 @@ func sdk(r *results) string {
 	)
 }
 
-func broker(r *results) string {
+func brokerBlock(r *results) string {
 	return table(
 		row{"Workload", "Messages/s", "MB/s"},
 		row{"Batches of 1,000, 8 connections with 8 in flight each",
@@ -79,11 +74,11 @@ func broker(r *results) string {
 		row{"The disk alone: writes of the same size, each with an fsync", "",
 			spread(r.figure("batch-sync", "raw writes with fdatasync to new files"))},
 		row{"One message per request, 64 connections with 32 in flight each",
-			spread(r.peer("singles", "sync").throughput()), ""},
+			spread(r.rate("singles", "sync")), ""},
 	)
 }
 
-func latency(r *results) string {
+func latencyBlock(r *results) string {
 	percentiles := func(label, name string) row {
 		return row{label, spread(r.figure(name, "p50")), spread(r.figure(name, "p99"))}
 	}
@@ -95,7 +90,7 @@ func latency(r *results) string {
 	)
 }
 
-func replication(r *results) string {
+func replicationBlock(r *results) string {
 	replicas := func(label, name string) row {
 		return row{label, spread(r.figure(name, "factor 1 on the same nodes")),
 			spread(r.figure(name, "factor 3"))}
@@ -107,8 +102,8 @@ func replication(r *results) string {
 	)
 }
 
-func kafka(r *results) string {
-	rate := func(key string) string { return spread(r.peer("clients", key).throughput()) }
+func kafkaBlock(r *results) string {
+	rate := func(key string) string { return spread(r.rate("clients", key)) }
 	return table(
 		row{"Broker", "fsync before ack", "Messages/s"},
 		row{"PulseMQ", "yes", rate("sync")},
@@ -117,10 +112,10 @@ func kafka(r *results) string {
 	)
 }
 
-func nats(r *results) string {
+func natsBlock(r *results) string {
 	line := func(label, fsync, key string) row {
-		s := r.peer("singles", key)
-		return row{label, fsync, s.Detail, spread(s.throughput())}
+		_, spreadOver, _ := strings.Cut(fastest(&r.peers, "singles", key).Name, ", ")
+		return row{label, fsync, spreadOver, spread(r.rate("singles", key))}
 	}
 	return table(
 		row{"Broker", "fsync before ack", "Spread over", "Messages/s"},
@@ -153,9 +148,5 @@ func number(v float64) string {
 		return fmt.Sprintf("%.3g", v)
 	}
 	step := math.Pow(10, math.Floor(math.Log10(v))-2)
-	text := strconv.FormatFloat(math.Round(v/step)*step, 'f', 0, 64)
-	for at := len(text) - 3; at > 0; at -= 3 {
-		text = text[:at] + "," + text[at:]
-	}
-	return text
+	return report.Grouped(int64(math.Round(v/step) * step))
 }

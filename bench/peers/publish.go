@@ -1,0 +1,93 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+const (
+	readme      = "README.md"
+	performance = "docs/performance.md"
+)
+
+// results are the reports of pulsebench table and of the contests. A lookup that finds nothing
+// returns a zero value and records the problem in err.
+type results struct {
+	table, peers report.Comparison
+	err          error
+}
+
+// figure looks up a figure of table.json.
+func (r *results) figure(row, what string) report.Figure {
+	if f := findFigure(&r.table, row, what); f != nil && len(f.Values) > 0 {
+		return *f
+	}
+	r.err = errors.Join(r.err, fmt.Errorf("table.json has no figure %q in row %s", what, row))
+	return report.Figure{}
+}
+
+// rate looks up a peer's best rate in a contest of peers.json.
+func (r *results) rate(contest, key string) report.Figure {
+	if row := fastest(&r.peers, contest, key); row.Name != "" {
+		return *row.Figure(figureRate)
+	}
+	r.err = errors.Join(r.err, fmt.Errorf("peers.json has no result for %s in %s", key, contest))
+	return report.Figure{}
+}
+
+// publish updates the documents under root with the results in dir. It writes nothing if a result
+// or a block is missing.
+func publish(root, dir string) error {
+	r := new(results)
+	for name, into := range map[string]any{"table.json": &r.table, "peers.json": &r.peers} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal(text, into); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	var err error
+	documents := make(map[string]string)
+	for _, b := range blocks {
+		file := filepath.Join(root, b.file)
+		if _, read := documents[file]; !read {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				return err
+			}
+			documents[file] = string(text)
+		}
+		content := b.render(r)
+		if r.err != nil {
+			return r.err
+		}
+		if documents[file], err = replaceBlock(documents[file], b.name, content); err != nil {
+			return fmt.Errorf("%s: %w", b.file, err)
+		}
+	}
+	for file, text := range documents {
+		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceBlock replaces the text between a block's two markers.
+func replaceBlock(document, name, content string) (string, error) {
+	start, end := "<!-- "+name+": written by bench/publish -->", "<!-- end of "+name+" -->"
+	before, rest, started := strings.Cut(document, start)
+	_, after, ended := strings.Cut(rest, end)
+	if !started || !ended {
+		return "", fmt.Errorf("expected %q followed by %q", start, end)
+	}
+	return before + start + "\n\n" + content + "\n\n" + end + after, nil
+}

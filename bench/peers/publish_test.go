@@ -1,0 +1,91 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+func read(t *testing.T, path ...string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(path...))
+	check(t, err)
+	return string(text)
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	check(t, os.MkdirAll(filepath.Dir(file), 0o777))
+	check(t, os.WriteFile(file, []byte(text), 0o666))
+}
+
+// copyDocuments copies the real documents, so that the tests also check their markers.
+func copyDocuments(t *testing.T) (root string) {
+	root = t.TempDir()
+	for _, name := range []string{readme, performance} {
+		write(t, filepath.Join(root, name), read(t, "../..", name))
+	}
+	return root
+}
+
+// writeResults writes results for every published figure, except those whose row contains missing.
+func writeResults(t *testing.T, missing string) (dir string) {
+	table := report.Comparison{Environment: report.Environment{CPUModel: "Test CPU", Cores: 2, Version: "1.0"}}
+	for _, row := range strings.Fields("batch-sync one-sync fetch-sdk queue cluster-batch cluster-single cluster-one") {
+		for _, what := range []string{"broker", "broker, bytes", "raw writes with fdatasync to new files", "p50", "p99", rawSync,
+			"broker and client", "records that may be kept", "catching up", "factor 3", "factor 1 on the same nodes"} {
+			table.Row(row).Record(what, "", 0.2)
+		}
+	}
+	var peers report.Comparison
+	for row, rates := range map[string][]float64{"singles: sync, 128 partitions": {900}, "singles: nats, 8 streams": {100},
+		"singles: nats, 128 streams": {400, 500, 600}, "singles: nats-always, 8 streams": {50},
+		"clients: sync, 4 partitions": {2e6, 1234567, 1e6}, "clients: kafka, 4 partitions": {700},
+		"clients: kafka-flush, 4 partitions": {70}} {
+		peers.Row(row).Add(figureRate, "", rates)
+	}
+	peers.Row("clients: kafka, 4 partitions").Notes = []string{"Apache Kafka 4.0"}
+	peers.Row("singles: nats, 128 streams").Notes = []string{"NATS 2.0"}
+	dir = t.TempDir()
+	for name, c := range map[string]*report.Comparison{"table.json": &table, "peers.json": &peers} {
+		c.Rows = slices.DeleteFunc(c.Rows, func(r report.Row) bool { return strings.Contains(r.Name, missing) })
+		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
+	}
+	return dir
+}
+
+func TestPublishFillsTheBlocks(t *testing.T) {
+	root, dir := copyDocuments(t), writeResults(t, "nothing")
+	check(t, publish(root, dir))
+	front, page := read(t, root, readme), read(t, root, performance)
+	wantIn(t, front, "| Go SDK, one producer | 1,230,000 messages/s |", "| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)")
+	wantIn(t, page, "PulseMQ 1.0, Apache Kafka 4.0, NATS 2.0", "## Latency",
+		"| PulseMQ | yes | 1,230,000 (1,000,000 to 2,000,000) |",
+		"| JetStream, default settings | no | 128 streams | 500 (400 to 600) |")
+	check(t, publish(root, dir))
+	if read(t, root, readme) != front || read(t, root, performance) != page {
+		t.Error("publishing the same results again changed the documents")
+	}
+}
+
+func TestMissingResultChangesNothing(t *testing.T) {
+	for _, missing := range []string{"cluster-one", "nats-always"} {
+		root, dir := copyDocuments(t), writeResults(t, missing)
+		if err := publish(root, dir); err == nil || !strings.Contains(err.Error(), missing) {
+			t.Errorf("got %v, want an error that names %s", err, missing)
+		}
+		if read(t, root, readme) != read(t, "../..", readme) {
+			t.Errorf("%s was changed although %s is missing", readme, missing)
+		}
+	}
+}
+
+func TestBlockWithoutEndMarkerIsAnError(t *testing.T) {
+	if _, err := replaceBlock("<!-- a: written by bench/publish -->\ntext", "a", ""); err == nil {
+		t.Error("want an error")
+	}
+}

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// A language has shell commands, which run in the repository's root. $WORK is the directory that
+// they install into, and $KAFKA holds the programs that use Kafka clients.
+type language struct {
+	name    string
+	records int // enough for a few seconds
+	build   string
+	clients []client // the SDK first; the others speak Kafka's protocol
+}
+
+// A client's command is given BROKERS TOPIC COUNT SIZE, and prints "produce SECONDS" and
+// "consume SECONDS".
+type client struct{ name, command string }
+
+// dotnet is the system's installation, or the one from `make sdks`.
+const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 dotnet `
+
+var languages = []language{
+	{"python", 1e6, `python3 -m venv "$WORK" &&
+		"$WORK/bin/pip" install -q ./clients/python confluent-kafka==2.16.2`, []client{
+		{"PulseMQ", `"$WORK/bin/python" clients/python/examples/speed.py`},
+		{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py"`},
+	}},
+	{"node", 1e6, `(cd clients/node && npm install --no-audit && npx tsc) &&
+		npm install --no-audit --prefix "$WORK" @platformatic/kafka@1.35.0 &&
+		cp "$KAFKA/speed.mjs" "$WORK"`, []client{
+		{"PulseMQ", `node clients/node/build/examples/speed.js`},
+		{"@platformatic/kafka 1.35.0", `node "$WORK/speed.mjs"`},
+	}},
+	{"rust", 4e6, `cd clients/rust &&
+		cargo build --quiet --locked --release --no-default-features --example speed &&
+		cd "$KAFKA" && cargo build --quiet --locked --release --target-dir "$WORK"`, []client{
+		{"PulseMQ", `clients/rust/target/release/examples/speed`},
+		{"rdkafka 0.40.0", `"$WORK/release/kafka-speed"`},
+	}},
+	{"java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
+		for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
+			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+				-Dartifact=$jar -DoutputDirectory="$WORK" || exit
+		done && javac -cp "$WORK/*" -d "$WORK" "$KAFKA/Speed.java"`, []client{
+		{"PulseMQ", `cd clients/java/conformance/target &&
+			java -cp 'classes:dependency/*' io.pulsemq.conformance.Speed`},
+		{"kafka-clients 4.4.0",
+			`java -Dslf4j.internal.verbosity=ERROR -cp "$WORK:$WORK/*" Speed`},
+	}},
+	{"dotnet", 4e6, dotnet + `build --disable-build-servers -c Release -o "$WORK" \
+		clients/dotnet/tests/PulseMQ.Conformance`, []client{
+		{"PulseMQ", dotnet + `"$WORK/PulseMQ.Conformance.dll"`},
+	}},
+}
+
+// declareSDKs is the suite that compares each SDK's public API with a Kafka client in the same
+// language. If a language fails, the others are still measured.
+func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
+	only := flags.String("only", "python,node,rust,java,dotnet", "`languages` to measure")
+	scale := flags.Float64("scale", 1, "multiplier for the number of records")
+	build := flags.Bool("build", true, "build the programs; false reuses the previous build")
+	return func(ctx context.Context, f *fixture) (failed error) {
+		var chosen []language
+		for _, name := range list(*only, ", ") {
+			at := slices.IndexFunc(languages, func(l language) bool { return l.name == name })
+			if at < 0 {
+				return fmt.Errorf("-only %s: the languages are %s", name, flags.Lookup("only").DefValue)
+			}
+			chosen = append(chosen, languages[at])
+		}
+		for _, l := range chosen {
+			var err error
+			if *build {
+				_, err = l.shell(ctx, l.build)
+			}
+			for turn := 0; turn < f.runs*len(l.clients) && err == nil; turn++ {
+				err = f.nested(func(f *fixture) error {
+					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 1))
+				})
+			}
+			if err != nil {
+				failed = errors.Join(failed, fmt.Errorf("%s: %w", l.name, err))
+			}
+		}
+		return failed
+	}
+}
+
+func (l language) shell(ctx context.Context, command string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "sh", "-c",
+		`WORK="$PWD/bin/languages/$0" KAFKA="$PWD/bench/peers/clients"; `+command, l.name)
+	shell.Stderr, shell.WaitDelay = os.Stderr, time.Second
+	out, err := shell.Output()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", command, err, out)
+	}
+	return string(out), err
+}
+
+// measure does one run of a client on a new broker.
+func (l language) measure(ctx context.Context, f *fixture, c client, count int64) error {
+	const topic = "speed"
+	broker, err := f.startPulseMQ(ctx)
+	if err != nil {
+		return err
+	}
+	witness, err := pulsemq.Connect(ctx, broker.Address)
+	if err != nil {
+		return err
+	}
+	defer witness.Close()
+	if _, err := witness.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: topic, Partitions: 1,
+		Config: map[string]string{"durability": "sync"}}); err != nil {
+		return err
+	}
+	address := broker.Kafka
+	if c == l.clients[0] {
+		address = broker.Address
+	}
+	out, err := l.shell(ctx, fmt.Sprintln(c.command, address, topic, count, recordBytes))
+	if err != nil {
+		return err
+	}
+	var produce, consume float64
+	if _, err := fmt.Sscanf(out, "produce %g\nconsume %g", &produce, &consume); err != nil {
+		return fmt.Errorf("%s printed %q: %w", c.name, out, err)
+	}
+	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
+	if err != nil {
+		return err
+	}
+	if ends[0].Offset != count {
+		return fmt.Errorf("%s stored %d records, expected %d", c.name, ends[0].Offset, count)
+	}
+	f.record(l.name+", produce", c.name, report.UnitRecords, float64(count)/produce)
+	f.record(l.name+", consume", c.name, report.UnitRecords, float64(count)/consume)
+	return nil
+}
