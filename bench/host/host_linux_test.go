@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -79,5 +80,11 @@ func TestStolenIsTheEighth(t *testing.T) {
 	}
 	if d, err := Stolen(); err != nil || d < 0 {
 		t.Errorf("%v, %v", d, err)
+	}
+}
+
+func TestDropCachesSkipsFilesThatDisappear(t *testing.T) {
+	if err := (&Server{Data: filepath.Join(t.TempDir(), "removed")}).DropCaches(); err != nil {
+		t.Error(err)
 	}
 }

@@ -130,9 +130,12 @@ func (s *Server) RestartCold() error {
 // DropCaches evicts the broker's files from the page cache, so that reads go to the disk.
 func (s *Server) DropCaches() error {
 	return filepath.WalkDir(s.Data, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() {
-			return err
+		if err == nil && entry.Type().IsRegular() {
+			err = dropCache(name)
 		}
-		return dropCache(name)
+		if errors.Is(err, fs.ErrNotExist) { // a running broker has removed or renamed it
+			return nil
+		}
+		return err
 	})
 }
