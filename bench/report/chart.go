@@ -45,7 +45,7 @@ func (s *Sweep) WriteChart(w io.Writer) error {
 		addMark(p, "saturation, "+Grouped(int64(s.Knee))+" records/s", 2,
 			plotter.XYs{{X: s.Knee, Y: p.Y.Min}, {X: s.Knee, Y: p.Y.Max}})
 	}
-	return writeSVG(w, p, 360)
+	return writeSVG(w, p, 450)
 }
 
 // WriteChart draws every ratio as a bar with its range, as SVG.
@@ -81,6 +81,8 @@ func (c *Comparison) WriteChart(w io.Writer) error {
 }
 
 func newPlot(title, xLabel string) *plot.Plot {
+	// A viewer that lacks the font substitutes its own. Laying out for a wide one leaves room for any.
+	plot.DefaultFont.Variant = "Mono"
 	p := plot.New()
 	p.Title.Text, p.X.Label.Text, p.X.Min, p.X.Max = title, xLabel, 0, 1
 	p.Legend.Top, p.Legend.Left = true, true
@@ -99,7 +101,8 @@ func addMark(p *plot.Plot, name string, dashes int, ends plotter.XYs) {
 }
 
 func writeSVG(w io.Writer, p *plot.Plot, height vg.Length) error {
-	svg, err := p.WriterTo(640, height, "svg")
+	p.X.Max *= 1.05
+	svg, err := p.WriterTo(800, height, "svg")
 	if err == nil {
 		_, err = svg.WriteTo(w)
 	}
