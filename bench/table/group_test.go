@@ -15,6 +15,7 @@ import (
 
 // smallTable returns a table for one short run on a small broker, and its log.
 func smallTable(t *testing.T) (*Table, *strings.Builder) {
+	t.Parallel() // these rows mostly wait
 	log := new(strings.Builder)
 	return &Table{Bench: Bench{Log: log, Dir: t.TempDir(), Program: processtest.Broker(t), Runs: 1,
 		Duration: 200 * time.Millisecond,

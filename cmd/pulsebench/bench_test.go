@@ -167,13 +167,32 @@ func TestEveryRowMeasures(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("processes and disks are measured on Linux only")
 	}
-	program := processtest.Broker(t)
-	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
 			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry",
 			"group-change", "group-lives", "group-scrape", "scheduled-backlog"}, name)
 	})
+	// The cluster rows mostly wait for elections, so they run alongside the others.
+	single := func(name string) bool { return !strings.HasPrefix(name, "cluster-") && name != "tiered-replica" }
+	t.Run("one broker", func(t *testing.T) {
+		measureRows(t, slices.DeleteFunc(slices.Clone(rows), func(name string) bool { return !single(name) }),
+			"open-loop.svg", "open-loop.json")
+	})
+	t.Run("cluster", func(t *testing.T) {
+		threeNodes := measureRows(t, slices.DeleteFunc(slices.Clone(rows), single)).Row("cluster-single")
+		for _, what := range []string{"broker CPU per message", "shard threads", "other threads"} {
+			if threeNodes.Figure(what) == nil {
+				t.Errorf("cluster-single has no figure %q", what)
+			}
+		}
+	})
+}
+
+// measureRows runs pulsebench table, and checks its figures, its usual files and the given ones.
+func measureRows(t *testing.T, rows []string, files ...string) *report.Comparison {
+	t.Parallel()
+	program := processtest.Broker(t)
+	dir, out := t.TempDir(), t.TempDir()
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",
 		"--rows", strings.Join(rows, ","), "--fetch-size", "2MiB", "--tail-size", "2MiB",
@@ -216,15 +235,8 @@ func TestEveryRowMeasures(t *testing.T) {
 			t.Errorf("%+v", row)
 		}
 	}
-	threeNodes := c.Rows[slices.Index(rows, "cluster-single")]
-	for _, what := range []string{"broker CPU per message", "shard threads", "other threads"} {
-		if threeNodes.Figure(what) == nil {
-			t.Errorf("cluster-single has no figure %q", what)
-		}
-	}
 	host, _ := os.Hostname()
-	for _, name := range []string{"table.md", "table.json", "shares.svg", "open-loop.svg",
-		"open-loop.json"} {
+	for _, name := range append(files, "table.md", "table.json", "shares.svg") {
 		text, err := os.ReadFile(filepath.Join(out, name))
 		if err != nil || len(text) == 0 {
 			t.Errorf("%s: %v", name, err)
@@ -237,6 +249,7 @@ func TestEveryRowMeasures(t *testing.T) {
 		}
 	}
 	empty(t, dir)
+	return &c
 }
 
 func TestBenchRefusesWhatCannotBe(t *testing.T) {
