@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -149,7 +150,9 @@ func TestEveryPeerTakesPart(t *testing.T) {
 	wantIn(t, page, "bin/peers -burst=8MiB", "PulseMQ, sync", "rate, sync / nats-fast", "no-op server", "| NATS 2.")
 	name, _ := os.Hostname()
 	for _, secret := range []string{programs, out, name, "127.0.0.1"} {
-		if secret != "" && strings.Contains(page+read(t, out, "peers.json"), secret) {
+		// A short host name may be part of a longer word.
+		word := regexp.MustCompile(`\W` + regexp.QuoteMeta(secret) + `\W`)
+		if secret != "" && word.MatchString(page+read(t, out, "peers.json")) {
 			t.Errorf("the report reveals %s", secret)
 		}
 	}
