@@ -165,10 +165,12 @@ func findFigure(c *report.Comparison, row, figure string) *report.Figure {
 	return nil
 }
 
-// addRatios gives every row that has both figures their ratio within each run.
+// addRatios gives every row that has both figures their ratio within each run. A CPU time can
+// be zero in a short run, and then there is no ratio.
 func (d *driver) addRatios(ours, theirs string) {
 	for _, row := range d.report.Rows {
-		if ratios := report.Ratios(d.values(row.Name, ours), d.values(row.Name, theirs)); ratios != nil {
+		baselines := d.values(row.Name, theirs)
+		if ratios := report.Ratios(d.values(row.Name, ours), baselines); ratios != nil && !slices.Contains(baselines, 0) {
 			d.report.Row(row.Name).Add(ours+" / "+theirs, report.UnitShare, ratios)
 		}
 	}

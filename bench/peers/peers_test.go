@@ -98,6 +98,18 @@ func TestThresholdsCompareFastestEntriesWithinEachRun(t *testing.T) {
 	}
 }
 
+func TestZeroBaselineHasNoRatio(t *testing.T) {
+	d := newSeries(t, 1).driver
+	for row, baseline := range map[string]float64{"zero": 0, "two": 2} {
+		d.record(row, "a", "", 1)
+		d.record(row, "b", "", baseline)
+	}
+	d.addRatios("a", "b")
+	if err := d.report.WriteJSON(io.Discard); err != nil || !slices.Equal(d.values("two", "a / b"), []float64{0.5}) {
+		t.Errorf("want valid JSON and one ratio, got %v and %+v", err, d.report.Rows)
+	}
+}
+
 func TestLowDiskSpaceEndsATurn(t *testing.T) {
 	addPeer(t, "endless", func(ctx context.Context, _ *turn) (outcome, error) {
 		<-ctx.Done()
