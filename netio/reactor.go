@@ -134,6 +134,8 @@ func NewReactor(o ReactorOptions) *Reactor {
 	r.auth = authState{Security: o.Security, policy: access.Empty,
 		principals: make(map[string]*Principal)}
 	r.Stats.init()
+	r.snapshots.request()
+	r.snapshots.publish(&r.Stats) // so that Server.Stats never leaves out a slow reactor
 	r.beginEvent()
 	return r
 }

@@ -365,9 +365,7 @@ func (s *Server) Stats() []*Stats {
 		}
 	}
 	for _, l := range s.loops {
-		if stats := l.reactor.snapshots.newest.Load(); stats != nil {
-			list = append(list, stats)
-		}
+		list = append(list, l.reactor.snapshots.newest.Load())
 	}
 	return list
 }
