@@ -36,8 +36,9 @@ func (c CLI) With(flags ...string) CLI {
 // Command returns a command that has not been started. It is killed after Patience.
 func (c CLI) Command(arguments ...string) *exec.Cmd {
 	c.T.Helper()
+	arguments = slices.Concat(c.Flags, arguments)
 	checkWrite(c.T, strings.Join(arguments, " "))
-	command := exec.CommandContext(Context(c.T), c.Program, slices.Concat(c.Flags, arguments)...)
+	command := exec.CommandContext(Context(c.T), c.Program, arguments...)
 	command.Env = process.Environment()
 	return command
 }

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -100,6 +102,25 @@ func (c *Cluster) Start(nodes ...*Node) {
 		inner = append(inner, n.Node)
 	}
 	Must(c.t, c.Cluster.Start(inner...))
+}
+
+// AwaitDown waits until every running node has noticed that a node is down, and knows a controller.
+func (c *Cluster) AwaitDown(down *Node) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		if n.Process == nil || n.Alive() != nil {
+			continue
+		}
+		l, err := link.Dial(Context(c.t), n.Clients, "test")
+		Must(c.t, err)
+		defer l.Close()
+		Eventually(c.t, func() error {
+			var d proto.DescribeClusterResponse
+			err := l.Call(Context(c.t), &proto.DescribeClusterRequest{}, &d)
+			heard := slices.ContainsFunc(d.Nodes, func(m proto.ClusterNode) bool { return int(m.NodeID) == down.ID && m.Heard })
+			return cmp.Or(err, Want(!heard && d.Controller != 0 && int(d.Controller) != down.ID, "node %d reports %+v", n.ID, d))
+		})
+	}
 }
 
 // Connect returns a client of all nodes, with the options in c.Client and the given ones.
