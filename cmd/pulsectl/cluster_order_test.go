@@ -27,11 +27,7 @@ func TestProgressOfAMove(t *testing.T) {
 
 // A node that has not applied a move yet reports the old replicas, as if the move were canceled.
 func TestAnOrderThatBrieflyLooksFailedSucceeds(t *testing.T) {
-	client, err := pulsemq.Connect(t.Context(), processtest.Start(t).Address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := processtest.Start(t).Connect()
 	looks := 0
 	order := &clusterOrder{outcome: func(*operate.ClusterState) (string, error) {
 		if looks++; looks < 3 {

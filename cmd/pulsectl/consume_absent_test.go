@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,19 +12,14 @@ import (
 
 // A member of a group whose topic does not exist says so once, and waits.
 func TestConsumeGroupSaysThatItsTopicIsAbsent(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	if err := b.start(nil); err != nil {
-		t.Fatal(err)
-	}
+	b := processtest.Start(t)
 	for _, args := range [][]string{{"-g", "stream"}, {"-g", "queue", "--queue"}} {
 		ctx, cancel := context.WithCancel(t.Context())
 		out, in := io.Pipe()
 		code := make(chan int, 1)
 		go func() {
 			code <- execute(ctx, streams{strings.NewReader(""), io.Discard, in},
-				append([]string{"--brokers", b.process.Address, "consume", "nosuch"}, args...))
+				append([]string{"--brokers", b.Address, "consume", "nosuch"}, args...))
 			in.Close()
 		}()
 		said := bufio.NewReader(out)

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -36,15 +34,12 @@ const damageRoundsEnv = "DAMAGE_ROUNDS"
 // behind them; reading again in the background finds what a reader finds. Indexes
 // and states cost no record.
 func TestBitsFlipOnDisk(t *testing.T) {
-	d := &damageBroker{t: t, scriptBroker: scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "whole")}}
-	t.Cleanup(d.kill)
+	t.Parallel()
+	d := newDamageBroker(t)
 	d.begin()
 	d.fill()
-	if err := d.stop(); err != nil {
-		t.Fatal(err)
-	}
-	whole := d.data
+	d.end()
+	whole := d.Data
 	rounds := 1
 	if text := os.Getenv(damageRoundsEnv); text != "" {
 		var err error
@@ -74,8 +69,9 @@ func TestBitsFlipOnDisk(t *testing.T) {
 				if rounds > 1 {
 					seed = rand.Uint64()
 				}
+				d := newDamageBroker(t)
 				d.round(t, whole, seed, func(r *rand.Rand) (hurt int) {
-					names, err := filepath.Glob(filepath.Join(d.data,
+					names, err := filepath.Glob(filepath.Join(d.Data,
 						filepath.FromSlash(c.pattern)))
 					if err != nil || len(names) == 0 {
 						t.Fatalf("no file is %s: %v", c.pattern, err)
@@ -95,37 +91,26 @@ func TestBitsFlipOnDisk(t *testing.T) {
 
 // damageBroker is a real broker with known records.
 type damageBroker struct {
-	scriptBroker
-	t       *testing.T
-	address string
-	client  *pulsemq.Client
+	*processtest.Node
+	t      *testing.T
+	client *pulsemq.Client
+}
+
+func newDamageBroker(t *testing.T) *damageBroker {
+	return &damageBroker{t: t, Node: processtest.NewNode(t, "storage.scrub-interval=unlimited",
+		"storage.scrub-rate=1GiB", "storage.tail-cache=8MiB")}
 }
 
 func (d *damageBroker) begin() {
 	d.t.Helper()
-	err := d.start([]string{"--set", "storage.scrub-interval=unlimited", "--set",
-		"storage.scrub-rate=1GiB", "--set", "storage.tail-cache=8MiB"})
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	d.address = d.process.Address
-	if d.client, err = pulsemq.Connect(d.context(), d.address); err != nil {
-		d.t.Fatal(err)
-	}
+	d.Start()
+	d.client = d.Connect()
 }
 
 func (d *damageBroker) end() {
 	d.t.Helper()
 	_ = d.client.Close()
-	if err := d.stop(); err != nil {
-		d.t.Fatal(err)
-	}
-}
-
-func (d *damageBroker) context() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	d.t.Cleanup(cancel)
-	return ctx
+	d.Stop()
 }
 
 // damageValue is the value of a record: no other has it, and every bit is told by its place.
@@ -141,7 +126,7 @@ func damageValue(partition uint32, offset int64) []byte {
 
 func (d *damageBroker) fill() {
 	d.t.Helper()
-	_, err := d.client.Admin().CreateTopic(d.context(),
+	_, err := d.client.Admin().CreateTopic(processtest.Context(d.t),
 		pulsemq.TopicSpec{Name: "t", Partitions: damagePartitions,
 			Config: map[string]string{"segment.bytes": "1040KiB"}})
 	if err != nil {
@@ -157,7 +142,7 @@ func (d *damageBroker) produce(from, to int64) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	ctx := d.context()
+	ctx := processtest.Context(d.t)
 	for offset := from; offset < to; offset++ {
 		for n := range uint32(damagePartitions) {
 			m := &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(n),
@@ -185,11 +170,11 @@ func (d *damageBroker) consume(t *testing.T, end int64) (lost []offsetRange) {
 		t.Fatal(err)
 	}
 	defer k.Close()
-	if err := k.AssignTopic(d.context(), "t", pulsemq.StartEarliest()); err != nil {
+	if err := k.AssignTopic(processtest.Context(d.t), "t", pulsemq.StartEarliest()); err != nil {
 		t.Fatal(err)
 	}
 	next := make([]int64, damagePartitions)
-	for r, err := range k.Records(d.context()) {
+	for r, err := range k.Records(processtest.Context(d.t)) {
 		if told := (*pulsemq.PartitionError)(nil); errors.As(err, &told) &&
 			errors.Is(err, pulsemq.ErrCorruptRecord) && !told.Stopped {
 			var refusal *pulsemq.Error
@@ -245,15 +230,12 @@ func (d *damageBroker) damages(t *testing.T, verify bool) (listed []offsetRange)
 	t.Helper()
 	admin := d.client.Admin()
 	if verify {
-		if _, err := admin.VerifyTopic(d.context(), "t"); err != nil {
+		if _, err := admin.VerifyTopic(processtest.Context(d.t), "t"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		described, err := admin.DescribeTopic(d.context(), "t")
-		if err != nil {
-			t.Fatal(err)
-		}
+	processtest.Eventually(t, func() error {
+		described, err := admin.DescribeTopic(processtest.Context(d.t), "t")
 		busy := false
 		listed = nil
 		for _, p := range described.Partitions {
@@ -265,24 +247,17 @@ func (d *damageBroker) damages(t *testing.T, verify bool) (listed []offsetRange)
 				listed = append(listed, offsetRange{p.Number, one.Base, one.Next})
 			}
 		}
-		if !busy {
-			return listed
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("reading again does not end")
-		}
-	}
+		return cmp.Or(err, processtest.Want(!busy, "the scrub is still running"))
+	})
+	return listed
 }
 
 func (d *damageBroker) round(t *testing.T, whole string, seed uint64, hurt func(*rand.Rand) int,
 	running, lossy bool) {
-	d.t = t
-	d.data = filepath.Join(t.TempDir(), "hurt")
-	if err := os.CopyFS(d.data, os.DirFS(whole)); err != nil {
+	if err := os.CopyFS(d.Data, os.DirFS(whole)); err != nil {
 		t.Fatal(err)
 	}
-	defer os.RemoveAll(d.data)
-	t.Cleanup(d.kill)
+	defer os.RemoveAll(d.Data)
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 11))
 	var places int

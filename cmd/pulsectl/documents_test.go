@@ -79,7 +79,10 @@ func TestShownCommandsWork(t *testing.T) {
 		commands := shownCommands(string(text))
 		total += len(commands)
 		if len(commands) > 0 {
-			t.Run(document, func(t *testing.T) { newShownReader(t, programs).runAll(commands) })
+			t.Run(document, func(t *testing.T) {
+				t.Parallel()
+				newShownReader(t, programs).runAll(commands)
+			})
 		}
 	}
 	if total < 10 {
@@ -91,14 +94,14 @@ func TestShownCommandsWork(t *testing.T) {
 type shownReader struct {
 	*testing.T
 	folder string
-	broker *scriptBroker
+	broker *processtest.Node
 	env    []string
 }
 
 func newShownReader(t *testing.T, programs map[string]string) *shownReader {
 	r := &shownReader{T: t, folder: t.TempDir()}
-	r.broker = &scriptBroker{program: programs["pulsemq"], data: filepath.Join(r.folder, "data")}
-	t.Cleanup(r.broker.kill)
+	r.broker = processtest.NewNode(t)
+	r.broker.Data, r.env = filepath.Join(r.folder, "data"), append(os.Environ(), brokersEnv+"="+r.broker.Clients)
 	if err := os.Mkdir(filepath.Join(r.folder, "bin"), 0o777); err != nil {
 		t.Fatal(err)
 	}
@@ -112,12 +115,7 @@ func newShownReader(t *testing.T, programs map[string]string) *shownReader {
 			t.Fatal(err)
 		}
 	}
-	r.start()
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the broker said:\n%s", r.broker.said())
-		}
-	})
+	r.broker.Start()
 	r.makeTopic()
 	return r
 }
@@ -125,13 +123,6 @@ func newShownReader(t *testing.T, programs map[string]string) *shownReader {
 // makeTopic makes what a page of operations may take for granted: a topic with messages.
 func (r *shownReader) makeTopic() {
 	r.run("bin/pulsectl topic create orders --partitions 1 && printf 'a\\nb\\nc\\n' | bin/pulsectl produce orders")
-}
-
-func (r *shownReader) start() {
-	if err := r.broker.start(nil); err != nil {
-		r.Fatal(err)
-	}
-	r.env = append(os.Environ(), brokersEnv+"="+r.broker.process.Address)
 }
 
 func (r *shownReader) runAll(commands []string) {
@@ -159,11 +150,9 @@ func (r *shownReader) runAll(commands []string) {
 		case strings.Contains(command, "--follow"):
 			r.follow(command)
 		case strings.Contains(command, "debug verify"): // documents say to stop it first
-			if err := r.broker.stop(); err != nil {
-				r.Fatal(err)
-			}
+			r.broker.Stop()
 			r.run(command)
-			r.start()
+			r.broker.Start()
 		case strings.Contains(command, "topic delete"):
 			r.run(command)
 			r.makeTopic()

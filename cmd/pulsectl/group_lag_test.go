@@ -1,148 +1,80 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"math"
-	"net/http"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// lagBroker is a broker whose groups are looked at in two ways.
-type lagBroker struct {
-	*testing.T
-	scriptBroker
-}
-
-// run runs pulsectl in this process; it has to go well.
-func (b *lagBroker) run(input string, args ...string) string {
-	b.Helper()
-	var out, problem bytes.Buffer
-	args = append([]string{"--brokers", b.process.Address}, args...)
-	if code := execute(context.Background(), streams{strings.NewReader(input), &out, &problem},
-		args); code != exitOK {
-		b.Fatalf("pulsectl %q exits with %d: %s", args, code, problem.String())
-	}
-	return out.String()
-}
-
-// lag is what `pulsectl group lag` says, summed over partitions as the page does.
-func (b *lagBroker) lag(group string) (records int64, seconds float64) {
-	b.Helper()
-	for line := range strings.Lines(b.run("", "group", "lag", group, "-o", "json")) {
-		var l groupLag
-		if err := json.Unmarshal([]byte(line), &l); err != nil {
-			b.Fatalf("%q: %v", line, err)
-		}
-		if records += l.Lag; l.LagSeconds != nil {
-			seconds = max(seconds, *l.LagSeconds)
-		}
-	}
-	return records, seconds
-}
-
-// page reads one series.
-func (b *lagBroker) page(series string) float64 {
-	b.Helper()
-	answer, err := http.Get("http://" + b.process.Admin + "/metrics")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil {
-		b.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if value, ok := strings.CutPrefix(line, series+" "); ok {
-			v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			if err != nil {
-				b.Fatal(err)
+// wantLag waits until the metrics page agrees with `pulsectl group lag`. Both must show a number of
+// records, and an age of at least some seconds that differs by no more than both may be late.
+func wantLag(t *testing.T, b *processtest.Node, records int64, least float64) {
+	t.Helper()
+	const fresh = 1.0 // a page may be this many seconds old
+	processtest.Eventually(t, func() error {
+		began, lag, seconds := time.Now(), int64(0), 0.0
+		for line := range strings.Lines(b.Ctl.Run("group lag g -o json")) {
+			var l groupLag
+			processtest.Must(t, json.Unmarshal([]byte(line), &l))
+			if lag += l.Lag; l.LagSeconds != nil {
+				seconds = max(seconds, *l.LagSeconds)
 			}
-			return v
 		}
-	}
-	return math.NaN()
-}
-
-// agree waits until both say so many records, and an age of at least so many seconds that
-// differs by no more than both may be late.
-func (b *lagBroker) agree(records int64, least float64) {
-	b.Helper()
-	const fresh = 1.0 // a page may be so many seconds old
-	for end := time.Now().Add(20 * time.Second); ; {
-		began := time.Now()
-		r, s := b.lag("g")
-		pageRecords, pageSeconds := b.page(`pulsemq_group_lag_records{group="g"}`),
-			b.page(`pulsemq_group_lag_seconds{group="g"}`)
-		took := time.Since(began).Seconds()
-		if r != records {
-			b.Fatalf("pulsectl says %d records, want %d", r, records)
+		if lag != records || records == 0 && seconds != 0 {
+			return fmt.Errorf("pulsectl shows %d records and %v s, want %d records", lag, seconds, records)
 		}
-		if pageRecords == float64(records) && s >= least &&
-			math.Abs(pageSeconds-s) <= fresh+took+0.05 {
-			if records == 0 && (s != 0 || pageSeconds != 0) {
-				b.Fatalf("nothing is behind, and the ages are %v and %v s", s, pageSeconds)
-			}
-			return
+		page, err := b.Metrics()
+		pageLag, noLag := page.Sum("pulsemq_group_lag_records", `group="g"`)
+		pageSeconds, noSeconds := page.Sum("pulsemq_group_lag_seconds", `group="g"`)
+		if pageLag == 0 && pageSeconds != 0 {
+			return fmt.Errorf("the page shows no lag, and an age of %v s", pageSeconds)
 		}
-		if time.Now().After(end) {
-			b.Fatalf("pulsectl says %d records and %v s, the page %v and %v", r, s, pageRecords,
-				pageSeconds)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return cmp.Or(err, noLag, noSeconds, processtest.Want(pageLag == float64(records) && seconds >= least &&
+			math.Abs(pageSeconds-seconds) <= fresh+time.Since(began).Seconds()+0.05,
+			"pulsectl shows %d records and %v s, the page %v and %v", lag, seconds, pageLag, pageSeconds))
+	}, process.ErrNoSeries)
 }
 
 // The page follows what `pulsectl group lag` says: when records come, when some are committed,
 // through a kill -9, and when all are.
 func TestLagMetricFollowsTheGroup(t *testing.T) {
 	t.Parallel()
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	start := func() {
-		t.Helper()
-		if err := b.start(nil); err != nil {
-			t.Fatal(err)
-		}
-	}
+	b := processtest.Start(t)
 	seek := func(partition, to string) {
 		t.Helper()
-		b.run("", "group", "seek", "g", "--topic", "t", "-p", partition, "--to", to, "--create",
-			"--execute")
+		b.Ctl.Run("group seek g --topic t --create --execute -p " + partition + " --to " + to)
 	}
-	start()
-	b.run("", "topic", "create", "t", "--partitions", "2")
-	b.run("1\n2\n3\n4\n5\n", "produce", "t", "-p", "0")
-	b.run("1\n2\n3\n", "produce", "t", "-p", "1")
+	b.Ctl.Run("topic create t --partitions 2")
+	b.Ctl.Run("produce t -p 0", "1\n2\n3\n4\n5\n")
+	b.Ctl.Run("produce t -p 1", "1\n2\n3\n")
 	seek("0", "2")
 	seek("1", "end")
-	b.agree(3, 0)
-	b.run("4\n5\n", "produce", "t", "-p", "1")
-	b.agree(5, 2)
-	b.kill()
-	start()
-	b.agree(5, 2.5) // the age is that of the records, not of this life
+	wantLag(t, b, 3, 0)
+	b.Ctl.Run("produce t -p 1", "4\n5\n")
+	wantLag(t, b, 5, 2)
+	b.Crash()
+	b.Start()
+	wantLag(t, b, 5, 2.5) // the age is that of the records, not of this life
 	seek("0", "end")
-	b.agree(2, 1)
-	b.run("", "consume", "t", "-g", "g", "-n", "2")
-	b.agree(0, 0)
-	if size, members := b.page(`pulsemq_group_size{group="g"}`),
-		b.page(`pulsemq_group_members{shard="0"}`); size != 0 || members != 0 {
+	wantLag(t, b, 2, 1)
+	b.Ctl.Run("consume t -g g -n 2")
+	wantLag(t, b, 0, 0)
+	if size, members := b.Sum("pulsemq_group_size", `group="g"`),
+		b.Sum("pulsemq_group_members", `shard="0"`); size != 0 || members != 0 {
 		t.Errorf("the group has %v members, all groups %v", size, members)
 	}
-	if rebalances, seconds := b.page(`pulsemq_group_rebalances_total{shard="0"}`),
-		b.page(`pulsemq_group_rebalance_seconds_total{shard="0"}`); seconds > 60*rebalances {
+	if rebalances, seconds := b.Sum("pulsemq_group_rebalances_total", `shard="0"`),
+		b.Sum("pulsemq_group_rebalance_seconds_total", `shard="0"`); seconds > 60*rebalances {
 		t.Errorf("%v rebalances took %v s", rebalances, seconds)
 	}
 }
@@ -150,15 +82,10 @@ func TestLagMetricFollowsTheGroup(t *testing.T) {
 // --watch shows the lag again until it is interrupted, also when the broker is away meanwhile.
 func TestLagIsWatched(t *testing.T) {
 	t.Parallel()
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	if err := b.start(nil); err != nil {
-		t.Fatal(err)
-	}
-	b.run("", "topic", "create", "t")
-	b.run("1\n", "produce", "t")
-	b.run("", "group", "seek", "g", "--topic", "t", "--to", "start", "--create", "--execute")
+	b := processtest.Start(t)
+	b.Ctl.Run("topic create t")
+	b.Ctl.Run("produce t", "1\n")
+	b.Ctl.Run("group seek g --topic t --to start --create --execute")
 	out, in := io.Pipe()
 	problems, told := io.Pipe()
 	ctx, interrupt := context.WithCancel(context.Background())
@@ -167,7 +94,7 @@ func TestLagIsWatched(t *testing.T) {
 	code := -1
 	watching.Go(func() {
 		code = execute(ctx, streams{strings.NewReader(""), in, told},
-			[]string{"--brokers", b.process.Address, "--timeout", "3s",
+			[]string{"--brokers", b.Address, "--timeout", "3s",
 				"group", "lag", "g", "--watch", "--every", "10ms", "-o", "json"})
 		in.Close()
 		told.Close()
@@ -208,9 +135,9 @@ func TestLagIsWatched(t *testing.T) {
 		}
 	}
 	until("the first lag", lines, `"committed":0,"end":1,"lag":1,"lag_seconds":`)
-	b.run("2\n", "produce", "t")
+	b.Ctl.Run("produce t", "2\n")
 	until("the next lag", lines, `"committed":0,"end":2,"lag":2,`)
-	b.kill()
+	b.Crash()
 	until("a broker that is away", warnings, "gave up after")
 	interrupt()
 	go func() { // what is shown until it ends

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,19 +16,10 @@ import (
 // Whoever waits for messages hears at once that the broker has gone.
 func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
 	for _, args := range [][]string{{"--follow"}, {"-g", "stream"}, {"-g", "queue", "--queue"}} {
-		b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-			data: filepath.Join(t.TempDir(), "data")}}
-		t.Cleanup(b.kill)
-		if err := b.start(nil); err != nil {
-			t.Fatal(err)
-		}
-		brokers := []string{"--brokers", b.process.Address}
-		for _, call := range [][]string{{"topic", "create", "t"}, {"produce", "t"}} {
-			if code := execute(t.Context(), streams{strings.NewReader("one\n"), io.Discard,
-				io.Discard}, append(brokers, call...)); code != exitOK {
-				t.Fatalf("%q exits with %d", call, code)
-			}
-		}
+		b := processtest.Start(t)
+		brokers := []string{"--brokers", b.Address}
+		b.Ctl.Run("topic create t")
+		b.Ctl.Run("produce t", "one")
 		ctx, cancel := context.WithCancel(t.Context())
 		out, printed := io.Pipe()
 		said, told := io.Pipe()
@@ -41,8 +31,8 @@ func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
 		if line, err := bufio.NewReader(out).ReadString('\n'); line != "one\n" {
 			t.Fatalf("%q prints %q (%v)", args, line, err)
 		}
-		address := b.process.Address
-		b.kill()
+		address := b.Address
+		b.Crash()
 		problems := bufio.NewReader(said)
 		line, err := problems.ReadString('\n')
 		// The kernel closes a killed process's sockets one by one. A client that reconnects before

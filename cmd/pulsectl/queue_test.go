@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,23 +14,11 @@ import (
 // Dead records are told with their reason, and taken out one by one or all; a broker that is killed
 // forgets neither.
 func TestQueueDiscard(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	restart := func() {
-		t.Helper()
-		b.kill()
-		if err := b.start(nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	restart()
-	b.run("", "topic", "create", "t")
-	b.run("a\nb\nc\nd\n", "produce", "t")
-	client, err := pulsemq.Connect(t.Context(), "mq://"+b.process.Address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := processtest.Start(t)
+	restart := func() { b.Crash(); b.Start() }
+	b.Ctl.Run("topic create t")
+	b.Ctl.Run("produce t", "a\nb\nc\nd\n")
+	client := b.Connect()
 	queue, err := client.NewQueueConsumer("g", pulsemq.QueueTopics("t"))
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +39,7 @@ func TestQueueDiscard(t *testing.T) {
 	}
 	check := func(wants []string, args ...string) {
 		t.Helper()
-		got := b.run("", args...)
+		got := b.Ctl.Run(strings.Join(args, " "))
 		for _, want := range wants {
 			if !strings.Contains(got, want) {
 				t.Errorf("%q says\n%swant %s", args, got, want)
@@ -69,15 +55,8 @@ func TestQueueDiscard(t *testing.T) {
 		"--topic", "t")
 	check([]string{`"dead":3,"executed":false}`}, "queue", "discard", "g", "--topic", "t", "-o",
 		"json")
-	for _, args := range [][]string{{"3"}, {"3", "--execute"}, {"4"}} {
-		// acknowledged, and not there yet
-		var problem bytes.Buffer
-		args = append([]string{"--brokers", b.process.Address, "queue", "discard", "g", "--topic",
-			"t", "-p", "0", "--offset"}, args...)
-		code := execute(t.Context(), streams{strings.NewReader(""), io.Discard, &problem}, args)
-		if code != 1 || !strings.Contains(problem.String(), "is not dead") {
-			t.Errorf("%q exits with %d: %s", args, code, problem.String())
-		}
+	for _, offset := range []string{"3", "3 --execute", "4"} { // acknowledged, and not there yet
+		b.Ctl.Expect("queue discard g --topic t -p 0 --offset "+offset, "1 is not dead")
 	}
 	check([]string{`"dead":1,"executed":true}`}, "queue", "discard", "g", "--topic", "t", "-p", "0",
 		"--offset", "1", "--execute", "-o", "json")

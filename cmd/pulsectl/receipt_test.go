@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,22 +18,8 @@ import (
 // When a line is refused, what was stored and what the error names make the whole input.
 func TestUnstoredLinesAreNamed(t *testing.T) {
 	const lines, refused = 30_000, 500
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	if err := b.start(nil); err != nil {
-		t.Fatal(err)
-	}
-	call := func(in string, args ...string) (code int, out, said string) {
-		var stdout, stderr bytes.Buffer
-		code = execute(t.Context(), streams{strings.NewReader(in), &stdout, &stderr},
-			append([]string{"--brokers", b.process.Address}, args...))
-		return code, stdout.String(), stderr.String()
-	}
-	if code, _, said := call("", "topic", "create", "t", "--partitions", "3", "--config",
-		"max.message.bytes=1KiB"); code != exitOK {
-		t.Fatal(said)
-	}
+	b := processtest.Start(t)
+	b.Ctl.Run("topic create t --partitions 3 --config max.message.bytes=1KiB")
 	var in strings.Builder
 	for i := 1; i <= lines; i++ {
 		if i == refused {
@@ -42,10 +27,10 @@ func TestUnstoredLinesAreNamed(t *testing.T) {
 		}
 		fmt.Fprintln(&in, i)
 	}
-	code, _, said := call(in.String(), "produce", "t")
-	named := regexp.MustCompile(`line 500: .*BATCH_TOO_LARGE.*; not stored: (?:line ([0-9, -]+))?(?: and )?(?:everything after line (\d+)|everything from line (\d+) on)?\n$`).FindStringSubmatch(said)
-	if code != exitFailure || named == nil {
-		t.Fatalf("exits with %d and says %q", code, said)
+	r := b.Ctl.Try("produce t", in.String())
+	named := regexp.MustCompile(`line 500: .*BATCH_TOO_LARGE.*; not stored: (?:line ([0-9, -]+))?(?: and )?(?:everything after line (\d+)|everything from line (\d+) on)?\n$`).FindStringSubmatch(r.Stderr)
+	if r.Code != exitFailure || named == nil {
+		t.Fatalf("exits with %d and says %q", r.Code, r.Stderr)
 	}
 	missing := map[int]bool{}
 	for _, part := range strings.Split(named[1], ", ") {
@@ -68,7 +53,7 @@ func TestUnstoredLinesAreNamed(t *testing.T) {
 	for i := rest; i <= lines; i++ {
 		missing[i] = true
 	}
-	_, out, _ := call("", "consume", "t")
+	out := b.Ctl.Run("consume t")
 	stored := map[int]bool{}
 	for line := range strings.Lines(out) {
 		i, _ := strconv.Atoi(strings.TrimSpace(line))
@@ -121,13 +106,8 @@ func TestRefusal(t *testing.T) {
 
 // An interrupt ends produce while it waits for more input, and what was read is stored.
 func TestInterruptedProduceSaysHowFarItCame(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
-		data: filepath.Join(t.TempDir(), "data")}}
-	t.Cleanup(b.kill)
-	if err := b.start(nil); err != nil {
-		t.Fatal(err)
-	}
-	b.run("", "topic", "create", "t")
+	b := processtest.Start(t)
+	b.Ctl.Run("topic create t")
 	ctx, interrupt := context.WithCancel(t.Context())
 	in, typed := io.Pipe()
 	printed, out := io.Pipe()
@@ -135,7 +115,7 @@ func TestInterruptedProduceSaysHowFarItCame(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- execute(ctx, streams{in, out, &said},
-			[]string{"--brokers", b.process.Address, "produce", "t", "-o", "json"})
+			[]string{"--brokers", b.Address, "produce", "t", "-o", "json"})
 	}()
 	fmt.Fprint(typed, "one\ntwo\n")
 	receipts := bufio.NewReader(printed)

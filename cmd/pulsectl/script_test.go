@@ -2,17 +2,17 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -34,6 +34,7 @@ import (
 //	broker pause, resume    SIGSTOP and SIGCONT
 //	exits N PROGRAM ARG...  run pulsectl or pulsemq, which has to exit with N
 //	within TIME N PROGRAM ARG...  the same, and it must not take longer
+//	await WANT [MEANWHILE...] -- ARG...  repeat a pulsectl command that only reads; see process.Await
 //	lines FILE COUNT        make a file of COUNT different lines
 //	bytes FILE HEX          make a file of any bytes
 //	same FILE FILE          both have the same lines, in any order
@@ -56,13 +57,11 @@ func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 func TestSystemScripts(t *testing.T) { runScripts(t, filepath.Join("testdata", "system")) }
 
 func runScripts(t *testing.T, dir string) {
-	program := processtest.Broker(t)
+	processtest.Broker(t)
 	testscript.Run(t, testscript.Params{
 		Dir: dir,
 		Setup: func(env *testscript.Env) error {
-			b := &scriptBroker{program: program, data: filepath.Join(env.WorkDir, "data")}
-			env.Values[brokerKey{}] = b
-			env.Defer(b.kill)
+			env.Values[fixtureKey{}] = &scriptFixture{t: env.T().(testing.TB)}
 			return nil
 		},
 		Condition: func(condition string) (bool, error) {
@@ -78,8 +77,7 @@ func runScripts(t *testing.T, dir string) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"broker":  cmdBroker,
 			"nodes":   cmdNodes,
-			"soon":    cmdSoon,
-			"again":   cmdAgain,
+			"await":   cmdAwait,
 			"lines":   cmdLines,
 			"bytes":   cmdBytes,
 			"same":    cmdSame,
@@ -97,79 +95,58 @@ func runScripts(t *testing.T, dir string) {
 	})
 }
 
-type brokerKey struct{}
+type fixtureKey struct{}
 
-// scriptBroker is the broker of one script through all its lives.
-type scriptBroker struct {
-	program, data string
-	process       *process.Process // nil while there is none
-	cluster       *process.Cluster
-	producerNext  int64
+// scriptFixture holds the processes of one script.
+type scriptFixture struct {
+	t            testing.TB
+	broker       *processtest.Node
+	cluster      *processtest.Cluster
+	producerNext int64
 }
 
-// log is the file that a broker's present life logs to.
-func (b *scriptBroker) log() string { return b.data + ".log" }
-
-// said is what the present life has logged so far.
-func (b *scriptBroker) said() string {
-	text, _ := os.ReadFile(b.log())
-	_, text, _ = bytes.Cut(text, []byte("\n")) // the first line is of the launcher
-	return string(text)
-}
-
-func (b *scriptBroker) start(flags []string) error {
-	if err := os.Remove(b.log()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	args := append([]string{"--data-dir", b.data, "--listen", "127.0.0.1:0", "--admin",
-		"127.0.0.1:0", "--set", "storage.journal-size=16MiB",
-		"--set", "storage.journal-file-size=4MiB", "--set", "storage.min-free=1MiB"}, flags...)
-	var err error
-	b.process, err = process.Start(b.program, b.log(), args...)
-	return err
-}
-
-func (b *scriptBroker) stop() error {
-	process := b.process
-	b.process = nil
-	return process.Terminate()
-}
-
-func (b *scriptBroker) kill() {
-	if b.process != nil {
-		b.process.Destroy()
-		b.process = nil
-	}
+func fixtureOf(ts *testscript.TestScript) *scriptFixture {
+	return ts.Value(fixtureKey{}).(*scriptFixture)
 }
 
 func cmdBroker(ts *testscript.TestScript, neg bool, args []string) {
-	if len(args) == 0 {
-		ts.Fatalf("usage: broker start|stop|kill|pause|resume")
-	}
-	b := ts.Value(brokerKey{}).(*scriptBroker)
+	f := fixtureOf(ts)
 	switch args[0] {
 	case "start":
-		err := b.start(args[1:])
-		if neg != (err != nil) {
+		n := processtest.NewNode(f.t)
+		ts.Defer(func() { // before the script's directory is removed
+			if n.Process != nil {
+				n.Destroy()
+			}
+		})
+		n.Data, n.Arguments = ts.MkAbs("data"), append(n.Arguments, args[1:]...)
+		if err := n.TryStart(); neg != (err != nil) {
 			ts.Fatalf("broker start: %v", err)
+		} else if !neg {
+			f.broker = n
+			ts.Setenv(brokersEnv, n.Address)
+			ts.Setenv("ADMIN", n.Admin)
 		}
-		if err != nil {
-			ts.Logf("%v", err)
-			return
-		}
-		ts.Setenv(brokersEnv, b.process.Address)
-		ts.Setenv("ADMIN", b.process.Admin)
 	case "stop":
-		ts.Check(b.stop())
+		ts.Check(f.broker.Terminate())
 	case "kill":
-		b.kill()
+		ts.Check(f.broker.Kill())
 	case "pause":
-		ts.Check(b.process.Halt())
+		ts.Check(f.broker.Halt())
 	case "resume":
-		ts.Check(b.process.Resume())
+		ts.Check(f.broker.Resume())
 	default:
 		ts.Fatalf("usage: broker start|stop|kill|pause|resume")
 	}
+}
+
+func cmdAwait(ts *testscript.TestScript, _ bool, args []string) {
+	end := slices.Index(args, "--")
+	command := args[end+1:]
+	processtest.Await(fixtureOf(ts).t, strings.Join(command, " "), func(string) process.Response {
+		code := exitCode(ts, "pulsectl", command...)
+		return process.Response{Code: code, Output: ts.ReadFile("stdout"), Stderr: ts.ReadFile("stderr")}
+	}, args[0], args[1:end]...)
 }
 
 func cmdWithin(ts *testscript.TestScript, neg bool, args []string) {
@@ -185,15 +162,15 @@ func cmdWithin(ts *testscript.TestScript, neg bool, args []string) {
 func cmdExits(ts *testscript.TestScript, _ bool, args []string) {
 	program := args[1]
 	if program == "pulsemq" {
-		program = ts.Value(brokerKey{}).(*scriptBroker).program
+		program = processtest.Broker(fixtureOf(ts).t)
 	}
-	if code := exitCode(ts, program, args[2:]...); code != args[0] {
-		ts.Fatalf("exits with %s, wants %s", code, args[0])
+	if code := exitCode(ts, program, args[2:]...); strconv.Itoa(code) != args[0] {
+		ts.Fatalf("exits with %d, wants %s", code, args[0])
 	}
 }
 
 // exitCode runs a program and returns its exit code.
-func exitCode(ts *testscript.TestScript, program string, args ...string) string {
+func exitCode(ts *testscript.TestScript, program string, args ...string) int {
 	code := 0
 	if err := ts.Exec(program, args...); err != nil {
 		var exit *exec.ExitError
@@ -202,7 +179,7 @@ func exitCode(ts *testscript.TestScript, program string, args ...string) string 
 		}
 		code = exit.ExitCode()
 	}
-	return strconv.Itoa(code)
+	return code
 }
 
 func cmdLines(ts *testscript.TestScript, _ bool, args []string) {
@@ -250,47 +227,24 @@ func cmdGlob(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func cmdLogged(ts *testscript.TestScript, _ bool, args []string) {
-	want, err := strconv.Atoi(args[0])
-	ts.Check(err)
-	pattern, err := regexp.Compile("(?m)^.*" + args[1])
-	ts.Check(err)
-	b := ts.Value(brokerKey{}).(*scriptBroker)
-	count := 0
-	for deadline := time.Now().Add(10 * time.Second); count == 0 &&
-		time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		count = len(pattern.FindAllString(b.said(), -1))
-	}
-	if count != want {
-		ts.Fatalf("%d lines match %s, wants %d:\n%s", count, args[1], want, b.said())
+	f, pattern := fixtureOf(ts), regexp.MustCompile("(?m)^.*"+args[1])
+	processtest.Eventually(f.t, func() bool { return pattern.MatchString(f.broker.Logged()) })
+	if count := len(pattern.FindAllString(f.broker.Logged(), -1)); strconv.Itoa(count) != args[0] {
+		ts.Fatalf("%d lines match %s, want %s", count, args[1], args[0])
 	}
 }
 
 func cmdWritten(ts *testscript.TestScript, _ bool, args []string) {
 	pattern := regexp.MustCompile("(?m)" + args[1])
-	for deadline := time.Now().Add(soonWait); ; time.Sleep(10 * time.Millisecond) {
+	processtest.Eventually(fixtureOf(ts).t, func() error {
 		names, err := filepath.Glob(ts.MkAbs(args[0]))
-		ts.Check(err)
-		var text []byte
-		for _, name := range names {
-			if text, _ = os.ReadFile(name); pattern.Match(text) {
-				return
-			}
-		}
-		if time.Now().After(deadline) {
-			ts.Fatalf("no match for %s in %q:\n%.2000q", args[1], names, text)
-		}
-	}
+		found := slices.ContainsFunc(names, func(name string) bool { return pattern.MatchString(ts.ReadFile(name)) })
+		return cmp.Or(err, processtest.Want(found, "no match for %s in %q", args[1], names))
+	})
 }
 
 func cmdPage(ts *testscript.TestScript, _ bool, args []string) {
-	answer, err := http.Get("http://" + ts.Getenv("ADMIN") + args[1])
-	ts.Check(err)
-	defer answer.Body.Close()
-	if strconv.Itoa(answer.StatusCode) != args[0] {
-		ts.Fatalf("%s answers %s", args[1], answer.Status)
-	}
-	_, err = io.Copy(ts.Stdout(), answer.Body)
-	ts.Check(err)
+	_, _ = io.WriteString(ts.Stdout(), fixtureOf(ts).broker.API().Expect("GET "+args[1], args[0]))
 }
 
 func cmdSame(ts *testscript.TestScript, neg bool, args []string) {
