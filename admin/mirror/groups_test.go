@@ -10,7 +10,7 @@ import (
 )
 
 func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("input", 1)
 	source.create("output", 1)
 	source.produce("input", 0, "a", "b")
@@ -33,7 +33,7 @@ func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
 }
 
 func TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b", "c", "d", "e")
 	for _, group := range []string{"app.staying", "app.moved", "app.excluded", "other"} {
@@ -70,7 +70,7 @@ func TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup(t *testing.T) {
 }
 
 func TestOffsetsOfADeletedTopicDoNotReachItsSuccessor(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "old", "old")
 	source.commit("g", "t", 2)
@@ -98,7 +98,7 @@ func TestOffsetsOfADeletedTopicDoNotReachItsSuccessor(t *testing.T) {
 
 // The mirror must notice a promotion before it acts, not at its next periodic check.
 func TestPromotedTopicIsLeftAlone(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b")
 	source.commit("g", "t", 1)
@@ -150,7 +150,7 @@ func TestRunningMirrorKeepsThePromotionsOffsets(t *testing.T) {
 }
 
 func TestQueueGroupStaysAQueueGroup(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers", Partitions: 1})
 	must(t, err)
 	source.produce("jobs", 0, "a", "b", "c")

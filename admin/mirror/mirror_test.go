@@ -2,12 +2,12 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,10 +16,11 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestMessagesAreCopiedExactly(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("orders", 2)
 	source.create("stamped", 1, "message.timestamp.type=append")
 	source.create("jobs", 1, "dedup.window.ms=1h")
@@ -34,7 +35,7 @@ func TestMessagesAreCopiedExactly(t *testing.T) {
 	}
 	must(t, source.begin("orders", "committed").EndTransaction(source.ctx, kgo.TryCommit))
 	must(t, source.begin("orders", "aborted").EndTransaction(source.ctx, kgo.TryAbort))
-	job := func(s *site) error {
+	job := func(s *fixture) error {
 		var builder proto.BatchBuilder
 		builder.UseAttributes()
 		attributes := proto.Attributes{ID: []byte("job-1")}
@@ -70,7 +71,7 @@ func TestMessagesAreCopiedExactly(t *testing.T) {
 }
 
 func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("shop.taken", 1)
 	source.produce("shop.taken", 0, "theirs")
 	destination.create("shop.taken", 1)
@@ -90,12 +91,10 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 	awaitCopy(source, destination, "shop.users", 1)
 	want := map[string]string{"cleanup.policy": "compact", "max.message.bytes": "100KiB", "retention.ms": "36h",
 		"retention.bytes": "1GiB", "dead.letter.topic": "shop.dead"}
-	eventually(t, func() error {
+	processtest.Eventually(t, func() error {
 		d, err := destination.admin.DescribeTopic(destination.ctx, "shop.users")
-		if missing := changedSettings(want, &d); err == nil && len(missing) > 0 {
-			err = fmt.Errorf("the mirror lacks the settings %v", missing)
-		}
-		return err
+		missing := changedSettings(want, &d)
+		return cmp.Or(err, processtest.Want(len(missing) == 0, "the mirror lacks the settings %v", missing))
 	})
 	m.awaitRounds(1) // the round that made the last change may not have logged it yet
 	before := m.logged()
@@ -111,7 +110,7 @@ func TestTopicsPartitionsAndSettingsFollowTheSource(t *testing.T) {
 
 func TestLogStartFollowsTheSource(t *testing.T) {
 	const start = 5_000_000_000_000
-	source, destination, archive := startSite(t), startSite(t), startSite(t)
+	source, destination, archive := startFixture(t), startFixture(t), startFixture(t)
 	id := source.create("t", 1, "mirror=true")
 	_, err := source.admin.MirrorBatches(source.ctx, "t", id, 0, appendGap(nil, 0, start))
 	must(t, err)
@@ -155,8 +154,8 @@ func TestLogStartFollowsTheSource(t *testing.T) {
 func TestTieredMirrorResumesFromTheBucket(t *testing.T) {
 	const far = 10_000_000_000 // the gap is wider than 32 bits
 	const large = "producer.max-batch-bytes=2MiB"
-	source := startSite(t, large)
-	destination := startSite(t, large, "remote.url="+t.TempDir(), "storage.retention-interval=100ms")
+	source := startFixture(t, large)
+	destination := startFixture(t, large, "remote.url="+t.TempDir(), "storage.retention-interval=100ms")
 	id := source.create("t", 1, "mirror=true")
 	first, second := batchOf(t, "a", "b"), batchOf(t, "c")
 	first.SetBaseOffset(0)
@@ -173,12 +172,12 @@ func TestTieredMirrorResumesFromTheBucket(t *testing.T) {
 		Options{Config: map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0"}})
 	destination.awaitBounds("t", fmt.Sprint("0-", far+4))
 	m.stop()
-	eventually(t, func() error {
-		topics, err := destination.admin.FlushRemote(destination.ctx, "t")
-		if err == nil && topics[0].Partitions[0].LocalStartOffset != far+4 {
-			err = fmt.Errorf("the topic is still on the local disk: %+v", topics[0])
-		}
-		return err
+	_, err = destination.admin.FlushRemote(destination.ctx, "t")
+	must(t, err)
+	processtest.Eventually(t, func() error {
+		topics, err := destination.admin.DescribeRemote(destination.ctx, "t")
+		must(t, err)
+		return processtest.Want(topics[0].Partitions[0].LocalStartOffset == far+4, "the topic is still on the local disk: %+v", topics[0])
 	})
 	source.produce("t", 0, "e")
 	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
@@ -187,7 +186,7 @@ func TestTieredMirrorResumesFromTheBucket(t *testing.T) {
 }
 
 func TestRecreatedSourceStopsTheTopic(t *testing.T) {
-	source, destination := startSite(t), startSite(t)
+	source, destination := startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "old")
 	m := runMirror(source, destination, Options{})
@@ -212,16 +211,18 @@ func TestRecreatedSourceStopsTheTopic(t *testing.T) {
 }
 
 func TestTruncatedSourceStopsThePartition(t *testing.T) {
-	data, backup := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "data")
-	source, broker := startSiteIn(t, data)
-	destination := startSite(t)
+	broker, backup := processtest.Start(t, "kafka.port=0"), processtest.NewNode(t, "kafka.port=0")
+	source := connect(t, broker)
+	destination := startFixture(t)
 	topics := []string{"shorter", "rewritten", "aborted", "intact"}
 	for _, topic := range topics {
 		source.create(topic, 1)
 		source.produce(topic, 0, "kept")
 	}
-	must(t, errors.Join(broker.Terminate(), os.CopyFS(backup, os.DirFS(data))))
-	source, _ = startSiteIn(t, data)
+	broker.Stop()
+	must(t, os.CopyFS(backup.Data, os.DirFS(broker.Data)))
+	broker.Start()
+	source = connect(t, broker)
 	m := runMirror(source, destination, Options{})
 	for _, topic := range topics[:3] {
 		source.produce(topic, 0, "lost")
@@ -230,7 +231,8 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 	}
 	m.stop()
 
-	source, _ = startSiteIn(t, backup)
+	backup.Start()
+	source = connect(t, backup)
 	source.produce("rewritten", 0, "other", "other", "other")
 	must(t, source.begin("aborted", "other").EndTransaction(source.ctx, kgo.TryAbort))
 	source.awaitBounds("aborted", "0-3") // with the marker
@@ -248,7 +250,7 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 }
 
 func TestBatchesThatAreTooLargeAreSplit(t *testing.T) {
-	source, destination := startSite(t), startSite(t, "producer.max-batch-size=3")
+	source, destination := startFixture(t), startFixture(t, "producer.max-batch-size=3")
 	source.create("t", 1)
 	source.produce("t", 0, strings.Split("a b c d e f g h i j k", " ")...)
 	runMirror(source, destination, Options{})
@@ -256,7 +258,7 @@ func TestBatchesThatAreTooLargeAreSplit(t *testing.T) {
 }
 
 func TestRejectedBatchStopsThePartition(t *testing.T) {
-	source, destination := startSite(t), startSite(t, "topics.validate-compressed=true")
+	source, destination := startFixture(t), startFixture(t, "topics.validate-compressed=true")
 	source.create("t", 1)
 	source.produce("t", 0, "good")
 	bad := kafkaBatch(t, 0, 1, -1, uint16(proto.CodecGzip), "not gzip")
@@ -268,8 +270,10 @@ func TestRejectedBatchStopsThePartition(t *testing.T) {
 
 // Two mirrors run at once and are restarted at random, while each cluster loses a node.
 func TestRestartsAndFailoversLoseAndDuplicateNothing(t *testing.T) {
-	source, sourceNodes := startClusterSite(t)
-	destination, destinationNodes := startClusterSite(t)
+	sourceNodes := processtest.StartCluster(t, 3, "kafka.port=0")
+	source := connect(t, sourceNodes.Nodes...)
+	destinationNodes := processtest.StartCluster(t, 3, "kafka.port=0")
+	destination := connect(t, destinationNodes.Nodes...)
 	source.create("t", 3)
 	producer := source.kafkaClient()
 	mirrors := []*testMirror{runMirror(source, destination, Options{}), runMirror(source, destination, Options{})}
@@ -284,9 +288,9 @@ func TestRestartsAndFailoversLoseAndDuplicateNothing(t *testing.T) {
 		case step == 15:
 			awaitCopy(source, destination, "t", sent)
 		case step == 20:
-			destinationNodes.Nodes[1].Destroy()
+			destinationNodes.Nodes[1].Crash()
 		case step == 40:
-			sourceNodes.Nodes[1].Destroy()
+			sourceNodes.Nodes[1].Crash()
 		case i < len(mirrors):
 			mirrors[i].stop()
 			mirrors[i] = runMirror(source, destination, Options{})
@@ -301,7 +305,7 @@ func TestUnresponsiveAddressIsSkipped(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer silent.Close()
-	source := startSite(t)
+	source := startFixture(t)
 	source.create("t", 1)
 	source.kafka = silent.Addr().String() + "," + source.kafka
 	if topics, err := newMirror(source, source, Options{}).connect(source.ctx); err != nil || len(topics) != 1 {
@@ -310,7 +314,7 @@ func TestUnresponsiveAddressIsSkipped(t *testing.T) {
 }
 
 func TestClusterIsNotMirroredIntoItself(t *testing.T) {
-	s := startSite(t)
+	s := startFixture(t)
 	s.create("t", 1)
 	_, err := newMirror(s, s, Options{ClusterID: s.client.ClusterID()}).Inspect(s.ctx)
 	if err == nil || !strings.Contains(err.Error(), "are the same cluster") {
@@ -319,8 +323,9 @@ func TestClusterIsNotMirroredIntoItself(t *testing.T) {
 }
 
 func TestUnreachableSourceFailsAtTheStart(t *testing.T) {
-	destination := startSite(t)
-	source, broker := startSiteIn(t, filepath.Join(t.TempDir(), "data"))
+	destination := startFixture(t)
+	broker := processtest.Start(t, "kafka.port=0")
+	source := connect(t, broker)
 	source.kafka = broker.Address // the native port, by mistake
 	if err := newMirror(source, destination, Options{}).Run(source.ctx); err == nil || !strings.Contains(err.Error(), "check that this is a Kafka port") {
 		t.Errorf("want an error that points to the port, got %v", err)

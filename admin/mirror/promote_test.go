@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // promptly returns options without a quiet period.
@@ -18,16 +19,16 @@ func promptly(waiting func([]Obstacle)) PromoteOptions {
 	if waiting == nil {
 		waiting = func([]Obstacle) {}
 	}
-	return PromoteOptions{Wait: patience, Waiting: waiting}
+	return PromoteOptions{Wait: processtest.Patience, Waiting: waiting}
 }
 
 func has(obstacles []Obstacle, reason Reason) bool {
 	return slices.ContainsFunc(obstacles, func(o Obstacle) bool { return o.Reason == reason })
 }
 
-// startMirrored returns two sites with the topic t, whose mirror is not running.
-func startMirrored(t *testing.T) (source, destination *site) {
-	source, destination = startSite(t), startSite(t)
+// startMirrored returns two fixtures with the topic t, whose mirror is not running.
+func startMirrored(t *testing.T) (source, destination *fixture) {
+	source, destination = startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b")
 	m := runMirror(source, destination, Options{})
@@ -132,7 +133,7 @@ func TestPromotionDoesNotWaitForALastBatchThatCannotBeCompared(t *testing.T) {
 func TestForcedPromotionNeedsNoSource(t *testing.T) {
 	_, destination := startMirrored(t)
 	force := func(topic string, execute bool) (*Promotion, error) {
-		return New(nil, destination.admin, Options{Topics: Select([]string{topic}, nil), Timeout: patience}).Force(destination.ctx, execute)
+		return New(nil, destination.admin, Options{Topics: Select([]string{topic}, nil), Timeout: processtest.Patience}).Force(destination.ctx, execute)
 	}
 	if _, err := force("typo", true); !errors.Is(err, ErrNoMirrors) {
 		t.Errorf("want an error for a name that matches no mirror, got %v", err)

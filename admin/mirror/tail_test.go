@@ -47,7 +47,7 @@ func TestTailIsComparedAcrossResponses(t *testing.T) {
 }
 
 func TestSourceMayLackTheLastRecordOnlyIfItRemovesRecords(t *testing.T) {
-	source := startSite(t)
+	source := startFixture(t)
 	m := newMirror(source, source, Options{}).Mirror
 	for name, setting := range map[string]string{"plain": "cleanup.policy=delete", "compacted": "cleanup.policy=compact",
 		"expiring": "message.ttl.ms=1h"} {
@@ -66,7 +66,7 @@ func TestSourceMayLackTheLastRecordOnlyIfItRemovesRecords(t *testing.T) {
 
 // The source may grow again before the mirror fetches from the end of the destination's log.
 func TestSourceThatEndsWithinTheTailIsTruncated(t *testing.T) {
-	source := startSite(t)
+	source := startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b", "c", "d")
 	m, p := newMirror(source, source, Options{}).Mirror, comparing(t, "t")
@@ -80,7 +80,7 @@ func TestSourceThatEndsWithinTheTailIsTruncated(t *testing.T) {
 }
 
 func TestFailedFetchMakesBusyPartitionsCompareAgain(t *testing.T) {
-	source := startSite(t)
+	source := startFixture(t)
 	writing := &partition{busy: true, positioned: true}
 	f := &fetcher{Mirror: newMirror(source, source, Options{}).Mirror, broker: 99, partitions: []*partition{writing}}
 	if f.fetch(source.ctx, nil, fetchRequest(nil, 0)); writing.positioned {

@@ -6,11 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -22,160 +19,95 @@ const (
 	logUnavailable = "the bucket is unavailable"
 )
 
-// clusterScene is a cluster whose nodes have not been started yet.
-type clusterScene struct {
-	*testing.T
-	*process.Cluster
-}
+const tiered = " --config remote.storage.enable=true"
 
-func newClusterScene(t *testing.T, nodes int, arguments ...string) clusterScene {
-	c, err := process.NewCluster(processtest.Broker(t), t.TempDir(), nodes, slices.Concat(process.Small, arguments)...)
-	s := clusterScene{t, c}
-	s.check(err)
-	t.Cleanup(c.Destroy)
-	return s
-}
-
-func (s clusterScene) check(err error) {
-	if s.Helper(); err != nil {
-		s.Fatal(err)
-	}
-}
-
-// startStandalone starts a node's data directory as a single broker.
-func (s clusterScene) startStandalone(n *process.Node) {
-	var err error
-	n.Process, err = process.Start(n.Program, n.Log, slices.Concat(n.Arguments, []string{"--data-dir", n.Data,
-		"--listen", n.Clients, "--admin", n.Operators, "--set", "kafka.port=off"})...)
-	s.check(err)
-}
-
-func (s clusterScene) admin() *pulsemq.Admin {
-	client, err := pulsemq.Connect(s.Context(), s.Brokers())
-	s.check(err)
-	s.Cleanup(func() { client.Close() })
-	return client.Admin()
-}
-
-func (s clusterScene) createTopic(name, tiered string) {
-	_, err := s.admin().CreateTopic(s.Context(),
-		pulsemq.TopicSpec{Name: name, Config: map[string]string{"remote.storage.enable": tiered}})
-	s.check(err)
-}
-
-func (s clusterScene) await(what string, ok func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatalf("timed out waiting for %s\n%s", what, s.Said())
-		}
-	}
-}
-
-// hasLogged reports whether a node has logged a text since it last started.
-func hasLogged(n *process.Node, text string) bool {
-	log, _ := os.ReadFile(n.Log)
-	starts := strings.Split(string(log), "\n--- ")
-	return strings.Contains(starts[len(starts)-1], text)
-}
-
-func (s clusterScene) awaitLog(text string, nodes ...*process.Node) {
-	s.Helper()
-	for _, n := range nodes {
-		s.await(text, func() bool { return hasLogged(n, text) })
-	}
-}
-
-// awaitUpload makes a change, and waits until a snapshot in a directory has it.
-func (s clusterScene) awaitUpload(dir, topic string) {
-	s.Helper()
-	s.createTopic(topic, "false")
-	s.await("a snapshot with "+topic, func() bool {
+// awaitUpload creates a topic, and waits until a metadata snapshot in a directory has it.
+func awaitUpload(ctl processtest.CLI, dir, topic string) {
+	ctl.T.Helper()
+	ctl.Run("topic create " + topic)
+	processtest.Eventually(ctl.T, func() bool {
 		files, _ := filepath.Glob(filepath.Join(dir, "*", "metadata", "[0-9]*"))
 		return slices.ContainsFunc(files, func(file string) bool {
-			snapshot, _ := os.ReadFile(file)
+			snapshot, _ := os.ReadFile(file) // a newer one may have replaced it
 			return strings.Contains(string(snapshot), topic)
 		})
 	})
 }
 
 func TestBrokerKeepsItsBucketWhenItBecomesACluster(t *testing.T) {
-	s := newClusterScene(t, 1)
-	n := s.Nodes[0]
+	t.Parallel()
+	n := processtest.Start(t)
 	own, shared := filepath.Join(n.Data, core.RemoteDir), filepath.Join(t.TempDir(), "shared")
-	s.startStandalone(n)
-	s.createTopic("plain", "false")
+	n.Ctl.Run("topic create plain")
 	if _, err := os.Stat(own); err == nil {
 		t.Fatal("a broker without a tiered topic has created its bucket")
 	}
-	s.createTopic("tiered", "true")
-	s.awaitLog(logActive, n)
-	s.check(n.Terminate())
+	n.Ctl.Run("topic create tiered" + tiered)
+	n.AwaitLog(logActive)
+	n.Stop()
 
-	if err := s.Start(); err == nil || !hasLogged(n, "a cluster has no default bucket") {
+	n.Standalone = false
+	if err := n.TryStart(); err == nil || !strings.Contains(n.Logged(), "a cluster has no default bucket") {
 		t.Fatalf("starting without remote.url returned %v", err)
 	}
-	s.startStandalone(n) // the attempt has changed nothing
-	s.check(n.Terminate())
+	n.Standalone = true
+	n.Start() // the attempt has changed nothing
+	n.Stop()
 
-	s.check(os.Rename(own, shared))
-	n.Arguments = append(n.Arguments, "--set", "remote.url="+shared)
-	s.check(s.Start())
-	s.awaitUpload(shared, "in-the-cluster")
-	if hasLogged(n, logFenced) || hasLogged(n, logUnavailable) {
-		t.Error(s.Said())
+	processtest.Must(t, os.Rename(own, shared))
+	n.Standalone = false
+	n.Start("remote.url=" + shared)
+	awaitUpload(n.Ctl, shared, "in-the-cluster")
+	if log := n.Logged(); strings.Contains(log, logFenced) || strings.Contains(log, logUnavailable) {
+		t.Error("the node is fenced, or its bucket is unavailable")
 	}
 }
 
 func TestNodeWithAnotherURLIsNoticedAndFailoversFenceNothing(t *testing.T) {
+	t.Parallel()
 	right, wrong := t.TempDir(), t.TempDir()
-	s := newClusterScene(t, 3, "--set", "remote.url="+right)
-	s.check(s.Start())
-	s.createTopic("tiered", "true")
-	s.awaitLog(logActive, s.Nodes...)
-
-	for i, n := range s.Nodes {
-		s.check(n.Kill())
-		if i == 0 {
-			correct := n.Arguments
-			n.Arguments = slices.Concat(process.Small, []string{"--set", "remote.url=" + wrong})
-			s.check(s.Start(n))
-			s.awaitLog("remote.url is the same on every node", n)
-			s.check(n.Terminate())
-			n.Arguments = correct
-		}
-		s.check(s.Start(n))
+	c := processtest.StartCluster(t, 3, "remote.url="+right)
+	c.Ctl.Run("topic create tiered" + tiered)
+	for _, n := range c.Nodes {
+		n.AwaitLog(logActive)
 	}
-	s.awaitUpload(right, "after-failovers")
+	for i, n := range c.Nodes {
+		n.Crash()
+		if i == 0 {
+			n.Start("remote.url=" + wrong)
+			n.AwaitLog("remote.url is the same on every node")
+			n.Stop()
+		}
+		n.Start()
+	}
+	awaitUpload(c.Ctl, right, "after-failovers")
 	if entries, _ := os.ReadDir(wrong); len(entries) != 0 {
 		t.Errorf("the wrong directory has %v", entries)
 	}
-	for _, n := range s.Nodes {
+	for _, n := range c.Nodes {
 		if log, _ := os.ReadFile(n.Log); strings.Contains(string(log), logFenced) {
-			t.Fatal(s.Said())
+			t.Fatalf("node %d was fenced", n.ID)
 		}
 	}
 }
 
 func TestOldCopyFencesBothBrokersUntilResumed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	original, old := newClusterScene(t, 1, "--set", "remote.url="+dir), newClusterScene(t, 1, "--set", "remote.url="+dir)
-	n := original.Nodes[0]
-	original.startStandalone(n)
-	original.createTopic("tiered", "true")
-	original.awaitLog(logActive, n)
-	original.check(n.Terminate())
-	original.check(os.CopyFS(old.Nodes[0].Data, os.DirFS(n.Data)))
-	original.startStandalone(n)
-	original.awaitUpload(dir, "after-the-copy")
+	original, old := processtest.Start(t, "remote.url="+dir), processtest.NewNode(t, "remote.url="+dir)
+	original.Ctl.Run("topic create tiered" + tiered)
+	original.AwaitLog(logActive)
+	original.Stop()
+	processtest.Must(t, os.CopyFS(old.Data, os.DirFS(original.Data)))
+	original.Start()
+	awaitUpload(original.Ctl, dir, "after-the-copy")
 
-	old.startStandalone(old.Nodes[0])
-	old.awaitLog(logFenced, old.Nodes[0])
-	original.createTopic("causes-a-check", "false")
-	original.awaitLog(logFenced, n)
-	old.check(old.Nodes[0].Terminate())
+	old.Start()
+	old.AwaitLog(logFenced)
+	original.Ctl.Run("topic create causes-a-check")
+	original.AwaitLog(logFenced)
+	old.Stop()
 
-	_, err := original.admin().ResumeRemote(t.Context(), "")
-	original.check(err)
-	original.awaitUpload(dir, "after-the-resume")
+	original.Ctl.Run("remote resume --execute")
+	awaitUpload(original.Ctl, dir, "after-the-resume")
 }

@@ -3,7 +3,6 @@ package remote
 import (
 	"bufio"
 	"errors"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 	"github.com/pulsemq/pulsemq/tools/process/s3test"
 )
@@ -23,9 +21,9 @@ func TestWrongSettingsAndCorruptObjectsDeleteNothing(t *testing.T) {
 	b.produce(4 * recordsPerMiB)
 	b.offload(3 * recordsPerMiB)
 	// These records are in both places, so only the check of the bucket will keep them on disk.
-	b.ctl("topic alter " + topic + " --config local.retention.bytes=unlimited")
+	b.Ctl.Run("topic alter " + topic + " --config local.retention.bytes=unlimited")
 	b.produce(4 * recordsPerMiB)
-	b.ctl("remote flush --wait")
+	b.Ctl.Run("remote flush --wait")
 	local := b.partition().LocalStartOffset
 
 	wrongKey := writeFile(t, "[default]\naws_access_key_id = test-key\naws_secret_access_key = not-the-secret\n")
@@ -36,12 +34,9 @@ func TestWrongSettingsAndCorruptObjectsDeleteNothing(t *testing.T) {
 	} {
 		b.restart(wrong.setting)
 		keys := b.keys()
-		b.ctl("topic alter " + topic + " --config local.retention.bytes=0")
-		b.awaitLog(logUnavailable, b.Node)
-		b.await("a status that names "+wrong.status, func() bool {
-			out, err := b.tryCtl("remote status")
-			return err != nil && strings.Contains(out, wrong.status)
-		})
+		b.Ctl.Run("topic alter " + topic + " --config local.retention.bytes=0")
+		b.AwaitLog(logUnavailable)
+		b.Ctl.Expect("remote status", "3 "+wrong.status)
 		if said := b.consumersComplaint(); !strings.Contains(said, "STORAGE_ERROR") || !strings.Contains(said, wrong.consumer) {
 			t.Errorf("with %s, a consumer says %q, want a STORAGE_ERROR with %q", wrong.setting, said, wrong.consumer)
 		}
@@ -55,7 +50,7 @@ func TestWrongSettingsAndCorruptObjectsDeleteNothing(t *testing.T) {
 			t.Fatalf("with %s, the bucket has changed from\n%v\nto\n%v", wrong.setting, keys, got)
 		}
 	}
-	if hasLogged(b.Node, "not-the-secret") {
+	if strings.Contains(b.Logged(), "not-the-secret") {
 		t.Error("the log has the secret key")
 	}
 	b.restart()
@@ -88,14 +83,14 @@ func (b *tieredBroker) wantCorruptObjectReported() {
 		b.Fatalf("a consumer stops at offset %d with %v, want CORRUPT_RECORD for that offset", reached, err)
 	}
 	b.wantRecords(lost.Next)
-	b.awaitLog(filepath.Base(objects[0].Key), b.Node)
+	b.AwaitLog(filepath.Base(objects[0].Key))
 
 	replace(flipped(object.HeaderBytes / 100))
 	if said := b.consumersComplaint(); !strings.Contains(said, filepath.Base(objects[0].Key)) {
 		b.Errorf("a consumer says %q about a corrupt header, want the object's key", said)
 	}
-	b.ctl("remote flush --wait")
-	b.ctl("remote verify " + topic)
+	b.Ctl.Run("remote flush --wait")
+	b.Ctl.Run("remote verify " + topic)
 	if got := b.objects(); !slices.Equal(got, objects) {
 		b.Fatalf("the objects have changed from\n%v\nto\n%v", objects, got)
 	}
@@ -106,12 +101,11 @@ func (b *tieredBroker) wantCorruptObjectReported() {
 
 // consumersComplaint returns the first line that pulsectl consume prints, on either of its outputs.
 func (b *tieredBroker) consumersComplaint() string {
-	c := exec.CommandContext(b.ctx, filepath.Join(processtest.Programs(b.T), "pulsectl"),
-		"--brokers", b.Clients, "consume", topic)
+	c := b.Ctl.Command("consume", topic)
 	out, err := c.StdoutPipe()
-	b.check(err)
-	c.Env, c.Stderr = process.Environment(), c.Stdout
-	b.check(c.Start())
+	processtest.Must(b.T, err)
+	c.Stderr = c.Stdout
+	processtest.Must(b.T, c.Start())
 	defer func() { _, _ = c.Process.Kill(), c.Wait() }()
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if line := lines.Text(); !strings.Contains(line, "has not responded yet") {
@@ -125,7 +119,7 @@ func (b *tieredBroker) consumersComplaint() string {
 func (b *tieredBroker) do(op *core.BucketOp) {
 	b.Helper()
 	open(b.T, b.server.Config("")).Do(b.ctx, op)
-	b.check(op.Err)
+	processtest.Must(b.T, op.Err)
 }
 
 // keys lists the whole bucket.

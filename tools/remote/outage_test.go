@@ -3,7 +3,6 @@ package remote
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -50,15 +49,15 @@ func TestOutageOfASlowServerLosesNothing(t *testing.T) {
 	begun.Wait()
 	err := server.Halt()
 	close(halted)
-	b.check(err)
+	processtest.Must(b.T, err)
 
-	b.awaitMetric(0, "pulsemq_remote_downloads_pending")
+	b.AwaitMetric(1, "pulsemq_remote_downloads_pending")
 	b.produce(duringOutage)
 	b.wantRecords(history)
 	for _, operation := range []string{`operation="put"`, `operation="get"`} {
-		b.awaitMetric(0, "pulsemq_remote_errors_total", operation)
+		b.AwaitMetric(1, "pulsemq_remote_errors_total", operation)
 	}
-	b.await("the upload's error", func() bool { return b.partition().LastError != "" })
+	processtest.Eventually(t, func() bool { return b.partition().LastError != "" })
 	b.produce(total - b.end)
 	during := b.partition()
 	if during.RemoteEndOffset != before.RemoteEndOffset || during.LocalStartOffset > during.RemoteEndOffset {
@@ -70,25 +69,25 @@ func TestOutageOfASlowServerLosesNothing(t *testing.T) {
 		t.Fatalf("a cold reader has stopped during the outage with the error %v", <-finished)
 	}
 
-	b.check(server.Resume())
+	processtest.Must(b.T, server.Resume())
 	for range coldReaders {
-		b.check(<-finished)
+		processtest.Must(b.T, <-finished)
 	}
-	b.awaitMetric(total-1, "pulsemq_queue_acked_total")
+	b.AwaitMetric(total, "pulsemq_queue_acked_total")
 	for _, name := range []string{"pulsemq_queue_failed_total", "pulsemq_queue_dead_total", "pulsemq_queue_trimmed_total"} {
-		if value, err := b.Metric(name); value != 0 || err != nil {
-			t.Errorf("%s is %v, want 0 (%v)", name, value, err)
+		if value := b.Sum(name); value != 0 {
+			t.Errorf("%s is %v, want 0", name, value)
 		}
 	}
 
 	// The uploads that timed out were repeated, and their records can be read from the bucket.
 	b.offload(4 * recordsPerMiB)
-	b.ctl("remote verify " + topic)
+	b.Ctl.Run("remote verify " + topic)
 	b.wantRecords(before.RemoteEndOffset)
 
-	b.check(b.Terminate())
-	if out, err := b.pulsectl("debug", "verify", b.Data); err != nil || strings.Contains(out, "first segment") {
-		t.Errorf("pulsectl debug verify doesn't accept the offloaded records: %v\n%s", err, out)
+	b.Stop()
+	if r := b.Ctl.Try("debug verify " + b.Data); r.Code != 0 || r.Matches("0 first segment") {
+		t.Errorf("pulsectl debug verify doesn't accept the offloaded records: %v", r)
 	}
 }
 

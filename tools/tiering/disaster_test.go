@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -53,17 +54,9 @@ type orderLoad struct {
 	stop         func()
 }
 
-func (s *site) connect() *pulsemq.Client {
-	s.t.Helper()
-	client, err := pulsemq.Connect(s.t.Context(), s.brokers, pulsemq.ClientUser("ops", adminPassword))
-	s.must(err)
-	s.t.Cleanup(func() { _ = client.Close() })
-	return client
-}
-
-func (s *site) startOrders(client *pulsemq.Client) *orderLoad {
+func (s *fixture) startOrders(client *pulsemq.Client) *orderLoad {
 	producer, err := client.NewProducer()
-	s.must(err)
+	processtest.Must(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	load := &orderLoad{stop: func() { cancel(); running.Wait(); _ = client.Close() }}
@@ -94,24 +87,19 @@ func (l *orderLoad) counts() (counts [orderPartitions]int64) {
 }
 
 // awaitOrders waits until each partition has acknowledged more messages.
-func (s *site) awaitOrders(l *orderLoad, more int64) {
+func (s *fixture) awaitOrders(l *orderLoad, more int64) {
 	s.t.Helper()
 	from := l.counts()
-	s.await(func() error {
-		for i, count := range l.counts() {
-			if count < from[i]+more {
-				return fmt.Errorf("partition %d has acknowledged only %d messages", i, count)
-			}
-		}
-		return nil
-	})
+	for i := range from {
+		processtest.Eventually(s.t, func() bool { return l.acknowledged[i].Load() >= from[i]+more })
+	}
 }
 
 // wantOrders checks that each partition is a prefix of what was sent, with a length within bounds.
-func (s *site) wantOrders(least, most [orderPartitions]int64) {
+func (s *fixture) wantOrders(least, most [orderPartitions]int64) {
 	s.t.Helper()
 	for partition := range uint32(orderPartitions) {
-		values := strings.Fields(s.ctl(fmt.Sprint("consume orders -p ", partition)))
+		values := strings.Fields(s.ctl.Run(fmt.Sprint("consume orders -p ", partition)))
 		for offset, value := range values {
 			if value != order(partition, int64(offset)) {
 				s.t.Fatalf("offset %d of partition %d has %.30q", offset, partition, value)
@@ -125,89 +113,84 @@ func (s *site) wantOrders(least, most [orderPartitions]int64) {
 	}
 }
 
-// billedOffsets returns the offsets that the group "billing" has committed. A response can omit a
-// partition whose leader is changing, so it waits until they account for all billed orders.
-func (s *site) billedOffsets(client *pulsemq.Client) (offsets [orderPartitions]int64) {
+// billedOffsets returns the offsets that the group "billing" has committed.
+func (s *fixture) billedOffsets(client *pulsemq.Client) (offsets [orderPartitions]int64) {
 	s.t.Helper()
-	s.await(func() error {
-		list, err := client.Admin().GroupOffsets(s.t.Context(), "billing")
-		offsets = [orderPartitions]int64{}
-		var sum int64
-		for _, o := range list {
-			offsets[o.Partition] = max(o.Committed, 0)
-			sum += offsets[o.Partition]
-		}
-		if err != nil || sum != billedOrders {
-			return fmt.Errorf("the group's offsets %+v don't add up to %d (error: %v)", list, billedOrders, err)
-		}
-		return nil
-	})
+	list, err := client.Admin().GroupOffsets(processtest.Context(s.t), "billing")
+	var sum int64
+	for _, o := range list {
+		offsets[o.Partition] = max(o.Committed, 0)
+		sum += offsets[o.Partition]
+	}
+	if err != nil || sum != billedOrders {
+		s.t.Fatalf("the group's offsets %+v don't add up to %d (error: %v)", list, billedOrders, err)
+	}
 	return offsets
 }
 
 // work sends one message of each kind, and consumes all but the last. Each kind depends on counters
 // that a restore must not issue twice.
-func (s *site) work(client *pulsemq.Client, tag string) {
+func (s *fixture) work(client *pulsemq.Client, tag string) {
 	s.t.Helper()
-	s.must(client.Transact(s.t.Context(), func(tx *pulsemq.Tx) error {
+	processtest.Must(s.t, client.Transact(s.t.Context(), func(tx *pulsemq.Tx) error {
 		return tx.Send(&pulsemq.Message{Topic: "events", Value: []byte("committed-" + tag)})
 	}))
-	s.ctl("produce events --delay 100ms", "delayed-"+tag)
-	s.ctl("produce events --id "+tag, "unique-"+tag)
+	s.ctl.Run("produce events --delay 100ms", "delayed-"+tag)
+	s.ctl.Run("produce events --id "+tag, "unique-"+tag)
 	s.wantOutput("consume events -g audit -n 3", "committed-"+tag, "delayed-"+tag, "unique-"+tag)
 
-	s.ctl("produce jobs", "job-"+tag)
+	s.ctl.Run("produce jobs", "job-"+tag)
 	s.rejectJob(client, "job-"+tag)
 	s.wantOutput("consume jobs.dead -g support -n 1", "job-"+tag)
-	s.ctl("produce prices -k "+tag, "price-"+tag)
+	s.ctl.Run("produce prices -k "+tag, "price-"+tag)
 }
 
 // rejectJob checks the next job of the topic "jobs", and has it dead-lettered.
-func (s *site) rejectJob(client *pulsemq.Client, want string) {
+func (s *fixture) rejectJob(client *pulsemq.Client, want string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), commandWait)
-	defer cancel()
+	ctx := processtest.Context(s.t)
 	worker, err := client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
-	s.must(err)
+	processtest.Must(s.t, err)
 	job, err := worker.Poll(ctx)
-	s.must(err)
+	processtest.Must(s.t, err)
 	if string(job.Value) != want {
 		s.t.Fatalf("the next job is %q, want %q", job.Value, want)
 	}
 	job.Reject("on purpose")
-	s.must(worker.Close(ctx))
+	processtest.Must(s.t, worker.Close(ctx))
 }
 
 // restoreCluster destroys a cluster, restores it on a new node, and lets two more nodes join.
-func (s *site) restoreCluster(lost *process.Cluster, id string, whileLost func()) *process.Cluster {
+func (s *fixture) restoreCluster(lost *processtest.Cluster, id string, login []string, whileLost func()) *processtest.Cluster {
 	s.t.Helper()
 	for _, n := range lost.Nodes {
 		n.Destroy()
 	}
 	whileLost()
 	for _, n := range lost.Nodes {
-		s.must(os.RemoveAll(n.Data))
+		processtest.Must(s.t, os.RemoveAll(n.Data))
 	}
 	if ids := s.clusters(); !slices.Contains(ids, id) {
 		s.t.Fatalf("the bucket has the clusters %v, but not %s", ids, id)
 	}
 	c := s.newCluster()
-	c.Client = lost.Client
-	s.restore(id, c.Nodes[0].Data)
-	s.must(c.Start())
+	c.Client, s.ctl = lost.Client, c.Ctl.With(login...)
+	s.restore(id, c.Nodes[0])
+	c.Start()
 	return c
 }
 
 func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 	t.Parallel()
-	s, secrets := newSite(t), t.TempDir()
+	s, secrets := newFixture(t), t.TempDir()
 	admin, password, shop := filepath.Join(secrets, "admin"), filepath.Join(secrets, "ops"), filepath.Join(secrets, "shop")
-	s.must(errors.Join(os.WriteFile(admin, []byte("ops:"+adminPassword), 0o600),
+	processtest.Must(s.t, errors.Join(os.WriteFile(admin, []byte("ops:"+adminPassword), 0o600),
 		os.WriteFile(password, []byte(adminPassword), 0o600)))
-	c := s.newCluster("--set", "security.admin-file="+admin) // later clusters get the user from the bucket
+	c := s.newCluster("security.admin-file=" + admin) // later clusters get the user from the bucket
 	c.Client = []pulsemq.ClientOption{pulsemq.ClientUser("ops", adminPassword)}
-	s.login = []string{"--user", "ops", "--secret-file", password}
-	s.must(c.Start())
+	login := []string{"--user", "ops", "--secret-file", password}
+	s.ctl = c.Ctl.With(login...)
+	c.Start()
 	for _, command := range []string{
 		fmt.Sprint("topic create orders --partitions ", orderPartitions, tieredFlag),
 		"topic create events --partitions 1 --config dedup.window.ms=1h" + tieredFlag,
@@ -219,22 +202,22 @@ func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 		"user create shop --save " + shop,
 		"grant produce cache --to shop",
 	} {
-		s.ctl(command)
+		s.ctl.Run(command)
 	}
-	client := s.connect()
+	client := c.Connect()
 	id, load := client.ClusterID(), s.startOrders(client)
-	s.ctl("produce cache", "not-tiered")
-	s.ctl("produce archive", objectOfOrders(0)...)
-	s.ctl("produce events --delay 1h", "pending")
+	s.ctl.Run("produce cache", "not-tiered")
+	s.ctl.Run("produce archive", objectOfOrders(0)...)
+	s.ctl.Run("produce events --delay 1h", "pending")
 	s.work(client, "a")
 	s.awaitOrders(load, largeOrders)
-	s.ctl(fmt.Sprint("consume orders -g billing -n ", billedOrders))
+	s.ctl.Run(fmt.Sprint("consume orders -g billing -n ", billedOrders))
 	positions, flushed := s.billedOffsets(client), load.counts()
-	s.ctl("remote flush --wait")
+	s.ctl.Run("remote flush --wait")
 	s.awaitOrders(load, 10)
 
-	c = s.restoreCluster(c, id, load.stop)
-	client = s.connect()
+	c = s.restoreCluster(c, id, login, load.stop)
+	client = c.Connect()
 	secondID := client.ClusterID()
 	if secondID == id {
 		t.Fatal("the restored cluster has no new ID")
@@ -244,55 +227,48 @@ func TestDestroyedClusterIsRestoredFromTheBucket(t *testing.T) {
 		t.Fatalf("the group is at %v, but was at %v", got, positions)
 	}
 	s.wantOutput("consume cache")
-	s.wantShopsGrants(shop)
+	s.wantShopsGrants(c, shop)
 	s.work(client, "b")
-	s.ctl("produce archive", objectOfOrders(1)...)
+	s.ctl.Run("produce archive", objectOfOrders(1)...)
 
 	// The new nodes have replicas of everything, so the restored node is no longer needed.
 	s.awaitThreeReplicas(client)
-	s.must(c.Nodes[0].Kill())
+	c.Nodes[0].Crash()
 	s.wantOrders(flushed, load.counts())
-	s.ctl("remote flush --wait")
+	s.ctl.Run("remote flush --wait")
 
 	// The second restore inherits objects from two clusters.
-	s.restoreCluster(c, secondID, func() { _ = client.Close() })
-	client = s.connect()
+	c = s.restoreCluster(c, secondID, login, func() { _ = client.Close() })
+	client = c.Connect()
 	s.wantOrders(flushed, load.counts())
-	s.ctl("produce events --id a", "duplicate")
+	s.ctl.Run("produce events --id a", "duplicate")
 	s.work(client, "c")
 	s.wantOutput("consume prices", "price-a", "price-b", "price-c")
 	s.wantOutput("consume jobs.dead", "job-a", "job-b", "job-c")
 	s.wantOutput("consume archive", slices.Concat(objectOfOrders(0), objectOfOrders(1))...)
-	s.wantShopsGrants(shop)
-	s.awaitOutput("scheduled list events", "pending")
-	s.awaitOutput("remote status archive", id+"/partitions/", secondID+"/partitions/")
-	s.ctl("remote verify archive")
+	s.wantShopsGrants(c, shop)
+	s.ctl.Expect("scheduled list events", "0 pending")
+	for _, cluster := range []string{id, secondID} {
+		s.ctl.Expect("remote status archive", "0 "+cluster+"/partitions/")
+	}
+	s.ctl.Run("remote verify archive")
 }
 
 // wantShopsGrants checks that the user "shop" may produce to one topic, and that strangers may not.
-func (s *site) wantShopsGrants(secret string) {
+func (s *fixture) wantShopsGrants(c *processtest.Cluster, secret string) {
 	s.t.Helper()
-	shop, stranger := *s, *s
-	shop.login, stranger.login = []string{"--user", "shop", "--secret-file", secret}, nil
-	shop.ctl("produce cache", "allowed")
-	if _, err := shop.tryCtl("produce orders", "forbidden"); !strings.Contains(fmt.Sprint(err), "permission on topic") {
-		s.t.Fatalf("producing without a grant returns %v", err)
-	}
-	if _, err := stranger.tryCtl("produce cache", "forbidden"); !strings.Contains(fmt.Sprint(err), "Authentication is required") {
-		s.t.Fatalf("producing without a user returns %v", err)
-	}
+	shop := c.Ctl.With("--user", "shop", "--secret-file", secret)
+	shop.Run("produce cache", "allowed")
+	shop.Expect("produce orders", "1 permission on topic", "forbidden")
+	c.Ctl.Expect("produce cache", "1 Authentication is required", "forbidden")
 }
 
-func (s *site) awaitThreeReplicas(client *pulsemq.Client) {
+func (s *fixture) awaitThreeReplicas(client *pulsemq.Client) {
 	s.t.Helper()
-	s.await(func() error {
+	processtest.Eventually(s.t, func() error {
 		partitions, err := client.Admin().DescribeReplicas(s.t.Context())
-		for _, p := range partitions {
-			if len(p.Replicas) < 3 {
-				return fmt.Errorf("a partition has too few replicas: %+v", p)
-			}
-		}
-		return err
+		few := slices.ContainsFunc(partitions, func(p pulsemq.PartitionReplicas) bool { return len(p.Replicas) < 3 })
+		return cmp.Or(err, processtest.Want(!few, "some partitions have too few replicas: %+v", partitions))
 	})
-	s.ctl("cluster health --exit-when-healthy")
+	s.ctl.Run("cluster health --exit-when-healthy")
 }

@@ -1,7 +1,6 @@
 package tiering
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,26 +8,28 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 	"github.com/pulsemq/pulsemq/tools/process/s3test"
 )
 
 // produceOrders fills a partition of the topic "orders" with enough for an object.
-func (s *site) produceOrders(partition uint32) []string {
+func (s *fixture) produceOrders(partition uint32) []string {
 	s.t.Helper()
 	values := objectOfOrders(partition)
-	s.ctl(fmt.Sprint("produce orders -p ", partition), values...)
+	s.ctl.Run(fmt.Sprint("produce orders -p ", partition), values...)
 	return values
 }
 
 func TestRehearsalLeavesTheLiveBrokersKeysUntouched(t *testing.T) {
 	t.Parallel()
-	live, dir := newSite(t), t.TempDir()
-	original := live.startBroker(filepath.Join(dir, "live"))
-	live.ctl("topic create orders --partitions 1" + tieredFlag)
+	live := newFixture(t)
+	original := live.newBroker()
+	original.Start()
+	live.ctl.Run("topic create orders --partitions 1" + tieredFlag)
 	orders := live.produceOrders(0)
-	live.ctl("remote flush --wait")
+	live.ctl.Run("remote flush --wait")
 	// The original is stopped meanwhile, so that only the rehearsal can change its keys.
-	live.must(original.Terminate())
+	original.Stop()
 	id := live.clusters()[0]
 	before := live.keys(id + "/")
 	if !strings.Contains(fmt.Sprint(before), "/data/") {
@@ -36,43 +37,45 @@ func TestRehearsalLeavesTheLiveBrokersKeysUntouched(t *testing.T) {
 	}
 
 	rehearsal := *live
-	rehearsal.restore(id, filepath.Join(dir, "rehearsal"))
-	broker := rehearsal.startBroker(filepath.Join(dir, "rehearsal"))
+	broker := rehearsal.newBroker()
+	rehearsal.restore(id, broker)
+	broker.Start()
 	rehearsal.wantOutput("consume orders", orders...)
 	rehearsal.produceOrders(0)
 	for _, command := range []string{"remote flush --wait", "topic trim orders -p 0 --before 150",
 		"remote flush --wait", "remote verify orders", "topic delete orders", "remote flush --wait"} {
-		rehearsal.ctl(command)
+		rehearsal.ctl.Run(command)
 	}
-	live.must(broker.Terminate())
+	broker.Stop()
 
 	if after := live.keys(id + "/"); !slices.Equal(after, before) {
 		t.Fatalf("the live broker's keys were\n%v\nand are now\n%v", before, after)
 	}
-	live.startBroker(filepath.Join(dir, "live"))
-	live.ctl("produce orders", "later")
-	live.ctl("remote flush --wait") // it was not fenced
+	original.Start()
+	live.ctl.Run("produce orders", "later")
+	live.ctl.Run("remote flush --wait") // it was not fenced
 	live.wantOutput("consume orders", append(orders, "later")...)
 }
 
 // Without remote.url, a single broker's bucket is a directory inside its data directory.
 func TestSingleBrokerIsRestoredFromItsDefaultBucket(t *testing.T) {
 	t.Parallel()
-	s, dir := &site{t: t}, t.TempDir()
-	lost, restored := filepath.Join(dir, "lost"), filepath.Join(dir, "restored")
-	broker := s.startBroker(lost)
-	s.ctl("topic create orders --partitions 1" + tieredFlag)
+	s := &fixture{t: t}
+	broker := s.newBroker()
+	broker.Start()
+	s.ctl.Run("topic create orders --partitions 1" + tieredFlag)
 	orders := s.produceOrders(0)
 	s.wantOutput("consume orders -g billing -n 100", orders[:100]...)
-	s.ctl("remote flush --wait")
-	s.must(broker.Kill())
-	s.must(os.Mkdir(restored, 0o700))
-	s.must(os.Rename(filepath.Join(lost, "remote"), filepath.Join(restored, "remote")))
+	s.ctl.Run("remote flush --wait")
+	broker.Crash()
 
 	// The new machine also has a journal directory.
-	s.flags = []string{"--set", "storage.journal-dir=" + t.TempDir()}
-	s.restore(s.clusters("--data-dir", restored)[0], restored)
-	s.startBroker(restored)
+	s.settings = []string{"storage.journal-dir=" + t.TempDir()}
+	restored := s.newBroker()
+	processtest.Must(s.t, os.Mkdir(restored.Data, 0o700))
+	processtest.Must(s.t, os.Rename(filepath.Join(broker.Data, "remote"), filepath.Join(restored.Data, "remote")))
+	s.restore(s.clusters("--data-dir", restored.Data)[0], restored)
+	restored.Start()
 	s.wantOutput("consume orders", orders...)
 	s.wantOutput("consume orders -g billing -n 5", orders[100:]...)
 }
@@ -80,51 +83,40 @@ func TestSingleBrokerIsRestoredFromItsDefaultBucket(t *testing.T) {
 func TestAbandonedPartitionContinuesFromTheBucket(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "bucket")
-	s := directorySite(t, dir)
-	s.must(os.Mkdir(dir, 0o700))
+	s := directoryFixture(t, dir)
+	processtest.Must(s.t, os.Mkdir(dir, 0o700))
 	c := s.newCluster()
-	s.must(c.Start())
-	s.ctl("topic create orders --partitions 3 --replicas 1" + tieredFlag)
+	c.Start()
+	s.ctl.Run("topic create orders --partitions 3 --replicas 1" + tieredFlag)
 	orders := slices.Concat(s.produceOrders(0), s.produceOrders(1), s.produceOrders(2))
-	s.ctl("remote flush --wait")
-	s.must(c.Nodes[2].Kill())
-	s.must(os.Rename(dir, dir+".unmounted"))
-	s.awaitOutput("cluster abandon 3", "0 partitions will lose all messages; 1 tiered partition will be restored")
-	s.awaitOutput("cluster abandon 3 --execute", "abandoned nodes: 3")
+	s.ctl.Run("remote flush --wait")
+	c.Nodes[2].Crash()
+	processtest.Must(s.t, os.Rename(dir, dir+".unmounted"))
+	c.AwaitDown(c.Nodes[2])
+	s.ctl.Expect("cluster abandon 3", "0 0 partitions will lose all messages; 1 tiered partition will be restored")
+	s.ctl.Expect("cluster abandon 3 --execute", "0 abandoned nodes: 3")
 
 	// The partition's new leader still starts, and says what it is waiting for.
-	s.must(c.Nodes[0].Terminate())
-	s.must(c.Nodes[1].Terminate())
-	for _, n := range c.Nodes[:2] {
-		s.must(os.Remove(n.Log))
-	}
-	s.must(c.Start(c.Nodes[:2]...))
-	s.await(func() error {
-		for _, n := range c.Nodes[:2] {
-			if log, _ := os.ReadFile(n.Log); strings.Contains(string(log), "waits for its restore point") {
-				return nil
-			}
-		}
-		return errors.New("no node logs that it waits for the restore point")
+	c.Nodes[0].Stop()
+	c.Nodes[1].Stop()
+	c.Start(c.Nodes[:2]...)
+	processtest.Eventually(t, func() bool {
+		return strings.Contains(c.Nodes[0].Logged()+c.Nodes[1].Logged(), "waits for its restore point")
 	})
-	s.must(os.Rename(dir+".unmounted", dir))
+	processtest.Must(s.t, os.Rename(dir+".unmounted", dir))
 	s.wantOutput("consume orders", orders...)
-	s.ctl("produce orders -p 2", "later")
-	s.ctl("remote flush --wait")
+	s.ctl.Run("produce orders -p 2", "later")
+	s.ctl.Run("remote flush --wait")
 }
 
 func TestRestoreWithWrongCredentialsChangesNothing(t *testing.T) {
 	t.Parallel()
 	server := s3test.Start(t)
-	s, dir := &site{t: t}, t.TempDir()
+	s, dir := &fixture{t: t}, t.TempDir()
 	wrong, data := filepath.Join(dir, "credentials"), filepath.Join(dir, "data")
-	s.must(os.WriteFile(wrong, []byte("[default]\naws_access_key_id = a\naws_secret_access_key = b\n"), 0o600))
-	_, err := s.try("", "pulsemq", "remote", "restore", "0123456789abcdef0123456789abcdef", "--execute",
-		"--data-dir", data, "--set", "remote.url=s3://"+s3test.Bucket, "--set", "remote.endpoint=http://"+server.Address,
-		"--set", "remote.credentials="+wrong)
-	if err == nil || !strings.Contains(err.Error(), "remote.credentials") {
-		t.Fatalf("the restore returns %v", err)
-	}
+	processtest.Must(s.t, os.WriteFile(wrong, []byte("[default]\naws_access_key_id = a\naws_secret_access_key = b\n"), 0o600))
+	s.settings = append(server.Settings(""), "remote.credentials="+wrong)
+	s.remoteCommand().Expect("restore 0123456789abcdef0123456789abcdef --execute --data-dir "+data, "1 remote.credentials")
 	if _, err := os.Stat(data); err == nil {
 		t.Fatal("the restore has created the data directory")
 	}

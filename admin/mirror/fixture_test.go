@@ -2,11 +2,11 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,34 +18,13 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// patience is far longer than anything takes that works.
-const patience = 2 * time.Minute
+var must = processtest.Must
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually waits until check returns no error.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// site is a real broker or cluster, with a client for each protocol.
-type site struct {
+// fixture is a real broker or cluster, with a client for each protocol.
+type fixture struct {
 	t      *testing.T
 	ctx    context.Context
 	kafka  string // its addresses for Kafka clients
@@ -53,42 +32,23 @@ type site struct {
 	admin  *pulsemq.Admin
 }
 
-func connect(t *testing.T, native, kafka string) *site {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+// connect returns the fixture for a running broker, or for all nodes of a cluster.
+func connect(t *testing.T, nodes ...*processtest.Node) *fixture {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*processtest.Patience)
 	t.Cleanup(cancel)
-	client, err := pulsemq.Connect(ctx, native, pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
-	must(t, err)
-	t.Cleanup(func() { client.Close() })
-	return &site{t, ctx, kafka, client, client.Admin()}
-}
-
-func startSite(t *testing.T, settings ...string) *site {
-	p := processtest.Start(t, append(settings, "kafka.port=0")...)
-	return connect(t, p.Address, p.Kafka)
-}
-
-// startSiteIn starts a broker on a given data directory.
-func startSiteIn(t *testing.T, data string) (*site, *process.Process) {
-	p, err := process.Start(processtest.Broker(t), filepath.Join(t.TempDir(), "log"), append([]string{"--data-dir", data,
-		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port=0"}, process.Small...)...)
-	must(t, err)
-	t.Cleanup(p.Destroy)
-	return connect(t, p.Address, p.Kafka), p
-}
-
-func startClusterSite(t *testing.T) (*site, *process.Cluster) {
-	c, err := process.NewCluster(processtest.Broker(t), t.TempDir(), 3, slices.Concat(process.Small, []string{"--set", "kafka.port=0"})...)
-	must(t, err)
-	t.Cleanup(c.Destroy)
-	must(t, c.Start())
-	var kafka []string
-	for _, n := range c.Nodes {
-		kafka = append(kafka, n.Kafka)
+	var native, kafka []string
+	for _, n := range nodes {
+		native, kafka = append(native, n.Address), append(kafka, n.Kafka)
 	}
-	return connect(t, c.Brokers(), strings.Join(kafka, ",")), c
+	client := processtest.Connect(t, strings.Join(native, ","), pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
+	return &fixture{t, ctx, strings.Join(kafka, ","), client, client.Admin()}
 }
 
-func (s *site) kafkaClient(options ...kgo.Opt) *kgo.Client {
+func startFixture(t *testing.T, settings ...string) *fixture {
+	return connect(t, processtest.Start(t, append(settings, "kafka.port=0")...))
+}
+
+func (s *fixture) kafkaClient(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(s.kafka, ",")...),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond)}, options...)...)
 	must(s.t, err)
@@ -97,7 +57,7 @@ func (s *site) kafkaClient(options ...kgo.Opt) *kgo.Client {
 }
 
 // create creates a topic. Each setting has the form key=value.
-func (s *site) create(topic string, partitions uint32, settings ...string) pulsemq.TopicID {
+func (s *fixture) create(topic string, partitions uint32, settings ...string) pulsemq.TopicID {
 	s.t.Helper()
 	config := map[string]string{}
 	for _, setting := range settings {
@@ -110,14 +70,14 @@ func (s *site) create(topic string, partitions uint32, settings ...string) pulse
 }
 
 // produce stores one batch.
-func (s *site) produce(topic string, partition uint32, values ...string) {
+func (s *fixture) produce(topic string, partition uint32, values ...string) {
 	s.t.Helper()
 	_, err := s.admin.AppendBatch(s.ctx, topic, partition, batchOf(s.t, values...))
 	must(s.t, err)
 }
 
 // produceWithKafka returns the broker's explanation of a failed write, which franz-go's producer omits.
-func (s *site) produceWithKafka(topic string) error {
+func (s *fixture) produceWithKafka(topic string) error {
 	d, err := s.admin.DescribeTopic(s.ctx, topic)
 	must(s.t, err)
 	request := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
@@ -141,16 +101,16 @@ func batchOf(t *testing.T, values ...string) proto.Batch {
 }
 
 // begin writes a message in a transaction that stays open.
-func (s *site) begin(topic, value string) *kgo.Client {
+func (s *fixture) begin(topic, value string) *kgo.Client {
 	s.t.Helper()
-	client := s.kafkaClient(kgo.TransactionalID(value), kgo.TransactionTimeout(patience))
+	client := s.kafkaClient(kgo.TransactionalID(value), kgo.TransactionTimeout(processtest.Patience))
 	must(s.t, client.BeginTransaction())
 	must(s.t, client.ProduceSync(s.ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
 	return client
 }
 
 // commit sets a group's offset in partition 0.
-func (s *site) commit(group, topic string, offset int64) {
+func (s *fixture) commit(group, topic string, offset int64) {
 	s.t.Helper()
 	offsets, err := s.admin.ReadGroupOffsets(s.ctx, group, map[string][]uint32{topic: {0}})
 	must(s.t, err)
@@ -159,7 +119,7 @@ func (s *site) commit(group, topic string, offset int64) {
 }
 
 // committed returns a group's offset in partition 0, or -1.
-func (s *site) committed(group, topic string) (offset int64, metadata string) {
+func (s *fixture) committed(group, topic string) (offset int64, metadata string) {
 	s.t.Helper()
 	offsets, err := s.admin.GroupOffsetsIn(s.ctx, group, topic)
 	if must(s.t, err); len(offsets) == 0 {
@@ -168,18 +128,16 @@ func (s *site) committed(group, topic string) (offset int64, metadata string) {
 	return offsets[0].Committed, offsets[0].Metadata
 }
 
-func (s *site) awaitCommitted(group, topic string, want int64) {
+func (s *fixture) awaitCommitted(group, topic string, want int64) {
 	s.t.Helper()
-	eventually(s.t, func() error {
-		if got, _ := s.committed(group, topic); got != want {
-			return fmt.Errorf("group %s is at offset %d, want %d", group, got, want)
-		}
-		return nil
+	processtest.Eventually(s.t, func() error {
+		got, _ := s.committed(group, topic)
+		return processtest.Want(got == want, "group %s is at offset %d, want %d", group, got, want)
 	})
 }
 
 // join returns a member of a group, once it owns its partitions. It commits nothing.
-func (s *site) join(group, topic string) *kgo.Client {
+func (s *fixture) join(group, topic string) *kgo.Client {
 	joined := make(chan struct{})
 	signal := sync.OnceFunc(func() { close(joined) })
 	client := s.kafkaClient(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
@@ -193,7 +151,7 @@ func (s *site) join(group, topic string) *kgo.Client {
 }
 
 // bounds describes each partition's log start and end.
-func (s *site) bounds(topic string) (string, error) {
+func (s *fixture) bounds(topic string) (string, error) {
 	d, err := s.admin.AwaitLeaders(s.ctx, topic)
 	var parts []string
 	for _, p := range d.Partitions {
@@ -202,19 +160,16 @@ func (s *site) bounds(topic string) (string, error) {
 	return strings.Join(parts, " "), err
 }
 
-func (s *site) awaitBounds(topic, want string) {
+func (s *fixture) awaitBounds(topic, want string) {
 	s.t.Helper()
-	eventually(s.t, func() error {
+	processtest.Eventually(s.t, func() error {
 		got, err := s.bounds(topic)
-		if err == nil && got != want {
-			err = fmt.Errorf("topic %s has the offsets %s, want %s", topic, got, want)
-		}
-		return err
-	})
+		return cmp.Or(err, processtest.Want(got == want, "topic %s has the offsets %s, want %s", topic, got, want))
+	}, pulsemq.ErrUnknownTopic) // until the mirror has created it
 }
 
 // records describes every field of a topic's messages that a mirror must preserve.
-func (s *site) records(topic string) (all []string) {
+func (s *fixture) records(topic string) (all []string) {
 	s.t.Helper()
 	consumer, err := s.client.NewConsumer(pulsemq.ConsumerStopAtEnd())
 	must(s.t, err)
@@ -234,8 +189,8 @@ func (s *site) records(topic string) (all []string) {
 	}
 }
 
-// awaitCopy waits until a topic has the same offsets in both sites, and then compares its messages.
-func awaitCopy(source, destination *site, topic string, messages int) {
+// awaitCopy waits until a topic has the same offsets in both fixtures, and then compares its messages.
+func awaitCopy(source, destination *fixture, topic string, messages int) {
 	t := source.t
 	t.Helper()
 	bounds, err := source.bounds(topic)
@@ -270,7 +225,7 @@ func (m *testMirror) logged() string {
 	return m.log.String()
 }
 
-func newMirror(from, to *site, o Options) *testMirror {
+func newMirror(from, to *fixture, o Options) *testMirror {
 	m := &testMirror{t: from.t}
 	source, err := NewSource(SourceConfig{URL: "kafka://" + from.kafka})
 	must(m.t, err)
@@ -284,7 +239,7 @@ func newMirror(from, to *site, o Options) *testMirror {
 	return m
 }
 
-func runMirror(from, to *site, o Options) *testMirror {
+func runMirror(from, to *fixture, o Options) *testMirror {
 	m := newMirror(from, to, o)
 	ctx, cancel := context.WithCancel(from.ctx)
 	done := make(chan error, 1)
@@ -300,14 +255,11 @@ func runMirror(from, to *site, o Options) *testMirror {
 // awaitState waits until a topic has a state, and a problem that contains a text.
 func (m *testMirror) awaitState(topic string, state State, problem string) {
 	m.t.Helper()
-	eventually(m.t, func() error {
+	processtest.Eventually(m.t, func() error {
 		topics, _ := m.Status()
-		if !slices.ContainsFunc(topics, func(t TopicStatus) bool {
+		return processtest.Want(slices.ContainsFunc(topics, func(t TopicStatus) bool {
 			return t.Topic == topic && t.State == state && strings.Contains(t.Problem, problem)
-		}) {
-			return fmt.Errorf("want topic %s to be %s with %q, got %+v", topic, state, problem, topics)
-		}
-		return nil
+		}), "want topic %s to be %s with %q, got %+v", topic, state, problem, topics)
 	})
 }
 
@@ -316,11 +268,9 @@ func (m *testMirror) awaitRounds(n int) {
 	m.t.Helper()
 	for range n {
 		_, before := m.Status()
-		eventually(m.t, func() error {
-			if _, now := m.Status(); now.WatermarksAt.Equal(before.WatermarksAt) {
-				return errors.New("the mirror does no rounds")
-			}
-			return nil
+		processtest.Eventually(m.t, func() error {
+			_, now := m.Status()
+			return processtest.Want(!now.WatermarksAt.Equal(before.WatermarksAt), "the mirror does no rounds")
 		})
 	}
 }
