@@ -1,3 +1,3 @@
-// Package upgrade has the test that takes a data folder from each earlier release to this one and
-// back. It builds those from the repository's history: make upgrade-check.
+// Package upgrade tests that this build opens the data directories and buckets of each earlier release,
+// and that a rollback works. It builds those releases from the repository's history: make upgrade-check.
 package upgrade

@@ -2,12 +2,12 @@ package upgrade
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,7 +17,6 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -30,66 +29,59 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// release is a build of PulseMQ.
+type release struct {
+	dir   string     // contains pulsemq and pulsectl
+	level core.Level // the newest feature level that it reads
+}
+
 func TestFromEachReleaseAndBack(t *testing.T) {
 	if *releases == "" {
 		t.Skip("it needs the repository's history: make upgrade-check")
 	}
-	current := processtest.Programs(t)
+	current := release{processtest.Programs(t), core.LevelNewest}
 	for line := range strings.Lines(string(must(os.ReadFile(*releases)))) {
 		if fields := strings.Fields(line); fields[0] != "#" {
 			t.Run(fields[0], func(t *testing.T) {
-				thereAndBack(t, build(t, fields[0]), current,
-					core.Level(must(strconv.Atoi(fields[1]))))
+				t.Parallel()
+				old := release{build(t, fields[0]), core.Level(must(strconv.Atoi(fields[1])))}
+				t.Run("directory", func(t *testing.T) { thereAndBack(t, old, current) })
+				if old.level >= core.LevelTiering {
+					t.Run("bucket", func(t *testing.T) { openAndRestoreBucket(t, old, current) })
+				}
 			})
 		}
 	}
 }
 
-// build returns a folder with the programs of a commit.
+// build returns a directory with the programs of a commit. They never change, so later runs reuse them.
 func build(t *testing.T, commit string) string {
-	folder := t.TempDir()
-	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
-		go build -o bin/ ./cmd/pulsemq ./cmd/pulsectl`
-	if out, err := exec.Command("sh", "-c", script, "sh", commit,
-		folder).CombinedOutput(); err != nil {
+	dir := filepath.Join(processtest.Programs(t), "release-"+commit)
+	const script = `[ -d "$3" ] && exit
+		git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
+		go build -o "$3.new/" ./cmd/pulsemq ./cmd/pulsectl && mv "$3.new" "$3"`
+	if out, err := exec.Command("sh", "-c", script, "sh", commit, t.TempDir(), dir).CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", commit, err, out)
 	}
-	return folder + "/bin"
+	return dir
 }
 
-// site is one data folder and address, whichever release serves them.
-type site struct {
+// fixture is one data directory and address, whichever release serves them.
+type fixture struct {
 	*testing.T
-	folder, address string
-	broker          *process.Process
+	*processtest.Node
 }
 
-func (s *site) start(programs string) (err error) {
-	arguments := append([]string{"--data-dir", s.folder + "/data", "--listen", s.address,
-		"--admin", "127.0.0.1:0"}, process.Small...)
-	if exec.Command(programs+"/pulsemq", "config", "check", "--set",
-		"kafka.port=off").Run() == nil {
-		arguments = append(arguments, "--set", "kafka.port=off")
-	}
-	if s.broker, err = process.Start(programs+"/pulsemq", s.folder+"/log",
-		arguments...); err == nil {
-		s.Cleanup(s.broker.Destroy)
-	}
-	return err
+// with makes a release serve the next start.
+func (s *fixture) with(r release) *processtest.Node {
+	s.Program, s.WithoutKafka = r.dir+"/pulsemq", r.level == core.LevelFirst
+	return s.Node
 }
 
-func (s *site) ctl(programs, arguments string) string {
+// ctl runs a release's pulsectl once.
+func (s *fixture) ctl(r release, command string, input ...string) string {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, programs+"/pulsectl",
-		append(strings.Fields(arguments), "--brokers", s.address)...)
-	cmd.Stderr = s.Output()
-	out, err := cmd.Output()
-	if err != nil {
-		s.Fatalf("%s: %v\n%s\n%s", cmd, err, out, s.broker.Said())
-	}
-	return string(out)
+	return processtest.CLI{T: s.T, Program: r.dir + "/pulsectl", Flags: s.Ctl.Flags}.Run(command, input...)
 }
 
 func numbers(from, to int) string {
@@ -101,8 +93,8 @@ func numbers(from, to int) string {
 }
 
 // produce sends 0, 1, 2 and so on through every restart. stop returns how many.
-func (s *site) produce() (stop func() int) {
-	client := must(pulsemq.Connect(s.Context(), s.address))
+func (s *fixture) produce() (stop func() int) {
+	client := s.Connect()
 	producer := must(client.NewProducer(pulsemq.ProducerDeliveryTimeout(5 * time.Minute)))
 	var stopped atomic.Bool
 	var sending sync.WaitGroup
@@ -117,14 +109,13 @@ func (s *site) produce() (stop func() int) {
 			time.Sleep(time.Millisecond) // bounds the load
 		}
 	})
-	s.Cleanup(func() { sending.Wait(); client.Close() })
+	s.Cleanup(sending.Wait)
 	return func() int { stopped.Store(true); sending.Wait(); return sent }
 }
 
 // wantAttributes wants attributes and their keys of topics taken, or refused.
-func (s *site) wantAttributes(taken bool) {
-	client := must(pulsemq.Connect(s.Context(), s.address))
-	defer client.Close()
+func (s *fixture) wantAttributes(taken bool) {
+	client := s.Connect()
 	_, err := client.Admin().AlterTopic(s.Context(), "ids",
 		pulsemq.TopicChange{Set: map[string]string{"dedup.window.ms": "1h"}})
 	if (err == nil) != taken {
@@ -141,12 +132,11 @@ func (s *site) wantAttributes(taken bool) {
 }
 
 // wantTiering checks whether a topic can be tiered. Until then, the broker must not create a bucket.
-func (s *site) wantTiering(allowed bool) {
-	if _, err := os.Stat(s.folder + "/data/" + core.RemoteDir); !errors.Is(err, os.ErrNotExist) {
+func (s *fixture) wantTiering(allowed bool) {
+	if _, err := os.Stat(filepath.Join(s.Data, core.RemoteDir)); !errors.Is(err, os.ErrNotExist) {
 		s.Fatalf("looking for the bucket of a broker without tiered topics: %v", err)
 	}
-	client := must(pulsemq.Connect(s.Context(), s.address))
-	defer client.Close()
+	client := s.Connect()
 	_, err := client.Admin().AlterTopic(s.Context(), "numbers",
 		pulsemq.TopicChange{Set: map[string]string{"remote.storage.enable": "true"}})
 	if (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "upgrade finalize") {
@@ -154,11 +144,12 @@ func (s *site) wantTiering(allowed bool) {
 	}
 }
 
+var errRejected = errors.New("rejected on purpose")
+
 // transact sends two messages in a transaction whose function returns outcome. They are so large that
 // the first is written even if the transaction aborts.
-func (s *site) transact(value string, outcome error) error {
-	client := must(pulsemq.Connect(s.Context(), s.address))
-	defer client.Close()
+func (s *fixture) transact(value string, outcome error) error {
+	client := s.Connect()
 	return client.Transact(s.Context(), func(tx *pulsemq.Tx) error {
 		m := &pulsemq.Message{Topic: "outcomes", Value: fmt.Appendf(nil, "%-200000s", value)}
 		return cmp.Or(tx.Send(m), tx.Send(m), outcome)
@@ -166,12 +157,12 @@ func (s *site) transact(value string, outcome error) error {
 }
 
 // listGrants checks that a grant on transactional IDs doesn't break an earlier release's pulsectl.
-func (s *site) listGrants(old, current string) {
-	root := &site{T: s.T, address: "unix:" + s.folder + "/data/admin.sock", broker: s.broker}
+func (s *fixture) listGrants(old, current release) {
+	root := &fixture{s.T, &processtest.Node{Ctl: processtest.Pulsectl(s.T, "unix:"+s.Data+"/admin.sock")}}
 	root.ctl(current, "role create billing")
 	root.ctl(current, "grant produce billing-* --on transaction --to role:billing")
 	root.ctl(old, "grant produce invoices --to role:billing")
-	exported, file := root.ctl(old, "access export"), s.folder+"/access.yaml"
+	exported, file := root.ctl(old, "access export"), s.TempDir()+"/access.yaml"
 	if !strings.Contains(exported, "topic:invoices") {
 		s.Fatalf("the earlier release exports\n%s", exported)
 	}
@@ -183,26 +174,28 @@ func (s *site) listGrants(old, current string) {
 	}
 }
 
-func thereAndBack(t *testing.T, old, current string, level core.Level) {
-	s := &site{T: t, folder: t.TempDir(), address: must(process.FreeAddress())}
-	must(0, s.start(old))
+func thereAndBack(t *testing.T, old, current release) {
+	s, level := &fixture{t, processtest.NewNode(t)}, old.level
+	s.with(old).Start()
 	s.ctl(old, "topic create numbers --partitions 1")
-	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	s.ctl(current, "upgrade check --with "+current.dir+"/pulsemq")
 	s.ctl(old, "topic create ids --partitions 1")
 	s.ctl(old, "topic create outcomes --partitions 1")
-	if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnknownCommand) {
-		t.Fatalf("a transaction on the earlier release: %v", err)
-	}
 	if got := s.ctl(current, "transaction list -o json"); got != "" {
 		t.Fatalf("the earlier release lists the transactions %s", got)
+	}
+	if level < core.LevelTransactions {
+		if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnknownCommand) {
+			t.Fatalf("a transaction on the earlier release: %v", err)
+		}
 	}
 	s.wantAttributes(level >= core.LevelQueues)
 	stop := s.produce()
 
 	// Each release follows the other's clean stop and its crash, and serves the other's pulsectl.
 	const share = 20
-	for round, programs := range []string{old, current, old, current, old, current} {
-		other := map[string]string{old: current, current: old}[programs]
+	for round, programs := range []release{old, current, old, current, old, current} {
+		other := map[release]release{old: current, current: old}[programs]
 		s.ctl(other, fmt.Sprintf("topic create made-%d --config retention.ms=1h", round))
 		s.ctl(other, "consume numbers --from end --follow -n 50") // this life has stored some too
 		for _, group := range []string{"stream", "jobs --queue"} {
@@ -212,41 +205,42 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 			}
 		}
 		if round/2 == 1 {
-			must(0, s.broker.Kill())
+			s.Crash()
 		} else {
-			must(0, s.broker.Terminate())
+			s.Stop()
 		}
-		must(0, s.start(other))
+		s.with(other).Start()
 	}
 	all := numbers(0, stop())
 	if s.ctl(old, "consume numbers") != all ||
 		strings.Count(s.ctl(old, "topic list"), "made-") != 6 {
 		t.Fatal("the earlier release does not have all that was acknowledged, each once")
 	}
-	must(0, s.broker.Terminate())
+	s.Stop()
 
-	must(0, s.start(current))
-	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	s.with(current).Start()
+	s.ctl(current, "upgrade check --with "+current.dir+"/pulsemq")
 	s.wantAttributes(level >= core.LevelQueues)
-	if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnsupportedVersion) ||
-		!strings.Contains(err.Error(), "upgrade finalize") {
-		t.Fatalf("a transaction before the upgrade is final: %v", err)
+	if level < core.LevelTiering {
+		if err := s.transact("early", nil); !errors.Is(err, pulsemq.ErrUnsupportedVersion) ||
+			!strings.Contains(err.Error(), "upgrade finalize") {
+			t.Fatalf("a transaction before the upgrade is final: %v", err)
+		}
+		s.wantTiering(false)
 	}
-	s.wantTiering(false)
 	s.ctl(current, "upgrade finalize --execute")
 	s.wantTiering(true)
 	s.wantAttributes(true)
-	refused := errors.New("refused")
-	for _, outcome := range []error{refused, nil, refused, nil, refused} {
+	for _, outcome := range []error{errRejected, nil, errRejected, nil, errRejected} {
 		if err := s.transact(fmt.Sprint(outcome == nil), outcome); err != outcome {
 			t.Fatalf("a transaction returned %v, want %v", err, outcome)
 		}
 	}
-	must(0, s.broker.Terminate())
-	if level < core.LevelNewest && s.start(old) == nil {
+	s.Stop()
+	if level < core.LevelNewest && s.with(old).TryStart() == nil {
 		t.Fatal("the earlier release starts on a level that it does not know")
 	}
-	must(0, s.start(current))
+	s.with(current).Start()
 	if s.ctl(old, "consume numbers") != all {
 		t.Fatal("records are missing after the upgrade is final")
 	}
@@ -257,9 +251,9 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 		}
 	}
 	if level >= core.LevelQueues { // release 0.1 has neither backups nor users
-		s.ctl(old, "backup "+s.folder+"/copy outcomes")
+		s.ctl(old, "backup "+s.Data+".backup outcomes")
 		s.ctl(old, "topic delete outcomes")
-		s.ctl(current, "restore "+s.folder+"/copy")
+		s.ctl(current, "restore "+s.Data+".backup")
 		if got := strings.ReplaceAll(s.ctl(current, "consume outcomes"), " ", ""); got != strings.Repeat("true\n", 4) {
 			t.Fatalf("the earlier release's backup contains %q, want only the committed messages", got)
 		}
