@@ -22,6 +22,7 @@ func TestProgramsPrintWhatTheirPagesShow(t *testing.T) {
 	bin := processtest.Programs(t)
 	for _, p := range programs {
 		t.Run(filepath.Dir(p.file), func(t *testing.T) {
+			t.Parallel()
 			term := newTerminal(t, bin)
 			term.run(p.setup)
 			term.save("main.go", read(t, p.file))

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // terminal is a reader's shell: an empty directory, pulsectl on the PATH, and a broker of its own.
@@ -18,7 +18,7 @@ type terminal struct {
 	*testing.T
 	dir    string
 	env    []string
-	broker *process.Process
+	broker *processtest.Node
 }
 
 func newTerminal(t *testing.T, bin string) *terminal {
@@ -27,15 +27,7 @@ func newTerminal(t *testing.T, bin string) *terminal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := t.TempDir()
-	broker, err := process.Start(filepath.Join(bin, "pulsemq"), filepath.Join(data, "log"),
-		"--data-dir", filepath.Join(data, "data"), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
-		"--set", "kafka.port=off", "--set", "broker.shards=1", "--set", "broker.pin-threads=false",
-		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(broker.Destroy)
+	broker := processtest.Start(t)
 	term := &terminal{T: t, dir: t.TempDir(), broker: broker, env: append(os.Environ(),
 		"REPO="+repository,
 		"PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"),

@@ -45,6 +45,7 @@ func TestTutorial(t *testing.T) {
 	bin := processtest.Programs(t)
 	for _, l := range languages {
 		t.Run(l.id(), func(t *testing.T) {
+			t.Parallel()
 			if l.optional && !slices.Contains(requested, l.id()) {
 				t.Skipf("set TUTORIAL_LANGUAGES=%s to run this", l.id())
 			}

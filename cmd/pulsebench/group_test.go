@@ -4,25 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// startBroker builds and starts a broker: no fake keeps groups.
-func startBroker(t *testing.T, flags ...string) *host.Server {
-	t.Helper()
-	broker, err := host.StartBroker(processtest.Broker(t), t.TempDir(),
-		append([]string{"--set",
-			"storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB"}, flags...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(broker.Destroy)
-	return broker
-}
-
 func TestMembersOfAGroupReadEverythingOnce(t *testing.T) {
-	broker := startBroker(t)
+	broker := processtest.Start(t)
 	shared := []string{"--sdk", "--brokers", broker.Address, "--topic", "t", "--partitions", "5",
 		"--record-size", "64", "--group", "g", "--json", "-"}
 	for _, c := range []struct {
@@ -46,7 +32,7 @@ func TestMembersOfAGroupReadEverythingOnce(t *testing.T) {
 }
 
 func TestMembersOfAQueueGroupAcknowledgeEverythingOnce(t *testing.T) {
-	broker := startBroker(t)
+	broker := processtest.Start(t)
 	shared := []string{"--sdk", "--brokers", broker.Address, "--topic", "t", "--partitions", "3",
 		"--record-size", "64", "--queue", "q", "--json", "-"}
 	for _, c := range []struct {

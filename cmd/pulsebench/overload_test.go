@@ -1,10 +1,14 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
 
 // A broker with little memory delays clients that respect their windows, but never rejects them.
 func TestFullSpeedIsNotRefused(t *testing.T) {
-	broker := startBroker(t, "--set", "producer.partition-max=2MiB")
+	broker := processtest.Start(t, "producer.partition-max=2MiB")
 	for _, level := range []string{"none", "batch", "sync"} {
 		code, stdout, stderr := call(t, "produce", "--brokers", broker.Address, "--topic", level,
 			"--durability", level, "--partitions", "1", "--connections", "8", "--in-flight", "64",

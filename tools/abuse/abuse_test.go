@@ -43,7 +43,7 @@ func TestAbuse(t *testing.T) {
 			b.check(t)
 			t.Logf("%d MiB resident at most", b.rssMost.Swap(0)>>20)
 		})
-		if b.process.Alive() != nil {
+		if b.Alive() != nil {
 			t.FailNow()
 		}
 	}
@@ -52,7 +52,7 @@ func TestAbuse(t *testing.T) {
 		n.verify(t, b)
 		b.outside(t)
 		b.check(t)
-		if err := b.process.Terminate(); err != nil {
+		if err := b.Terminate(); err != nil {
 			t.Error(err)
 		}
 	})

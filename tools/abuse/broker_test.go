@@ -1,12 +1,9 @@
 package abuse
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -54,56 +51,28 @@ func pick(short, more int) int {
 
 // broker is a process under abuse, with the topic that the abuse is about.
 type broker struct {
-	process *process.Process
-	log     string
-	data    string
-	client  *pulsemq.Client
-	topic   pulsemq.TopicID // "scapegoat"
-	mirror  pulsemq.TopicID // "mirror", the only topic that accepts MIRROR
+	*processtest.Node
+	client *pulsemq.Client
+	topic  pulsemq.TopicID // "scapegoat"
+	mirror pulsemq.TopicID // "mirror", the only topic that accepts MIRROR
 
 	rssMost atomic.Int64
 }
 
 // startBroker starts one, with short deadlines and little memory.
 func startBroker(t *testing.T) *broker {
-	program := processtest.Broker(t)
-	b := &broker{log: filepath.Join(t.TempDir(), "log"),
-		data: filepath.Join(t.TempDir(), "in", "data")}
 	raiseDescriptors(uint64(pick(0, 24_000))) // the broker takes over what is allowed here
-	arguments := []string{"--data-dir", b.data, "--listen", "0.0.0.0:0", "--admin", "127.0.0.1:0"}
-	for key, value := range map[string]string{
-		"network.advertised-host":     "127.0.0.1",
-		"kafka.host":                  "127.0.0.1",
-		"kafka.port":                  "0",
-		"memory.limit":                strconv.Itoa(memoryLimit>>20) + "MiB",
-		"network.handshake-timeout":   handshakeTimeout.String(),
-		"network.keepalive":           keepalive.String(),
-		"network.idle-timeout":        idleTimeout.String(),
-		"network.slow-reader-timeout": slowReaderTimeout.String(),
-		"network.max-connections":     strconv.Itoa(pick(3000, 25_000)),
-		"storage.min-free":            "16MiB",
-		"storage.journal-size":        "64MiB",
-		"storage.journal-file-size":   "8MiB",
-		"broker.pin-threads":          "false",
-	} {
-		arguments = append(arguments, "--set", key+"="+value)
-	}
-	var err error
-	if b.process, err = process.Start(program, b.log,
-		arguments...); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(b.process.Destroy)
-	if _, port, ok := strings.Cut(b.process.Address, "]:"); ok {
-		// 0.0.0.0 and [::] are no addresses to connect to
-		b.process.Address = "127.0.0.1:" + port
-	} else if _, port, ok := strings.Cut(b.process.Address, "0.0.0.0:"); ok {
-		b.process.Address = "127.0.0.1:" + port
-	}
-	if b.client, err = pulsemq.Connect(context.Background(), b.process.Address); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { b.client.Close() })
+	b := &broker{Node: processtest.NewNode(t, "kafka.port=0", "broker.shards=auto", "broker.reactors=auto",
+		fmt.Sprintf("memory.limit=%dMiB", memoryLimit>>20),
+		"storage.journal-size=64MiB", "storage.journal-file-size=8MiB",
+		"network.handshake-timeout="+handshakeTimeout.String(), "network.keepalive="+keepalive.String(),
+		"network.idle-timeout="+idleTimeout.String(), "network.slow-reader-timeout="+slowReaderTimeout.String(),
+		fmt.Sprint("network.max-connections=", pick(3000, 25_000)), "network.advertised-host=127.0.0.1", "kafka.host=127.0.0.1")}
+	b.Data = filepath.Join(t.TempDir(), "in", "data")
+	// The vanished client connects from another network namespace.
+	b.Arguments = append(b.Arguments, "--listen", strings.Replace(b.Clients, "127.0.0.1", "0.0.0.0", 1))
+	b.Start()
+	b.Address, b.client = b.Clients, b.Connect()
 	b.topic = b.create(t, "scapegoat", nil)
 	b.mirror = b.create(t, "mirror", map[string]string{"mirror": "true"})
 	return b
@@ -133,7 +102,7 @@ func (b *broker) end(t *testing.T, topic string) int64 {
 
 // rss is the resident memory of the process; 0 where the system does not tell.
 func (b *broker) rss() int64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.process.PID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.PID()))
 	if err != nil {
 		return 0
 	}
@@ -160,7 +129,7 @@ func (b *broker) watch(ctx context.Context) {
 
 // descriptors is how many the process has open.
 func (b *broker) descriptors() int {
-	all, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.process.PID()))
+	all, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.PID()))
 	return len(all)
 }
 
@@ -168,62 +137,24 @@ func (b *broker) descriptors() int {
 // segments and connections that come and go.
 func (b *broker) calm(t *testing.T, before int) {
 	t.Helper()
-	for deadline := time.Now().Add(answerWait); b.descriptors() > before+20; time.Sleep(20 *
-		time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d descriptors are open, %d were before", b.descriptors(), before)
-		}
-	}
-}
-
-// metricLine is a comment or a sample.
-var metricLine = regexp.MustCompile(`^(#.*|[a-zA-Z_:][a-zA-Z0-9_:]*(\{[a-zA-Z0-9_]+="([^"\\\n]|\\.)*"(, ?[a-zA-Z0-9_]+="([^"\\\n]|\\.)*")*\})? [-+0-9.eEInfNa]+)$`)
-
-// metrics are the samples of the metrics page, which must be valid.
-func (b *broker) metrics(t *testing.T) map[string]float64 {
-	t.Helper()
-	r, err := http.Get("http://" + b.process.Admin + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Body.Close()
-	samples := map[string]float64{}
-	lines := bufio.NewScanner(r.Body)
-	for lines.Scan() {
-		if !metricLine.MatchString(lines.Text()) {
-			t.Errorf("metrics page: %q", lines.Text())
-		}
-		if name, value, ok := strings.Cut(lines.Text(), " "); ok && !strings.HasPrefix(name, "#") {
-			samples[name], _ = strconv.ParseFloat(value, 64)
-		}
-	}
-	if err := lines.Err(); err != nil {
-		t.Error(err)
-	}
-	return samples
+	processtest.Must(t, process.Poll(t.Context(), answerWait, func() error {
+		return process.Want(b.descriptors() <= before+20, "%d descriptors are open, %d were before", b.descriptors(), before)
+	}))
 }
 
 // check looks whether the process came through a case.
 func (b *broker) check(t *testing.T) {
 	t.Helper()
-	log, err := os.ReadFile(b.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.process.Alive(); err != nil {
-		t.Fatalf("%v\n%s", err, log[max(0, len(log)-4000):])
-	}
+	processtest.Must(t, b.Alive())
 	if n := b.rssMost.Load(); n > rssMax {
 		t.Errorf("%d MiB were resident, the limit is %d MiB", n>>20, memoryLimit>>20)
 	}
-	for name, value := range b.metrics(t) {
-		if strings.HasPrefix(name, "pulsemq_internal_errors_total") && value != 0 {
-			t.Errorf("metrics page: %s %v", name, value)
-		}
+	if n, err := b.Metric("pulsemq_internal_errors_total"); n != 0 || err != nil {
+		t.Errorf("the broker has had %v internal errors (%v)", n, err)
 	}
-	lines := bytes.Split(bytes.TrimSpace(log), []byte("\n"))
-	for _, line := range lines[1:] { // the first one is of the tool
-		if !json.Valid(line) {
+	lines := strings.Split(strings.TrimSpace(b.Logged()), "\n")
+	for _, line := range lines {
+		if !json.Valid([]byte(line)) {
 			t.Errorf("log line %.200q", line)
 		}
 	}

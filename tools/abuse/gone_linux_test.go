@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // blackhole has clients vanish without a word: they live in a network of their own, whose link goes
@@ -46,7 +48,7 @@ func (b *broker) blackhole(t *testing.T) {
 			t.Skip("no network namespace here: ", err)
 		}
 	}
-	_, port, err := net.SplitHostPort(b.process.Address)
+	_, port, err := net.SplitHostPort(b.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,13 +78,9 @@ func (b *broker) blackhole(t *testing.T) {
 	if err := run("-n " + space + " link set " + far + " down"); err != nil {
 		t.Fatal(err)
 	}
-	for b.descriptors() > before+5 {
-		if time.Since(began) > idleTimeout+slack {
-			t.Fatalf("%v after its clients have vanished the broker has %d descriptors, %d before",
-				time.Since(began), b.descriptors(), before)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	processtest.Must(t, process.Poll(t.Context(), idleTimeout+slack, func() error {
+		return process.Want(b.descriptors() <= before+5, "the broker has %d descriptors, and had %d", b.descriptors(), before)
+	}))
 	t.Logf("%d vanished clients were noticed within %v", count,
 		time.Since(began).Round(time.Millisecond))
 }

@@ -42,7 +42,7 @@ func (b *broker) kafka(t *testing.T) {
 // kafkaSays sends bytes and waits until the broker has closed the connection, or answered all.
 func (b *broker) kafkaSays(t *testing.T, p []byte) {
 	t.Helper()
-	c, err := net.Dial("tcp", b.process.Kafka)
+	c, err := net.Dial("tcp", b.Kafka)
 	if err != nil {
 		t.Fatal(err)
 	}

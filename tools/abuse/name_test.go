@@ -67,11 +67,11 @@ func (b *broker) names(t *testing.T) {
 
 // outside looks for files that are not where they belong.
 func (b *broker) outside(t *testing.T) {
-	beside, err := os.ReadDir(filepath.Dir(b.data))
+	beside, err := os.ReadDir(filepath.Dir(b.Data))
 	if err != nil || len(beside) != 1 {
 		t.Errorf("beside the data folder lies %v, %v", beside, err)
 	}
-	inside, err := os.ReadDir(b.data)
+	inside, err := os.ReadDir(b.Data)
 	if err != nil {
 		t.Error(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // helloFrame greets a broker.
@@ -18,7 +19,7 @@ var helloFrame = proto.AppendFrame(nil, 1,
 // raw is a connection on which nothing was said.
 func (b *broker) raw(t *testing.T) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", b.process.Address)
+	c, err := net.Dial("tcp", b.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,18 +32,18 @@ func (b *broker) raw(t *testing.T) net.Conn {
 // it tries again.
 func (b *broker) dial(t *testing.T) net.Conn {
 	t.Helper()
-	for deadline := time.Now().Add(answerWait); ; time.Sleep(20 * time.Millisecond) {
-		c := b.raw(t)
+	var c net.Conn
+	processtest.Eventually(t, func() error {
+		c = b.raw(t)
 		write(t, c, helloFrame)
 		h, p := answer(t, c)
 		if h.Command == proto.CommandHello {
-			return c
+			return nil
 		}
 		c.Close()
-		if e := refusal(p); e.Code != proto.CodeTooManyConnections || time.Now().After(deadline) {
-			t.Fatalf("HELLO was answered with %v, %v", h.Command, e)
-		}
-	}
+		return refusal(p)
+	}, proto.CodeTooManyConnections)
+	return c
 }
 
 func write(t *testing.T, c net.Conn, b []byte) {

@@ -12,8 +12,9 @@ import (
 )
 
 func TestOnlyProbesAreExemptFromMutualTLS(t *testing.T) {
+	t.Parallel()
 	s := prepare(t)
-	s.Process = must(s.launch("security.login=none", "security.admin-port=protected"))
+	s.Start("security.login=none", "security.admin-port=protected")
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 401,
 		"/config": 401, "/console/": 401, "/api/v1/topics": 401, "/healthz/../config": 401} {
 		if got, body := s.get(path, "", ""); got != want || want == 200 && body != "" {
@@ -26,11 +27,12 @@ func TestOnlyProbesAreExemptFromMutualTLS(t *testing.T) {
 }
 
 func TestAuditNamesTheHTTPCaller(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("security.admin-port=protected")
 	s.user("app")
 	s.get("/api/v1/topics", "app", "wrong")
 	s.get("/api/v1/topics/t", "app", secret)
-	check(s.Terminate())
+	s.Stop()
 	var forwarded []string
 	for line := range strings.Lines(s.audit()) {
 		if strings.Contains(line, `"forwarded_for":"127.0.0.1"`) {
@@ -42,13 +44,11 @@ func TestAuditNamesTheHTTPCaller(t *testing.T) {
 }
 
 func TestAnIssuerThatIsDownRaisesAnAlert(t *testing.T) {
+	t.Parallel()
 	s := prepare(t)
 	s.issuer.Close()
 	s.start("security.admin-port=protected")
-	s.await("the alert fires without any token being presented", func() bool {
-		_, health := s.get("/api/v1/health", "ops", secret)
-		return strings.Contains(health, "IssuerKeysUnavailable")
-	})
+	s.awaitPage("/api/v1/health", "200 IssuerKeysUnavailable", `200 ^{"healthy":true`) // without any token being presented
 	token := s.issuer.Token("app", time.Hour)
 	for _, path := range []string{"/metrics", "/api/v1/topics"} {
 		if got, body := s.get(path, "", token); got != http.StatusServiceUnavailable {
@@ -65,6 +65,7 @@ func TestAnIssuerThatIsDownRaisesAnAlert(t *testing.T) {
 }
 
 func TestTheLastAdministratorStays(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	for _, op := range []proto.AccessOp{proto.AccessOpDelete, proto.AccessOpDisable} {
 		s.says(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: op, Principal: "user:ops"}),
@@ -81,7 +82,7 @@ func TestTheMetricsTokenAllowsOnlyMetrics(t *testing.T) {
 	s := prepare(t)
 	check(os.WriteFile(s.path("token"), []byte("short\n"), 0o600))
 	setting := "security.metrics-token-file=" + s.path("token")
-	_, err := s.launch(setting)
+	err := s.TryStart(setting)
 	s.says(err, "at least 20 characters")
 	check(os.WriteFile(s.path("token"), []byte(secret+"\n"), 0o600))
 	s.start(setting, "security.admin-port=protected")

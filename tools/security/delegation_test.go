@@ -10,15 +10,13 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/bench/link"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // apiAs returns a caller that keeps its connection, and says status and body of each answer.
-func (s *site) apiAs(config *tls.Config) func(method, path, body string) string {
+func (s *fixture) apiAs(config *tls.Config) func(method, path, body string) string {
 	transport := &http.Transport{TLSClientConfig: config}
 	s.Cleanup(transport.CloseIdleConnections)
 	return func(method, path, body string) string {
@@ -30,7 +28,7 @@ func (s *site) apiAs(config *tls.Config) func(method, path, body string) string 
 }
 
 // delegates says whether the owner of a key is served on behalf of certificates.
-func (s *site) delegates(own secure.Files, caller [][]byte) bool {
+func (s *fixture) delegates(own secure.Files, caller [][]byte) bool {
 	pair, config := must(tls.LoadX509KeyPair(own.Cert, own.Key)), s.tls()
 	pair.Certificate = append(pair.Certificate[:1], caller...)
 	config.Certificates = []tls.Certificate{pair}
@@ -67,10 +65,7 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 
 	writeCRL(s.path("crl"), s.authority, config.Certificates...)
 	s.reload()
-	s.await("the API's connections for it end", func() bool {
-		_, list := s.get("/api/v1/connections?match=cert:app", "ops", secret)
-		return strings.Contains(list, `"total":0`)
-	})
+	s.awaitPage("/api/v1/connections?match=cert:app", `200 "total":0`, `200 "user":"cert:app"`)
 	s.says(app("GET", "/topics", ""), "401 Unauthorized")
 }
 
@@ -87,21 +82,18 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	}
 	revoked := issue(nodes, 2)
 	writeCRL(s.path("crl"), nodes, must(tls.LoadX509KeyPair(revoked.Cert, revoked.Key)))
-	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 2, s.arguments...))
-	t.Cleanup(c.Destroy)
+	c := processtest.NewCluster(t, 2, s.settings...)
 	for _, n := range c.Nodes {
 		files := issue(nodes, n.ID)
-		n.Arguments = append(n.Arguments, set("security.admin-port=protected",
+		n.Set("security.admin-port=protected",
 			"cluster.cert-file="+files.Cert, "cluster.key-file="+files.Key,
-			"cluster.ca-file="+nodes.Cert, "cluster.crl-file="+s.path("crl"))...)
+			"cluster.ca-file="+nodes.Cert, "cluster.crl-file="+s.path("crl"))
 	}
-	check(c.Start())
-	s.Process = c.Nodes[0].Process
-	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+	s.startCluster(c)
 	s.change(proto.AccessOpGrant, "cert:app", "operate on cluster")
 	config := s.tls("app")
 	app, public := s.apiAs(config), config.Certificates[0].Certificate
-	s.await("the other node knows the caller", func() bool {
+	processtest.Eventually(t, func() bool {
 		return strings.Contains(app("GET", "/connections?match=cert:app", ""), `"id":"2.`)
 	})
 
@@ -123,6 +115,6 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 func TestTheAPIWhereCertificatesStandInPlaceOfLogins(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	s.Process = must(s.launch("security.login=none", "security.admin-port=protected"))
+	s.Start("security.login=none", "security.admin-port=protected")
 	s.says(s.apiAs(s.tls("app"))("POST", "/topics", `{"name":"t"}`), "201 Created")
 }

@@ -20,6 +20,7 @@ import (
 )
 
 func TestEachLoginSendsAndReads(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.user("app")
 	value := make([]byte, 900<<10)
@@ -113,12 +114,12 @@ func TestLoginsEnd(t *testing.T) {
 	}
 }
 
-func (s *site) audit() string {
-	return string(must(os.ReadFile(s.path("data/audit/audit-00000001.jsonl"))))
+func (s *fixture) audit() string {
+	return string(must(os.ReadFile(filepath.Join(s.Data, "audit/audit-00000001.jsonl"))))
 }
 
 // get asks the operators' port as a user, with a token, or with the certificates of some names.
-func (s *site) get(path, user, secret string, certificates ...string) (int, string) {
+func (s *fixture) get(path, user, secret string, certificates ...string) (int, string) {
 	request := must(http.NewRequestWithContext(s.ctx, "GET", "https://"+s.Admin+path, nil))
 	if user != "" {
 		request.SetBasicAuth(user, secret)
@@ -132,6 +133,7 @@ func (s *site) get(path, user, secret string, certificates ...string) (int, stri
 }
 
 func TestAdminPortHasTheSameUsers(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("security.admin-port=protected", "admin.pprof=true")
 	s.user("none")
 	s.user("viewer", "operate on cluster")
@@ -165,6 +167,7 @@ func TestAdminPortHasTheSameUsers(t *testing.T) {
 
 // Known secrets and records go through a broker, also in the wrong places, and are searched for.
 func TestAuditTellsAndSecretsStaySecret(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("security.admin-port=protected", "log.level=debug")
 	const payload = "canary-payload"
 	token := s.issuer.Token(`a"b\n`, time.Hour)
@@ -178,14 +181,14 @@ func TestAuditTellsAndSecretsStaySecret(t *testing.T) {
 	s.get("/metrics", secret, token)
 	_, metrics := s.get("/metrics", "ops", secret)
 	_, config := s.get("/config", "ops", secret)
-	check(s.Terminate())
+	s.Stop()
 
 	said := errors.Join(swapped, asToken, asName).Error() + metrics + config + s.audit() +
-		string(must(os.ReadFile(s.path("log"))))
+		string(must(os.ReadFile(s.Node.Log)))
 	if strings.Contains(said, payload) {
 		t.Error("a record is told")
 	}
-	check(filepath.WalkDir(s.path("data"), func(path string, e fs.DirEntry, err error) error {
+	check(filepath.WalkDir(s.Data, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			said += string(bytes.TrimRight(must(os.ReadFile(path)), "\x00"))
 		}
@@ -239,6 +242,7 @@ func TestQuotasDelayAndLoseNothing(t *testing.T) {
 }
 
 func TestSocketInADeepFolder(t *testing.T) {
+	t.Parallel()
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("this system has no short names for folders")
 	}
@@ -254,13 +258,14 @@ func TestSocketInADeepFolder(t *testing.T) {
 }
 
 func TestAdminFileDoesNotUndoADisable(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
-	owner := must(pulsemq.Connect(s.ctx, "unix:"+s.path("data/admin.sock")))
+	owner := must(pulsemq.Connect(s.ctx, "unix:"+filepath.Join(s.Data, "admin.sock")))
 	defer owner.Close()
 	check(owner.Admin().AlterAccess(s.ctx,
 		proto.AccessChange{Op: proto.AccessOpDisable, Principal: "user:ops"}))
-	check(s.Kill())
-	s.Process = must(s.launch())
+	s.Crash()
+	s.Start()
 	_, err := s.connect(pulsemq.ClientUser("ops", secret))
 	s.says(err, "wrong user name or password")
 	s.says(s.Said(), "there is no administrator")

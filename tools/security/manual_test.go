@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -68,10 +67,9 @@ func TestManual(t *testing.T) {
 		t.Errorf("enabling TLS and authentication takes %d commands", len(first))
 	}
 	r.run(first[0])
-	flags := strings.Fields(strings.TrimSuffix(first[1], "&") +
-		" --listen 127.0.0.1:0 --admin 127.0.0.1:0 --set kafka.port=off")
-	p := must(process.Start(flags[0], "log", append(flags[1:], process.Small...)...))
-	defer p.Destroy()
+	p := processtest.NewNode(t)
+	p.Data, p.Arguments = "data", append(p.Arguments, strings.Fields(strings.TrimSuffix(first[1], "&"))[1:]...)
+	p.Start()
 	r.address = p.Address
 	r.finish()
 }
@@ -79,8 +77,7 @@ func TestManual(t *testing.T) {
 func TestManualOnThreeNodes(t *testing.T) {
 	r := newReader(t)
 	r.run(r.blocks("sh")[1]...)
-	c := must(process.NewCluster("pulsemq", ".", 3, process.Small...))
-	defer c.Destroy()
+	c := processtest.NewCluster(t, 3)
 	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA("tls/ca.pem")}
 	for _, n := range c.Nodes {
 		file := fmt.Sprintf("node-%d.yaml", n.ID)
@@ -89,9 +86,7 @@ func TestManualOnThreeNodes(t *testing.T) {
 		n.Arguments = append(n.Arguments, "--config", file)
 	}
 	c.Nodes[2].Data = "data" // admin.sock must work on a node that is not the controller
-	if err := c.Start(); err != nil {
-		t.Fatal(err, c.Said())
-	}
+	c.Start()
 	r.address = c.Nodes[1].Clients
 	r.finish()
 

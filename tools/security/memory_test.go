@@ -21,10 +21,11 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // residentPeak returns the most memory that the broker has had, in MiB.
-func (s *site) residentPeak() int {
+func (s *fixture) residentPeak() int {
 	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID())))
 	return must(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(status)[1]))) >> 10
 }
@@ -58,7 +59,7 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	defer cancel()
 	var clients []func(context.Context) bool
 	load := func(name string, n int, request func(context.Context) bool) {
-		s.await("a request succeeds: "+name, func() bool {
+		processtest.Eventually(t, func() bool {
 			once, end := context.WithCancel(ctx)
 			defer end()
 			return request(once)
@@ -152,7 +153,7 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	}
 	loaded := time.After(loadTime)
 	time.Sleep(loadTime / 2)
-	s.await("another user's large request succeeds during the load", func() bool {
+	processtest.Eventually(t, func() bool {
 		request := &proto.ListOffsetsRequest{Items: offsets.Items[:2000]}
 		return bystander.Call(ctx, request, new(proto.ListOffsetsResponse)) == nil
 	})
@@ -161,7 +162,7 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	running.Wait()
 
 	// The largest body needs most of the pool, so it shows that the load's memory has been returned.
-	s.await("the largest body is read again", func() bool { return largestBody(s.ctx) })
+	processtest.Eventually(t, func() bool { return largestBody(s.ctx) })
 	must(s.ops.Admin().Brokers(s.ctx))
 	peak := s.residentPeak()
 	if t.Logf("%d MiB were resident before the load, and %d MiB at the peak", before, peak); peak > limitMiB {

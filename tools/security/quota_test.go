@@ -12,7 +12,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/backup"
 	"github.com/pulsemq/pulsemq/bench/link"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
@@ -37,7 +36,7 @@ func askKafka(conn *tls.Conn, m kmsg.Request) kmsg.Response {
 	return response
 }
 
-func (s *site) dialKafka(user string) *tls.Conn {
+func (s *fixture) dialKafka(user string) *tls.Conn {
 	conn := must(tls.Dial("tcp", s.Kafka, s.tls()))
 	s.Cleanup(func() { conn.Close() })
 	check(conn.SetDeadline(time.Now().Add(testTime)))
@@ -49,16 +48,12 @@ func (s *site) dialKafka(user string) *tls.Conn {
 func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 3, s.arguments...))
-	t.Cleanup(c.Destroy)
+	c := processtest.NewCluster(t, 3, s.settings...)
 	for _, n := range c.Nodes {
 		port := must(process.FreeAddress())[len("127.0.0.1:"):]
-		n.Arguments = append(n.Arguments, set("kafka.port="+port)...)
+		n.Set("kafka.port=" + port)
 	}
-	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert), pulsemq.ClientUser("ops", secret)}
-	check(c.Start())
-	s.Process = c.Nodes[0].Process
-	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+	s.startCluster(c)
 
 	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpSetQuota,
 		Principal: access.Default, Quota: &proto.AccessQuota{Topics: 3, Partitions: 4, Groups: 4}}))
@@ -73,7 +68,7 @@ func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 	var native []*link.Link
 	var kafka []*tls.Conn
 	for _, n := range c.Nodes {
-		s.Process = n.Process
+		s.Node = n
 		s.topic(fmt.Sprint("other.", n.ID)) // so the node has applied the changes above
 		native = append(native, s.dial(s.tls(), sasl.Secret("team", constant(secret))))
 		kafka = append(kafka, s.dialKafka("team"))
@@ -102,7 +97,7 @@ func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 	// Both functions try each node until the group's coordinator gives a final response.
 	joinNative := func(group string) (code proto.Code) {
 		node := 0
-		s.await("a coordinator responds for "+group, func() bool {
+		processtest.Eventually(t, func() bool {
 			node++
 			_, code = s.ask(native[node%len(native)], join(group, "", "team.0"))
 			return code == proto.CodeGroupFull || !code.Retriable()
@@ -112,7 +107,7 @@ func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 	joinKafka := func(group string) (code int16) {
 		const coordinatorLoading, notCoordinator = 14, 16 // and 15, COORDINATOR_NOT_AVAILABLE
 		node := 0
-		s.await("a coordinator responds for "+group, func() bool {
+		processtest.Eventually(t, func() bool {
 			node++
 			code = askKafka(kafka[node%len(kafka)], &kmsg.JoinGroupRequest{Version: 1, Group: group,
 				SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "test",

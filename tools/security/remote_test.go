@@ -7,10 +7,12 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A topic's manager may flush it. Resuming deletes keys, so it needs the cluster's manager.
 func TestOnlyTheClustersManagerResumesUploads(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("remote.storage.enable=true")
 	s.topic("own")
 	s.topic("other")
@@ -34,7 +36,7 @@ func TestOnlyTheClustersManagerResumesUploads(t *testing.T) {
 		resume := &proto.AlterRemoteRequest{Action: proto.RemoteActionResume, Topic: topic}
 		expect(owner, resume, proto.CodeNotAllowed)
 		expect(manager, resume, proto.CodeNone)
-		s.await("the audit of "+object, func() bool {
+		processtest.Eventually(t, func() bool {
 			return slices.ContainsFunc(strings.Split(s.audit(), "\n"), func(line string) bool {
 				return strings.Contains(line, "user:manager") && strings.Contains(line, object) &&
 					strings.Contains(line, "resume")

@@ -68,7 +68,7 @@ func join(group, pattern string, topics ...string) *proto.JoinGroupRequest {
 }
 
 // ask returns the answer as a text, and the error of the request or of its first item.
-func (s *site) ask(l *link.Link, m proto.Message) (string, proto.Code) {
+func (s *fixture) ask(l *link.Link, m proto.Message) (string, proto.Code) {
 	answer := proto.NewResponse(m.Command())
 	err := l.Call(s.ctx, m, answer)
 	if e, refused := errors.AsType[*proto.Error](err); refused {
@@ -126,6 +126,7 @@ func allBut(lacking, name string, need proto.Need) (grants []string) {
 // Every command of the table is refused without a login and with all rights but one that it needs,
 // and served with exactly those. Who has none is told the same whether its topic exists or not.
 func TestEveryCommandNeedsItsRights(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	nobody := s.user("nobody")
 	for _, info := range proto.Commands() {
@@ -168,6 +169,7 @@ func TestEveryCommandNeedsItsRights(t *testing.T) {
 }
 
 func TestListsLeaveOutWhatIsHidden(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("topics.auto-create=true")
 	shown, hidden := s.topic("shown"), s.topic("hidden")
 	all := s.user("all", "consume on topic:*", "produce on topic:*", "manage on topic:*",
@@ -221,6 +223,7 @@ func TestListsLeaveOutWhatIsHidden(t *testing.T) {
 }
 
 func TestFieldsThatNeedMoreRights(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	id := s.topic("a.1")
 	s.topic("b")
@@ -243,6 +246,7 @@ func TestFieldsThatNeedMoreRights(t *testing.T) {
 
 // What outlasts its request ends when its right is revoked. go test -v shows how soon.
 func TestRevocationStopsReading(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	for _, command := range []proto.Command{proto.CommandSubscribe, proto.CommandFetch,
 		proto.CommandLease, proto.CommandJoinGroup} {
@@ -268,6 +272,7 @@ func TestRevocationStopsReading(t *testing.T) {
 }
 
 func TestConsumerGoesOnWithWhatItKeeps(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.user("app", "consume on topic:kept", "consume on topic:lost")
 	consumer := must(s.client(pulsemq.ClientUser("app", secret)).NewConsumer())
@@ -290,6 +295,7 @@ func TestConsumerGoesOnWithWhatItKeeps(t *testing.T) {
 }
 
 func TestProducerIsToldOfARevocation(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.topic("t")
 	s.user("app", "produce on topic:t")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestAScheduleTopicHasTheRightsOfItsTopic(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.topic("jobs")
 	name := proto.ScheduleTopic("jobs")

@@ -24,18 +24,18 @@ import (
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // figure is the number behind a text on a page of the operators' port.
-func (s *site) figure(path, name string) float64 {
+func (s *fixture) figure(path, name string) float64 {
 	_, page := s.get(path, "ops", secret)
 	return must(strconv.ParseFloat(
 		regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindStringSubmatch(page)[1], 64))
 }
 
 func TestBadHandshakesReachNoSession(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start("security.admin-port=protected")
 	_, err := pulsemq.Connect(s.ctx, s.Address)
 	s.says(err, "this port requires TLS: use mqs://")
@@ -52,7 +52,7 @@ func TestBadHandshakesReachNoSession(t *testing.T) {
 		_, err := s.connect(option, pulsemq.ClientUser("ops", secret))
 		s.says(err, want)
 	}
-	s.await("all have ended in their handshakes", func() bool {
+	processtest.Eventually(t, func() bool {
 		return s.figure("/metrics", "pulsemq_tls_handshake_failures_total") >= 7
 	})
 	s.client(pulsemq.ClientTLS(&tls.Config{MaxVersion: tls.VersionTLS12}),
@@ -60,16 +60,17 @@ func TestBadHandshakesReachNoSession(t *testing.T) {
 }
 
 func TestNoFallbackToPlain(t *testing.T) {
+	t.Parallel()
 	s := prepare(t)
-	s.arguments = process.Small
-	s.Process = must(s.launch("kafka.port=off"))
+	s.Node = processtest.Start(t)
 	_, err := s.connect()
 	s.says(err, "this port does not use TLS; connect with mq://")
 }
 
 func TestMutualTLSWithoutLogins(t *testing.T) {
+	t.Parallel()
 	s := prepare(t)
-	s.Process = must(s.launch("security.login=none", "tls.min-version=1.3"))
+	s.Start("security.login=none", "tls.min-version=1.3")
 	_, err := s.connect()
 	s.says(err, "certificate required")
 	_, err = s.connect(pulsemq.ClientTLS(&tls.Config{MaxVersion: tls.VersionTLS12}))
@@ -91,7 +92,7 @@ func writeCRL(path string, by *secure.CA, revoked ...tls.Certificate) {
 }
 
 // reload has the files read. On a terminal SIGHUP would stop the broker: there its timer does it.
-func (s *site) reload() {
+func (s *fixture) reload() {
 	if terminal, err := os.Open("/dev/tty"); err == nil {
 		terminal.Close()
 		return
@@ -100,6 +101,7 @@ func (s *site) reload() {
 }
 
 func TestCertificatesChangeWhileItRuns(t *testing.T) {
+	t.Parallel()
 	s := prepare(t)
 	writeCRL(s.path("crl"), s.authority)
 	s.start("tls.client-crl-file=" + s.path("crl"))
@@ -113,9 +115,7 @@ func TestCertificatesChangeWhileItRuns(t *testing.T) {
 
 	check(os.Truncate(s.path("127.0.0.1.key"), 50))
 	s.reload()
-	s.await("half a key is noticed", func() bool {
-		return strings.Contains(s.Said(), "keeping the previous certificates")
-	})
+	s.AwaitLog("keeping the previous certificates")
 	s.says(serial(), first)
 
 	s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
@@ -133,6 +133,7 @@ func TestCertificatesChangeWhileItRuns(t *testing.T) {
 
 // More sockets than may shake hands say nothing, and others never log in.
 func TestStrangersKeepNobodyOut(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start() // with room for fewer connections than come
 	s.topic("t")
 	for range 100 {
@@ -142,7 +143,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		defer must(net.Dial("tcp", s.Address)).Close()
 	}
 	check(s.send(s.client(pulsemq.ClientUser("ops", secret)), "t", make([]byte, 500<<10)))
-	check(s.Terminate())
+	s.Stop()
 }
 
 // None keeps the buffer of a record. go test -v shows what each takes; the bound leaves room for
@@ -168,6 +169,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 }
 
 func TestHandshakesInALoopKeepNobodyOut(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.topic("t")
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -186,7 +188,7 @@ func TestHandshakesInALoopKeepNobodyOut(t *testing.T) {
 			}
 		})
 	}
-	s.await("the loops run", func() bool { return handshakes.Load() >= 100 })
+	processtest.Eventually(t, func() bool { return handshakes.Load() >= 100 })
 	check(s.send(s.ops, "t", []byte("was connected")))
 	check(s.send(s.client(pulsemq.ClientUser("ops", secret)), "t", []byte("connects now")))
 }
@@ -203,23 +205,18 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 		return []string{"cluster.cert-file=" + files.Cert, "cluster.key-file=" + files.Key,
 			"cluster.ca-file=" + by.Cert}
 	}
-	_, err := s.launch(settings(s.authority, 1)...)
+	err := s.TryStart(settings(s.authority, 1)...)
 	s.says(err, "contain the same CA")
-	_, err = s.launch(settings(nodes, 2)...)
+	err = s.TryStart(settings(nodes, 2)...)
 	s.says(err, "must have the common name node-1")
 
-	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 3, s.arguments...))
-	t.Cleanup(c.Destroy)
+	c := processtest.NewCluster(t, 3, s.settings...)
 	writeCRL(s.path("crl"), nodes)
 	for _, n := range c.Nodes {
-		n.Arguments = append(n.Arguments, set(settings(nodes, n.ID)...)...)
-		n.Arguments = append(n.Arguments, set("cluster.crl-file="+s.path("crl"))...)
+		n.Set(settings(nodes, n.ID)...)
+		n.Set("cluster.crl-file=" + s.path("crl"))
 	}
-	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert),
-		pulsemq.ClientUser("ops", secret)}
-	check(c.Start())
-	s.Process = c.Nodes[0].Process
-	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+	s.startCluster(c)
 	s.topic("t")
 	check(s.send(s.ops, "t", make([]byte, 900<<10)))
 
@@ -227,10 +224,10 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 
 	// A node that was away learns of a user, and of its end.
 	away := c.Nodes[2]
-	check(away.Terminate())
+	away.Stop()
 	must(s.ops.Admin().CreateUser(s.ctx, "app", secret))
-	check(c.Start(away))
-	s.Process = away.Process
+	away.Start()
+	s.Node = away
 	l := s.dial(s.tls(), sasl.Secret("app", constant(secret)))
 	began := time.Now()
 	check(s.ops.Admin().AlterAccess(s.ctx,
@@ -254,7 +251,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	config.Certificates[0] = must(tls.LoadX509KeyPair(files.Cert, files.Key))
 	writeCRL(s.path("crl"), nodes, config.Certificates...)
 	s.reload()
-	s.await("the link ends", func() bool {
+	processtest.Eventually(t, func() bool {
 		_, since, _ := strings.Cut(s.Said(), "were read anew")
 		return strings.Contains(since, `to another node","node":1`) ||
 			strings.Contains(s.Said(), "node 1 is no longer trusted")

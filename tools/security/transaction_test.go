@@ -9,10 +9,12 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // An SDK's transaction needs no grant. Others need one to see or abort it, and can never commit it.
 func TestTransactionBelongsToItsPrincipal(t *testing.T) {
+	t.Parallel()
 	s := prepare(t).start()
 	s.topic("t")
 	s.user("app", "produce on topic:t")
@@ -60,10 +62,7 @@ func TestTransactionBelongsToItsPrincipal(t *testing.T) {
 		audited := func(line string) bool {
 			return strings.Contains(line, "user:manager") && strings.Contains(line, "transaction:"+open.ID)
 		}
-		for !slices.ContainsFunc(strings.Split(s.audit(), "\n"), audited) {
-			check(s.ctx.Err())
-			time.Sleep(10 * time.Millisecond)
-		}
+		processtest.Eventually(t, func() bool { return slices.ContainsFunc(strings.Split(s.audit(), "\n"), audited) })
 		return nil
 	}, pulsemq.TxTimeout(10*time.Minute))
 	if !errors.Is(err, pulsemq.ErrTransactionAborted) {

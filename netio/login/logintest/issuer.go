@@ -50,11 +50,6 @@ func (i *Issuer) Rotate() {
 	i.Key.Store(&jose.JSONWebKey{Key: key, KeyID: rand.Text(), Algorithm: string(jose.ES256)})
 }
 
-// Arguments returns the flags that make a broker trust the issuer.
-func (i *Issuer) Arguments() []string {
-	return []string{"--set", "oidc.issuer=" + i.URL, "--set", "oidc.audience=" + Audience}
-}
-
 // Token returns a token for the principal token:SUBJECT.
 func (i *Issuer) Token(subject string, life time.Duration, groups ...string) string {
 	return Sign(i.Key.Load(), map[string]any{"iss": i.URL, "aud": Audience, "sub": subject,

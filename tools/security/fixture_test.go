@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,66 +43,68 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// site is a broker with TLS, all three logins and the administrator ops.
-type site struct {
+// fixture is a broker with TLS, all three logins and the administrator ops.
+type fixture struct {
 	*testing.T
-	*process.Process
+	*processtest.Node
 	ctx       context.Context
 	folder    string
 	authority *secure.CA
 	issuer    *logintest.Issuer
-	arguments []string
+	settings  []string
 	ops       *pulsemq.Client
 }
 
 // prepare writes the files and starts no broker.
-func prepare(t *testing.T) *site {
+func prepare(t *testing.T) *fixture {
 	processtest.Broker(t) // the build does not count against testTime
 	ctx, cancel := context.WithTimeout(t.Context(), testTime)
 	t.Cleanup(cancel)
-	s := &site{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
+	s := &fixture{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
 	t.Cleanup(s.issuer.Close)
 	s.authority = must(secure.OpenCA(s.folder))
 	own := s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
 	check(os.WriteFile(s.path("admin"), []byte("ops:"+secret+"\n"), 0o600))
-	s.arguments = slices.Concat(process.Small, s.issuer.Arguments(), set("kafka.port=off",
-		"tls.cert-file="+own.Cert, "tls.key-file="+own.Key, "tls.client-ca-file="+s.authority.Cert,
-		"security.admin-file="+s.path("admin"), "network.handshake-timeout=1m"))
+	s.settings = []string{"oidc.issuer=" + s.issuer.URL, "oidc.audience=" + logintest.Audience,
+		"tls.cert-file=" + own.Cert, "tls.key-file=" + own.Key, "tls.client-ca-file=" + s.authority.Cert,
+		"security.admin-file=" + s.path("admin"), "network.handshake-timeout=1m"}
+	s.Node = processtest.NewNode(t, s.settings...)
 	return s
 }
 
-func set(settings ...string) (arguments []string) {
-	for _, setting := range settings {
-		arguments = append(arguments, "--set", setting)
-	}
-	return arguments
-}
-
-func (s *site) start(settings ...string) *site {
-	s.Process = must(s.launch(settings...))
+// start starts the broker, and connects as the administrator.
+func (s *fixture) start(settings ...string) *fixture {
+	s.Start(settings...)
 	s.ops = s.client(pulsemq.ClientUser("ops", secret))
 	return s
 }
 
-func (s *site) launch(settings ...string) (*process.Process, error) {
-	p, err := process.Start(processtest.Broker(s), s.path("log"),
-		slices.Concat([]string{"--data-dir", s.path("data"), "--listen", "127.0.0.1:0",
-			"--admin", "127.0.0.1:0"}, s.arguments, set(settings...))...)
-	if err == nil {
-		s.Cleanup(p.Destroy)
-	}
-	return p, err
+// startCluster starts a cluster instead, and connects to its first node as the administrator.
+func (s *fixture) startCluster(c *processtest.Cluster) {
+	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert), pulsemq.ClientUser("ops", secret)}
+	c.Start()
+	s.Node = c.Nodes[0]
+	s.ops = s.client(pulsemq.ClientUser("ops", secret))
 }
 
-func (s *site) path(name string) string { return filepath.Join(s.folder, name) }
+// awaitPage polls the admin port as the administrator; see processtest.API.Await.
+func (s *fixture) awaitPage(path, want string, meanwhile ...string) {
+	s.Helper()
+	processtest.Await(s.T, "GET "+path, func(string) (r process.Response) {
+		r.Code, r.Output = s.get(path, "ops", secret)
+		return r
+	}, want, meanwhile...)
+}
 
-func (s *site) issue(name string, life time.Duration, use x509.ExtKeyUsage) secure.Files {
+func (s *fixture) path(name string) string { return filepath.Join(s.folder, name) }
+
+func (s *fixture) issue(name string, life time.Duration, use x509.ExtKeyUsage) secure.Files {
 	files := secure.FilesOf(s.folder, name)
 	check(s.authority.Issue(files, []string{name}, life, use))
 	return files
 }
 
-func (s *site) certificate(name string, life time.Duration) pulsemq.ClientOption {
+func (s *fixture) certificate(name string, life time.Duration) pulsemq.ClientOption {
 	files := s.issue(name, life, x509.ExtKeyUsageClientAuth)
 	return pulsemq.ClientCertificate(files.Cert, files.Key)
 }
@@ -112,7 +113,7 @@ func constant(text string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) { return text, nil }
 }
 
-func (s *site) connect(options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
+func (s *fixture) connect(options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
 	c, err := pulsemq.Connect(s.ctx, "mqs://"+s.Address,
 		append([]pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert)}, options...)...)
 	if err == nil {
@@ -121,12 +122,12 @@ func (s *site) connect(options ...pulsemq.ClientOption) (*pulsemq.Client, error)
 	return c, err
 }
 
-func (s *site) client(options ...pulsemq.ClientOption) *pulsemq.Client {
+func (s *fixture) client(options ...pulsemq.ClientOption) *pulsemq.Client {
 	return must(s.connect(options...))
 }
 
 // tls is a client's configuration, with the certificates of some names.
-func (s *site) tls(names ...string) *tls.Config {
+func (s *fixture) tls(names ...string) *tls.Config {
 	c := &tls.Config{RootCAs: must(secure.ReadPool(s.authority.Cert))}
 	for _, name := range names {
 		files := s.issue(name, year, x509.ExtKeyUsageClientAuth)
@@ -136,7 +137,7 @@ func (s *site) tls(names ...string) *tls.Config {
 }
 
 // dial makes one connection, which repeats nothing.
-func (s *site) dial(config *tls.Config, login sasl.Login) *link.Link {
+func (s *fixture) dial(config *tls.Config, login sasl.Login) *link.Link {
 	l := must(link.Dial(link.WithSecurity(s.ctx, link.Security{TLS: config, Login: login}),
 		s.Address, "test"))
 	s.Cleanup(func() { l.Close() })
@@ -144,14 +145,14 @@ func (s *site) dial(config *tls.Config, login sasl.Login) *link.Link {
 }
 
 // user creates one and connects as it.
-func (s *site) user(name string, grants ...string) *link.Link {
+func (s *fixture) user(name string, grants ...string) *link.Link {
 	must(s.ops.Admin().CreateUser(s.ctx, name, secret))
 	s.change(proto.AccessOpGrant, "user:"+name, grants...)
 	return s.dial(s.tls(), sasl.Secret(name, constant(secret)))
 }
 
 // change grants or revokes.
-func (s *site) change(op proto.AccessOp, principal string, grants ...string) {
+func (s *fixture) change(op proto.AccessOp, principal string, grants ...string) {
 	var changes []proto.AccessChange
 	for _, text := range grants {
 		changes = append(changes, proto.AccessChange{Op: op, Principal: principal,
@@ -162,7 +163,7 @@ func (s *site) change(op proto.AccessOp, principal string, grants ...string) {
 	}
 }
 
-func (s *site) topic(name string) [16]byte {
+func (s *fixture) topic(name string) [16]byte {
 	var answer proto.CreateTopicResponse
 	l := s.dial(s.tls(), sasl.Secret("ops", constant(secret)))
 	defer l.Close()
@@ -170,7 +171,7 @@ func (s *site) topic(name string) [16]byte {
 	return answer.TopicID
 }
 
-func (s *site) send(c *pulsemq.Client, topic string, value []byte) error {
+func (s *fixture) send(c *pulsemq.Client, topic string, value []byte) error {
 	p := must(c.NewProducer())
 	defer p.Close(s.ctx)
 	_, err := p.Send(s.ctx, &pulsemq.Message{Topic: topic, Value: value})
@@ -178,7 +179,7 @@ func (s *site) send(c *pulsemq.Client, topic string, value []byte) error {
 }
 
 // awaitEnd reads until the broker ends the login.
-func (s *site) awaitEnd(l *link.Link, why string) {
+func (s *fixture) awaitEnd(l *link.Link, why string) {
 	s.Helper()
 	check(l.SetReadDeadline(time.Now().Add(testTime)))
 	var err error
@@ -193,18 +194,9 @@ func (s *site) awaitEnd(l *link.Link, why string) {
 	s.says(err, why)
 }
 
-func (s *site) says(got any, want string) {
+func (s *fixture) says(got any, want string) {
 	s.Helper()
 	if !strings.Contains(fmt.Sprint(got), want) {
 		s.Errorf("%v\ndoes not say %q", got, want)
-	}
-}
-
-func (s *site) await(what string, done func() bool) {
-	s.Helper()
-	for ; !done(); time.Sleep(10 * time.Millisecond) {
-		if s.ctx.Err() != nil {
-			s.Fatalf("it does not happen that %s:\n%s", what, s.Said())
-		}
 	}
 }
