@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // BenchmarkQueueHandle is jobs that do nothing, handled one at a time by a consumer with every
@@ -25,13 +26,11 @@ func BenchmarkQueueHandle(b *testing.B) {
 }
 
 func benchmarkQueueHandle(b *testing.B, batch int, codec pulsemq.Compression) {
-	broker, err := startBroker(dataDir(b), "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer broker.stop()
+	broker := processtest.NewNode(b)
+	broker.Arguments = nil // the defaults
+	broker.Start()
 	ctx := context.Background()
-	client, err := pulsemq.Connect(ctx, broker.address)
+	client, err := pulsemq.Connect(ctx, broker.Address)
 	if err != nil {
 		b.Fatal(err)
 	}

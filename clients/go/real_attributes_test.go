@@ -10,21 +10,20 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // attributeSite is a broker with the topics t and other.
 type attributeSite struct {
 	*testing.T
-	broker   *broker
+	broker   *processtest.Node
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 }
 
-var attributeBroker = append([]string{"--set", "storage.retention-interval=1s"}, smallBroker...)
-
 func newAttributeSite(t *testing.T, partitions int, settings map[string]string) *attributeSite {
 	t.Parallel()
-	s := &attributeSite{T: t, broker: realBroker(t, attributeBroker...)}
+	s := &attributeSite{T: t, broker: processtest.Start(t, "storage.retention-interval=1s", "broker.shards=2")}
 	s.client = connect(t, s.broker)
 	createTopic(t, s.client, "other", 2)
 	queueTopic(t, s.client, partitions, settings)
@@ -45,11 +44,8 @@ func (s *attributeSite) newProducer() *pulsemq.Producer {
 }
 
 func (s *attributeSite) crash() {
-	s.broker.kill()
-	b, err := startBroker(s.broker.data, s.broker.address, attributeBroker...)
-	s.check(err)
-	s.broker = b
-	s.Cleanup(b.kill)
+	s.broker.Crash()
+	s.broker.Start()
 }
 
 // send sends numbers to t, and returns their results.
@@ -126,7 +122,7 @@ func TestRealBrokerDeduplicates(t *testing.T) {
 func TestRealBrokerDuplicatesMeetWhoeverSendsThem(t *testing.T) {
 	s := newAttributeSite(t, 1, map[string]string{"dedup.window.ms": "1h"})
 	const age = 20 * time.Millisecond
-	client, err := pulsemq.Connect(within(t), s.broker.address, pulsemq.ClientMetadataAge(age))
+	client, err := pulsemq.Connect(within(t), s.broker.Clients, pulsemq.ClientMetadataAge(age))
 	s.check(err)
 	defer client.Close()
 	idle, err := client.NewProducer()
@@ -180,9 +176,10 @@ func TestRealBrokerExpiresTopicsAndRemovesTheirRecords(t *testing.T) {
 	_, err := s.client.Admin().AlterTopic(within(t), "t",
 		pulsemq.TopicChange{Set: map[string]string{"queue.ack.timeout.ms": "100"}})
 	s.check(err)
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		d, err := s.client.Admin().DescribeTopic(within(t), "t")
-		return err == nil && d.Partitions[0].LogStartOffset == 3000
+		processtest.Must(t, err)
+		return d.Partitions[0].LogStartOffset == 3000
 	})
 	s.wantEverywhere(0)
 }
@@ -223,7 +220,7 @@ func TestRealBrokerRequestAndReply(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, func() bool { return len(s.read("t")) == 9 })
+	processtest.Eventually(t, func() bool { return len(s.read("t")) == 9 })
 	s.crash()
 	respond := func(_ context.Context, r *pulsemq.Record) ([]byte, error) {
 		switch string(r.Value) {

@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // startBalancer passes each connection on to the next node, without checks of health.
-func startBalancer(t *testing.T, nodes []*node) (address string) {
+func startBalancer(t *testing.T, nodes []*processtest.Node) (address string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +28,7 @@ func startBalancer(t *testing.T, nodes []*node) (address string) {
 			if err != nil {
 				return
 			}
-			back, err := net.Dial("tcp", nodes[turn%len(nodes)].clients)
+			back, err := net.Dial("tcp", nodes[turn%len(nodes)].Clients)
 			if err != nil {
 				front.Close()
 				continue
@@ -41,8 +42,7 @@ func startBalancer(t *testing.T, nodes []*node) (address string) {
 
 // A client that reaches nothing but the balancer goes on through the end of a node.
 func TestClusterBehindALoadBalancer(t *testing.T) {
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	balancer := startBalancer(t, nodes)
 	client, err := pulsemq.Connect(within(t), balancer, pulsemq.ClientDial(
 		func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -57,6 +57,6 @@ func TestClusterBehindALoadBalancer(t *testing.T) {
 	defer client.Close()
 	f := beginFailover(t, client)
 	defer f.stop()
-	nodes[1].broker.kill()
+	nodes[1].Crash()
 	f.movesOn("the end of a node")
 }

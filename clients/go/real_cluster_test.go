@@ -3,78 +3,15 @@ package pulsemq_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// node is a broker of a cluster: where it listens stays the same when it starts again.
-type node struct {
-	*broker
-	data, clients string
-	flags         []string
-}
-
-// freeAddress is one that nobody listens on. Nodes have to know each other's before they start.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	address, err := process.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address
-}
-
-var smallBroker = []string{"--set", "broker.shards=2", "--set", "broker.reactors=1", "--set",
-	"memory.limit=256MiB", "--set", "storage.journal-size=16MiB", "--set",
-	"storage.journal-file-size=4MiB", "--set", "broker.pin-threads=false"}
-
-// newNodes are nodes that are each other's seeds.
-func newNodes(t *testing.T, count int) []*node {
-	nodes, seeds := make([]*node, count), make([]string, count)
-	for i := range nodes {
-		seeds[i] = freeAddress(t)
-	}
-	for i := range nodes {
-		nodes[i] = &node{data: dataDir(t), clients: freeAddress(t), flags: append([]string{
-			"--set", fmt.Sprintf("broker.node-id=%d", i+1), "--set", "cluster.listen=" + seeds[i],
-			"--set", "cluster.seeds=" + strings.Join(seeds, ","), "--set",
-			"replication.factor=3"}, smallBroker...)}
-	}
-	return nodes
-}
-
-func (n *node) start(t *testing.T) {
-	b, err := startBroker(n.data, n.clients, n.flags...)
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	n.broker = b
-	t.Cleanup(b.kill)
-}
-
-// startAll starts nodes at the same time: the first ones wait for the others.
-func startAll(t *testing.T, nodes ...*node) {
-	t.Helper()
-	var all sync.WaitGroup
-	for _, n := range nodes {
-		all.Go(func() { n.start(t) })
-	}
-	all.Wait()
-	if t.Failed() {
-		t.FailNow()
-	}
-	if len(nodes) >= 3 {
-		if err := process.AwaitVoters(nodes[0].address); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
+// clusterSettings give each node two shards, so that a request's partitions are on different ones.
+var clusterSettings = []string{"broker.shards=2", "replication.factor=3"}
 
 // sendTo sends messages to each of the partitions and wants all of them acknowledged.
 func sendTo(t *testing.T, client *pulsemq.Client, topic string, partitions []uint32, each int) {
@@ -145,11 +82,10 @@ func createTopic(t *testing.T, client *pulsemq.Client, name string, partitions u
 // other one at once; groups work whatever node keeps them. The node that leads the metadata is
 // killed: the others go on with all partitions, and topics can be made.
 func TestClusterOfThree(t *testing.T) {
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	var clients []*pulsemq.Client
 	for _, n := range nodes {
-		clients = append(clients, connect(t, n.broker))
+		clients = append(clients, connect(t, n))
 	}
 	all := []uint32{0, 1, 2, 3, 4, 5}
 	for i, client := range clients {
@@ -188,16 +124,16 @@ func TestClusterOfThree(t *testing.T) {
 		workQueue(t, clients[0], "rejects", "jobs", 24, func(m *pulsemq.QueueMessage) error {
 			return m.Reject("nobody wants it").Wait(within(t))
 		})
-		eventually(t, func() bool { return countRecords(t, clients[1], "jobs.dead") == 24 })
+		processtest.Eventually(t, func() bool { return countRecords(t, clients[1], "jobs.dead") == 24 })
 	})
 
-	nodes[0].kill()
+	nodes[0].Crash()
 	createTopic(t, clients[1], "later", 6)
 	sendTo(t, clients[1], "later", all, 5)
 	wantRecords(t, clients[1], "t0", 60)
 
-	startAll(t, nodes[0])
-	back := connect(t, nodes[0].broker)
+	nodes[0].Start()
+	back := connect(t, nodes[0])
 	for i := range clients {
 		wantRecords(t, back, fmt.Sprintf("t%d", i), 60)
 	}
@@ -267,52 +203,44 @@ func workQueue(t *testing.T, client *pulsemq.Client, group, topic string, want i
 // A single broker becomes the first node of a cluster with what it has. Another one joins; it is
 // not taken again with an empty folder, and the first one cannot go back.
 func TestClusterGrowsFromOneBroker(t *testing.T) {
-	nodes := newNodes(t, 2)
-	first, second := nodes[0], nodes[1]
-	withSeeds := first.flags
-	first.flags = smallBroker
-	startAll(t, first)
-	client := connect(t, first.broker)
+	c := processtest.NewCluster(t, 2, "broker.shards=2")
+	first, second := c.Nodes[0], c.Nodes[1]
+	first.Standalone = true
+	first.Start()
+	client := connect(t, first)
 	createTopic(t, client, "old", 3)
 	sendTo(t, client, "old", []uint32{0, 1, 2}, 10)
-	first.stop()
-	refused := func(data string, flags []string, words string) {
+	first.Stop()
+	rejected := func(n *processtest.Node, want string, settings ...string) {
 		t.Helper()
-		b, err := startBroker(data, freeAddress(t), flags...)
-		if err == nil {
-			b.stop()
-		}
-		if err == nil || !strings.Contains(err.Error(), words) {
-			t.Errorf("it says %v, want %q", err, words)
+		if err := n.TryStart(settings...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("starting returns %v, want %q", err, want)
 		}
 	}
-	refused(first.data, append(slices.Clone(withSeeds), "--set", "cluster.seeds="+freeAddress(t)),
-		"without cluster.seeds")
+	other := processtest.NewNode(t, "broker.node-id=3")
+	first.Standalone = false
+	rejected(first, "without cluster.seeds", "cluster.seeds="+other.Peers)
 
-	first.flags = withSeeds
-	startAll(t, first, second)
-	client = connect(t, second.broker)
+	first.Set("replication.factor=3")
+	second.Set("replication.factor=3")
+	c.Start()
+	client = connect(t, second)
 	wantRecords(t, client, "old", 30)
 	createTopic(t, client, "new", 2)
 	sendTo(t, client, "new", []uint32{0, 1}, 10)
-	wantRecords(t, connect(t, first.broker), "new", 20)
+	wantRecords(t, connect(t, first), "new", 20)
 
 	// A broker with a user and no topics can't join, and remains usable as a standalone broker.
-	other := &node{data: dataDir(t), clients: freeAddress(t), flags: append([]string{"--set",
-		"broker.node-id=3"}, smallBroker...)}
-	startAll(t, other)
-	socket := connect(t, &broker{address: "unix:" + other.data + "/admin.sock"})
-	if _, err := socket.Admin().CreateUser(within(t), "ops", pulsemq.NewSecret(), "role:admin"); err != nil {
-		t.Fatal(err)
-	}
-	socket.Close()
-	other.stop()
-	own, seed := freeAddress(t), strings.TrimPrefix(withSeeds[3], "cluster.listen=")
-	refused(other.data, append([]string{"--set", "cluster.listen=" + own, "--set",
-		"cluster.seeds=" + own + "," + seed}, other.flags...), "already belongs to a cluster")
-	startAll(t, other)
+	other.Start()
+	processtest.Pulsectl(t, "unix:"+other.Data+"/admin.sock").Run("user create ops --admin")
+	other.Stop()
+	rejected(other, "already belongs to a cluster", "cluster.listen="+other.Peers, "cluster.seeds="+other.Peers+","+first.Peers)
+	other.Start()
 
-	second.stop()
-	refused(t.TempDir(), second.flags, "start the node with its original data directory")
-	refused(second.data, smallBroker, "set cluster.listen")
+	second.Stop()
+	original := second.Data
+	second.Data = t.TempDir()
+	rejected(second, "start the node with its original data directory")
+	second.Data, second.Standalone = original, true
+	rejected(second, "set cluster.listen")
 }

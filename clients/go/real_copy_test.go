@@ -5,21 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A node that was away while its next records were deleted gets a copy. Then the logs of both other
 // nodes are damaged, so that all they can be repaired from is that copy.
 func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
-	nodes := newNodes(t, 3)
-	for _, n := range nodes {
-		n.flags = append(n.flags, "--set", "storage.scrub-interval=1s", "--set",
-			"storage.retention-interval=100ms")
-	}
-	startAll(t, nodes...)
-	client := connect(t, nodes[0].broker)
+	nodes := processtest.StartCluster(t, 3, "broker.shards=2", "storage.scrub-interval=1s", "storage.retention-interval=100ms").Nodes
+	client := connect(t, nodes[0])
 	topic, err := client.Admin().CreateTopic(within(t), pulsemq.TopicSpec{Name: "orders",
 		Partitions: 1, Replicas: 3, Config: map[string]string{"segment.bytes": "1040KiB"}})
 	if err != nil {
@@ -41,8 +36,8 @@ func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
 		}
 	}
 	// find is where a node's segments have the record of an offset; "" when they do not.
-	find := func(n *node, offset int) (file string, at int) {
-		files, _ := filepath.Glob(filepath.Join(n.data, "topics", topic.ID.String(), "0", "*.log"))
+	find := func(n *processtest.Node, offset int) (file string, at int) {
+		files, _ := filepath.Glob(filepath.Join(n.Data, "topics", topic.ID.String(), "0", "*.log"))
 		for _, file := range files {
 			b, _ := os.ReadFile(file) // it may have gone since
 			if at := bytes.Index(b, value(offset)); at >= 0 {
@@ -51,17 +46,14 @@ func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
 		}
 		return "", 0
 	}
-	waitUntil := func(what string, n *node, offset int, there bool) {
-		for ctx := within(t); ; time.Sleep(50 * time.Millisecond) {
-			if file, _ := find(n, offset); file != "" == there {
-				return
-			} else if ctx.Err() != nil {
-				t.Fatalf("%s did not happen in %s", what, n.data)
-			}
-		}
+	waitUntil := func(what string, n *processtest.Node, offset int, there bool) {
+		processtest.Eventually(t, func() error {
+			file, _ := find(n, offset)
+			return processtest.Want(file != "" == there, "%s did not happen in %s", what, n.Data)
+		})
 	}
 	send(0, 1)
-	nodes[2].stop()
+	nodes[2].Stop()
 	send(1, 30)
 	if _, err := client.Admin().DeleteRecords(within(t), "orders", 0, 15); err != nil {
 		t.Fatal(err)
@@ -69,7 +61,7 @@ func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
 	for _, n := range nodes[:2] {
 		waitUntil("the removal of segments", n, 1, false)
 	}
-	startAll(t, nodes[2])
+	nodes[2].Start()
 	waitUntil("the copy", nodes[2], 20, true)
 	send(30, 40)
 	waitUntil("replication behind the copy", nodes[2], 30, true)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // headerOf is the value of a header; "" when there is none.
@@ -25,7 +26,7 @@ func headerOf(r *pulsemq.Record, name string) string {
 // and again: each lies in the dead-letter topic once, as it was.
 func TestRealBrokerDeadLetters(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	const partitions, messages = 4, 4_000
 	if _, err := client.Admin().CreateTopic(within(t),
@@ -47,13 +48,9 @@ func TestRealBrokerDeadLetters(t *testing.T) {
 	stops := []func(){r.consume(client, handle, pulsemq.QueueConcurrency(8),
 		pulsemq.QueuePrefetch(64)), r.consume(client, handle, pulsemq.QueueConcurrency(8))}
 	for i := range 5 {
-		eventually(t, func() bool { return given.Load() > int64(i+1)*messages/6 })
-		b.kill()
-		var err error
-		if b, err = startBroker(b.data, b.address); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(b.kill)
+		processtest.Eventually(t, func() bool { return given.Load() > int64(i+1)*messages/6 })
+		b.Crash()
+		b.Start()
 	}
 	settled(t, client)
 	for _, stop := range stops {

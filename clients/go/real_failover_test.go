@@ -9,22 +9,22 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // Each node in turn is killed or stopped under a producer, a consumer group and a queue group. They
 // go on by themselves: every record lies where it was acknowledged, the group gets each once and in
 // order, and no job comes again after its acknowledgement.
 func TestClusterFailover(t *testing.T) {
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
-	f := beginFailover(t, connect(t, nodes[0].broker))
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
+	f := beginFailover(t, connect(t, nodes[0]))
 	defer f.stop()
-	for i, end := range []func(*broker){(*broker).kill, (*broker).kill, (*broker).stop,
-		(*broker).kill} {
+	crash, stop := (*processtest.Node).Crash, (*processtest.Node).Stop
+	for i, end := range []func(*processtest.Node){crash, crash, stop, crash} {
 		n := nodes[i%len(nodes)]
-		end(n.broker)
+		end(n)
 		f.movesOn("the end of a node")
-		startAll(t, n)
+		n.Start()
 		f.movesOn("its return")
 	}
 }
@@ -158,9 +158,8 @@ func (f *failover) work(ctx context.Context) {
 
 // Jobs that are in hand while their leader stops are acknowledged at the next one.
 func TestClusterJobsOutliveTheirLeader(t *testing.T) {
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
-	client := connect(t, nodes[0].broker)
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
+	client := connect(t, nodes[0])
 	// However slow the machine is, the next leader waits for the member.
 	if _, err := client.Admin().CreateTopic(within(t), pulsemq.TopicSpec{Name: "jobs",
 		Partitions: 3, Config: map[string]string{"queue.backoff.ms": "20s"}}); err != nil {
@@ -192,8 +191,8 @@ func TestClusterJobsOutliveTheirLeader(t *testing.T) {
 			return nil
 		})
 	})
-	eventually(t, func() bool { return inHand.Load() >= 6 })
-	nodes[1].stop()
+	processtest.Eventually(t, func() bool { return inHand.Load() >= 6 })
+	nodes[1].Stop()
 	close(stopped)
-	eventually(t, func() bool { return acknowledged.Load() >= 6 })
+	processtest.Eventually(t, func() bool { return acknowledged.Load() >= 6 })
 }

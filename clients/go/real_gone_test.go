@@ -6,11 +6,11 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -36,35 +36,25 @@ func upTo(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// pause stops the broker's process as a debugger or a sleeping machine does, and returns when it
-// has stopped.
-func (b *broker) pause(t *testing.T) {
-	t.Helper()
-	if err := b.process.Halt(); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestSystemBrokerGone is an application that waits two seconds and no longer: a topic that does not
 // exist, a broker that hangs, one that is down. Each call comes back in time with an error, the
 // buffer stays bounded, and Close reports every send once.
 func TestSystemBrokerGone(t *testing.T) {
 	for name, c := range map[string]struct {
-		breakIt func(*broker)
+		breakIt func(*processtest.Node)
 		topic   string
 		least   time.Duration // before that it is still worth trying
 		cause   error
 	}{
-		"unknown topic": {func(*broker) {}, "nowhere", 0, pulsemq.ErrUnknownTopic},
-		"broker hangs": {func(b *broker) { b.pause(t) }, "t", goneTimeout * 15 / 16,
+		"unknown topic": {func(*processtest.Node) {}, "nowhere", 0, pulsemq.ErrUnknownTopic},
+		"broker hangs": {func(b *processtest.Node) { processtest.Must(t, b.Halt()) }, "t", goneTimeout * 15 / 16,
 			pulsemq.ErrDeliveryTimeout},
-		"broker is down": {func(b *broker) { b.kill() }, "t", goneTimeout * 15 / 16,
+		"broker is down": {func(b *processtest.Node) { b.Crash() }, "t", goneTimeout * 15 / 16,
 			pulsemq.ErrUnreachable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := realBroker(t)
-			t.Cleanup(func() { b.process.Signal(syscall.SIGCONT) })
+			b := processtest.Start(t)
 			client := connect(t, b)
 			if _, err := client.Admin().CreateTopic(within(t),
 				pulsemq.TopicSpec{Name: "t"}); err != nil {
@@ -77,10 +67,7 @@ func TestSystemBrokerGone(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, func() bool { // a slow disk can exceed the delivery timeout
-				_, err = p.Send(within(t), &pulsemq.Message{Topic: "t", Value: []byte("before")})
-				return !errors.Is(err, pulsemq.ErrDeliveryTimeout)
-			})
+			_, err = p.Send(within(t), &pulsemq.Message{Topic: "t", Value: []byte("before")})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -165,23 +152,16 @@ func TestSystemBrokerGone(t *testing.T) {
 // TestRealBrokerMoves restarts the broker on other ports, while clients know it by a name that
 // follows.
 func TestRealBrokerMoves(t *testing.T) {
-	data := dataDir(t)
+	b := processtest.NewNode(t, "network.advertised-host=broker.test", "network.advertised-port=9090")
+	b.Clients = "127.0.0.1:0"
+	b.Start()
 	var mu sync.Mutex
-	var b *broker
 	move := func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if b != nil {
-			b.stop()
-		}
-		var err error
-		if b, err = startBroker(data, "127.0.0.1:0", "--set", "network.advertised-host=broker.test",
-			"--set", "network.advertised-port=9090"); err != nil {
-			t.Fatal(err)
-		}
+		b.Stop()
+		b.Start()
 	}
-	move()
-	t.Cleanup(func() { b.stop() })
 	client, err := pulsemq.Connect(within(t), "broker.test",
 		pulsemq.ClientReconnect(5*time.Millisecond, 100*time.Millisecond),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -189,7 +169,7 @@ func TestRealBrokerMoves(t *testing.T) {
 				t.Errorf("the client connects to %s", address)
 			}
 			mu.Lock() // the name means nothing while the broker is away
-			to := b.address
+			to := b.Address
 			mu.Unlock()
 			return (&net.Dialer{}).DialContext(ctx, network, to)
 		}))
@@ -235,14 +215,12 @@ func TestRealBrokerAddresses(t *testing.T) {
 				t.Skip("this machine has no such address: ", err)
 			}
 			probe.Close()
-			b, err := startBroker(dataDir(t), net.JoinHostPort(listen, "0"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { b.stop() })
-			address := b.address // [::1]:port, as the broker logs it
+			b := processtest.NewNode(t)
+			b.Clients = net.JoinHostPort(listen, "0")
+			b.Start()
+			address := b.Address // [::1]:port, as the broker logs it
 			if listen == "127.0.0.1" {
-				_, port, _ := net.SplitHostPort(b.address)
+				_, port, _ := net.SplitHostPort(b.Address)
 				address = "localhost:" + port
 			}
 			client, err := pulsemq.Connect(within(t), address)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // groupApp is an application that is a member of a group and notes everything that happens to it.
@@ -131,39 +132,21 @@ func (a *groupApp) errors() []*pulsemq.PartitionError {
 // sees waits until the values that were processed are these, joined by blanks.
 func (a *groupApp) sees(want string) {
 	a.t.Helper()
-	if !becomes(a.t, func() bool { return strings.Join(a.values(), " ") == want }) {
-		a.t.Fatalf("processed: %v, want %s; told %v; callbacks %v", a.values(), want, a.errors(),
+	processtest.Eventually(a.t, func() error {
+		return processtest.Want(strings.Join(a.values(), " ") == want,
+			"processed: %v, want %s; told %v; callbacks %v", a.values(), want, a.errors(),
 			a.callbacks())
-	}
+	})
 }
 
 // tells waits for the application to be told the first time.
 func (a *groupApp) tells() *pulsemq.PartitionError {
 	a.t.Helper()
-	if !becomes(a.t, func() bool { return len(a.errors()) > 0 }) {
-		a.t.Fatalf("nothing is told; processed %v", a.values())
-	}
+	processtest.Eventually(a.t, func() error {
+		return processtest.Want(len(a.errors()) > 0,
+			"nothing is told; processed %v", a.values())
+	})
 	return a.errors()[0]
-}
-
-// eventually waits for something to become so, and ends the test if it does not.
-func eventually(t *testing.T, ok func() bool) {
-	t.Helper()
-	if !becomes(t, ok) {
-		t.Fatal("it does not come to be so")
-	}
-}
-
-// becomes waits for something to become so; false when it does not.
-func becomes(t *testing.T, ok func() bool) bool {
-	for ctx := within(t); !ok(); {
-		select {
-		case <-time.After(3 * time.Millisecond):
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
 }
 
 // groupTopic makes a topic and sends the numbers from 0 on, one each second of its own time, in

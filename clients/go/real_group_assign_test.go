@@ -4,19 +4,21 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // TestRealBrokerGroupBeginsAsAssigned seeks and pauses partitions in the callback that tells of
 // them: it holds before the first record.
 func TestRealBrokerGroupBeginsAsAssigned(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 2, 20)
 	for name, option := range map[string]pulsemq.GroupOption{
 		"earliest": pulsemq.GroupStart(pulsemq.StartEarliest()),
@@ -63,7 +65,7 @@ func TestRealBrokerGroupBeginsAsAssigned(t *testing.T) {
 // has heard of them.
 func TestRealBrokerGroupLatestGrows(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	groupTopic(t, client, "grows.a", 1, 5)
 	latest := pulsemq.GroupStart(pulsemq.StartLatest())
@@ -80,7 +82,7 @@ func TestRealBrokerGroupLatestGrows(t *testing.T) {
 	sendNumbers(t, connect(t, b), "grows.a", 2, 6, 10)
 	groupTopic(t, client, "grows.b", 1, 3)
 	groupTopic(t, client, "grows.named", 1, 4)
-	eventually(t, func() bool { return len(a.values()) == 4+3+4 })
+	processtest.Eventually(t, func() bool { return len(a.values()) == 4+3+4 })
 	a.stop()
 	if n := len(a.values()); n != 4+3+4 {
 		t.Errorf("%d records were read: what was there before is none of the group's", n)
@@ -91,7 +93,7 @@ func TestRealBrokerGroupLatestGrows(t *testing.T) {
 // night. Members share the work, and each ends.
 func TestRealBrokerGroupStopAtEnd(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 3, 30)
 	for night := range 3 { // nothing has come before the last one
 		want := map[int]int{0: 30, 1: 6}[night]
@@ -123,7 +125,7 @@ func TestRealBrokerGroupStopAtEnd(t *testing.T) {
 // down for longer than records are kept, and is told so once.
 func TestRealBrokerGroupGoesOn(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	for name, every := range map[string]pulsemq.GroupOption{"automatic": pulsemq.GroupReads(),
 		"manual": pulsemq.GroupAutoCommit(0)} {
 		groupTopic(t, client, name, 1, 10)
@@ -158,25 +160,26 @@ func TestRealBrokerGroupGoesOn(t *testing.T) {
 func TestRealBrokerGroupAbsentTopic(t *testing.T) {
 	t.Parallel()
 	var log lines
-	client, err := pulsemq.Connect(within(t), realBroker(t).address,
+	client, err := pulsemq.Connect(within(t), processtest.Start(t).Clients,
 		pulsemq.ClientLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	a := openApp(t, client, "g", "ordres", findsNewTopics)
-	eventually(t, func() bool { return strings.Contains(log.String(), "level=WARN") })
+	processtest.Eventually(t, func() bool { return strings.Contains(log.String(), "level=WARN") })
 	if !strings.Contains(log.String(), "ordres") {
 		t.Errorf("the log says %s", log.String())
 	}
-	if !becomes(t, func() bool { // the consumer logs the topic before it records it
+	processtest.Eventually(t, func() error { // the consumer logs the topic before it records it
 		_, err = a.WaitAssigned(ended())
-		return errors.Is(err, context.Canceled) && strings.Contains(err.Error(), "ordres")
-	}) {
-		t.Errorf("waiting for partitions: %v", err)
-	}
+		if !errors.Is(err, context.Canceled) {
+			return fmt.Errorf("waiting for partitions returns %v", err)
+		}
+		return processtest.Want(strings.Contains(err.Error(), "ordres"), "the error doesn't name the topic: %v", err)
+	})
 	pattern := openApp(t, client, "p", "ordres", pulsemq.GroupPattern(`ordres\..*`))
-	eventually(t, func() bool { return strings.Contains(log.String(), "pattern=") })
+	processtest.Eventually(t, func() bool { return strings.Contains(log.String(), "pattern=") })
 	pattern.stop()
 	groupTopic(t, client, "ordres", 1, 1)
 	if places, err := a.WaitAssigned(within(t)); err != nil || len(places) != 1 {

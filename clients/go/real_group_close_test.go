@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // ended is a context that is over, as that of a program is when it is told to end.
@@ -34,9 +35,12 @@ func leftAt(t *testing.T, client *pulsemq.Client, group string, offset int64) {
 // closing waits until a Close that was called elsewhere has begun.
 func closing(t *testing.T, a *groupApp) {
 	t.Helper()
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		_, err := a.WaitAssigned(within(t))
-		return errors.Is(err, pulsemq.ErrClosed)
+		if !errors.Is(err, pulsemq.ErrClosed) {
+			processtest.Must(t, err)
+		}
+		return err != nil
 	})
 }
 
@@ -44,7 +48,7 @@ func closing(t *testing.T, a *groupApp) {
 // committed, and only then does the partition go. A second Close waits for the same end.
 func TestRealBrokerGroupCloseAtRecord(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	t.Run("waits", func(t *testing.T) {
 		t.Parallel()
@@ -134,7 +138,7 @@ func TestRealBrokerGroupCloseAtRecord(t *testing.T) {
 // left, although its session is long.
 func TestRealBrokerGroupEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 500)
 	a := openApp(t, client, "g", "t", pulsemq.GroupSessionTimeout(10*time.Minute),
 		pulsemq.GroupAutoCommit(time.Hour))
@@ -162,7 +166,7 @@ func TestRealBrokerGroupEndsWithItsContext(t *testing.T) {
 // needs more than a second to respond.
 func TestRealBrokerCanceledCloseWaitsForASlowBroker(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	groupTopic(t, client, "t", 1, 1)
 	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(time.Hour)).run(nil)
@@ -175,14 +179,14 @@ func TestRealBrokerCanceledCloseWaitsForASlowBroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.pause(t)
+	processtest.Must(t, b.Halt())
 	m.Ack()
 	closed := make(chan error, 2)
 	go func() { closed <- q.Close(ended()) }()
 	time.Sleep(time.Second) // a worker first waits this long for jobs in transit
 	go func() { closed <- a.Close(ended()) }()
 	time.Sleep(1200 * time.Millisecond)
-	if err := errors.Join(b.process.Resume(), <-closed, <-closed); err != nil {
+	if err := errors.Join(b.Resume(), <-closed, <-closed); err != nil {
 		t.Error(err)
 	}
 	a.loop.Wait()
@@ -194,7 +198,7 @@ func TestRealBrokerCanceledCloseWaitsForASlowBroker(t *testing.T) {
 // one. What it has processed of it is committed: the other one gets nothing again.
 func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 2, 10)
 	revoking, release := make(chan struct{}, 2), make(chan struct{})
 	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(time.Hour),
@@ -202,7 +206,7 @@ func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
 			revoking <- struct{}{}
 			<-release
 		})).run(nil)
-	eventually(t, func() bool { return len(a.values()) == 10 })
+	processtest.Eventually(t, func() bool { return len(a.values()) == 10 })
 	b := openApp(t, client, "g", "t").run(nil)
 	<-revoking
 	closed := make(chan error, 1)
@@ -214,7 +218,7 @@ func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
 	}
 	a.loop.Wait()
 	sendNumbers(t, client, "t", 2, 10, 12)
-	eventually(t, func() bool { return len(b.values()) >= 2 })
+	processtest.Eventually(t, func() bool { return len(b.values()) >= 2 })
 	if got := b.values(); len(got) != 2 {
 		t.Errorf("the other one has processed %v", got)
 	}
@@ -225,7 +229,7 @@ func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
 // callback.
 func TestRealBrokerGroupCloseWithCallback(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 3)
 	t.Run("hangs", func(t *testing.T) {
 		t.Parallel()
@@ -265,7 +269,7 @@ func TestRealBrokerGroupCloseWithCallback(t *testing.T) {
 // committed first.
 func TestRealBrokerGroupDrain(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 5)
 	a := openApp(t, client, "g", "t", pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(3)))
 	if records, err := a.Poll(within(t)); err != nil || len(records) != 3 {
@@ -292,7 +296,7 @@ func TestRealBrokerGroupDrain(t *testing.T) {
 // end: the commit of what they had is what Drain waits for.
 func TestRealBrokerGroupDrainWithoutPoll(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	for name, commit := range map[string]func(*pulsemq.GroupConsumer, []pulsemq.Record) error{
 		"all": func(g *pulsemq.GroupConsumer, _ []pulsemq.Record) error {
 			return g.Commit(within(t))
@@ -330,12 +334,12 @@ func TestRealBrokerGroupDrainWithoutPoll(t *testing.T) {
 // processed is committed once it is back.
 func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	// A restart can take longer than Close retries. So the broker restarts first, and the dialer
 	// keeps it unreachable until Close has tried a few times.
 	var down atomic.Bool
 	var refused atomic.Int64
-	client, err := pulsemq.Connect(within(t), b.address,
+	client, err := pulsemq.Connect(within(t), b.Clients,
 		pulsemq.ClientReconnect(5*time.Millisecond, 20*time.Millisecond),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			if down.Load() {
@@ -353,17 +357,13 @@ func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 		pulsemq.GroupSessionTimeout(10*time.Minute)).run(nil)
 	a.sees("0 1 2 3 4")
 	down.Store(true)
-	b.kill()
-	again, err := startBroker(b.data, b.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	*b = *again
+	b.Crash()
+	b.Start()
 	closed := make(chan error, 1)
 	go func() { closed <- a.Close(within(t)) }()
 	closing(t, a)
 	refused.Store(0)
-	eventually(t, func() bool { return refused.Load() >= 6 || len(closed) > 0 })
+	processtest.Eventually(t, func() bool { return refused.Load() >= 6 || len(closed) > 0 })
 	down.Store(false)
 	if err := <-closed; err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // TestRealBrokerGroupCommitOffset commits by hand, while more has been returned: exactly what was
@@ -16,7 +17,7 @@ import (
 // had been refused.
 func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 20)
 	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(10)))
@@ -62,7 +63,7 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 // the next loop or the next member, unless the program has committed it.
 func TestRealBrokerGroupLoopLeft(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	loop := func(a *groupApp, at string, do func(*pulsemq.Record)) (seen []string) {
 		t.Helper()
 		for r, err := range a.Records(within(t)) {
@@ -129,7 +130,7 @@ func TestRealBrokerGroupLoopLeft(t *testing.T) {
 // removed the member: its commit is refused, and returns all the same.
 func TestRealBrokerGroupCallbackLocks(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 3)
 	var mu sync.Mutex
 	lost := make(chan struct{})

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // memberVariable makes a process of this test program a member of a group: it holds the broker's
@@ -67,11 +68,11 @@ func memberMain(address string) int {
 // next commit is refused, unless it hears first that the partition is lost, and moves nothing.
 func TestRealBrokerZombieMember(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	groupTopic(t, client, zombieGroup, 1, zombieRecords)
 	zombie := exec.Command(os.Args[0])
-	zombie.Env = append(os.Environ(), memberVariable+"="+b.address)
+	zombie.Env = append(os.Environ(), memberVariable+"="+b.Clients)
 	out, err := zombie.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +94,7 @@ func TestRealBrokerZombieMember(t *testing.T) {
 	}
 	release := make(chan struct{})
 	a := openApp(t, client, zombieGroup, zombieGroup).run(func(*pulsemq.Record) { <-release })
-	eventually(t, func() bool { return len(a.callbacks()) > 0 })
+	processtest.Eventually(t, func() bool { return len(a.callbacks()) > 0 })
 	var from int
 	if _, err := fmt.Sscanf(a.callbacks()[0], "assigned 0@%d", &from); err != nil || from < 20 {
 		t.Fatalf("who takes over: %v", a.callbacks())
@@ -115,7 +116,7 @@ func TestRealBrokerZombieMember(t *testing.T) {
 		t.Errorf("the zombie has moved the group from %d to %d", from, at)
 	}
 	close(release)
-	eventually(t, func() bool { return len(a.values()) == zombieRecords-from })
+	processtest.Eventually(t, func() bool { return len(a.values()) == zombieRecords-from })
 	if first := a.values()[0]; first != strconv.Itoa(from) {
 		t.Errorf("the other one has begun at %s, and not at %d", first, from)
 	}
@@ -192,7 +193,7 @@ func TestRealBrokerManyMembers(t *testing.T) {
 	t.Parallel()
 	members, rounds := count(t, "GROUP_MEMBERS", 18), count(t, "GROUP_ROUNDS", 2)
 	partitions := 4 * members / 3
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	if _, err := client.Admin().CreateTopic(within(t),
 		pulsemq.TopicSpec{Name: "t", Partitions: uint32(partitions)}); err != nil {
@@ -215,12 +216,11 @@ func TestRealBrokerManyMembers(t *testing.T) {
 			for round := range rounds {
 				a := join(fmt.Sprint(name, "-", round))
 				if random.IntN(3) > 0 { // else it leaves as soon as it has joined
-					if !becomes(t, func() bool {
-						return len(a.Assignment()) > 0 || o.owned() == partitions
-					}) {
-						t.Errorf("%s-%d has nothing, and %d partitions are with somebody", name,
+					processtest.Eventually(t, func() error {
+						return processtest.Want(len(a.Assignment()) > 0 || o.owned() == partitions,
+							"%s-%d has nothing, and %d partitions are with somebody", name,
 							round, o.owned())
-					}
+					})
 				}
 				a.stop()
 			}
@@ -232,9 +232,10 @@ func TestRealBrokerManyMembers(t *testing.T) {
 		sent += partitions
 	}
 	churn.Wait()
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		d, err := client.Admin().DescribeGroup(within(t), "g")
-		return err == nil && d.State == pulsemq.GroupSettled && len(d.Members) == members &&
+		processtest.Must(t, err)
+		return d.State == pulsemq.GroupSettled && len(d.Members) == members &&
 			o.owned() == partitions
 	})
 	epoch := epochOf(t, client, "g")
@@ -243,14 +244,15 @@ func TestRealBrokerManyMembers(t *testing.T) {
 	run.until(within(t), sent)
 	// Every member was heard of since.
 	since := time.Now()
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		d, err := client.Admin().DescribeGroup(within(t), "g")
+		processtest.Must(t, err)
 		for _, m := range d.Members {
 			if m.Heard > time.Since(since) {
 				return false
 			}
 		}
-		return err == nil
+		return true
 	})
 	if now := epochOf(t, client, "g"); now != epoch {
 		t.Errorf("the group goes on moving: epoch %d, before %d", now, epoch)
@@ -276,20 +278,23 @@ func TestRealBrokerManyMembers(t *testing.T) {
 // twice. A group without members is forgotten meanwhile, and goes with all its offsets.
 func TestRealBrokerIdleGroup(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t, "--set", "offsets.retention=1s"))
+	client := connect(t, processtest.Start(t, "offsets.retention=1s"))
 	groupTopic(t, client, "t", 1, 3)
 	idle := openApp(t, client, "idle", "t").run(nil)
 	idle.sees("0 1 2")
-	eventually(t, func() bool { return committed(t, client, "idle", 0) == 3 })
+	processtest.Eventually(t, func() bool { return committed(t, client, "idle", 0) == 3 })
 	for n := range 2 {
 		group := fmt.Sprint("dead-", n)
 		dead := openApp(t, client, group, "t").run(nil)
 		dead.sees("0 1 2")
-		eventually(t, func() bool { return committed(t, client, group, 0) == 3 })
+		processtest.Eventually(t, func() bool { return committed(t, client, group, 0) == 3 })
 		dead.stop()
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			_, err := client.Admin().DescribeGroup(within(t), group)
-			return errors.Is(err, pulsemq.ErrUnknownGroup)
+			if !errors.Is(err, pulsemq.ErrUnknownGroup) {
+				processtest.Must(t, err)
+			}
+			return err != nil
 		})
 		if at := committed(t, client, group, 0); at != -1 {
 			t.Errorf("%s is forgotten, and %d is committed", group, at)
@@ -308,10 +313,10 @@ func TestRealBrokerIdleGroup(t *testing.T) {
 }
 
 // heap is what lives on the broker's heap.
-func (b *broker) heap(t *testing.T) int64 {
+func heap(t *testing.T, b *processtest.Node) int64 {
 	t.Helper()
 	request, err := http.NewRequestWithContext(within(t), http.MethodGet,
-		"http://"+b.admin+"/debug/pprof/heap?gc=1&debug=1", nil)
+		"http://"+b.Admin+"/debug/pprof/heap?gc=1&debug=1", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -342,8 +347,8 @@ func TestRealBrokerManyGroups(t *testing.T) {
 	lives := count(t, "GROUP_LIVES", 300)
 	// The first metrics sample allocates the chart history, which would look like a leak if it fell
 	// between the two measurements.
-	b := realBroker(t, "--set", "offsets.retention=1s", "--set", "admin.pprof=true",
-		"--set", "admin.sample-interval=1h")
+	b := processtest.Start(t, "offsets.retention=1s", "admin.pprof=true",
+		"admin.sample-interval=1h")
 	client := connect(t, b)
 	groupTopic(t, client, "t", 2, 4)
 	live := func(from, to int) {
@@ -353,9 +358,10 @@ func TestRealBrokerManyGroups(t *testing.T) {
 			workers.Go(func() {
 				for name := range names {
 					a := openApp(t, client, name, "t", pulsemq.GroupAutoCommit(time.Hour)).run(nil)
-					if !becomes(t, func() bool { return len(a.values()) == 4 }) {
-						t.Errorf("%s has processed %v", name, a.values())
-					}
+					processtest.Eventually(t, func() error {
+						return processtest.Want(len(a.values()) == 4,
+							"%s has processed %v", name, a.values())
+					})
 					a.stop()
 					if len(name)%2 == 0 {
 						if err := client.Admin().DeleteGroup(within(t), name); err != nil &&
@@ -373,29 +379,26 @@ func TestRealBrokerManyGroups(t *testing.T) {
 		}
 		close(names)
 		workers.Wait()
-		eventually(t, func() bool {
-			for range client.Admin().ListGroups(within(t)) {
-				return false // a group is left, or the call failed
+		processtest.Eventually(t, func() bool {
+			for _, err := range client.Admin().ListGroups(within(t)) {
+				processtest.Must(t, err)
+				return false
 			}
 			return true
 		})
 	}
 	live(0, lives/3) // so that what grows once has grown
-	before := b.heap(t)
+	before := heap(t, b)
 	live(lives/3, lives)
 	most := int64(512<<10 + 40*(lives-lives/3))
 	var grown int64
 	// One collection leaves pooled buffers on the heap. A leak outlasts any number of them.
-	shrank := becomes(t, func() bool {
-		grown = b.heap(t) - before
-		return grown <= most
+	processtest.Eventually(t, func() error {
+		grown = heap(t, b) - before
+		return processtest.Want(grown <= most, "the heap has grown by %d bytes, want at most %d", grown, most)
 	})
 	t.Logf("%d groups lived and died; the heap has grown by %d bytes from %d", lives-lives/3, grown,
 		before)
-	if !shrank {
-		t.Errorf("the broker's heap has grown by %d bytes for %d groups; allowed are %d", grown,
-			lives-lives/3, most)
-	}
 	offsets, err := client.Admin().GroupOffsets(within(t), "group-0")
 	if err != nil || len(offsets) != 0 {
 		t.Errorf("offsets of a group that is gone: %v, %v", offsets, err)
@@ -409,7 +412,7 @@ func TestRealBrokerManyGroups(t *testing.T) {
 func TestRealBrokerGroupHoldsNothing(t *testing.T) {
 	t.Parallel()
 	const kept, segment = 1 << 20, 2 << 20
-	client := connect(t, realBroker(t, "--set", "storage.retention-interval=200ms"))
+	client := connect(t, processtest.Start(t, "storage.retention-interval=200ms"))
 	spec := pulsemq.TopicSpec{Name: "t", Partitions: 1,
 		Config: map[string]string{"retention.bytes": strconv.Itoa(kept),
 			"segment.bytes": strconv.Itoa(segment)}}
@@ -442,16 +445,14 @@ func TestRealBrokerGroupHoldsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	var size, start int64
-	if !becomes(t, func() bool {
+	processtest.Eventually(t, func() error {
 		d, err := client.Admin().DescribeTopic(within(t), "t")
 		if err != nil {
 			t.Fatal(err)
 		}
 		size, start = int64(d.Partitions[0].SizeBytes), d.Partitions[0].LogStartOffset
-		return size <= kept+3*segment
-	}) {
-		t.Fatalf("the log has %d bytes from offset %d on, and may keep %d", size, start, kept)
-	}
+		return processtest.Want(size <= kept+3*segment, "the log has %d bytes from offset %d on, and may keep %d", size, start, kept)
+	})
 	if start < 2 {
 		t.Fatalf("the log starts at %d", start)
 	}
@@ -460,7 +461,7 @@ func TestRealBrokerGroupHoldsNothing(t *testing.T) {
 	if !errors.Is(told, pulsemq.ErrOffsetOutOfRange) || told.Stopped || told.Next < start {
 		t.Errorf("told: %+v; the log starts at %d", told, start)
 	}
-	eventually(t, func() bool { return len(slow.values()) > 2 && slow.Positions()[0].Lag() == 0 })
+	processtest.Eventually(t, func() bool { return len(slow.values()) > 2 && slow.Positions()[0].Lag() == 0 })
 	slow.stop()
 	fast.stop()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // epochOf is the epoch of a group's last sharing out.
@@ -36,7 +37,7 @@ func partitionsOf(a *groupApp) (numbers []uint32) {
 // without having anything in hand.
 func TestRealBrokerSlowHandler(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	const session = 4 * time.Second // a loaded machine may pause a process for a second or two
 	t.Run("in time", func(t *testing.T) {
 		t.Parallel()
@@ -53,7 +54,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 		begun := time.Now()
 		// Heartbeats come all the while: two session time-outs later the broker has heard of it
 		// within one.
-		eventually(t, func() bool { return time.Since(begun) > 2*session+session/4 })
+		processtest.Eventually(t, func() bool { return time.Since(begun) > 2*session+session/4 })
 		d, err := client.Admin().DescribeGroup(within(t), "slow")
 		if err != nil || len(d.Members) != 1 || d.Members[0].ID != id ||
 			d.Members[0].Heard > session || d.Epoch != epoch {
@@ -91,12 +92,12 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 			}
 			first := a.MemberID()
 			other := openApp(t, client, group, group).run(nil)
-			eventually(t, func() bool {
+			processtest.Eventually(t, func() bool {
 				return other.called("assigned 0@0") || other.called("assigned 0@3")
 			})
 			other.sees(want)
 			// The member leaves first, so the other one may take over before this callback.
-			eventually(t, func() bool { return len(a.callbacks()) > 1 })
+			processtest.Eventually(t, func() bool { return len(a.callbacks()) > 1 })
 			if lost := map[bool]string{true: "lost 0@0",
 				false: "lost 0@3"}[inHand]; !slices.Equal(a.callbacks(),
 				[]string{"assigned 0@0", lost}) {
@@ -125,7 +126,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 // told that it is lost, and its late commits are refused.
 func TestRealBrokerGroupCallbacks(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	t.Run("revoked", func(t *testing.T) {
 		t.Parallel()
 		groupTopic(t, client, "moves", 2, 8) // partition 1 has 1 3 5 7
@@ -159,12 +160,12 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 		})
 		<-busy
 		b := openApp(t, client, "moves", "moves").run(nil)
-		eventually(t, func() bool { return b.MemberID() != "" })
+		processtest.Eventually(t, func() bool { return b.MemberID() != "" })
 		if got := partitionsOf(b); len(got) != 0 {
 			t.Errorf("who joins has %v before anything was given up", got)
 		}
 		close(release)
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			return slices.Equal(partitionsOf(b), []uint32{1}) && b.called("assigned 1@4")
 		})
 		if !a.called("asked") || !slices.Equal(partitionsOf(a), []uint32{0}) {
@@ -213,7 +214,7 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 // and seeks, which does not move what the group has committed.
 func TestRealBrokerGroupPauseSeek(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 2, 4)
 	a := openApp(t, client, "t", "t")
 	var got []string
@@ -277,14 +278,14 @@ func TestRealBrokerGroupPauseSeek(t *testing.T) {
 // at once although the session time-out is long, and a static member that comes back moves nothing.
 func TestRealBrokerGroupClose(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	long := pulsemq.GroupSessionTimeout(10 * time.Minute)
 	t.Run("leaves", func(t *testing.T) {
 		t.Parallel()
 		groupTopic(t, client, "leaves", 2, 6)
 		a := openApp(t, client, "leaves", "leaves", long,
 			pulsemq.GroupAutoCommit(time.Hour)).run(nil)
-		eventually(t, func() bool { return len(a.values()) == 6 })
+		processtest.Eventually(t, func() bool { return len(a.values()) == 6 })
 		a.stop()
 		d, err := client.Admin().DescribeGroup(within(t), "leaves")
 		if err != nil || len(d.Members) != 0 || d.State != pulsemq.GroupEmpty {
@@ -297,7 +298,7 @@ func TestRealBrokerGroupClose(t *testing.T) {
 			t.Errorf("Poll after Close: %v", err)
 		}
 		b := openApp(t, client, "leaves", "leaves", long).run(nil)
-		eventually(t, func() bool { return b.called("assigned 0@3 1@3") })
+		processtest.Eventually(t, func() bool { return b.called("assigned 0@3 1@3") })
 		b.stop()
 		if len(b.values()) != 0 {
 			t.Errorf("processed again: %v", b.values())
@@ -319,7 +320,7 @@ func TestRealBrokerGroupClose(t *testing.T) {
 		groupTopic(t, client, "nothing", 1, 2)
 		a := openApp(t, client, "nothing", "nothing",
 			pulsemq.GroupStart(pulsemq.StartLatest())).run(nil)
-		eventually(t, func() bool { return a.called("assigned 0@2") })
+		processtest.Eventually(t, func() bool { return a.called("assigned 0@2") })
 		a.stop()
 		sendNumbers(t, client, "nothing", 1, 2, 3)
 		b := openApp(t, client, "nothing", "nothing",
@@ -342,10 +343,10 @@ func TestRealBrokerGroupClose(t *testing.T) {
 		groupTopic(t, client, "static", 4, 8)
 		first := openApp(t, client, "static", "static", long,
 			pulsemq.GroupInstance("host-1")).run(nil)
-		eventually(t, func() bool { return len(first.values()) == 8 })
+		processtest.Eventually(t, func() bool { return len(first.values()) == 8 })
 		second := openApp(t, client, "static", "static", long,
 			pulsemq.GroupInstance("host-2")).run(nil)
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			return len(partitionsOf(first)) == 2 && len(partitionsOf(second)) == 2 &&
 				len(second.callbacks()) > 0 // the callback runs after the assignment is visible
 		})
@@ -357,10 +358,10 @@ func TestRealBrokerGroupClose(t *testing.T) {
 			t.Fatalf("a static member that ends: %+v, %v", d, err)
 		}
 		sendNumbers(t, client, "static", 4, 8, 12)
-		eventually(t, func() bool { return len(second.values()) == 2 })
+		processtest.Eventually(t, func() bool { return len(second.values()) == 2 })
 		again := openApp(t, client, "static", "static", long,
 			pulsemq.GroupInstance("host-1")).run(nil)
-		eventually(t, func() bool { return len(again.values()) == 2 })
+		processtest.Eventually(t, func() bool { return len(again.values()) == 2 })
 		if got := partitionsOf(again); !slices.Equal(got, had) {
 			t.Errorf("it had %v, and has %v now", had, got)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // TestRealBrokerGroupStart begins where a group has never committed: at the earliest record, the
@@ -13,7 +14,7 @@ import (
 // group has committed, whatever its option.
 func TestRealBrokerGroupStart(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	for name, c := range map[string]struct {
 		option   pulsemq.GroupOption
 		assigned string
@@ -31,7 +32,7 @@ func TestRealBrokerGroupStart(t *testing.T) {
 			t.Parallel()
 			groupTopic(t, client, name, 1, 5)
 			a := openApp(t, client, name, name, c.option).run(nil)
-			eventually(t, func() bool { return a.called(c.assigned) })
+			processtest.Eventually(t, func() bool { return a.called(c.assigned) })
 			if name == "none" {
 				told := a.tells()
 				if !errors.Is(told, pulsemq.ErrNoOffset) || !told.Stopped || told.Topic != name ||
@@ -63,12 +64,12 @@ func TestRealBrokerGroupStart(t *testing.T) {
 // to its application: the group is not behind by what it never wants to read.
 func TestRealBrokerGroupStartIsCommitted(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "begun", 2, 5)
 	latest := []pulsemq.GroupOption{pulsemq.GroupStart(pulsemq.StartLatest()),
 		pulsemq.GroupAutoCommit(0)}
 	a := openApp(t, client, "g", "begun", latest...).run(nil)
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		return committed(t, client, "g", 0)+committed(t, client, "g", 1) == 5
 	})
 	a.stop()
@@ -78,7 +79,7 @@ func TestRealBrokerGroupStartIsCommitted(t *testing.T) {
 // policy, the application is told in every case, and once.
 func TestRealBrokerGroupReset(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	for name, c := range map[string]struct {
 		option pulsemq.ConsumerOption
 		next   int64
@@ -120,7 +121,7 @@ func TestRealBrokerGroupReset(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				eventually(t, func() bool {
+				processtest.Eventually(t, func() bool {
 					return name == "error" || committed(t, client, topic, 0) >= c.next
 				})
 				sendNumbers(t, client, topic, 1, 10, 11)
@@ -141,7 +142,7 @@ func TestRealBrokerGroupReset(t *testing.T) {
 // loop hears of it before the next record, and misses neither.
 func TestRealBrokerGroupTellsBetweenRecords(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t-old", 1, 3)
 	if err := client.Admin().SeekGroup(within(t), "g", "t-old", map[uint32]int64{0: 0},
 		false); err != nil {
@@ -163,7 +164,7 @@ func TestRealBrokerGroupTellsBetweenRecords(t *testing.T) {
 	})
 	<-busy
 	groupTopic(t, client, "t-new", 1, 0)
-	eventually(t, func() bool { return a.called("assigned 0@-1") })
+	processtest.Eventually(t, func() bool { return a.called("assigned 0@-1") })
 	if _, err := a.WaitAssigned(within(t)); err != nil { // the error is queued after the callback
 		t.Error(err)
 	}

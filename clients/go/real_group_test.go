@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // groupRun counts what the members of a group process.
@@ -106,7 +107,7 @@ func produceMany(t *testing.T, client *pulsemq.Client, from, to, partitions int)
 // broker: every record is processed, a member that closes leaves nothing to be processed again, and
 // the members keep their places.
 func TestRealBrokerGroup(t *testing.T) {
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	if _, err := client.Admin().CreateTopic(within(t),
 		pulsemq.TopicSpec{Name: "t", Partitions: 6}); err != nil {
@@ -134,12 +135,8 @@ func TestRealBrokerGroup(t *testing.T) {
 	run.until(within(t), 1200)
 
 	ids := [2]string{first.MemberID(), second.MemberID()}
-	b.kill()
-	again, err := startBroker(b.data, b.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	*b = *again
+	b.Crash()
+	b.Start()
 	produceMany(t, client, 1200, 1800, 6)
 	run.until(within(t), 1800)
 	if first.MemberID() != ids[0] || second.MemberID() != ids[1] || len(first.Assignment()) != 3 ||

@@ -1,10 +1,7 @@
 package pulsemq_test
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,6 +12,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -38,14 +36,13 @@ const (
 // thousand partitions, and create and delete topics again and again: neither it nor the client
 // grows, nothing stays open, and its metrics come in time.
 func TestSystemManyTopics(t *testing.T) {
-	b := realBroker(t, "--set", "memory.limit="+strconv.Itoa(manyMemory), "--set",
-		"storage.min-free=1MiB")
+	b := processtest.Start(t, "memory.limit="+strconv.Itoa(manyMemory), "broker.shards=auto", "broker.reactors=auto")
 	client := connect(t, b)
 	a := client.Admin()
 	if _, err := a.CreateTopic(within(t), pulsemq.TopicSpec{Name: "first"}); err != nil {
 		t.Fatal(err)
 	}
-	heap, files := heapBytes(), b.descriptors(t)
+	heap, files := heapBytes(), descriptors(t, b)
 	var makers sync.WaitGroup
 	names := make(chan string)
 	for range 64 {
@@ -128,7 +125,7 @@ func TestSystemManyTopics(t *testing.T) {
 			}
 		}
 	}
-	if took, bytes := b.scrape(t); took > manyScrape {
+	if took, bytes := scrape(t, b); took > manyScrape {
 		t.Errorf("a page of metrics of %d bytes took %v", bytes, took)
 	}
 	if grown := heapBytes() - heap; grown > manyClientMemory {
@@ -139,7 +136,7 @@ func TestSystemManyTopics(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if taken := b.resident(t); taken > manyMemory+manyMemoryOver {
+	if taken := resident(t, b); taken > manyMemory+manyMemoryOver {
 		t.Errorf("the broker takes %d bytes of memory, memory.limit is %d", taken, manyMemory)
 	}
 	for n := range 50 {
@@ -163,11 +160,11 @@ func TestSystemManyTopics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if now := b.descriptors(t); now > files+manyDescriptors {
+	if now := descriptors(t, b); now > files+manyDescriptors {
 		t.Errorf("%d descriptors are open, at the start there were %d", now, files)
 	}
 	// Topics that were deleted leave nothing in the data folder.
-	left, err := filepath.Glob(filepath.Join(b.data, "topics", "*"))
+	left, err := filepath.Glob(filepath.Join(b.Data, "topics", "*"))
 	if err != nil || len(left) > manyTopics+2 {
 		t.Errorf("%d folders of topics, %v", len(left), err)
 	}
@@ -181,36 +178,22 @@ func heapBytes() int64 {
 }
 
 // scrape says how long it takes to read the page of metrics.
-func (b *broker) scrape(t *testing.T) (took time.Duration, bytes int64) {
+func scrape(t *testing.T, b *processtest.Node) (took time.Duration, bytes int64) {
 	t.Helper()
 	// The first one has the shards begin to take pictures; on a machine with other things to do the
 	// best of a few counts.
 	for n := 0; n < 2 || n < 10 && took > manyScrape; n++ {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet,
-			"http://"+b.admin+"/metrics", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
 		begun := time.Now()
-		answer, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		bytes, err = io.Copy(io.Discard, answer.Body)
-		if answer.Body.Close(); err != nil || answer.StatusCode != http.StatusOK {
-			t.Fatalf("%s, %v", answer.Status, err)
-		}
+		bytes = int64(len(b.API().Expect("GET /metrics", "200")))
 		took = time.Since(begun)
 	}
 	return took, bytes
 }
 
 // resident is the broker's memory, 0 where the system does not tell.
-func (b *broker) resident(t *testing.T) int64 {
+func resident(t *testing.T, b *processtest.Node) int64 {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.process.PID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.PID()))
 	if err != nil {
 		return 0
 	}
@@ -227,9 +210,9 @@ func (b *broker) resident(t *testing.T) int64 {
 }
 
 // descriptors is how many files and sockets the broker has open, 0 where the system does not tell.
-func (b *broker) descriptors(t *testing.T) int {
+func descriptors(t *testing.T, b *processtest.Node) int {
 	t.Helper()
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.process.PID()))
+	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.PID()))
 	if err != nil {
 		return 0
 	}

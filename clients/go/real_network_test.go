@@ -13,6 +13,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // networkRounds is one of each fault; PULSEMQ_NETWORK_ROUNDS is for longer runs, and
@@ -74,8 +76,8 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 	seed := networkNumber(t, "PULSEMQ_NETWORK_SEED", 1)
 	t.Logf("PULSEMQ_NETWORK_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	b := realBroker(t, "--set", "broker.pin-threads=false")
-	network, err := proxy.Start(func() string { return b.address })
+	b := processtest.Start(t)
+	network, err := proxy.Start(func() string { return b.Clients })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +109,7 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 				return nil
 			}, pulsemq.QueueConcurrency(8), pulsemq.QueueSessionTimeout(20*time.Second)))
 	}
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		return len(members[0].Assignment()) == 2 && len(members[1].Assignment()) == 2
 	})
 	ids := [2]string{members[0].MemberID(), members[1].MemberID()}
@@ -142,12 +144,11 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 	users.Wait()
 	// An acknowledgement whose answer was lost may count all the same: the broker knows what is
 	// settled.
-	if !becomes(t, func() bool {
-		return r.group.distinct() == int(r.acked.Load()) &&
-			r.queue.delivered() == int(r.acked.Load())
-	}) {
-		t.Fatalf("not all is processed: %s", r)
-	}
+	processtest.Eventually(t, func() error {
+		return processtest.Want(r.group.distinct() == int(r.acked.Load()) &&
+			r.queue.delivered() == int(r.acked.Load()),
+			"not all is processed: %s", r)
+	})
 	settled(t, r.connect())
 	if got := [2]string{members[0].MemberID(), members[1].MemberID()}; got != ids ||
 		r.losses.Load() > 0 {
@@ -186,13 +187,13 @@ func (r *networkRun) everybodyMovesOn() bool {
 			int64(r.group.distinct()), int64(r.queue.delivered())}
 	}
 	before := numbers()
-	return becomes(r.t, func() bool {
+	return nil == process.Poll(context.Background(), processtest.Patience, func() error {
 		for i, n := range numbers() {
 			if n < before[i]+50 {
-				return false
+				return process.Want(false, "no progress")
 			}
 		}
-		return true
+		return nil
 	})
 }
 
@@ -258,7 +259,7 @@ func (r *networkRun) follow(users *sync.WaitGroup, mode pulsemq.ConsumerModeKind
 		defer cancel()
 		go func() {
 			<-r.sent
-			becomes(r.t, func() bool { return ctx.Err() != nil || had.Load() == r.acked.Load() })
+			processtest.Eventually(r.t, func() bool { return ctx.Err() != nil || had.Load() == r.acked.Load() })
 			cancel()
 		}()
 		for {

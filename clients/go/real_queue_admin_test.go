@@ -7,12 +7,13 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A job on its only attempt is snoozed, listed, retried by an operator, and finally dead-lettered.
 func TestRealBrokerQueueSnoozeAndRetryNow(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	a := client.Admin()
 	spec := pulsemq.QueueSpec{Name: "t", Group: "q", Partitions: 1,
 		Config: map[string]string{"queue.max.deliveries": "1"}}
@@ -35,7 +36,7 @@ func TestRealBrokerQueueSnoozeAndRetryNow(t *testing.T) {
 	})()
 	waitFor := func(retrying, deliveries int) {
 		t.Helper()
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			listed, delivered := 0, 0
 			for job, err := range a.RetryingJobs(within(t), "q") {
 				if listed++; err != nil || job.Attempt != 0 {
@@ -59,16 +60,17 @@ func TestRealBrokerQueueSnoozeAndRetryNow(t *testing.T) {
 		t.Fatalf("canceled %d retries: %v", n, err)
 	}
 	waitFor(1, jobs+2)
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		d, err := a.DescribeTopic(within(t), "t.dead")
-		return err == nil && d.Partitions[0].HighWatermark == jobs-1
+		processtest.Must(t, err)
+		return d.Partitions[0].HighWatermark == jobs-1
 	})
 }
 
 // Workers close while jobs are on their way to them, and no job loses an attempt.
 func TestRealBrokerQueueClosesWithoutUsingAttempts(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	queueTopic(t, client, 4, nil)
 	const jobs = 4_000
 	produceMany(t, client, 0, jobs, 4)
@@ -82,7 +84,7 @@ func TestRealBrokerQueueClosesWithoutUsingAttempts(t *testing.T) {
 			r.ack(ctx, m)
 			return nil
 		}, pulsemq.QueueConcurrency(64), pulsemq.QueuePrefetch(256))
-		eventually(t, func() bool { return r.done() > before })
+		processtest.Eventually(t, func() bool { return r.done() > before })
 		stop()
 	}
 }

@@ -9,21 +9,19 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // configuredQueue is queue group "q" with settings, on topic "t" of a broker with two shards.
 type configuredQueue struct {
 	queueRun
-	broker *broker
+	broker *processtest.Node
 	client *pulsemq.Client
 }
 
-var twoShards = []string{"--set", "broker.shards=2", "--set", "broker.pin-threads=false",
-	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB"}
-
 func newConfiguredQueue(t *testing.T, partitions int, topic,
 	group map[string]string) *configuredQueue {
-	q := &configuredQueue{broker: realBroker(t, twoShards...),
+	q := &configuredQueue{broker: processtest.Start(t, "broker.shards=2"),
 		queueRun: queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}}
 	q.client = connect(t, q.broker)
 	queueTopic(t, q.client, partitions, topic)
@@ -51,19 +49,18 @@ func (q *configuredQueue) send(from, to int, priority uint8) {
 }
 
 func (q *configuredQueue) killAndStart() {
-	q.broker.kill()
-	b, err := startBroker(q.broker.data, q.broker.address, twoShards...)
-	q.must(err)
-	q.broker = b
-	q.t.Cleanup(b.kill)
+	q.broker.Crash()
+	q.broker.Start()
 }
 
 // heldBy waits until something holds the group back, and returns how many records are leased.
 func (q *configuredQueue) heldBy(hold pulsemq.QueueHold) (leased uint64) {
 	q.t.Helper()
 	var list []pulsemq.QueuePartition
-	eventually(q.t, func() bool {
-		list, _ = q.client.Admin().DescribeQueue(within(q.t), "q")
+	processtest.Eventually(q.t, func() bool {
+		var err error
+		list, err = q.client.Admin().DescribeQueue(within(q.t), "q")
+		q.must(err)
 		return slices.ContainsFunc(list, func(p pulsemq.QueuePartition) bool {
 			return p.Hold == hold
 		})
@@ -96,7 +93,7 @@ func TestRealQueueKeepsTheOrderOfKeysThroughAKill(t *testing.T) {
 		return nil
 	}
 	defer q.consume(q.client, handle, pulsemq.QueueConcurrency(16))()
-	becomes(t, func() bool { return q.done() > messages/3 })
+	processtest.Eventually(t, func() bool { return q.done() > messages/3 })
 	q.killAndStart()
 	close(killed)
 	settled(t, q.client)
@@ -131,7 +128,7 @@ func TestRealQueueKeepsItsLimitsThroughAKill(t *testing.T) {
 		t.Fatalf("%d are leased while the group is paused", leased)
 	}
 	q.must(admin.ResumeQueue(within(t), "q"))
-	eventually(t, func() bool { return begun.Load() >= 3 })
+	processtest.Eventually(t, func() bool { return begun.Load() >= 3 })
 	if leased := q.heldBy(pulsemq.QueueHoldConcurrency); leased != 3 {
 		t.Fatalf("%d are leased", leased)
 	}
@@ -140,7 +137,7 @@ func TestRealQueueKeepsItsLimitsThroughAKill(t *testing.T) {
 	repaired.Store(true)
 	q.must(admin.AlterQueue(within(t), "q", pulsemq.QueueChange{
 		Set: map[string]string{"breaker.pause.ms": "100"}, Unset: []string{"max.in.flight"}}))
-	eventually(t, func() bool { return q.done() == 300 }) // none has died
+	processtest.Eventually(t, func() bool { return q.done() == 300 }) // none has died
 }
 
 func TestRealUrgentMessagesOvertakeThroughAKill(t *testing.T) {
@@ -159,7 +156,7 @@ func TestRealUrgentMessagesOvertakeThroughAKill(t *testing.T) {
 			}
 			return nil
 		})
-		eventually(t, func() bool { return q.done() > urgent })
+		processtest.Eventually(t, func() bool { return q.done() > urgent })
 		stop()
 	}
 }

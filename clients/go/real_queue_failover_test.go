@@ -9,28 +9,28 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The partition's leader is killed twice: with records at work, and while the group is paused.
 func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
 	const messages, inFlight = 120, 3
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
-	q := &configuredQueue{client: connect(t, nodes[0].broker),
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
+	q := &configuredQueue{client: connect(t, nodes[0]),
 		queueRun: queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}}
 	admin := q.client.Admin()
 	queueTopic(t, q.client, 1, map[string]string{"queue.max.deliveries": "unlimited"})
 	q.must(admin.AlterQueue(within(t), "q", pulsemq.QueueChange{
 		Set: map[string]string{"order": "key", "max.in.flight": strconv.Itoa(inFlight)}}))
-	killLeader := func() (leader *node) {
-		eventually(t, func() bool {
+	killLeader := func() (leader *processtest.Node) {
+		processtest.Eventually(t, func() bool {
 			d, err := admin.DescribeTopic(within(t), "t")
-			if err == nil && d.Partitions[0].Leader != 0 {
+			if q.must(err); d.Partitions[0].Leader != 0 {
 				leader = nodes[d.Partitions[0].Leader-1]
 			}
 			return leader != nil
 		})
-		leader.kill()
+		leader.Crash()
 		return leader
 	}
 
@@ -57,7 +57,7 @@ func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
 	}, pulsemq.QueueConcurrency(16))()
 	defer unblock()
 	wantLimit := func() {
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			return q.heldBy(pulsemq.QueueHoldConcurrency) == inFlight && atWork.Load() >= inFlight
 		})
 	}
@@ -67,7 +67,7 @@ func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
 	killed := killLeader()
 	wantLimit()
 	unblock()
-	startAll(t, killed)
+	killed.Start()
 	settled(t, q.client)
 
 	q.must(admin.PauseQueue(within(t), "q"))

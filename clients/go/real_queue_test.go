@@ -15,6 +15,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // queueVariable makes a process of this test program a member of a queue group: it holds the
@@ -130,9 +131,9 @@ func (r *queueRun) consume(client *pulsemq.Client,
 // settled waits until the group owes nothing.
 func settled(t *testing.T, client *pulsemq.Client) {
 	t.Helper()
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		partitions, err := client.Admin().DescribeQueue(within(t), "q")
-		if err != nil || len(partitions) == 0 {
+		if processtest.Must(t, err); len(partitions) == 0 {
 			return false
 		}
 		for _, p := range partitions {
@@ -148,8 +149,7 @@ func settled(t *testing.T, client *pulsemq.Client) {
 // again.
 func TestRealBrokerQueue(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t, "--set", "broker.shards=4", "--set", "broker.reactors=2", "--set",
-		"broker.pin-threads=false")
+	b := processtest.Start(t, "broker.shards=4", "broker.reactors=2")
 	client := connect(t, b)
 	queueTopic(t, client, 4, nil)
 	const messages = 1_200
@@ -169,10 +169,10 @@ func TestRealBrokerQueue(t *testing.T) {
 	}
 	first := r.consume(client, handle, pulsemq.QueueConcurrency(8))
 	second := r.consume(client, handle, pulsemq.QueueConcurrency(4), pulsemq.QueuePrefetch(16))
-	eventually(t, func() bool { return r.done() > messages/4 })
+	processtest.Eventually(t, func() bool { return r.done() > messages/4 })
 	first()
 	third := r.consume(client, handle, pulsemq.QueueConcurrency(8))
-	eventually(t, func() bool { return r.done() == messages })
+	processtest.Eventually(t, func() bool { return r.done() == messages })
 	second()
 	third()
 	settled(t, client)
@@ -195,8 +195,7 @@ func TestRealBrokerQueue(t *testing.T) {
 // One credit at a time goes round among all shards that have messages.
 func TestRealBrokerQueueOneAtATime(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t, "--set", "broker.shards=4", "--set", "broker.reactors=1", "--set",
-		"broker.pin-threads=false")
+	b := processtest.Start(t, "broker.shards=4", "broker.reactors=1")
 	client := connect(t, b)
 	queueTopic(t, client, 4, nil)
 	const messages = 40
@@ -207,15 +206,14 @@ func TestRealBrokerQueueOneAtATime(t *testing.T) {
 		r.ack(ctx, m)
 		return nil
 	}, pulsemq.QueueConcurrency(1), pulsemq.QueuePrefetch(1))
-	eventually(t, func() bool { return r.done() == messages })
+	processtest.Eventually(t, func() bool { return r.done() == messages })
 	stop()
 }
 
 // A backlog on one shard does not keep a member with little credit from the others.
 func TestRealBrokerQueueShardsTakeTurns(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t, "--set", "broker.shards=4", "--set", "broker.reactors=1", "--set",
-		"broker.pin-threads=false")
+	b := processtest.Start(t, "broker.shards=4", "broker.reactors=1")
 	client := connect(t, b)
 	const partitions, each = 8, 500
 	queueTopic(t, client, partitions, nil)
@@ -232,16 +230,14 @@ func TestRealBrokerQueueShardsTakeTurns(t *testing.T) {
 		}
 		return nil
 	}, pulsemq.QueueConcurrency(1), pulsemq.QueuePrefetch(1))()
-	eventually(t, func() bool { return served.Load() >= partitions })
+	processtest.Eventually(t, func() bool { return served.Load() >= partitions })
 }
 
 // The broker is killed again and again: what it has acknowledged to be settled never comes again,
 // and everything else does.
 func TestRealBrokerQueueKilled(t *testing.T) {
 	t.Parallel()
-	shards := []string{"--set", "broker.shards=3", "--set", "broker.reactors=2", "--set",
-		"broker.pin-threads=false"}
-	b := realBroker(t, shards...)
+	b := processtest.Start(t, "broker.shards=3", "broker.reactors=2")
 	client := connect(t, b)
 	queueTopic(t, client, 3, map[string]string{"queue.max.deliveries": "unlimited"})
 	const messages = 1_500
@@ -257,13 +253,9 @@ func TestRealBrokerQueueKilled(t *testing.T) {
 	stops := []func(){r.consume(client, handle, pulsemq.QueueConcurrency(8)),
 		r.consume(client, handle, pulsemq.QueueConcurrency(8), pulsemq.QueuePrefetch(64))}
 	for i := range 4 {
-		eventually(t, func() bool { return r.done() > (i+1)*messages/6 })
-		b.kill()
-		var err error
-		if b, err = startBroker(b.data, b.address, shards...); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(b.kill)
+		processtest.Eventually(t, func() bool { return r.done() > (i+1)*messages/6 })
+		b.Crash()
+		b.Start()
 	}
 	settled(t, client)
 	for _, stop := range stops {
@@ -280,7 +272,7 @@ func TestRealBrokerQueueKilled(t *testing.T) {
 // each, as the first time.
 func TestRealBrokerQueuePoison(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	queueTopic(t, client, 1, map[string]string{"queue.max.deliveries": "3"})
 	p, err := client.NewProducer()
@@ -298,7 +290,7 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 	said := ""
 	for range 4 {
 		member := exec.CommandContext(within(t), os.Args[0])
-		member.Env = append(os.Environ(), queueVariable+"="+b.address)
+		member.Env = append(os.Environ(), queueVariable+"="+b.Clients)
 		out, err := member.Output()
 		said += string(out)
 		var exit *exec.ExitError
@@ -320,7 +312,7 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 		return partitions[0]
 	}
 	// the broker waits for its last member for a moment
-	eventually(t, func() bool { return dead().Dead == 1 })
+	processtest.Eventually(t, func() bool { return dead().Dead == 1 })
 	if d := dead(); d.Dead != 1 || d.LowOffset != 2 || len(d.Blockers) != 1 ||
 		d.Blockers[0].Offset != 2 || d.Blockers[0].State != pulsemq.QueueDead ||
 		d.Blockers[0].Attempt != 3 {
@@ -338,7 +330,7 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 // it settles.
 func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	// On a slow machine, the short lease can expire any number of times.
 	queueTopic(t, client, 1, map[string]string{"queue.max.deliveries": "unlimited"})
@@ -370,7 +362,7 @@ func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 		r.ack(ctx, m)
 		return nil
 	})
-	eventually(t, func() bool { return r.done() == 1 })
+	processtest.Eventually(t, func() bool { return r.done() == 1 })
 	close(release)
 	if err := <-late; !errors.Is(err, pulsemq.ErrLeaseLost) {
 		t.Errorf("who is late hears %v", err)
@@ -387,7 +379,7 @@ func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 // more, as the first time.
 func TestRealBrokerQueueSeek(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	queueTopic(t, client, 2, nil)
 	const messages = 200
@@ -409,13 +401,13 @@ func TestRealBrokerQueueSeek(t *testing.T) {
 		defer mu.Unlock()
 		return deliveries
 	}
-	eventually(t, func() bool { return count() == messages })
+	processtest.Eventually(t, func() bool { return count() == messages })
 	settled(t, client)
 	if err := client.Admin().SeekGroup(within(t), "q", "t", map[uint32]int64{0: 0, 1: 50},
 		true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return count() == messages+messages/2+50 })
+	processtest.Eventually(t, func() bool { return count() == messages+messages/2+50 })
 	settled(t, client)
 	stop()
 	for v, n := range seen {
@@ -429,7 +421,7 @@ func TestRealBrokerQueueSeek(t *testing.T) {
 // had it is told.
 func TestRealBrokerQueueInstance(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	queueTopic(t, client, 2, nil)
 	options := []pulsemq.QueueOption{pulsemq.QueueTopics("t"), pulsemq.QueueInstance("host-1"),
@@ -445,7 +437,7 @@ func TestRealBrokerQueueInstance(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return len(members()) == 1 })
+	processtest.Eventually(t, func() bool { return len(members()) == 1 })
 	if err := first.Close(within(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -456,7 +448,7 @@ func TestRealBrokerQueueInstance(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		return len(members()) == 1 && members()[0].ID == second.MemberID()
 	})
 	third, err := client.NewQueueConsumer("q", options...)
@@ -483,12 +475,12 @@ func TestRealBrokerQueueInstance(t *testing.T) {
 // acknowledgement counts.
 func TestRealBrokerQueueGoesOnOverAnotherConnection(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	queueTopic(t, connect(t, b), 1, map[string]string{"queue.max.deliveries": "1"})
 	produceMany(t, connect(t, b), 0, 1, 1)
 	var mu sync.Mutex
 	var conns []net.Conn
-	client, err := pulsemq.Connect(within(t), b.address,
+	client, err := pulsemq.Connect(within(t), b.Clients,
 		pulsemq.ClientReconnect(5*time.Millisecond, 100*time.Millisecond),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			nc, err := (&net.Dialer{}).DialContext(ctx, network, address)
@@ -512,15 +504,16 @@ func TestRealBrokerQueueGoesOnOverAnotherConnection(t *testing.T) {
 			for _, nc := range cut {
 				nc.Close()
 			}
-			eventually(t, func() bool {
+			processtest.Eventually(t, func() bool {
 				p, err := client.Admin().DescribeQueue(within(t), "q")
-				return err == nil && len(p) == 1 && p[0].Leased == 1
+				processtest.Must(t, err)
+				return len(p) == 1 && p[0].Leased == 1
 			})
 		}
 		r.ack(ctx, m)
 		return nil
 	})
-	eventually(t, func() bool { return r.done() == 1 })
+	processtest.Eventually(t, func() bool { return r.done() == 1 })
 	settled(t, client)
 	stop()
 	if r.seen["0"] != 1 {
@@ -533,7 +526,7 @@ func TestRealBrokerQueueGoesOnOverAnotherConnection(t *testing.T) {
 // session is long.
 func TestRealBrokerQueueEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	admin := connect(t, b)
 	queueTopic(t, admin, 1, nil)
 	produceMany(t, admin, 0, 30, 1)
@@ -586,10 +579,10 @@ func TestRealBrokerQueueEndsWithItsContext(t *testing.T) {
 // the program's author is warned.
 func TestRealBrokerQueueLaterPartition(t *testing.T) {
 	t.Parallel()
-	b := realBroker(t)
+	b := processtest.Start(t)
 	admin := connect(t, b)
 	var log lines
-	client, err := pulsemq.Connect(within(t), b.address,
+	client, err := pulsemq.Connect(within(t), b.Clients,
 		pulsemq.ClientLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	if err != nil {
 		t.Fatal(err)
@@ -599,7 +592,7 @@ func TestRealBrokerQueueLaterPartition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { return strings.Contains(log.String(), "topic=ordres") })
+	processtest.Eventually(t, func() bool { return strings.Contains(log.String(), "topic=ordres") })
 	if err := absent.Close(within(t)); err != nil {
 		t.Error(err)
 	}
@@ -610,9 +603,10 @@ func TestRealBrokerQueueLaterPartition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		p, err := admin.Admin().DescribeQueue(within(t), "g")
-		return err == nil && len(p) == 1 && p[0].LowOffset == 1
+		processtest.Must(t, err)
+		return len(p) == 1 && p[0].LowOffset == 1
 	})
 	if _, err := admin.Admin().AlterTopic(within(t), "t",
 		pulsemq.TopicChange{Partitions: 2}); err != nil {

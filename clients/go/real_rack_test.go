@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // countedConn counts the bytes that are read.
@@ -25,16 +26,17 @@ func (c countedConn) Read(b []byte) (int, error) {
 // Consumers get all partitions from the node in their rack, and from the leaders when it is gone.
 func TestClusterReadsInTheRack(t *testing.T) {
 	const partitions, recordBytes = 3, 32 << 10
-	nodes := newNodes(t, 3)
+	c := processtest.NewCluster(t, 3, clusterSettings...)
+	nodes := c.Nodes
 	for i, n := range nodes {
-		n.flags = append(n.flags, "--set", fmt.Sprintf("broker.rack=zone%d", i))
+		n.Set(fmt.Sprintf("broker.rack=zone%d", i))
 	}
-	startAll(t, nodes...)
+	c.Start()
 	var far atomic.Int64
-	client, err := pulsemq.Connect(within(t), nodes[0].address,
+	client, err := pulsemq.Connect(within(t), nodes[0].Clients,
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, address)
-			if err == nil && address != nodes[2].address {
+			if err == nil && address != nodes[2].Clients {
 				c = countedConn{c, &far}
 			}
 			return c, err
@@ -83,7 +85,7 @@ func TestClusterReadsInTheRack(t *testing.T) {
 			t.Fatal("records go on coming from other racks")
 		}
 	}
-	if nodes[2].kill(); round() {
+	if nodes[2].Crash(); round() {
 		t.Error("records have come, and from nowhere")
 	}
 }

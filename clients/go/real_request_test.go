@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The leader of the requests is killed, and then that of the replies, each while requests are being
 // worked on. Every request gets its own reply.
 func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
-	nodes := newNodes(t, 3)
-	startAll(t, nodes...)
-	s := &attributeSite{T: t, client: connect(t, nodes[0].broker)}
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
+	s := &attributeSite{T: t, client: connect(t, nodes[0])}
 	topics := []string{"t", "replies"}
 	for _, name := range topics {
 		_, err := s.client.Admin().CreateTopic(within(t),
@@ -26,11 +26,11 @@ func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
 	s.check(err)
 	defer requester.Close()
 
-	var victim atomic.Pointer[broker]
+	var victim atomic.Pointer[processtest.Node]
 	killed := make(chan struct{}, len(topics))
 	respond := func(_ context.Context, r *pulsemq.Record) ([]byte, error) {
 		if b := victim.Swap(nil); b != nil {
-			b.kill()
+			b.Crash()
 			killed <- struct{}{}
 		}
 		return append([]byte("re "), r.Value...), nil
@@ -38,21 +38,21 @@ func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
 	defer (&queueRun{t: t}).consume(s.client, s.newProducer().Responder(respond, "replies"),
 		pulsemq.QueueConcurrency(4))()
 
-	var leader *node
+	var leader *processtest.Node
 	for _, name := range topics {
 		if leader != nil {
 			<-killed
-			startAll(t, leader)
+			leader.Start()
 		}
-		eventually(t, func() bool {
+		processtest.Eventually(t, func() bool {
 			d, err := s.client.Admin().DescribeTopic(within(t), name)
-			if err != nil || d.Partitions[0].Leader == 0 {
+			if s.check(err); d.Partitions[0].Leader == 0 {
 				return false
 			}
 			leader = nodes[d.Partitions[0].Leader-1]
 			return true
 		})
-		victim.Store(leader.broker)
+		victim.Store(leader)
 		var asking sync.WaitGroup
 		for i := range 8 {
 			asking.Go(func() {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The broker sends a large response in several frames. If the next batch exceeds the fetch size, the
@@ -11,7 +12,7 @@ import (
 func TestRealBrokerStopAtEndWithLargeFetches(t *testing.T) {
 	t.Parallel()
 	const count = 5
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 1, 0)
 	p, err := client.NewProducer()
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func within(t *testing.T) context.Context {
@@ -20,15 +21,9 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-func connect(t *testing.T, b *broker) *pulsemq.Client {
+func connect(t *testing.T, b *processtest.Node) *pulsemq.Client {
 	t.Helper()
-	client, err := pulsemq.Connect(within(t), b.address,
-		pulsemq.ClientReconnect(5*time.Millisecond, 100*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	return client
+	return processtest.Connect(t, b.Clients, pulsemq.ClientReconnect(5*time.Millisecond, 100*time.Millisecond))
 }
 
 var modes = map[string]pulsemq.ConsumerModeKind{"pull": pulsemq.ConsumerPull,
@@ -37,7 +32,7 @@ var modes = map[string]pulsemq.ConsumerModeKind{"pull": pulsemq.ConsumerPull,
 // TestRealBrokerExactly sends records of every shape with every codec and wants them back to the
 // byte.
 func TestRealBrokerExactly(t *testing.T) {
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	if _, err := client.Admin().CreateTopic(within(t),
 		pulsemq.TopicSpec{Name: "t", Partitions: 3}); err != nil {
@@ -122,7 +117,7 @@ func TestRealBrokerExactly(t *testing.T) {
 // message is stored once, in the order of sending, where its result says; consumers that read all
 // the while see the same.
 func TestRealBrokerKilled(t *testing.T) {
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	const partitions, perPartition = 4, 5000
 	if _, err := client.Admin().CreateTopic(within(t),
@@ -189,16 +184,9 @@ func TestRealBrokerKilled(t *testing.T) {
 		})
 	}
 	for kill := range 4 {
-		for want := int64((kill + 1) * partitions * perPartition / 6); acked.Load() < want &&
-			!t.Failed(); {
-			time.Sleep(time.Millisecond)
-		}
-		b.kill()
-		again, err := startBroker(b.data, b.address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		*b = *again
+		processtest.Eventually(t, func() bool { return acked.Load() >= int64((kill+1)*partitions*perPartition/6) || t.Failed() })
+		b.Crash()
+		b.Start()
 	}
 	<-sending
 	if err := p.Close(within(t)); err != nil {
@@ -209,7 +197,7 @@ func TestRealBrokerKilled(t *testing.T) {
 
 // TestRealBrokerRefuses looks at errors as a broker words them.
 func TestRealBrokerRefuses(t *testing.T) {
-	b := realBroker(t)
+	b := processtest.Start(t)
 	client := connect(t, b)
 	a := client.Admin()
 	if _, err := a.CreateTopic(within(t), pulsemq.TopicSpec{Name: "../x"}); !errors.Is(err,

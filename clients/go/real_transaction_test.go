@@ -15,12 +15,13 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The conformance scenarios cover what all SDKs share. These tests add what is specific to Go, and
 // exactly-once processing under concurrency.
 func TestRealBrokerTransactions(t *testing.T) {
-	b := realBroker(t)
+	b := processtest.Start(t)
 	for name, test := range map[string]func(*txTest){
 		"failures":  (*txTest).failuresCommitNothing,
 		"traced":    (*txTest).sendsAreTraced,
@@ -35,10 +36,10 @@ func TestRealBrokerTransactions(t *testing.T) {
 		"rebalance": (*txTest).rebalanceWaitsForTheTransaction,
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := &txTest{T: t, ctx: within(t), in: name + "-in", out: name + "-out", address: b.address,
+			x := &txTest{T: t, ctx: within(t), in: name + "-in", out: name + "-out", address: b.Clients,
 				observer: connect(t, b)}
 			var err error
-			x.client, err = pulsemq.Connect(x.ctx, b.address, pulsemq.ClientDial(x.dial))
+			x.client, err = pulsemq.Connect(x.ctx, b.Clients, pulsemq.ClientDial(x.dial))
 			x.must(err)
 			defer x.client.Close()
 			x.create(x.out, 1)
