@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A Flink job copies a topic, commits its offsets at checkpoints, and survives a broker crash.
@@ -37,7 +39,7 @@ func TestDebezium(t *testing.T) {
 		"connector.class": "io.debezium.connector.postgresql.PostgresConnector",
 		"database.hostname": "127.0.0.1", "database.port": "`+port+`", "database.user": "postgres",
 		"database.dbname": "postgres", "plugin.name": "pgoutput", "topic.prefix": "shop"}}`)
-	eventually(t, "the table's topic", func() bool {
+	processtest.Eventually(t, func() bool {
 		return strings.Contains(b.pulsectl("", "topic", "list"), "shop.public.orders")
 	})
 	read(t, b, "shop.public.orders", atStart, 1)

@@ -1,77 +1,54 @@
 package kafka
 
 import (
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// broker is a process that serves clients of Kafka.
+// broker is what a Kafka client connects to: a node of PulseMQ, or only an address.
 type broker struct {
+	*processtest.Node
 	t       *testing.T
-	folder  string
-	data    string
-	native  string // address
-	kafka   string
-	process *process.Process
+	native  string    // the address for pulsectl
+	kafka   string    // the address for Kafka clients, which stays the same through restarts
+	options []kgo.Opt // for its clients
+}
 
-	settings []string
-	options  []kgo.Opt // of its clients
+// baseSettings leave room for the large requests of Kafka's clients.
+var baseSettings = []string{"storage.journal-size=32MiB", "storage.journal-file-size=8MiB"}
+
+// withKafka gives a node that has not been started a port for Kafka clients.
+func withKafka(t *testing.T, n *processtest.Node) *broker {
+	port := freePort(t)
+	n.Set("kafka.port=" + port)
+	return &broker{Node: n, t: t, native: n.Clients, kafka: "127.0.0.1:" + port}
 }
 
 func startBroker(t *testing.T, settings ...string) *broker {
-	folder := processtest.Programs(t)
-	b := &broker{t: t, folder: folder, data: filepath.Join(t.TempDir(), "data"), settings: settings}
-	b.start("0")
-	t.Cleanup(b.kill)
+	b := withKafka(t, processtest.NewNode(t, baseSettings...))
+	b.Set(settings...)
+	b.Start()
 	return b
 }
 
-// start starts the broker and returns when it serves.
-func (b *broker) start(port string) {
-	b.t.Helper()
-	arguments := []string{"--data-dir", b.data, "--admin", "127.0.0.1:0"}
-	for _, setting := range append([]string{"network.port=0", "kafka.port=" + port,
-		"broker.pin-threads=false",
-		"memory.limit=256MiB", "storage.min-free=16MiB", "storage.journal-size=64MiB",
-		"storage.journal-file-size=8MiB", "log.format=json"}, b.settings...) {
-		arguments = append(arguments, "--set", setting)
-	}
-	p, err := process.Start(processtest.Broker(b.t), b.data+".log", arguments...)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	b.process, b.native, b.kafka = p, p.Address, p.Kafka
-}
-
-// kill ends the process as a crash does.
-func (b *broker) kill() { b.process.Destroy() }
-
-// restart kills the broker, and starts it at the same address for Kafka's clients.
+// restart kills the broker if it is running, and starts it again.
 func (b *broker) restart() {
-	_, port, _ := strings.Cut(b.kafka, ":")
-	b.kill()
-	b.start(port)
+	b.Destroy()
+	b.Start()
 }
 
-// pulsectl runs the native client.
+// pulsectl runs a command once, and returns both of its output streams.
 func (b *broker) pulsectl(input string, arguments ...string) string {
 	b.t.Helper()
-	command := exec.Command(filepath.Join(b.folder, "pulsectl"),
-		append([]string{"--brokers", b.native}, arguments...)...)
-	command.Stdin = strings.NewReader(input)
-	out, err := command.CombinedOutput()
-	if err != nil {
-		b.t.Fatalf("pulsectl %v: %v\n%s", arguments, err, out)
+	r := processtest.Pulsectl(b.t, b.native).With(arguments...).Try("", input)
+	if r.Code != 0 {
+		b.t.Fatalf("pulsectl %v returns %v", arguments, r)
 	}
-	return string(out)
+	return r.Output + r.Stderr
 }
 
 // answerWait is far more than anything takes that works.
-const answerWait = 2 * time.Minute
+const answerWait = processtest.Patience

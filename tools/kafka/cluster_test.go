@@ -1,13 +1,12 @@
 package kafka
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // startCluster starts nodes 1 to 3, whose topics have three replicas, the last with more settings.
@@ -15,26 +14,12 @@ func startCluster(t *testing.T, last ...string) []*broker { return startClusterW
 
 // startClusterWith is like startCluster, and also takes settings for all nodes.
 func startClusterWith(t *testing.T, all, last []string) []*broker {
-	var nodes []*broker
-	var seeds []string
-	for id := 1; id <= 3; id++ {
-		listen := "127.0.0.1:" + freePort(t)
-		settings := []string{fmt.Sprint("broker.node-id=", id), "cluster.listen=" + listen,
-			"network.port=" + freePort(t), "kafka.port=" + freePort(t), "replication.factor=3"}
-		settings = append(settings, all...)
-		if id > 1 {
-			settings = append(settings, "cluster.seeds="+strings.Join(seeds, ","))
-		}
-		if id == 3 {
-			settings = append(settings, last...)
-		}
-		nodes, seeds = append(nodes, startBroker(t, settings...)), append(seeds, listen)
-	}
+	c := processtest.NewCluster(t, 1, slices.Concat(baseSettings, []string{"replication.factor=3"}, all)...)
+	nodes := []*broker{withKafka(t, c.Nodes[0]), withKafka(t, c.Add()), withKafka(t, c.Add())}
+	nodes[2].Set(last...)
+	c.Start() // node 1 is the only seed, so node 3 may listen anywhere
 	for _, b := range nodes {
 		awaitBrokers(t, b, 3)
-	}
-	if err := process.AwaitVoters(nodes[0].native); err != nil {
-		t.Fatal(err)
 	}
 	return nodes
 }
@@ -42,7 +27,7 @@ func startClusterWith(t *testing.T, all, last []string) []*broker {
 func awaitBrokers(t *testing.T, b *broker, count int) (m *kmsg.MetadataResponse) {
 	t.Helper()
 	c := dial(t, b.kafka)
-	eventually(t, fmt.Sprint(count, " brokers"), func() bool {
+	processtest.Eventually(t, func() bool {
 		m = c.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
 		return len(m.Brokers) == count
 	})
@@ -53,7 +38,7 @@ func awaitBrokers(t *testing.T, b *broker, count int) (m *kmsg.MetadataResponse)
 func coordinatorOf(t *testing.T, nodes []*broker, group string) (it, other *broker) {
 	var id int32
 	c := dial(t, nodes[0].kafka)
-	eventually(t, "a coordinator", func() bool {
+	processtest.Eventually(t, func() bool {
 		id = c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse).NodeID
 		return id > 0
 	})
@@ -71,14 +56,14 @@ func TestClusterFailover(t *testing.T) {
 	awaitCommitted(t, admin, "billing", "orders", 3)
 	before := awaitBrokers(t, b, 3).Topics[0].Partitions
 
-	testTransactionFailover(t, b, coordinator.kill)
+	testTransactionFailover(t, b, coordinator.Crash)
 	consume(t, member, spread(t, b, "orders", "d", "e", "f")...)
 	awaitBrokers(t, b, 2)
 	// The first client would go on asking the coordinator that it knows.
 	awaitCommitted(t, newClient(t, b), "billing", "orders", 6)
 	dead := int32(slices.Index(nodes, coordinator) + 1)
 	for i, old := range before {
-		eventually(t, "a living leader that tells where the old epoch ends", func() bool {
+		processtest.Eventually(t, func() bool {
 			p := awaitBrokers(t, b, 2).Topics[0].Partitions[i]
 			if p.Leader < 0 || p.Leader == dead {
 				return false

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 var record = flag.Bool("record", false, "write "+answersOfKafka+" anew, from a real Kafka")
@@ -64,12 +66,12 @@ func startKafka(t *testing.T, settings ...string) conn {
 	launch(t, append([]string{"./run-kafka", installed(t), t.TempDir(), port, freePort(t),
 		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1",
 		"transaction.state.log.num.partitions=1"}, settings...)...)
-	eventually(t, "Kafka's port", func() bool {
+	processtest.Eventually(t, func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && c.Close() == nil
 	})
 	c := dial(t, "127.0.0.1:"+port)
-	eventually(t, "Kafka's coordinator and producer ids", func() bool {
+	processtest.Eventually(t, func() bool {
 		c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
 		return c.ask(&kmsg.OffsetFetchRequest{Version: 2,
 			Group: "g"}).(*kmsg.OffsetFetchResponse).ErrorCode == 0 &&
@@ -81,7 +83,7 @@ func startKafka(t *testing.T, settings ...string) conn {
 
 // awaitTransactions waits until a single broker's transaction coordinators are ready.
 func awaitTransactions(c conn) {
-	eventually(c.t, "the transaction coordinators", func() bool {
+	processtest.Eventually(c.t, func() bool {
 		return c.ask(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorType: 1,
 			CoordinatorKey: "t"}).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 &&
 			c.ask(&kmsg.ListTransactionsRequest{}).(*kmsg.ListTransactionsResponse).ErrorCode == 0

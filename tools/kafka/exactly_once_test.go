@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // In these tests a framework processes a topic while first its process and then brokers are killed.
@@ -90,7 +92,7 @@ func (f *flinkJob) restore() *program {
 	}
 	id, path := f.latestCheckpoint()
 	app := launch(f.t, append(command, path)...)
-	eventually(f.t, fmt.Sprint("Flink to restore checkpoint ", id), func() bool {
+	processtest.Eventually(f.t, func() bool {
 		return slices.Contains(app.printed(), fmt.Sprint("restored=", id))
 	})
 	return app
@@ -114,7 +116,7 @@ func (f *flinkJob) latestCheckpoint() (id int, path string) {
 func (f *flinkJob) commitFromNewProcess() {
 	hold := filepath.Join(f.checkpoints, "hold")
 	must(f.t, os.WriteFile(hold, nil, 0o600))
-	eventually(f.t, "a checkpoint whose commit is held back", func() bool {
+	processtest.Eventually(f.t, func() bool {
 		f.output.poll() // keeps the input flowing
 		id, _ := f.latestCheckpoint()
 		return slices.Contains(f.app.printed(), fmt.Sprint("held=", id))
@@ -122,12 +124,12 @@ func (f *flinkJob) commitFromNewProcess() {
 	f.kill()
 	must(f.t, os.Remove(hold))
 	var pending openTransaction
-	eventually(f.t, "the checkpoint's open transaction", func() (found bool) {
+	processtest.Eventually(f.t, func() (found bool) {
 		pending, found = f.findOpenTransaction()
 		return found
 	})
 	for _, b := range f.nodes {
-		b.kill()
+		b.Crash()
 	}
 	var restarts sync.WaitGroup
 	for _, b := range f.nodes {

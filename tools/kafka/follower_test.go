@@ -10,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // batchSource remembers the node that the last batch came from.
@@ -43,7 +44,7 @@ func TestFollowerFetchingAndLeaderHints(t *testing.T) {
 		return source.node.Load()
 	}
 	for partition := range int32(3) {
-		eventually(t, "records from node 3", func() bool { return pass(producer, partition) == 3 })
+		processtest.Eventually(t, func() bool { return pass(producer, partition) == 3 })
 	}
 
 	// This producer cannot refresh its metadata in time, so only a hint leads it to the new leader.
@@ -55,13 +56,13 @@ func TestFollowerFetchingAndLeaderHints(t *testing.T) {
 	transferLeader(t, nodes[0], "orders", 0, uint32(leader%2+1))
 	// An error without a hint would stall that producer, so wait until the old leader knows of the
 	// transfer and the new one serves.
-	eventually(t, "a new epoch in the old leader's metadata", func() bool {
+	processtest.Eventually(t, func() bool {
 		return awaitBrokers(t, nodes[leader-1], 3).Topics[0].Partitions[0].LeaderEpoch > epoch
 	})
 	pass(producer, 0)
 	pass(hinted, 0)
 
-	nodes[2].kill()
+	nodes[2].Crash()
 	for partition := range int32(3) {
 		pass(producer, partition)
 	}

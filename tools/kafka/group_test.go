@@ -1,13 +1,17 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 var atStart = kgo.NewOffset().AtStart()
@@ -28,34 +32,30 @@ func spread(t *testing.T, b *broker, topic string, values ...string) []string {
 // awaitCommitted waits until the offsets of a group in a topic add up to a sum.
 func awaitCommitted(t *testing.T, c *kgo.Client, group, topic string, sum int) {
 	t.Helper()
-	var response *kmsg.OffsetFetchResponse
-	var err error
-	defer func() {
-		if t.Failed() {
-			t.Logf("committed: %+v, %v", response, err)
+	processtest.Eventually(t, func() error {
+		response, err := (&kmsg.OffsetFetchRequest{Group: group}).RequestWith(within(t), c)
+		if err != nil {
+			return err
 		}
-	}()
-	eventually(t, "commits", func() bool {
-		response, err = (&kmsg.OffsetFetchRequest{Group: group}).RequestWith(within(t), c)
-		left := int64(sum)
-		for i := 0; err == nil && i < len(response.Topics); i++ {
-			for _, p := range response.Topics[i].Partitions {
-				if response.Topics[i].Topic == topic {
+		left, err := int64(sum), kerr.ErrorForCode(response.ErrorCode)
+		for _, committed := range response.Topics {
+			for _, p := range committed.Partitions {
+				if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); committed.Topic == topic {
 					left -= p.Offset
 				}
 			}
 		}
-		return left == 0
-	})
+		return cmp.Or(err, processtest.Want(left == 0, "the offsets don't add up to %d: %+v", sum, response))
+	}, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator)
 }
 
 // awaitMembers waits until a group is stable, with so many members that have partitions.
 func awaitMembers(t *testing.T, c *kgo.Client, group string, count int) {
 	t.Helper()
-	eventually(t, "a stable group", func() bool {
+	processtest.Eventually(t, func() bool {
 		response, err := (&kmsg.DescribeGroupsRequest{Groups: []string{group}}).RequestWith(within(t),
 			c)
-		if err != nil || response.Groups[0].State != "Stable" {
+		if must(t, err); response.Groups[0].State != "Stable" {
 			return false
 		}
 		members := response.Groups[0].Members
@@ -87,9 +87,7 @@ func consume(t *testing.T, member *kgo.Client, want ...string) {
 	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Fatalf("read %s, want %s", got, want)
 	}
-	eventually(t, "a commit", func() bool {
-		return member.CommitUncommittedOffsets(within(t)) == nil
-	})
+	must(t, member.CommitUncommittedOffsets(within(t)))
 }
 
 // A group is the same through both protocols: pulsectl shows Kafka's members, and each kind of

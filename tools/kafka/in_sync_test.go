@@ -3,7 +3,6 @@ package kafka
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A node that is heard and gets no records is not in sync, also to a node that does not lead.
@@ -26,7 +27,7 @@ func TestReplicasInSync(t *testing.T) {
 		t.Helper()
 		for _, b := range nodes {
 			c := dial(t, b.kafka)
-			eventually(t, fmt.Sprint("in sync: ", want), func() bool {
+			processtest.Eventually(t, func() bool {
 				m := c.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
 				return len(m.Brokers) == 3 && len(m.Topics) == 1 &&
 					!slices.ContainsFunc(m.Topics[0].Partitions,

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // TestMigrationFromKafka follows docs/migrate/kafka.md. It moves a running consumer group from a real
@@ -39,7 +41,7 @@ func TestMigrationFromKafka(t *testing.T) {
 	run.await(`progress topics=3 problems=0 .* messages=[1-9]`)
 	must(t, run.Process.Kill())
 	run = mirror("run", "--interval", "100ms")
-	eventually(t, "the group's offsets in PulseMQ", func() bool {
+	processtest.Eventually(t, func() bool {
 		return strings.Contains(pulsemq.pulsectl("", "group", "list"), "billing")
 	})
 	mirror("status").expect(0, "orders     mirroring  3")
@@ -78,7 +80,7 @@ func TestMigrationFromKafka(t *testing.T) {
 	orders.write()
 	orders.end(true)
 	stopBilling = billing.start(pulsemq)
-	eventually(t, "the group to process all orders", func() bool { return billing.count() >= len(orders.committed) })
+	processtest.Eventually(t, func() bool { return billing.count() >= len(orders.committed) })
 	stopBilling()
 	for _, order := range orders.committed {
 		if n := billing.processed[order]; n != 1 {
@@ -232,7 +234,7 @@ func writeCompactedTopic(t *testing.T, b *broker, topic string) {
 	// Kafka doesn't compact the newest segment. Each of these messages has a new key, so a later
 	// compaction has nothing more to remove.
 	n := 0
-	eventually(t, "Kafka's compaction", func() bool {
+	processtest.Eventually(t, func() bool {
 		n++
 		send(fmt.Sprint("filler-", n))
 		return len(committedMessages(t, b, topic, 1)) == 5+n

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // mirrorCommand is a pulsectl mirror command that runs in the background.
@@ -22,7 +24,7 @@ type mirrorCommand struct {
 
 func (b *broker) startMirror(arguments ...string) *mirrorCommand {
 	ctx, cancel := context.WithTimeout(b.t.Context(), 5*answerWait)
-	c := &mirrorCommand{exec.CommandContext(ctx, filepath.Join(b.folder, "pulsectl"),
+	c := &mirrorCommand{exec.CommandContext(ctx, b.Ctl.Program,
 		slices.Concat([]string{"--brokers", b.native, "--timeout", answerWait.String(), "mirror"}, arguments)...),
 		b.t, filepath.Join(b.t.TempDir(), "output")}
 	output, err := os.Create(c.output)
@@ -47,7 +49,7 @@ func (c *mirrorCommand) said() string {
 // await waits until the output matches a pattern, and returns the match.
 func (c *mirrorCommand) await(pattern string) (match string) {
 	c.t.Helper()
-	eventually(c.t, "the output "+pattern, func() bool {
+	processtest.Eventually(c.t, func() bool {
 		match = regexp.MustCompile(pattern).FindString(c.said())
 		return match != ""
 	})
@@ -71,9 +73,8 @@ func (c *mirrorCommand) expect(code int, texts ...string) {
 func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	source, destination := startSecured(t), startSecured(t)
 	sourceFiles, destinationFiles := filepath.Dir(source.ca), filepath.Dir(destination.ca)
-	source.settings = append(source.settings, "tls.client-ca-file="+source.ca)
+	source.Set("tls.client-ca-file=" + source.ca)
 	source.restart()
-	source.native = "unix:" + filepath.Join(source.data, "admin.sock")
 	source.pulsectl("", "topic", "create", "orders")
 	source.pulsectl("a\nb\nc\n", "produce", "orders")
 	source.pulsectl("", "consume", "orders", "--group", "billing", "--count", "2")
@@ -87,7 +88,7 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	destination.pulsectl("", "grant", "consume", "*", "--to", "app")
 	destination.pulsectl("", "grant", "manage", "*", "--on", "group", "--to", "app")
 	mirror := func(command string, arguments ...string) *mirrorCommand {
-		return destination.startMirror(slices.Concat([]string{command, "--brokers", destination.process.Address,
+		return destination.startMirror(slices.Concat([]string{command, "--brokers", destination.Address,
 			"--ca", destination.ca, "--user", "app", "--secret-file", destinationFiles + "/app",
 			"--from", "kafka://" + source.kafka}, arguments)...)
 	}

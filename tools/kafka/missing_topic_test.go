@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestMissingTopicRaisesAWarning(t *testing.T) {
@@ -24,11 +25,11 @@ func TestMissingTopicRaisesAWarning(t *testing.T) {
 		})
 	}
 	c := dial(t, b.kafka)
-	eventually(t, "the warning", func() bool {
+	processtest.Eventually(t, func() bool {
 		c.ask(&kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
 			Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}})
 		return warned()
 	})
 	createTopic(t, newClient(t, b), "orders", 1)
-	eventually(t, "the end of the warning", func() bool { return !warned() })
+	processtest.Eventually(t, func() bool { return !warned() })
 }

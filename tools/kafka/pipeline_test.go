@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // pipeline is the harness of the exactly-once tests. It feeds the numbers 0, 1, 2 and so on to the
@@ -49,11 +51,6 @@ func newPipeline(t *testing.T) *pipeline {
 	t.Parallel()
 	p := &pipeline{t: t, nodes: startCluster(t)}
 	p.addresses = p.nodes[0].kafka + "," + p.nodes[1].kafka + "," + p.nodes[2].kafka
-	t.Cleanup(func() {
-		for i := 0; t.Failed() && i < len(p.nodes); i++ {
-			t.Logf("the log of node %d ends with\n%s", i+1, p.nodes[i].process.Said())
-		}
-	})
 	createTopic(t, p.client(), "input", pipelinePartitions)
 	createTopic(t, p.client(), "output", pipelinePartitions)
 	p.output = p.readCommitted()
@@ -103,7 +100,7 @@ func (p *pipeline) run(start func() *program) {
 func (p *pipeline) awaitProgress(when string) {
 	p.t.Helper()
 	count, began := p.sent.Load()+20, time.Now()
-	eventually(p.t, "output "+when, func() bool { return p.output.poll() >= count })
+	processtest.Eventually(p.t, func() error { return processtest.Want(p.output.poll() >= count, "no output %s", when) })
 	p.t.Logf("%s: %d inputs were processed after %.1f s", when, count, time.Since(began).Seconds())
 }
 
@@ -141,7 +138,7 @@ func (p *pipeline) killBrokers() {
 		lost := slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return holders[role] != victim })
 		roles = without(roles, lost)
 
-		victim.kill()
+		victim.Crash()
 		must(p.t, p.app.Process.Signal(syscall.SIGCONT))
 		p.awaitProgress("after killing the " + strings.Join(lost, " and "))
 		victim.restart()
@@ -161,7 +158,7 @@ type openTransaction struct {
 
 // freezeInTransaction suspends the application at a moment when it has an open transaction.
 func (p *pipeline) freezeInTransaction() (open openTransaction) {
-	eventually(p.t, "an open transaction", func() (found bool) {
+	processtest.Eventually(p.t, func() (found bool) {
 		p.output.poll() // keeps the input flowing
 		must(p.t, p.app.Process.Signal(syscall.SIGSTOP))
 		if open, found = p.findOpenTransaction(); !found {
@@ -225,7 +222,7 @@ func (p *pipeline) expectUncommitted(at position) {
 // isCommitted waits until the read_committed consumer has passed a position, and reports whether it
 // got a record there.
 func (p *pipeline) isCommitted(at position) bool {
-	eventually(p.t, "the end of the interrupted transaction", func() bool {
+	processtest.Eventually(p.t, func() bool {
 		p.output.poll()
 		return p.output.next[at.partition] > at.offset
 	})
@@ -238,7 +235,7 @@ func (p *pipeline) isCommitted(at position) bool {
 // once. That consumer reaches the end only if no transaction is left open. It returns the records.
 func (p *pipeline) finish() []*kgo.Record {
 	p.stopInput()
-	eventually(p.t, "the last output", func() bool { return p.output.poll() == p.sent.Load() })
+	processtest.Eventually(p.t, func() bool { return p.output.poll() == p.sent.Load() })
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "output"}}
 	for partition := range int32(pipelinePartitions) {
@@ -246,10 +243,11 @@ func (p *pipeline) finish() []*kgo.Record {
 			kmsg.ListOffsetsRequestTopicPartition{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: -1})
 	}
 	admin, again := p.client(), p.readCommitted()
-	eventually(p.t, "a new consumer at the end of the output", func() bool {
+	processtest.Eventually(p.t, func() bool {
 		again.poll()
 		ends, err := request.RequestWith(within(p.t), admin)
-		return err == nil && !slices.ContainsFunc(ends.Topics[0].Partitions,
+		must(p.t, err)
+		return !slices.ContainsFunc(ends.Topics[0].Partitions,
 			func(end kmsg.ListOffsetsResponseTopicPartition) bool {
 				return end.ErrorCode != 0 || again.next[end.Partition] < end.Offset
 			})

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // installed is the folder that ./install has filled. Tests that need it are skipped without.
@@ -73,18 +74,4 @@ func run(t *testing.T, command ...string) string {
 	return output
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(answerWait); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-	}
-}
+var must = processtest.Must

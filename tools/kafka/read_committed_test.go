@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // sendTo produces values to one partition of the topic "orders".
@@ -53,11 +52,7 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 	expectOutput("", "consume", "orders", "--from", "2")
 
 	directory := t.TempDir()
-	out, err := exec.Command(filepath.Join(b.folder, "pulsectl"), "--brokers", b.native, "--timeout", "2s",
-		"backup", directory).CombinedOutput()
-	if err == nil {
-		t.Errorf("the backup did not wait for the transaction: %s", out)
-	}
+	b.Ctl.Expect("--timeout 2s backup "+directory, "1 transaction") // it waits for the transaction
 
 	must(t, producer.EndTransaction(within(t), kgo.TryCommit))
 	must(t, producer.BeginTransaction())
@@ -72,9 +67,10 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 	client, err := pulsemq.Connect(within(t), b.native)
 	must(t, err)
 	defer client.Close()
-	eventually(t, "no lag", func() bool {
+	processtest.Eventually(t, func() bool {
 		offsets, err := client.Admin().GroupOffsets(within(t), "readers")
-		return err == nil && len(offsets) == 1 && offsets[0].Lag() == 0
+		must(t, err)
+		return len(offsets) == 1 && offsets[0].Lag() == 0
 	})
 
 	b.pulsectl("", "topic", "delete", "orders")
@@ -100,7 +96,7 @@ func TestFollowerServesBothIsolationLevels(t *testing.T) {
 	}
 	committed, committedFrom := nearby(kgo.ReadCommitted())
 	uncommitted, uncommittedFrom := nearby(kgo.ReadUncommitted())
-	eventually(t, "records from the follower", func() bool {
+	processtest.Eventually(t, func() bool {
 		sendTo(t, plain, 0, "plain")
 		expectPolled(t, committed, "plain")
 		expectPolled(t, uncommitted, "plain")

@@ -1,12 +1,13 @@
 package kafka
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A topic that asks for 2 replicas gets 3, and reassignments change its factor and its nodes.
@@ -38,7 +39,7 @@ func TestReplicationFactorAndReassignments(t *testing.T) {
 	}
 	for _, want := range [][][]int32{{{3}, {2}}, {{1, 2, 3}, {1, 2, 3}}} {
 		must(t, reassign(want...))
-		eventually(t, fmt.Sprint("replicas ", want), func() bool {
+		processtest.Eventually(t, func() bool {
 			pending := c.ask(&kmsg.ListPartitionReassignmentsRequest{})
 			return len(pending.(*kmsg.ListPartitionReassignmentsResponse).Topics) == 0 &&
 				slices.EqualFunc(awaitBrokers(t, nodes[0], 3).Topics[0].Partitions, want,
@@ -65,20 +66,13 @@ func TestOffsetFetchNeedsConfirmedLeader(t *testing.T) {
 			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
 		}).(*kmsg.OffsetFetchResponse).ErrorCode)
 	}
-	// An election may move the coordinator or the leader at any time.
-	eventually(t, "a coordinator that leads partition 0", func() bool {
-		coordinator, _ = coordinatorOf(t, nodes, "billing")
-		transferLeader(t, coordinator, "orders", 0, uint32(slices.Index(nodes, coordinator)+1))
-		c = dial(t, coordinator.kafka)
-		err := fetch()
-		if !kerr.IsRetriable(err) {
-			must(t, err)
-		}
-		return err == nil
-	})
+	coordinator, _ = coordinatorOf(t, nodes, "billing")
+	transferLeader(t, coordinator, "orders", 0, uint32(slices.Index(nodes, coordinator)+1))
+	c = dial(t, coordinator.kafka)
+	processtest.Eventually(t, fetch, kerr.CoordinatorLoadInProgress)
 	for _, b := range nodes {
 		if b != coordinator {
-			must(t, b.process.Halt()) // a kill would close the links, which the leader notices
+			must(t, b.Halt()) // a kill would close the links, which the leader notices
 		}
 	}
 	if err := fetch(); !kerr.IsRetriable(err) {

@@ -64,7 +64,7 @@ func TestEnableAuthenticationWithoutDowntime(t *testing.T) {
 	}
 	pass("before")
 
-	s.settings[0] = "security.login=required"
+	s.Set("security.login=required")
 	s.restart()
 	pass("after")
 	if _, err := s.dial().try(&kmsg.MetadataRequest{Version: 1}); err == nil {

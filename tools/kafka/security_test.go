@@ -31,16 +31,13 @@ type secured struct {
 }
 
 func startSecured(t *testing.T, settings ...string) *secured {
-	programs := processtest.Programs(t)
 	folder := t.TempDir()
-	(&broker{t: t, folder: programs, native: "unix:" + folder}).pulsectl("", "tls", "issue",
-		"localhost",
-		"127.0.0.1", "--dir", folder)
+	processtest.Pulsectl(t, "unix:"+folder).Run("tls issue localhost 127.0.0.1 --dir " + folder)
 	s := &secured{ca: folder + "/ca.pem",
 		tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"},
 		broker: startBroker(t, append(settings, "tls.cert-file="+folder+"/localhost.pem",
 			"tls.key-file="+folder+"/localhost.key")...)}
-	s.native = "unix:" + filepath.Join(s.data, "admin.sock")
+	s.native = "unix:" + filepath.Join(s.Data, "admin.sock")
 	s.pulsectl("", "user", "create", "ops", "--admin", "--save", folder+"/ops")
 	s.pulsectl("", "user", "create", "app", "--save", folder+"/app")
 	s.tls.RootCAs.AppendCertsFromPEM([]byte(strings.Join(lines(t, s.ca), "\n")))

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // shareFromTheStart has share group "workers" begin with the oldest records.
@@ -110,7 +112,7 @@ func TestShareOffsets(t *testing.T) {
 			t.Fatalf("a seek beside a member: %v", err)
 		}
 		worker.Close()
-		eventually(t, "an empty group", func() bool { return seek(4) == kerr.OffsetOutOfRange })
+		processtest.Eventually(t, func() bool { return seek(4) == kerr.OffsetOutOfRange })
 	}
 	must(t, seek(2))
 	beginsWith("c")

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // smokeClient is a program of the folder smoke. Each knows two verbs, for topic and group "smoke":
@@ -97,7 +99,7 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 		t.Helper()
 		want = append(want, more...)
 		var got []string
-		eventually(t, what, func() bool {
+		processtest.Eventually(t, func() bool {
 			got = nil
 			for _, m := range members {
 				got = append(got, m.printed()...)
@@ -117,7 +119,7 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 	members = append(members, launch(t, command("consume")...))
 	awaitMembers(t, admin, "smoke", 2)
 	expect("after the rebalance", spread(t, b, "smoke", duringRebalance...)...)
-	eventually(t, "the second member's part", func() bool { return len(members[1].printed()) == 2 })
+	processtest.Eventually(t, func() bool { return len(members[1].printed()) == 2 })
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
 	b.restart()
 	expect("after the restart", spread(t, b, "smoke", duringRestart...)...)
@@ -159,7 +161,7 @@ func TestSmokeTransactions(t *testing.T) {
 					awaitMembers(t, admin, "smoke", 1)
 				}
 				spread(t, b, "smoke", value)
-				eventually(t, "the commit of "+value, func() bool { return len(p.printed()) > i })
+				processtest.Eventually(t, func() bool { return len(p.printed()) > i })
 				awaitCommitted(t, admin, "smoke", "smoke", i+1)
 			}
 			expectValues(t, b, "output", "a b c d", readCommitted)

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +18,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // Every kind of reader gets exactly the committed records of a topic that is mostly in the bucket.
@@ -70,12 +69,12 @@ func TestOffloadedRecordsOnAFollower(t *testing.T) {
 				{CurrentLeaderEpoch: -1, FetchOffset: offset, PartitionMaxBytes: 1}}}},
 		}).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	}
-	eventually(t, "a redirect to the leader", func() bool {
+	processtest.Eventually(t, func() bool {
 		p := fetch(0)
 		return p.ErrorCode == 0 && p.PreferredReadReplica == leader
 	})
 	sendTo(t, producer, 0, "local") // any earlier, it could keep the uploaded segment on the disk
-	eventually(t, "the local record from the follower", func() bool { return len(fetch(2).RecordBatches) > 0 })
+	processtest.Eventually(t, func() bool { return len(fetch(2).RecordBatches) > 0 })
 	expectPolled(t, newClient(t, nodes[0], kgo.ConsumeTopics("orders"), kgo.Rack("near")), large, large, "local")
 }
 
@@ -219,12 +218,5 @@ func (o *offloadedTopic) testHTTP(t *testing.T) {
 
 func (o *offloadedTopic) get(t *testing.T, path string) []byte {
 	t.Helper()
-	response, err := http.Get("http://" + o.process.Admin + path)
-	must(t, err)
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if must(t, err); response.StatusCode != http.StatusOK {
-		t.Fatalf("GET %s: %s: %s", path, response.Status, body)
-	}
-	return body
+	return []byte(o.API().Expect("GET "+path, "200"))
 }

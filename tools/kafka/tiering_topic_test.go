@@ -13,6 +13,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -81,10 +82,11 @@ func newOffloadedTopic(t *testing.T) *offloadedTopic {
 // await waits until a condition is true for every partition.
 func (o *offloadedTopic) await(t *testing.T, what string, holds func(pulsemq.RemotePartition) bool) {
 	t.Helper()
-	eventually(t, what, func() bool {
+	processtest.Eventually(t, func() error {
 		topics, err := o.client.Admin().DescribeRemote(within(t), "orders")
 		must(t, err)
-		return !slices.ContainsFunc(topics[0].Partitions, func(p pulsemq.RemotePartition) bool { return !holds(p) })
+		return processtest.Want(!slices.ContainsFunc(topics[0].Partitions, func(p pulsemq.RemotePartition) bool { return !holds(p) }),
+			"waiting for %s: %+v", what, topics[0])
 	})
 }
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -8,7 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // tool runs one of Kafka's against the broker.
@@ -58,7 +63,7 @@ func testStreams(t *testing.T, class, store string) {
 	for _, count := range []int{2, 4} {
 		spread(t, b, "smoke", "word", "word")
 		app := launch(t, java(t, "kafka", class, b.kafka, t.TempDir())...)
-		eventually(t, "the count", func() bool {
+		processtest.Eventually(t, func() bool {
 			return slices.Contains(app.printed(), fmt.Sprint("word=", count))
 		})
 		awaitCommitted(t, admin, "smoke", "smoke", count)
@@ -94,12 +99,11 @@ func configureConnect(t *testing.T, addresses string, replicas int, settings ...
 }
 
 func createConnector(t *testing.T, rest, connector string) {
-	eventually(t, "a connector", func() bool {
-		response, err := http.Post(rest+"/connectors", "application/json",
-			strings.NewReader(connector))
-		return err == nil && response.Body.Close() == nil &&
-			response.StatusCode == http.StatusCreated
-	})
+	processtest.Eventually(t, func() error {
+		r, err := process.Request(t.Context(), rest, "GET /health", nil)
+		return cmp.Or(err, processtest.Want(r.Code == http.StatusOK, "Kafka Connect is starting: %v", r))
+	}, syscall.ECONNREFUSED)
+	processtest.API{T: t, Base: rest}.Expect("POST /connectors "+connector, "201")
 }
 
 // A distributed Connect worker makes its topics, forms its group and runs a connector.

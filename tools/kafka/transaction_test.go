@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // transactionProtocols has the client options for both of Kafka's transaction protocols.
@@ -97,7 +99,7 @@ func testCommitAndAbort(t *testing.T, b *broker, name string) {
 	if l := listed.TransactionStates; len(l) != 1 || l[0].TransactionalID != name {
 		t.Errorf("the transaction is listed as %+v", listed)
 	}
-	eventually(t, "the open transaction to be the producer's oldest", func() bool {
+	processtest.Eventually(t, func() bool {
 		producers, err := (&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{
 			{Topic: name, Partitions: []int32{0}}}}).RequestWith(within(t), c)
 		must(t, err)
