@@ -88,7 +88,7 @@ func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 	sent, acked := c.counts()
 	s.say("%s: %d kills: %d sent, %d acknowledged, %d read back", filepath.Base(s.folder), kills,
 		sent, acked, records)
-	return b.sound()
+	return b.checkHealth()
 }
 
 // ackedKillOnce is one kill: its connection is one of its own without retries, so that nothing is
@@ -142,7 +142,7 @@ func ackedKillOnce(ctx context.Context, s *env, b *broker, ledgers []*ledger, si
 		}
 		r = <-results
 	}
-	if err := b.restart(); err != nil {
+	if err := b.start(); err != nil {
 		return err
 	}
 	after, err := pulsemq.Connect(ctx, "mq://"+b.Address)

@@ -1,14 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +16,7 @@ const (
 	// brokerReadyWait bounds a start. The machine may be busy with other things.
 	brokerReadyWait = 2 * time.Minute
 
-	// metricWait is how long a metric may take to appear, or to reflect an event.
+	// metricWait is how long a metric may take to reflect an event.
 	metricWait = 30 * time.Second
 )
 
@@ -45,7 +42,7 @@ func newBroker(s *env, sets ...string) *broker {
 			"storage.journal-size=16MiB", "storage.journal-file-size=4MiB",
 			"storage.flush-bytes=64KiB", "storage.min-free=1MiB",
 			"storage.retention-interval=200ms", "memory.limit=256MiB", "broker.pin-threads=false",
-			"broker.shards=1", "broker.reactors=1",
+			"broker.shards=1", "broker.reactors=1", "kafka.port=off",
 		}, sets...),
 	}
 }
@@ -59,9 +56,7 @@ func (b *broker) launch() (err error) {
 	}
 	program, arguments := b.program, []string{"--data-dir", b.data, "--listen", b.listen, "--admin",
 		"127.0.0.1:0"}
-	for _, set := range b.sets {
-		arguments = append(arguments, "--set", set)
-	}
+	arguments = append(arguments, process.Set(b.sets...)...)
 	if len(b.limits) > 0 {
 		self, err := os.Executable()
 		if err != nil {
@@ -89,9 +84,6 @@ func (b *broker) start() error {
 // serves waits until a launched broker serves.
 func (b *broker) serves() error { return b.Ready(brokerReadyWait) }
 
-// restart starts it again after it was ended.
-func (b *broker) restart() error { return b.start() }
-
 // end makes sure that nothing of it is left.
 func (b *broker) end() {
 	if b.Process != nil {
@@ -101,58 +93,16 @@ func (b *broker) end() {
 
 // page gets a page of the operators' port.
 func (b *broker) page(path string) (status int, text string, err error) {
-	client := http.Client{Timeout: 10 * time.Second}
-	answer, err := client.Get("http://" + b.Admin + path)
-	if err != nil {
-		return 0, "", err
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	return answer.StatusCode, string(body), err
-}
-
-// metric is the sum of all series of a name on the metrics page. It waits for the metric to appear,
-// because the page leaves out a shard that is slow to publish its first snapshot.
-func (b *broker) metric(name string) (float64, error) {
-	for deadline := time.Now().Add(metricWait); ; time.Sleep(20 * time.Millisecond) {
-		_, text, err := b.page("/metrics")
-		if err != nil {
-			return 0, err
-		}
-		if sum, found, err := sumSeries(text, name); found || err != nil {
-			return sum, err
-		}
-		if time.Now().After(deadline) {
-			return 0, fmt.Errorf("the metrics page has no %s", name)
-		}
-	}
+	r, err := process.Request(context.Background(), "http://"+b.Admin, "GET "+path, nil)
+	return r.Code, r.Output, err
 }
 
 // awaitMetric waits until a metric is at least the given value.
 func (b *broker) awaitMetric(ctx context.Context, name string, least int) error {
-	return eventually(ctx, metricWait, func() error {
-		value, err := b.metric(name)
-		if err == nil && value < float64(least) {
-			err = fmt.Errorf("%s is %v, want at least %d", name, value, least)
-		}
-		return err
+	return process.Poll(ctx, metricWait, func() error {
+		value, err := b.Metric(name)
+		return cmp.Or(err, process.Want(value >= float64(least), "%s is %v, want at least %d", name, value, least))
 	})
-}
-
-func sumSeries(page, name string) (sum float64, found bool, err error) {
-	for line := range strings.Lines(page) {
-		rest, ok := strings.CutPrefix(line, name)
-		if !ok || rest[0] != ' ' && rest[0] != '{' {
-			continue
-		}
-		fields := strings.Fields(rest)
-		value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
-		if err != nil {
-			return 0, false, err
-		}
-		sum, found = sum+value, true
-	}
-	return sum, found, nil
 }
 
 // logged says whether the log has a line with a text, and how many.
@@ -161,31 +111,14 @@ func (b *broker) logged(text string) (int, error) {
 	return strings.Count(string(log), text), err
 }
 
-// sound fails when the broker met something that is a bug wherever it is met.
-func (b *broker) sound() error {
+// checkHealth fails if the broker has exited or has had an internal error.
+func (b *broker) checkHealth() error {
 	if err := b.Alive(); err != nil {
 		return err
 	}
-	n, err := b.metric("pulsemq_internal_errors_total")
+	n, err := b.Metric("pulsemq_internal_errors_total")
 	if err == nil && n > 0 {
 		err = fmt.Errorf("%v errors without a code", n)
 	}
 	return err
-}
-
-// eventually waits until a condition holds; it fails with what the condition says last.
-func eventually(ctx context.Context, limit time.Duration, condition func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		err := condition()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("not within %v", limit), err)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
 }

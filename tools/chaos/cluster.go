@@ -191,11 +191,20 @@ func (r *clusterRun) rebalance(ctx context.Context) error {
 	return cmp.Or(r.order(ctx, pulsemq.Balance()), r.settled(ctx))
 }
 
-// order gives an order until it is taken: it may meet an election, or a node not yet missed.
+// order sends a cluster command once.
 func (r *clusterRun) order(ctx context.Context, change pulsemq.ClusterChange) error {
-	return eventually(ctx, time.Minute, func() error {
-		_, err := r.admin().AlterCluster(ctx, change)
-		return err
+	_, err := r.admin().AlterCluster(ctx, change)
+	return err
+}
+
+// awaitNode waits until the controller's description of a node satisfies a condition.
+func (r *clusterRun) awaitNode(ctx context.Context, n *process.Node, reached func(pulsemq.Node) bool) error {
+	return process.Poll(ctx, time.Minute, func() error {
+		d, err := r.admin().DescribeCluster(ctx)
+		if err != nil {
+			return err
+		}
+		return process.Want(d.Controller != 0 && reached(d.Nodes[n.ID-1]), "waiting for node %d: %+v", n.ID, d)
 	})
 }
 

@@ -110,11 +110,7 @@ func (r *clusterRun) cutFromNodes(ctx context.Context, n *process.Node) error {
 		_, err := producer.Send(ctx, &pulsemq.Message{Topic: minorityTopic})
 		return err
 	}
-	if err := eventually(ctx, time.Minute, func() error {
-		try, cancel := context.WithTimeout(ctx, 10*time.Second)
-		defer cancel()
-		return cmp.Or(sdk.Transfer(try, r.admin(), minorityTopic, 0, uint32(n.ID)), send(try))
-	}); err != nil {
+	if err := cmp.Or(sdk.Transfer(ctx, r.admin(), minorityTopic, 0, uint32(n.ID)), send(ctx)); err != nil {
 		return fmt.Errorf("before the cut: %w", err)
 	}
 	for _, other := range r.others(n) {
@@ -184,9 +180,7 @@ func (r *clusterRun) transferLeaders(ctx context.Context, _ *process.Node) error
 	topics := []string{streamTopic, queueTopic, canaryTopic, "__groups"}
 	for i := range 50 {
 		partition, to := r.random.Uint32N(4), 1+r.random.Uint32N(clusterNodes)
-		if err := eventually(ctx, time.Minute, func() error {
-			return sdk.Transfer(ctx, r.admin(), topics[i%len(topics)], partition, to)
-		}); err != nil {
+		if err := sdk.Transfer(ctx, r.admin(), topics[i%len(topics)], partition, to); err != nil {
 			return err
 		}
 	}
@@ -219,15 +213,9 @@ func (r *clusterRun) reassign(ctx context.Context, n *process.Node) error {
 
 // replace gives a node that is down an empty disk.
 func (r *clusterRun) replace(ctx context.Context, n *process.Node) error {
-	err := errors.Join(os.RemoveAll(n.Data), r.order(ctx, pulsemq.ReplaceNode(uint32(n.ID))),
-		eventually(ctx, time.Minute, func() error {
-			d, err := r.admin().DescribeCluster(ctx)
-			if err == nil && d.Nodes[n.ID-1].State != pulsemq.NodeVacant {
-				err = fmt.Errorf("the node is not vacant: %+v", d)
-			}
-			return err
-		}))
-	if err != nil {
+	if err := errors.Join(os.RemoveAll(n.Data), r.awaitNode(ctx, n, func(d pulsemq.Node) bool { return !d.Up }),
+		r.order(ctx, pulsemq.ReplaceNode(uint32(n.ID))),
+		r.awaitNode(ctx, n, func(d pulsemq.Node) bool { return d.State == pulsemq.NodeVacant })); err != nil {
 		return err
 	}
 	return r.Start(n)
@@ -248,11 +236,11 @@ func (r *clusterRun) stallDisk(_ context.Context, n *process.Node) error {
 
 // freeDisk waits until the node has given up its leaders.
 func (r *clusterRun) freeDisk(ctx context.Context, n *process.Node) error {
-	moved := eventually(ctx, time.Minute, func() error {
+	moved := process.Poll(ctx, time.Minute, func() error {
 		partitions, err := r.admin().DescribeReplicas(ctx)
 		for _, p := range partitions {
 			if p.Topic == canaryTopic && (p.Leader == 0 || p.Leader == uint32(n.ID)) {
-				return fmt.Errorf("no node with a working disk leads %+v", p)
+				return process.Want(false, "no node with a working disk leads %+v", p)
 			}
 		}
 		return err

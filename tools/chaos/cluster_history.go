@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/sdk"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 const (
@@ -66,7 +67,10 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 		&queueLedger{acked: map[place]int{}}
 	for range 2 {
 		g, err := client.NewGroupConsumer(streamGroup, pulsemq.GroupTopics(streamTopic),
-			pulsemq.GroupAutoCommit(0), pulsemq.GroupSessionTimeout(deliverWait))
+			pulsemq.GroupAutoCommit(0), pulsemq.GroupSessionTimeout(deliverWait),
+			pulsemq.GroupOnLost(func(lost []pulsemq.GroupPartition) {
+				h.stream.fault("a member was removed from the group, and has lost %+v", lost)
+			}))
 		if err != nil {
 			return err
 		}
@@ -102,11 +106,8 @@ func (h *history) verify(ctx context.Context, s *env) error {
 	}
 	_, canary := h.canary.Verify(ctx)
 	if err := errors.Join(canary, h.follower.caughtUp(ctx, c.ledgers[streamTopic]),
-		h.stream.audit(ctx, admin),
-		eventually(ctx, queueSettleWait, func() error {
-			return queueDone(ctx,
-				c.client)
-		})); err != nil {
+		h.stream.finalCheck(ctx, admin),
+		process.Poll(ctx, queueSettleWait, func() error { return queueDone(ctx, c.client) })); err != nil {
 		return err
 	}
 	h.stopReaders()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var descriptorLimit = scenario{
@@ -82,35 +84,29 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 		return err
 	}
 	defer hangUp(idle)
-	if err := eventually(ctx, 15*time.Second, func() error {
-		refused, err := b.metric("pulsemq_connections_refused_total")
-		if err == nil && refused == 0 {
-			err = errors.New("no connection was refused")
-		}
-		return errors.Join(err, b.Alive())
-	}); err != nil {
+	if err := b.awaitMetric(ctx, "pulsemq_connections_refused_total", 1); err != nil {
 		return err
 	}
 	_, before := c.counts()
-	if err := eventually(ctx, 30*time.Second, func() error { // those who were there are served
+	if err := process.Poll(ctx, 30*time.Second, func() error { // those who were there are served
 		if _, now := c.counts(); now <= before {
-			return errors.New("nothing is acknowledged while there are no descriptors")
+			return cmp.Or(b.Alive(), process.Want(false, "nothing is acknowledged while there are no descriptors"))
 		}
 		return b.Alive()
 	}); err != nil {
 		return err
 	}
 	hangUp(idle)
-	if err := eventually(ctx, 30*time.Second, func() error {
+	if err := process.Poll(ctx, 30*time.Second, func() error {
 		l, err := dialLine(b.Address)
 		if err != nil {
 			return err
 		}
 		return l.close()
-	}); err != nil {
+	}, proto.CodeTooManyConnections); err != nil {
 		return fmt.Errorf("after the connections were closed, a new one is not served: %w", err)
 	}
-	refused, err := b.metric("pulsemq_connections_refused_total")
+	refused, err := b.Metric("pulsemq_connections_refused_total")
 	if err != nil {
 		return err
 	}
@@ -123,7 +119,7 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(b.sound(), b.Kill(), b.restart()); err != nil {
+	if err := errors.Join(b.checkHealth(), b.Kill(), b.start()); err != nil {
 		// it starts within the limit, too
 		return err
 	}
@@ -132,7 +128,7 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	}
 	s.say("%s: %d descriptors at rest of %d; %v connections refused, %d records read back", driver,
 		calm, descriptorsMax, refused, records)
-	return errors.Join(b.sound(), b.Terminate())
+	return errors.Join(b.checkHealth(), b.Terminate())
 }
 
 // connectionsOnce reaches network.max-connections: who comes later is told so.
@@ -171,16 +167,16 @@ func connectionsOnce(ctx context.Context, s *env) error {
 		return err
 	}
 	lines[0].close()
-	if err := eventually(ctx, 10*time.Second, func() error {
+	if err := process.Poll(ctx, 10*time.Second, func() error {
 		l, err := dialLine(b.Address)
 		if err == nil {
 			lines[0] = l
 		}
 		return err
-	}); err != nil {
+	}, proto.CodeTooManyConnections); err != nil {
 		return fmt.Errorf("after one connection was closed: %w", err)
 	}
-	return b.sound()
+	return b.checkHealth()
 }
 
 // dialMany opens connections that say nothing.

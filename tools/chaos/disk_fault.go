@@ -1,12 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // diskFault is one way in which the disk fails under a broker that works.
@@ -63,20 +64,11 @@ func (p *plan) failOnce(format string, words ...any) (diskRule, error) {
 
 // surfaced waits until the broker's log, from a mark on, tells of what was injected.
 func (p *plan) surfaced(mark logMark, text string) error {
-	for end := time.Now().Add(ruleWait); ; time.Sleep(10 * time.Millisecond) {
+	return process.Poll(context.Background(), ruleWait, func() error {
 		lines, err := mark.lines()
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(lines, func(line string) bool {
-			return strings.Contains(line, text)
-		}) {
-			return nil
-		}
-		if time.Now().After(end) {
-			return fmt.Errorf("the log says nothing of %q", text)
-		}
-	}
+		logged := slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
+		return cmp.Or(err, process.Want(logged, "the log doesn't contain %q", text))
+	})
 }
 
 // powerLostNow is the loss of power straight after something else, one time in two: what the broker

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"time"
 )
 
 var fileLimit = scenario{
@@ -50,13 +49,7 @@ func runFileLimit(ctx context.Context, s *env) error {
 		loadCtx, stop := context.WithCancel(ctx)
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
 		all.Go(func() { c.run(loadCtx, random) })
-		err := eventually(ctx, time.Minute, func() error {
-			failures, err := b.metric("pulsemq_storage_failures_total")
-			if err == nil && failures < 3 {
-				err = fmt.Errorf("%v writes met the limit", failures)
-			}
-			return errors.Join(err, b.Alive())
-		})
+		err := b.awaitMetric(ctx, "pulsemq_storage_failures_total", 3)
 		stop()
 		all.Wait()
 		if err != nil {
@@ -68,7 +61,7 @@ func runFileLimit(ctx context.Context, s *env) error {
 		if _, err := c.verify(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(b.sound(), b.Kill(), b.restart()); err != nil {
+		if err := errors.Join(b.checkHealth(), b.Kill(), b.start()); err != nil {
 			return err
 		}
 		if _, err := c.verify(ctx); err != nil {

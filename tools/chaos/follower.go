@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // follower consumes a topic from its start while the broker is being hurt, and holds what it gets
@@ -73,7 +74,7 @@ func (f *follower) take(r *pulsemq.Record) {
 // it found.
 func (f *follower) caughtUp(ctx context.Context, ledgers []*ledger) error {
 	defer func() { f.cancel(); <-f.ended }()
-	err := eventually(ctx, time.Minute, func() error {
+	err := process.Poll(ctx, time.Minute, func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, fault := range f.faults {
@@ -87,7 +88,7 @@ func (f *follower) caughtUp(ctx context.Context, ledgers []*ledger) error {
 			}
 			l.mu.Unlock()
 			if f.next[l.partition] <= last {
-				return fmt.Errorf("%s/%d: read up to %d, acknowledged up to %d", l.topic,
+				return process.Want(false, "%s/%d: read up to %d, acknowledged up to %d", l.topic,
 					l.partition, f.next[l.partition]-1, last)
 			}
 		}

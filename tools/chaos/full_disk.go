@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var fullDisk = scenario{
@@ -62,7 +64,7 @@ func runFullDisk(ctx context.Context, s *env) (err error) {
 			s.say("round %d: %s: %v", round+1, step.name, time.Since(began).Round(time.Millisecond))
 		}
 	}
-	return b.sound()
+	return b.checkHealth()
 }
 
 // fullRoles leave space for each other: what they may keep is bounded, but for the one by which the
@@ -112,7 +114,7 @@ func (f *fullness) fillUnderLoad(ctx context.Context) error {
 	time.Sleep(time.Duration(200+f.env.random.IntN(400)) * time.Millisecond)
 	// Retention goes on freeing what the next writes would take: it is taken away again until the
 	// broker has noticed.
-	err = eventually(ctx, fullDiskNotice, func() error {
+	err = process.Poll(ctx, fullDiskNotice, func() error {
 		return errors.Join(f.disk.fill(), f.full(1))
 	})
 	if err != nil {
@@ -128,11 +130,8 @@ func (f *fullness) fillUnderLoad(ctx context.Context) error {
 
 // full fails when pulsemq_storage_full is not so.
 func (f *fullness) full(want float64) error {
-	got, err := f.broker.metric("pulsemq_storage_full")
-	if err == nil && got != want {
-		err = fmt.Errorf("pulsemq_storage_full is %v", got)
-	}
-	return err
+	got, err := f.broker.Metric("pulsemq_storage_full")
+	return cmp.Or(err, process.Want(got == want, "pulsemq_storage_full is %v", got))
 }
 
 // refused holds a message of each kind to being refused as it should be.
@@ -140,8 +139,9 @@ func (f *fullness) refused(ctx context.Context) error {
 	for i := range f.workload.roles {
 		r := &f.workload.roles[i]
 		size := r.sizes[len(r.sizes)-1]
-		if _, err := f.probe(ctx, f.workload.ledgers[r.name][0], size); !errors.Is(err,
-			proto.ErrStorageFull) {
+		if _, err := f.probe(ctx, f.workload.ledgers[r.name][0], size); err == nil {
+			return process.Want(false, "a message for %s was stored; want STORAGE_FULL", r.name)
+		} else if !errors.Is(err, proto.ErrStorageFull) {
 			return fmt.Errorf("a message for %s: %v; want STORAGE_FULL", r.name, err)
 		}
 	}
@@ -186,7 +186,7 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 func (f *fullness) work(ctx context.Context) error {
 	// Retention may free some space at any time, so the disk is filled again before each check.
 	refill := func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }
-	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
+	if err := process.Poll(ctx, fullDiskNotice, refill); err != nil {
 		return err
 	}
 	if _, err := f.workload.verify(ctx); err != nil {
@@ -198,7 +198,7 @@ func (f *fullness) work(ctx context.Context) error {
 	// A new topic needs space, so it is refused like a message. Retention may free space between
 	// the refill and the request, but not three times in a row.
 	for attempt := 1; ; attempt++ {
-		if err := eventually(ctx, fullDiskNotice, refill); err != nil {
+		if err := process.Poll(ctx, fullDiskNotice, refill); err != nil {
 			return err
 		}
 		_, err := admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: "too-much", Partitions: 2})
@@ -260,10 +260,10 @@ func (f *fullness) again(ctx context.Context, end func() error) error {
 	if err := f.disk.fill(); err != nil {
 		return err
 	}
-	if err := f.broker.restart(); err != nil {
+	if err := f.broker.start(); err != nil {
 		return err
 	}
-	if err := eventually(ctx, fullDiskNotice,
+	if err := process.Poll(ctx, fullDiskNotice,
 		func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }); err != nil {
 		return err
 	}
@@ -281,16 +281,16 @@ func (f *fullness) recover(ctx context.Context) error {
 	for i := range f.workload.roles {
 		r := &f.workload.roles[i]
 		for _, l := range f.workload.ledgers[r.name] {
-			if err := eventually(ctx, fullDiskNotice, func() error {
+			if err := process.Poll(ctx, fullDiskNotice, func() error {
 				_, err := f.probe(ctx, l, r.sizes[len(r.sizes)-1])
 				return err
-			}); err != nil {
+			}, proto.CodeStorageFull); err != nil {
 				return fmt.Errorf("a message for %s/%d: %w", l.topic, l.partition, err)
 			}
 		}
 	}
 	// A shard that has just started may have left no snapshot yet.
-	if err := eventually(ctx, fullDiskNotice, func() error { return f.full(0) }); err != nil {
+	if err := process.Poll(ctx, fullDiskNotice, func() error { return f.full(0) }); err != nil {
 		return err
 	}
 	_, err := f.workload.verify(ctx)

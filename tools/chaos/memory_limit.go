@@ -15,6 +15,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var littleMemory = scenario{
@@ -67,11 +68,9 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 	defer stop()
 	random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
 	all.Go(func() { c.run(loadCtx, random) })
-	if err := eventually(ctx, time.Minute, func() error {
-		if _, acked := c.counts(); acked == 0 {
-			return errors.New("there is nothing to read: no message was acknowledged")
-		}
-		return nil
+	if err := process.Poll(ctx, time.Minute, func() error {
+		_, acked := c.counts()
+		return process.Want(acked > 0, "there is nothing to read: no message was acknowledged")
 	}); err != nil {
 		return err
 	}
@@ -109,14 +108,13 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 		}
 	}
 	// The load has ended: who comes is served, and what was acknowledged is there.
-	if err := eventually(ctx, 15*time.Second, func() error {
+	if err := process.Poll(ctx, 15*time.Second, func() error {
 		l, err := dialLine(b.Address)
 		if err != nil {
 			return err
 		}
-		defer l.close()
-		return nil
-	}); err != nil {
+		return l.close()
+	}, proto.CodeTooManyConnections); err != nil {
 		return fmt.Errorf("after the load: %w", err)
 	}
 	if len(c.refused) > 0 {
@@ -132,7 +130,7 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 	}
 	s.say("peak %d MiB, %d MiB afterwards; flood: %d served, refused %v; %d records read back",
 		peak>>20, now>>20, served, refused, records)
-	return errors.Join(b.sound(), b.Terminate())
+	return errors.Join(b.checkHealth(), b.Terminate())
 }
 
 // flood is many bare connections that ask for everything and read little.
@@ -159,7 +157,7 @@ func (f *flood) outcome() (served int, refused map[proto.Code]int) {
 
 // pushedBack reports whether the broker has rejected a request or made one wait for memory.
 func (f *flood) pushedBack(b *broker) (bool, error) {
-	waits, err := b.metric("pulsemq_starved_answers_total")
+	waits, err := b.Metric("pulsemq_starved_answers_total")
 	_, refused := f.outcome()
 	return waits > 0 ||
 		refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] > 0, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var pause = scenario{
@@ -64,15 +66,13 @@ func runPause(ctx context.Context, s *env) error {
 		}
 		// What was answered before the pause is still being taken in by a busy client for a moment.
 		var before int
-		if err := eventually(ctx, 30*time.Second, func() error {
+		if err := process.Poll(ctx, 30*time.Second, func() error {
 			_, before = c.counts()
 			for range 20 { // one long sleep could pass while this whole process is descheduled
 				time.Sleep(length / 200)
 			}
-			if _, now := c.counts(); now != before {
-				return fmt.Errorf("messages are still being acknowledged")
-			}
-			return nil
+			_, now := c.counts()
+			return process.Want(now == before, "messages are still being acknowledged")
 		}); err != nil {
 			return err
 		}
@@ -87,22 +87,18 @@ func runPause(ctx context.Context, s *env) error {
 		began := time.Now()
 		for _, one := range []*workload{c, hasty} {
 			_, at := one.counts()
-			if err := eventually(ctx, 20*time.Second, func() error {
-				if _, now := one.counts(); now == at {
-					return fmt.Errorf("nothing is acknowledged after the pause")
-				}
-				return nil
+			if err := process.Poll(ctx, 20*time.Second, func() error {
+				_, now := one.counts()
+				return process.Want(now != at, "nothing is acknowledged after the pause")
 			}); err != nil {
 				return err
 			}
 		}
 		s.say("stood still for %v; both producers had acknowledgements again after %v", length,
 			time.Since(began).Round(time.Millisecond))
-		if err := eventually(ctx, 5*time.Second, func() error {
-			if status, text, err := b.page("/healthz"); status != 200 {
-				return fmt.Errorf("/healthz: %d %s %v", status, text, err)
-			}
-			return nil
+		if err := process.Poll(ctx, 5*time.Second, func() error {
+			status, text, err := b.page("/healthz") // 503 until every thread has had a turn
+			return cmp.Or(err, process.Want(status == 200, "/healthz: %d %s", status, text))
 		}); err != nil {
 			return err
 		}
@@ -123,5 +119,5 @@ func runPause(ctx context.Context, s *env) error {
 			return err
 		}
 	}
-	return b.sound()
+	return b.checkHealth()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var queueRounds = scenario{
@@ -109,13 +110,13 @@ func runQueue(ctx context.Context, s *env) error {
 		if err := b.Kill(); err != nil {
 			return err
 		}
-		if err := b.restart(); err != nil {
+		if err := b.start(); err != nil {
 			return err
 		}
 	}
 	enough()
 	load.Wait()
-	if err := eventually(ctx, queueSettleWait,
+	if err := process.Poll(ctx, queueSettleWait,
 		func() error { return queueDone(ctx, c.client) }); err != nil {
 		return fmt.Errorf("the group does not settle what it has: %w", err)
 	}
@@ -128,7 +129,7 @@ func runQueue(ctx context.Context, s *env) error {
 	sent, stored := c.counts()
 	s.say("%d kills: %d messages sent, %d stored, %d acks answered, %d dead letters", kills, sent,
 		stored, len(ledger.acked), letters)
-	return b.sound()
+	return b.checkHealth()
 }
 
 // workQueue acks what it gets, but for what is poisoned.
@@ -175,10 +176,12 @@ func queueDone(ctx context.Context, client *pulsemq.Client) error {
 		return err
 	}
 	for _, p := range stands {
-		if p.Err != nil || p.LowOffset != p.HighWatermark {
-			return fmt.Errorf("partition %d: low offset %d of %d, %d leased, %d delayed, %d dying, %d dead, %v",
-				p.Partition, p.LowOffset, p.HighWatermark, p.Leased, p.Delayed, p.Dying, p.Dead,
-				p.Err)
+		if p.Err != nil {
+			return p.Err
+		}
+		if p.LowOffset != p.HighWatermark {
+			return process.Want(false, "partition %d: low offset %d of %d, %d leased, %d delayed, %d dying, %d dead",
+				p.Partition, p.LowOffset, p.HighWatermark, p.Leased, p.Delayed, p.Dying, p.Dead)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // readFaults fail reads of one segment that is not written any more, or make their bytes wrong. The
@@ -82,19 +83,14 @@ func (p *plan) oldSegments(ctx context.Context) (found []oldSegment, err error) 
 
 // anOldSegment waits until there is one, and chooses.
 func (p *plan) anOldSegment(ctx context.Context) (oldSegment, error) {
-	for end := time.Now().Add(ruleWait); ; time.Sleep(50 * time.Millisecond) {
-		segments, err := p.oldSegments(ctx)
-		if err != nil {
-			return oldSegment{}, err
-		}
-		if len(segments) > 0 {
-			return segments[p.random.IntN(len(segments))], nil
-		}
-		if time.Now().After(end) {
-			return oldSegment{}, fmt.Errorf("no partition has a second segment after %v of load",
-				ruleWait)
-		}
+	var segments []oldSegment
+	if err := process.Poll(ctx, ruleWait, func() (err error) {
+		segments, err = p.oldSegments(ctx)
+		return cmp.Or(err, process.Want(len(segments) > 0, "no partition has a second segment"))
+	}); err != nil {
+		return oldSegment{}, err
 	}
+	return segments[p.random.IntN(len(segments))], nil
 }
 
 func (p *plan) failReads(ctx context.Context, rule string, every bool) error {

@@ -69,7 +69,7 @@ func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 			return fmt.Errorf("the log says %d times in %d lives that worker threads take over (%v)",
 				n, life+1, err)
 		}
-		if uring, err := b.metric("pulsemq_disk_io_uring"); err != nil || uring != 0 {
+		if uring, err := b.Metric("pulsemq_disk_io_uring"); err != nil || uring != 0 {
 			return fmt.Errorf("pulsemq_disk_io_uring is %v (%v)", uring, err)
 		}
 		loadCtx, stop := context.WithCancel(ctx)
@@ -77,7 +77,7 @@ func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
 		all.Go(func() { c.run(loadCtx, random) })
 		time.Sleep(time.Duration(200+s.random.IntN(300)) * time.Millisecond)
-		err := errors.Join(b.Kill(), b.restart())
+		err := errors.Join(b.Kill(), b.start())
 		stop()
 		all.Wait()
 		if err != nil {
@@ -93,5 +93,5 @@ func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 	sent, acked := c.counts()
 	s.say("%v: %d sent, %d acknowledged through worker threads", strings.ToLower(errno.Error()),
 		sent, acked)
-	return errors.Join(b.sound(), b.Terminate())
+	return errors.Join(b.checkHealth(), b.Terminate())
 }

@@ -127,11 +127,11 @@ func runRestartOn(ctx context.Context, s *env, b *broker, disk *loopDisk) error 
 	if err != nil {
 		return err
 	}
-	if damages, err := b.metric("pulsemq_damages_total"); err != nil || damages > 0 {
+	if damages, err := b.Metric("pulsemq_damages_total"); err != nil || damages > 0 {
 		return fmt.Errorf("%v damages (%v)", damages, err)
 	}
 	s.say("%d records read back", records)
-	return b.sound()
+	return b.checkHealth()
 }
 
 func restartRoles(partitions int) (roles []role) {

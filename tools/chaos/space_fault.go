@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // spaceWait bounds how long the broker may take to see that the disk is full, and that it is not
@@ -37,21 +38,22 @@ var spaceFault = diskFault{"no-space", "ENOSPC wherever a file grows, also durin
 		if err := p.process.Alive(); err != nil {
 			return err
 		}
-		return eventually(ctx, spaceWait, func() error { return p.probe(ctx, 2*time.Second) })
+		return process.Poll(ctx, spaceWait, func() error { return p.probe(ctx, 2*time.Second) },
+			pulsemq.ErrDeliveryTimeout, pulsemq.ErrStorageFull)
 	}}
 
 func (p *plan) spaceIsOut(ctx context.Context) error {
 	full := func() error {
 		switch err := p.probe(ctx, time.Second); {
 		case err == nil:
-			return errors.New("a message is taken, and the disk is full")
+			return process.Want(false, "a message is taken, and the disk is full")
 		case errors.Is(err, pulsemq.ErrStorageFull): // the cause of the time-out that it led to
 			return nil
 		default:
 			return err
 		}
 	}
-	if err := eventually(ctx, spaceWait, full); err != nil {
+	if err := process.Poll(ctx, spaceWait, full, pulsemq.ErrDeliveryTimeout); err != nil {
 		return err
 	}
 	if err := p.readSome(ctx); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ const (
 	// stallOthers is what a message to a shard whose disk works may take meanwhile, unless one
 	// takes longer before: the machine may do other things too.
 	stallOthers = time.Second
+	// stallRepeatsMax is how often a probe is repeated because the machine itself was stalled.
+	stallRepeatsMax = 3
 )
 
 // stallFault lets one shard's journal stand still. Its clients hear within their time that nothing
@@ -61,7 +64,7 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 		others := max(stallOthers, min(4*usual, stall/3))
 		began = time.Now()
 		_, err = p.disk.hit(number, ruleWait)
-		var quick, slow int
+		var quick, slow, repeats int
 		for err == nil && (quick == 0 || time.Since(began) < stall-stallTold) {
 			var q, s int
 			var why []string
@@ -72,6 +75,10 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 			q, s, why, err = p.probeEach(ctx, others)
 			if d := machine(); d.Total() > others/4 && (err != nil || q == 0) {
 				p.say("stall: probing again, because %v", d)
+				if repeats++; repeats > stallRepeatsMax {
+					err = errors.Join(err, fmt.Errorf("%d probes were inconclusive, because %v", repeats, d))
+					break
+				}
 				err = ctx.Err()
 				continue
 			}
@@ -95,13 +102,8 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 		if err := p.process.Alive(); err != nil {
 			return err
 		}
-		return eventually(ctx, spaceWait, func() error {
+		return process.Poll(ctx, spaceWait, func() error {
 			_, slow, why, err := p.probeEach(ctx, others)
-			if err == nil && slow > 0 {
-				err = fmt.Errorf("%d partitions do not answer after the disk has come back: %q",
-					slow,
-					why)
-			}
-			return err
+			return cmp.Or(err, process.Want(slow == 0, "%d partitions do not answer after the disk has come back: %q", slow, why))
 		})
 	}}

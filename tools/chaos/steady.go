@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 var steady = scenario{
@@ -61,7 +62,7 @@ func runSteady(ctx context.Context, s *env) error {
 	}
 	// Files of segments on their way out are closed in a moment: what counts is what stays.
 	var after usage
-	if err := eventually(ctx, 30*time.Second, func() error {
+	if err := process.Poll(ctx, 30*time.Second, func() error {
 		if after, err = measure(b); err != nil {
 			return err
 		}
@@ -79,7 +80,7 @@ func runSteady(ctx context.Context, s *env) error {
 	if _, err := c.verify(ctx); err != nil {
 		return err
 	}
-	return errors.Join(b.sound(), b.Terminate())
+	return errors.Join(b.checkHealth(), b.Terminate())
 }
 
 // usage is what a broker has.
@@ -94,11 +95,8 @@ func (u usage) String() string {
 
 // flat fails when it is more than it was.
 func (u usage) flat(before usage) error {
-	if u.descriptors > before.descriptors+steadyDescriptors ||
-		u.resident > before.resident+steadyBytes {
-		return fmt.Errorf("%v, %v before", u, before)
-	}
-	return nil
+	return process.Want(u.descriptors <= before.descriptors+steadyDescriptors &&
+		u.resident <= before.resident+steadyBytes, "%v, %v before", u, before)
 }
 
 func measure(b *broker) (u usage, err error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 const (
@@ -120,28 +121,26 @@ func (l *streamLedger) askLatest(ctx context.Context, admin *pulsemq.Admin) {
 	}
 }
 
-// audit waits until the group was given everything, where it was acknowledged. The writers have
-// ended.
-func (l *streamLedger) audit(ctx context.Context, admin *pulsemq.Admin) error {
-	err := eventually(ctx, auditWait, func() error {
+// finalCheck waits until the group has read every acknowledged message at its offset. The writers
+// must have stopped.
+func (l *streamLedger) finalCheck(ctx context.Context, admin *pulsemq.Admin) error {
+	err := process.Poll(ctx, auditWait, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, w := range l.written {
 			for offset, s := range w.acked {
 				if at := (place{w.partition, offset}); l.seen[at] != s && len(l.faults) == 0 {
-					return fmt.Errorf("the stream group was given %v at %v; acknowledged was %v; it has read up to %v",
+					return process.Want(false, "the stream group was given %v at %v; acknowledged was %v; it has read up to %v",
 						l.seen[at], at, s, l.next)
 				}
 			}
 		}
 		return nil
 	})
-	members := eventually(ctx, 30*time.Second, func() error { // they rejoin if the coordinator moves
-		if d, err := admin.DescribeGroup(ctx, streamGroup); err != nil || len(d.Members) != 2 {
-			return fmt.Errorf("the stream group has the members %+v (%v)", d.Members, err)
-		}
-		return nil
-	})
+	d, members := admin.DescribeGroup(ctx, streamGroup) // a new coordinator keeps the members
+	if members == nil && len(d.Members) != 2 {
+		members = fmt.Errorf("the stream group has the members %+v, want two", d.Members)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return errors.Join(append(l.faults, err, members)...)

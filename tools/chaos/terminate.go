@@ -117,7 +117,7 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 		s.say("exit in %v; line %d: %d acknowledged, refused %v, without answer %d",
 			took.Round(time.Millisecond), i, o.acked, o.refused, o.unanswered)
 	}
-	if err := b.restart(); err != nil {
+	if err := b.start(); err != nil {
 		return err
 	}
 	stop()
@@ -126,11 +126,11 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 	if len(c.refused) > 0 {
 		return fmt.Errorf("messages were refused for good: %v", c.refused)
 	}
-	if cut, err := b.metric("pulsemq_tails_cut_total"); err != nil || cut > 0 {
+	if cut, err := b.Metric("pulsemq_tails_cut_total"); err != nil || cut > 0 {
 		return fmt.Errorf("after a clean exit %v tails were cut (%v)", cut, err)
 	}
 	if _, err := c.verify(ctx); err != nil {
 		return err
 	}
-	return b.sound()
+	return b.checkHealth()
 }
