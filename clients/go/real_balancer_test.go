@@ -42,6 +42,7 @@ func startBalancer(t *testing.T, nodes []*processtest.Node) (address string) {
 
 // A client that reaches nothing but the balancer goes on through the end of a node.
 func TestClusterBehindALoadBalancer(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	balancer := startBalancer(t, nodes)
 	client, err := pulsemq.Connect(within(t), balancer, pulsemq.ClientDial(

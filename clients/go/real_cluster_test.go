@@ -82,6 +82,7 @@ func createTopic(t *testing.T, client *pulsemq.Client, name string, partitions u
 // other one at once; groups work whatever node keeps them. The node that leads the metadata is
 // killed: the others go on with all partitions, and topics can be made.
 func TestClusterOfThree(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	var clients []*pulsemq.Client
 	for _, n := range nodes {
@@ -203,6 +204,7 @@ func workQueue(t *testing.T, client *pulsemq.Client, group, topic string, want i
 // A single broker becomes the first node of a cluster with what it has. Another one joins; it is
 // not taken again with an empty folder, and the first one cannot go back.
 func TestClusterGrowsFromOneBroker(t *testing.T) {
+	t.Parallel()
 	c := processtest.NewCluster(t, 2, "broker.shards=2")
 	first, second := c.Nodes[0], c.Nodes[1]
 	first.Standalone = true

@@ -13,6 +13,7 @@ import (
 // A node that was away while its next records were deleted gets a copy. Then the logs of both other
 // nodes are damaged, so that all they can be repaired from is that copy.
 func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, "broker.shards=2", "storage.scrub-interval=1s", "storage.retention-interval=100ms").Nodes
 	client := connect(t, nodes[0])
 	topic, err := client.Admin().CreateTopic(within(t), pulsemq.TopicSpec{Name: "orders",

@@ -16,6 +16,7 @@ import (
 // go on by themselves: every record lies where it was acknowledged, the group gets each once and in
 // order, and no job comes again after its acknowledgement.
 func TestClusterFailover(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	f := beginFailover(t, connect(t, nodes[0]))
 	defer f.stop()
@@ -158,6 +159,7 @@ func (f *failover) work(ctx context.Context) {
 
 // Jobs that are in hand while their leader stops are acknowledged at the next one.
 func TestClusterJobsOutliveTheirLeader(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	client := connect(t, nodes[0])
 	// However slow the machine is, the next leader waits for the member.

@@ -72,6 +72,7 @@ func (q *configuredQueue) heldBy(hold pulsemq.QueueHold) (leased uint64) {
 }
 
 func TestRealQueueKeepsTheOrderOfKeysThroughAKill(t *testing.T) {
+	t.Parallel()
 	const messages = 300
 	q := newConfiguredQueue(t, 3, nil, map[string]string{"order": "key"})
 	q.send(0, messages, 0)
@@ -105,6 +106,7 @@ func TestRealQueueKeepsTheOrderOfKeysThroughAKill(t *testing.T) {
 }
 
 func TestRealQueueKeepsItsLimitsThroughAKill(t *testing.T) {
+	t.Parallel()
 	q := newConfiguredQueue(t, 4, map[string]string{"queue.max.deliveries": "2"},
 		map[string]string{"max.in.flight": "3", "max.rate": "500",
 			"breaker.failure.percent": "100", "breaker.pause.ms": "1h"})
@@ -141,6 +143,7 @@ func TestRealQueueKeepsItsLimitsThroughAKill(t *testing.T) {
 }
 
 func TestRealUrgentMessagesOvertakeThroughAKill(t *testing.T) {
+	t.Parallel()
 	const backlog = 30_000
 	q := newConfiguredQueue(t, 1, map[string]string{"queue.priorities": "2"},
 		map[string]string{"max.rate": "100"}) // at which the backlog outlasts the test

@@ -14,6 +14,7 @@ import (
 
 // The partition's leader is killed twice: with records at work, and while the group is paused.
 func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
+	t.Parallel()
 	const messages, inFlight = 120, 3
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	q := &configuredQueue{client: connect(t, nodes[0]),

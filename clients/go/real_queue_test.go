@@ -239,7 +239,8 @@ func TestRealBrokerQueueKilled(t *testing.T) {
 	t.Parallel()
 	b := processtest.Start(t, "broker.shards=3", "broker.reactors=2")
 	client := connect(t, b)
-	queueTopic(t, client, 3, map[string]string{"queue.max.deliveries": "unlimited"})
+	// A job whose delivery is lost in a crash comes again when its lease expires.
+	queueTopic(t, client, 3, map[string]string{"queue.max.deliveries": "unlimited", "queue.ack.timeout.ms": "5s"})
 	const messages = 1_500
 	produceMany(t, client, 0, messages, 3)
 	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}

@@ -25,6 +25,7 @@ func (c countedConn) Read(b []byte) (int, error) {
 
 // Consumers get all partitions from the node in their rack, and from the leaders when it is gone.
 func TestClusterReadsInTheRack(t *testing.T) {
+	t.Parallel()
 	const partitions, recordBytes = 3, 32 << 10
 	c := processtest.NewCluster(t, 3, clusterSettings...)
 	nodes := c.Nodes

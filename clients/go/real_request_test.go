@@ -14,6 +14,7 @@ import (
 // The leader of the requests is killed, and then that of the replies, each while requests are being
 // worked on. Every request gets its own reply.
 func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
+	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
 	s := &attributeSite{T: t, client: connect(t, nodes[0])}
 	topics := []string{"t", "replies"}

@@ -117,6 +117,7 @@ func TestRealBrokerExactly(t *testing.T) {
 // message is stored once, in the order of sending, where its result says; consumers that read all
 // the while see the same.
 func TestRealBrokerKilled(t *testing.T) {
+	t.Parallel()
 	b := processtest.Start(t)
 	client := connect(t, b)
 	const partitions, perPartition = 4, 5000

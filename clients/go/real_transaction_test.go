@@ -21,6 +21,7 @@ import (
 // The conformance scenarios cover what all SDKs share. These tests add what is specific to Go, and
 // exactly-once processing under concurrency.
 func TestRealBrokerTransactions(t *testing.T) {
+	t.Parallel()
 	b := processtest.Start(t)
 	for name, test := range map[string]func(*txTest){
 		"failures":  (*txTest).failuresCommitNothing,

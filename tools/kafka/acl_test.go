@@ -49,6 +49,7 @@ func createACLs(t *testing.T, c *kgo.Client, acls ...kmsg.CreateACLsRequestCreat
 }
 
 func TestACLsAndUsers(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t)
 	t.Run("ACLs", s.testACLs)
 	t.Run("users", s.testSCRAMUsers)

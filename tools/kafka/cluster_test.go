@@ -47,6 +47,7 @@ func coordinatorOf(t *testing.T, nodes []*broker, group string) (it, other *brok
 
 // A group commits to partitions on all nodes, and goes on when its coordinator's node is killed.
 func TestClusterFailover(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	coordinator, b := coordinatorOf(t, nodes, "billing")
 	admin := newClient(t, b)

@@ -23,6 +23,7 @@ func (s *batchSource) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, 
 // franz-go reads every partition in its rack, follows a leader hint, and returns to the leaders when
 // its rack's node is gone.
 func TestFollowerFetchingAndLeaderHints(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, "broker.rack=near")
 	createTopic(t, newClient(t, nodes[0]), "orders", 3)
 	producer := newClient(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()))

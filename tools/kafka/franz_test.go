@@ -63,6 +63,7 @@ func read(t *testing.T, b *broker, topic string, from kgo.Offset, count int) []s
 // What is produced with each compression, with and without idempotence, is read again, by Kafka's
 // client and by a native one.
 func TestProduceAndRead(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	admin := newClient(t, b)
 	for name, codec := range map[string]kgo.CompressionCodec{"none": kgo.NoCompression(),
@@ -126,6 +127,7 @@ func TestReadFromATime(t *testing.T) {
 
 // A reader of many partitions gets each record soon, wherever it is.
 func TestReadManyPartitions(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	c := newClient(t, b)
 	createTopic(t, c, "wide", 100)
@@ -149,6 +151,7 @@ func TestReadManyPartitions(t *testing.T) {
 
 // A broker that is killed in the middle has all that it acknowledged, once and in order.
 func TestKilledBroker(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	c := newClient(t, b, kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(answerWait))
 	createTopic(t, c, "orders", 1)

@@ -93,6 +93,7 @@ func consume(t *testing.T, member *kgo.Client, want ...string) {
 // A group is the same through both protocols: pulsectl shows Kafka's members, and each kind of
 // member goes on where the other has stopped.
 func TestGroupThroughBothProtocols(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "broker.shards=2", "memory.limit=512MiB")
 	admin := newClient(t, b)
 	createTopic(t, admin, "orders", 2)
@@ -114,6 +115,6 @@ func TestGroupThroughBothProtocols(t *testing.T) {
 		"1"); got != "c\n" {
 		t.Errorf("a native member reads %q", got)
 	}
-	awaitCommitted(t, admin, "billing", "orders", 3)
+	awaitCommitted(t, newClient(t, b), "billing", "orders", 3) // admin's connections died in the restart
 	consume(t, newMember(t, b, "third"), spread(t, b, "orders", "d", "e")...)
 }

@@ -17,6 +17,7 @@ import (
 
 // A node that is heard and gets no records is not in sync, also to a node that does not lead.
 func TestReplicasInSync(t *testing.T) {
+	t.Parallel()
 	held, release := context.WithCancel(t.Context())
 	defer release()
 	listen := "127.0.0.1:" + freePort(t)

@@ -71,6 +71,7 @@ func (c *mirrorCommand) expect(code int, texts ...string) {
 
 // Both users have only the permissions that the manual lists.
 func TestMirrorWithTLSAndPasswords(t *testing.T) {
+	t.Parallel()
 	source, destination := startSecured(t), startSecured(t)
 	sourceFiles, destinationFiles := filepath.Dir(source.ca), filepath.Dir(destination.ca)
 	source.Set("tls.client-ca-file=" + source.ca)

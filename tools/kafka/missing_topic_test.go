@@ -13,6 +13,7 @@ import (
 )
 
 func TestMissingTopicRaisesAWarning(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "topics.auto-create=false")
 	client, err := pulsemq.Connect(within(t), b.native)
 	must(t, err)

@@ -13,6 +13,7 @@ import (
 // A client that sends far more requests than a connection may have unanswered, behind one that
 // waits, is held back by TCP instead of being closed.
 func TestPause(t *testing.T) {
+	t.Parallel()
 	const requests = 50_000
 	b := startBroker(t)
 	createTopic(t, newClient(t, b), "orders", 1)

@@ -20,6 +20,7 @@ var (
 // Requests that are well-formed and say anything get past the decoders, to shards and coordinators.
 // Each is answered, and what they have stored is read again after a crash, also by native clients.
 func TestRandomRequests(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "consumer.max-fetch-wait=1ms", "broker.shards=2", "memory.limit=512MiB")
 	createTopic(t, newClient(t, b), "orders", 3)
 	spread(t, b, "orders", "a", "b", "c")

@@ -36,6 +36,7 @@ func expectPolled(t *testing.T, c *kgo.Client, want ...string) {
 // pulsectl reads, measures and backs up a partition that has an open transaction, and then one that
 // ends in a gap.
 func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	createTopic(t, newClient(t, b), "orders", 1)
 	producer := newClient(t, b, kgo.TransactionalID("writer"), kgo.TransactionTimeout(answerWait))
@@ -79,6 +80,7 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 }
 
 func TestFollowerServesBothIsolationLevels(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, "broker.rack=near")
 	createTopic(t, newClient(t, nodes[0]), "orders", 1)
 	manual := kgo.RecordPartitioner(kgo.ManualPartitioner())

@@ -12,6 +12,7 @@ import (
 
 // A topic that asks for 2 replicas gets 3, and reassignments change its factor and its nodes.
 func TestReplicationFactorAndReassignments(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	c := dial(t, nodes[0].kafka)
 	created := c.ask(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{
@@ -52,6 +53,7 @@ func TestReplicationFactorAndReassignments(t *testing.T) {
 
 // A leader without a majority cannot know whether a successor has taken newer commits.
 func TestOffsetFetchNeedsConfirmedLeader(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	coordinator, _ := coordinatorOf(t, nodes, "billing")
 	admin := newClient(t, coordinator)

@@ -34,6 +34,7 @@ func (c conn) loginBare(user, password string) error {
 }
 
 func TestSASLHandshakeVersion0(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t)
 	c := s.dial()
 	must(t, c.loginBare("app", s.secret))
@@ -45,6 +46,7 @@ func TestSASLHandshakeVersion0(t *testing.T) {
 
 // Clients get their credentials before authentication becomes required, and then keep running.
 func TestEnableAuthenticationWithoutDowntime(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t, "security.login=none")
 	s.dial().ask(&kmsg.MetadataRequest{Version: 1})
 	app := s.as(kgo.DialTLSConfig(s.tls),

@@ -68,6 +68,7 @@ func (s *secured) dialAsApp() conn {
 }
 
 func TestLogins(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t)
 	for _, api := range s.dial().offered() {
 		m := kmsg.RequestForKey(api.ApiKey)
@@ -95,6 +96,7 @@ func TestLogins(t *testing.T) {
 // Every request that is offered stands in testdata/rights.txt, and is refused until the right that
 // it needs is granted.
 func TestRights(t *testing.T) {
+	t.Parallel()
 	s := startSecured(t, "topics.auto-create=true")
 	admin := newClient(t, s.broker)
 	createTopic(t, admin, "orders", 1)

@@ -9,6 +9,7 @@ import (
 
 // A share consumer knows nothing of the settings of its queue group, and obeys them.
 func TestShareGroupObeysOrderAndLimits(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "broker.shards=2", "memory.limit=512MiB")
 	admin, ctx := newClient(t, b), within(t)
 	createTopic(t, admin, "jobs", 4)

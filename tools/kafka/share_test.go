@@ -29,6 +29,7 @@ func shareFromTheStart(t *testing.T, c *kgo.Client) {
 // Share consumers are members of a queue group: what they release comes again, what they reject is
 // a dead letter.
 func TestShareGroup(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "broker.shards=2", "memory.limit=512MiB")
 	admin := newClient(t, b)
 	createTopic(t, admin, "dead", 1)
@@ -59,7 +60,7 @@ func TestShareGroup(t *testing.T) {
 	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Fatalf("delivered were %s, want %s", got, want)
 	}
-	awaitCommitted(t, admin, "workers", "jobs", 4)
+	awaitCommitted(t, newClient(t, b), "workers", "jobs", 4) // admin's connections died in the restart
 	if dead := read(t, b, "dead", atStart, 1); dead[0] != "bad" {
 		t.Errorf("dead letters: %s", dead)
 	}
@@ -79,6 +80,7 @@ func TestShareConsumerOfJava(t *testing.T) {
 
 // A share group without members is moved, and forgets a topic; a small fetch brings one batch.
 func TestShareOffsets(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	admin := newClient(t, b)
 	createTopic(t, admin, "jobs", 1)

@@ -18,6 +18,7 @@ import (
 
 // A client logs in with a token, is told how long that lasts, and renews it on its connection.
 func TestLoginWithAToken(t *testing.T) {
+	t.Parallel()
 	public, private, err := ed25519.GenerateKey(nil)
 	must(t, err)
 	encode := base64.RawURLEncoding.EncodeToString

@@ -23,6 +23,7 @@ var transactionProtocols = map[string][]kgo.Opt{
 }
 
 func TestTransactions(t *testing.T) {
+	t.Parallel()
 	shared := startBroker(t, "broker.shards=2", "memory.limit=512MiB")
 	for protocol, options := range transactionProtocols {
 		b := &broker{kafka: shared.kafka, options: options}

@@ -247,11 +247,11 @@ func TestSocketInADeepFolder(t *testing.T) {
 		t.Skip("this system has no short names for folders")
 	}
 	s := prepare(t)
-	s.folder = s.path(strings.Repeat("deep", 30))
-	check(os.Mkdir(s.folder, 0o700))
+	s.Data = filepath.Join(s.folder, strings.Repeat("deep", 30), "data")
+	check(os.Mkdir(filepath.Dir(s.Data), 0o700))
 	s.start() // the administrator is made through the socket
-	for _, name := range []string{"data", "data/admin.sock"} {
-		if mode := must(os.Stat(s.path(name))).Mode(); mode&0o077 != 0 {
+	for _, name := range []string{s.Data, s.Data + "/admin.sock"} {
+		if mode := must(os.Stat(name)).Mode(); mode&0o077 != 0 {
 			t.Errorf("%s has the mode %v", name, mode)
 		}
 	}
