@@ -16,3 +16,10 @@ func TestEveryErrorCodeHasItsOwnCounter(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise /metrics would omit a reactor that is too busy to respond to the first scrape.
+func TestReactorHasStatsBeforeItsFirstTurn(t *testing.T) {
+	if r, _, _ := testReactor(1); r.snapshots.newest.Load() == nil {
+		t.Error("a new reactor has published no counters")
+	}
+}
