@@ -6,141 +6,88 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"slices"
+	"strconv"
 	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/tools/sim/fault"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/load"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
 const ballastBytes = 192 << 20
 
 func main() {
-	seed := flag.Uint64("seed", 0, "of the first run, the others count on from it; 0 draws one")
-	runs := flag.Int("runs", 200, "how many runs")
-	workers := flag.Int("workers", 2, "how many runs at a time")
-	loud := flag.Bool("v", false, "print every event; for one run")
-	keepOn := flag.Bool("k", false, "go on after a failure")
-	grouped := flag.Bool("groups", false,
-		"every run has consumer groups, not only one in three; other runs than without it")
-	queued := flag.Bool("queues", false,
-		"every run has queue groups, not only one in three; other runs than without it")
-	order := flag.Bool("order", false,
-		"runs are about order, limits and priorities of a queue group")
-	withKafka := flag.Bool("kafka", false, "a cluster also has Kafka producers and consumer groups")
-	cut := flag.Bool("messages", false,
-		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
-	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
-	requests := flag.Bool("requests", false, "runs are about requests and their replies")
-	jobs := flag.Bool("jobs", false, "runs are about idle queue groups, retention, replays and snoozes")
-	transactions := flag.Bool("transactions", false, "runs test transactions")
-	tiering := flag.Bool("tiering", false, "runs test tiered storage, restores and clones")
-	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
-	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
-	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
-	load := loadFlags()
-	var kinds, only []string
-	for _, f := range clusterFaults {
-		kinds = append(kinds, f.name)
+	var r runner
+	flag.Uint64Var(&r.first, "seed", 0, "seed of the first run; later runs count up from it, and 0 picks one")
+	flag.IntVar(&r.runs, "runs", 200, "number of runs")
+	flag.IntVar(&r.workers, "workers", 2, "number of runs at a time, on a single node")
+	flag.IntVar(&r.nodes, "nodes", 1, "1, or 3 to 7 for a cluster")
+	flag.BoolVar(&r.loud, "v", false, "do one run, and print every event")
+	flag.BoolVar(&r.keepOn, "k", false, "continue after a failure")
+	flag.BoolVar(&r.faultyMessages, "messages", false, "lose, duplicate and delay the messages between a node's shards")
+	list := func(to *[]string) func(string) error {
+		return func(names string) error { *to = append(*to, strings.Split(names, ",")...); return nil }
 	}
-	flag.Func("faults", "of a cluster, some of "+strings.Join(kinds, ","), func(list string) error {
-		only = strings.Split(list, ",")
-		for _, name := range only {
-			if !slices.Contains(kinds, name) {
-				return fmt.Errorf("there is no fault %q", name)
+	flag.Func("workloads", "some of "+strings.Join(workloadNames(), ",")+" (default messages)", list(&r.workloads))
+	flag.Func("faults", "some of "+strings.Join(fault.Names(3), ",")+" (default all)", list(&r.faults))
+	for _, k := range workloadKinds[1:] {
+		flag.BoolFunc(k.name, "short for -workloads "+k.name, func(value string) error {
+			on, err := strconv.ParseBool(value)
+			if on {
+				r.workloads = append(r.workloads, k.name)
 			}
-		}
-		return nil
-	})
+			return err
+		})
+	}
+	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
+	settings := load.Flags()
 	flag.Parse()
-	if *nodes != 1 && (*nodes < 3 || *nodes > 7) {
-		fmt.Fprintf(os.Stderr, "-nodes is %d: allowed are 1 and 3 to 7\n", *nodes)
+	if err := r.validate(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
-	}
-	if *withKafka && *nodes == 1 {
-		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
-		os.Exit(2)
-	}
-	if *transactions {
-		requireFaults("-transactions", only, transactionFaults)
-	}
-	if *tiering {
-		requireFaults("-tiering", only, tieringFaults)
-		if *transactions || *attributes || *requests || *jobs || *scheduled || *order || *cut {
-			fmt.Fprintln(os.Stderr, "-tiering has its own workload: combine it only with -nodes and -faults")
-			os.Exit(2)
-		}
 	}
 	if *loaded {
-		load.nodes = *nodes
-		os.Exit(simulateLoad(load, max(*seed, 1), os.Stdout))
+		settings.Nodes = r.nodes
+		os.Exit(load.Simulate(settings, max(r.first, 1), os.Stdout))
 	}
 	// Little memory stays live between runs. The ballast keeps the heap from being repeatedly
 	// released to the kernel.
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
-	first := *seed
-	for first == 0 {
-		first = rand.Uint64() >> 16
+	for r.first == 0 {
+		r.first = rand.Uint64() >> 16
 	}
-	if *loud {
-		*runs, *workers = 1, 1
+	if r.loud {
+		r.runs = 1
 	}
-	fmt.Printf("simulating %d runs from seed %d on\n", *runs, first)
-	report := &report{out: os.Stdout, last: *runs == 1}
-	if *grouped {
-		report.how = " -groups"
+	if r.nodes > 1 {
+		r.workers = 1
 	}
-	if *order {
-		report.how += " -order"
-	}
-	if *withKafka {
-		report.how += " -kafka"
-	}
-	if *queued {
-		report.how += " -queues"
-	}
-	if *scheduled {
-		report.how += " -scheduled"
-	}
-	if *cut {
-		report.how += " -messages"
-	}
-	if *attributes {
-		report.how += " -attributes"
-	}
-	if *requests {
-		report.how += " -requests"
-	}
-	if *jobs {
-		report.how += " -jobs"
-	}
-	if *transactions {
-		report.how += " -transactions"
-	}
-	if *tiering {
-		report.how += " -tiering"
-	}
-	if *nodes > 1 {
-		*workers = 1
-		report.how += fmt.Sprint(" -nodes ", *nodes)
-	}
-	if only != nil {
-		report.how += " -faults " + strings.Join(only, ",")
-	}
-	r := runner{options: options{*loud, *grouped, *queued, *order, *withKafka, *cut, *nodes, only, *scheduled,
-		*attributes, *requests, *jobs, *transactions, *tiering}, first: first,
-		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
-	r.run()
-	report.end()
-	if report.failed > 0 {
+	if !r.report() {
 		os.Exit(1)
 	}
 }
 
-// requireFaults exits unless a kind of run supports all the chosen faults.
-func requireFaults(kind string, chosen, supported []string) {
-	for _, name := range chosen {
-		if !slices.Contains(supported, name) {
-			fmt.Fprintf(os.Stderr, "%s does not support the fault %q: use some of %s\n", kind, name,
-				strings.Join(slices.Compact(slices.Clone(supported)), ","))
-			os.Exit(2)
+// report does the runs, prints their failures and a summary, and reports whether all have passed.
+func (r *runner) report() bool {
+	fmt.Printf("simulating %d runs from seed %d on\n", r.runs, r.first)
+	var total world.Counts
+	runs, failed, began := 0, 0, time.Now()
+	r.each = func(o outcome) {
+		total.Add(&o.counts)
+		if runs++; o.failed != nil {
+			if failed++; failed <= 3 {
+				fmt.Printf("\nThe last events of seed %d:\n%s", o.seed, o.trace)
+			}
+			fmt.Printf("\n%s\n", o.failure(r.options))
+		}
+		if r.runs == 1 {
+			fmt.Printf("trace %016x\n", o.digest)
+		} else if runs%500 == 0 {
+			fmt.Printf("%d runs, %d failed\n", runs, failed)
 		}
 	}
+	r.run()
+	fmt.Printf("%d runs, %d failed, in %v\n%v", runs, failed, time.Since(began).Round(time.Millisecond), &total)
+	return failed == 0
 }

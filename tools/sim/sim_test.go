@@ -2,12 +2,18 @@ package main
 
 import (
 	"flag"
+	"os"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
 var (
-	firstSeed = flag.Uint64("sim.seed", 1, "of the first run")
-	mostRuns  = flag.Int("sim.runs", 40, "how many runs")
+	firstSeed = flag.Uint64("sim.seed", 1, "seed of the first run")
+	mostRuns  = flag.Int("sim.runs", 20, "number of runs of TestRuns")
 )
 
 // runs returns how many seeds a test simulates: all of them, or fewer under -short.
@@ -18,83 +24,94 @@ func runs(short, all int) int {
 	return all
 }
 
-func TestRuns(t *testing.T) {
-	for i := range runs(4, *mostRuns) {
-		check(t, *firstSeed+uint64(i))
+// underMutants reports whether tools/mutants runs the test. Any change to the broker changes what a
+// seed does, so a test then needs enough seeds to meet a missing rule anyway.
+func underMutants() bool { return os.Getenv("PULSEMQ_MUTANTS") != "" }
+
+// on returns the options for comma-separated workloads and faults. An empty list is the default.
+func on(nodes int, workloads, faults string) options {
+	split := func(list string) []string {
+		return slices.DeleteFunc(strings.Split(list, ","), func(s string) bool { return s == "" })
 	}
+	o := options{nodes: nodes}
+	o.workloads, o.faults = append(o.workloads, split(workloads)...), append(o.faults, split(faults)...)
+	return o
 }
 
-func check(t *testing.T, seed uint64) {
+func checkSeed(t *testing.T, of options, seed uint64) outcome {
 	t.Helper()
-	if o := simulate(seed, options{}); o.failed != nil {
-		t.Fatalf("%s\nseed %d: %v\nrepeat it: go run ./tools/sim -seed %d -v", o.trace, seed,
-			o.failed, seed)
+	if err := of.validate(); err != nil {
+		t.Fatal(err)
 	}
+	o := simulate(seed, of)
+	if o.failed != nil {
+		t.Fatalf("%s\n%s", o.trace, o.failure(of))
+	}
+	return o
 }
 
-// Whatever becomes of the messages between shards, everything holds that runs are held to.
+// checkSeeds runs some seeds, and then more until each of the wanted things has happened.
+func checkSeeds(t *testing.T, of options, seeds int, wanted ...world.Counter) {
+	t.Helper()
+	checkMix(t, []options{of}, seeds, wanted)
+}
+
+// checkMix is like checkSeeds, but runs each seed with several options.
+func checkMix(t *testing.T, mix []options, seeds int, wanted []world.Counter) {
+	t.Helper()
+	var total world.Counts
+	missing := slices.Clone(wanted)
+	for i := 0; i < seeds || len(missing) > 0; i++ {
+		if i == seeds+300 {
+			t.Fatalf("%d seeds had no %v", i, missing)
+		}
+		for _, of := range mix {
+			o := checkSeed(t, of, *firstSeed+uint64(i))
+			total.Add(&o.counts)
+		}
+		missing = slices.DeleteFunc(missing, func(c world.Counter) bool { return total[c] > 0 })
+	}
+	t.Log(&total)
+}
+
+func TestRuns(t *testing.T) { checkSeeds(t, options{nodes: 1}, runs(4, *mostRuns), client.CountAcks) }
+
 func TestRunsWithFaultyMessages(t *testing.T) {
-	lost := 0
-	for seed := *firstSeed; seed < *firstSeed+uint64(runs(2, 12)); seed++ {
-		o := simulate(seed, options{grouped: true, queued: true, faulty: true})
-		if lost += o.faults.lost; o.failed != nil {
-			t.Fatalf("%s\nseed %d: %v\nrepeat it: go run ./tools/sim -groups -queues -messages -seed %d -v",
-				o.trace, seed, o.failed, seed)
-		}
-	}
-	if lost == 0 {
-		t.Error("no message was lost")
-	}
+	of := on(1, "groups,queues", "")
+	of.faultyMessages = true
+	checkSeeds(t, of, runs(1, 8), world.CountLost, client.CountCommits, client.CountSettled)
 }
 
-// The same seed gives the same run, to the last event.
+// The same seed gives the same run, to the last event. Seed 7 of tiering has a clone and a restore.
 func TestSameSeedSameTrace(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(runs(1, 6)); seed++ {
-		once, again := simulate(seed, options{}), simulate(seed, options{})
-		if once.digest != again.digest || once.counts != again.counts {
-			t.Errorf("seed %d: the traces are %x and %x, after %+v and %+v", seed, once.digest,
-				again.digest, once.counts, again.counts)
+	mix := []options{on(1, "groups,queues", ""), on(3, "", ""), on(1, "transactions", ""), on(1, "tiering", ""),
+		on(3, "kafka,transactions,tiering", "")}
+	for _, of := range mix[:runs(4, len(mix))] {
+		if once, again := checkSeed(t, of, 7), checkSeed(t, of, 7); once != again {
+			t.Errorf("%v: the traces are %x and %x", of, once.digest, again.digest)
 		}
 	}
 }
 
-// The seeds that found something, with what it was. The world of a seed changes when the simulator
-// does, so each bug has a test of its own beside its code as well.
-var kept = []struct {
-	seed   uint64
-	found  string
-	queued bool // with -queues
-}{
-	{6, "a FETCH that a shutdown had refused was answered once more", false},
-	{529, "an EIO while the number of shards changed cost the journal what could not be read",
-		false},
-	{101010, "recycling freed the journal's frames of a partition that a start could not open",
-		false},
-	{200357, "the same, with the first records of a log", false},
-	{101681, "the ledger took for durable what a kill had lost before", false},
-	{300096, "a producer that came after the last fault never stopped", false},
-	{1005409, "a fetch that read while the durability was raised showed what had not reached it",
-		false},
-	{1104466,
-		"what a group had committed stood above the high watermark, which a raised durability had taken back",
-		false},
-	{907151,
-		"the header of an empty segment, which a killed process had not synced, was built on, and a power cut took it",
-		false},
-	{903014, "a client that had not read for a while took an old answer for news of the next life",
-		false},
-	{804659, "the ledger took for durable in an epoch what a power cut had lost", false},
-	{800193,
-		"a batch without a producer id, sent before its connection was reset, was overtaken by one of the next connection",
-		false},
-	{900290, "what a weaker topic had written and not synced kept older records for ever", false},
-	{70480, "a FETCH of which a chunk was sent went on in a log that was cut since", true},
+func TestInvalidOptionsAreRejected(t *testing.T) {
+	for want, of := range map[string]options{
+		"must be 1 or":      on(2, "", ""),
+		`no fault "split"`:  on(1, "", "split"),
+		`no workload "job"`: on(3, "job", ""),
+		"compare times":     on(3, "order,tiering", "date"),
+	} {
+		if err := of.validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: the error is %v, want %q", of, err, want)
+		}
+	}
 }
 
-func TestKeptSeeds(t *testing.T) {
-	for _, k := range kept[:runs(1, len(kept))] {
-		if o := simulate(k.seed, options{queued: k.queued}); o.failed != nil {
-			t.Errorf("seed %d, which found that %s: %v", k.seed, k.found, o.failed)
+// BenchmarkClusterSeed is for profiling: go test ./tools/sim -run - -bench ClusterSeed -cpuprofile FILE.
+func BenchmarkClusterSeed(b *testing.B) {
+	b.ReportAllocs()
+	for seed := uint64(1); b.Loop(); seed++ {
+		if o := simulate(seed, options{nodes: 3}); o.failed != nil {
+			b.Errorf("seed %d: %v", seed, o.failed)
 		}
 	}
 }

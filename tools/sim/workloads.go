@@ -1,0 +1,151 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/fault"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/attributes"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/jobs"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/messages"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/mirror"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/order"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/requests"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/scheduled"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/tiering"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/transactions"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// workload is a set of clients and their checkers. Each method returns when its phase is over.
+type workload interface {
+	// Start creates topics and starts clients. The faults begin when all workloads have started.
+	Start()
+	// Recover runs after healing, and waits until the workload makes progress again.
+	Recover()
+	// Check runs after the lasting faults. It lets the clients finish, and checks every guarantee.
+	Check()
+}
+
+// workloadKind is an entry of -workloads.
+type workloadKind struct {
+	name string
+	// needsClocks is set if the checks compare times, so that clock faults would make them fail.
+	needsClocks bool
+	create      func(*client.Cluster, *fault.Injector) workload // nil for the messages workload and its extras
+}
+
+// workloadKinds are in the order in which a run checks them. Tiering is last, because it may destroy
+// the cluster.
+var workloadKinds = []workloadKind{
+	{name: "messages"},
+	{name: "groups"},
+	{name: "queues"},
+	{name: "kafka"},
+	{"attributes", true, adapt(attributes.New)},
+	{"requests", true, adapt(requests.New)},
+	{"scheduled", true, adapt(scheduled.New)},
+	{"jobs", true, adapt(jobs.New)},
+	{"order", false, adapt(order.New)},
+	{"mirror", false, adapt(mirror.New)},
+	{"transactions", false, adapt(transactions.New)},
+	{"tiering", true, adapt(tiering.New)},
+}
+
+// anyWorkloads in -workloads lets the seed choose.
+const anyWorkloads = "any"
+
+var clockFaults = []string{"clock", "date"}
+
+func adapt[W workload](create func(*client.Cluster, *fault.Injector) W) func(*client.Cluster, *fault.Injector) workload {
+	return func(c *client.Cluster, f *fault.Injector) workload { return create(c, f) }
+}
+
+// chooseWorkloads returns the names of a run's workloads.
+func chooseWorkloads(w *world.World, o options) []string {
+	if slices.Contains(o.faults, fault.LostBucket) {
+		o.workloads = append(slices.Clone(o.workloads), "tiering")
+	}
+	if !slices.Contains(o.workloads, anyWorkloads) {
+		return o.workloads
+	}
+	names := slices.DeleteFunc(slices.Clone(o.workloads), func(name string) bool { return name == anyWorkloads })
+	for range 1 + w.Random.IntN(3) {
+		if k := world.Pick(w, workloadKinds...); !k.needsClocks || !o.hasClockFault() {
+			names = append(names, k.name)
+		}
+	}
+	w.Note("workloads: " + strings.Join(names, ","))
+	return names
+}
+
+// newWorkloads creates the named workloads, or the messages workload if there are no names.
+func newWorkloads(f *fault.Injector, names []string) (list []workload) {
+	has := func(name string) bool { return slices.Contains(names, name) }
+	with := messages.Extras{Groups: has("groups"), Queues: has("queues"), Kafka: has("kafka")}
+	others := slices.DeleteFunc(slices.Clone(workloadKinds), func(k workloadKind) bool { return k.create == nil || !has(k.name) })
+	withMessages := len(others) == 0 || has("messages") || with != messages.Extras{}
+	if !has("tiering") {
+		f.Exclude(fault.LostBucket)
+	}
+	f.Plan.Combined = len(others) > 1 || len(others) == 1 && withMessages
+	if withMessages {
+		list = append(list, messages.New(f.AddWorkload("t"), f, with))
+	}
+	for _, k := range others {
+		f.Plan.SegmentBytes = 1 << 20
+		if k.needsClocks {
+			f.Exclude(clockFaults...)
+		} else if !f.Clustered && f.Only == nil {
+			f.Plan.ClockJumps, f.Plan.ClockWrong = false, false
+		}
+		list = append(list, k.create(f.AddWorkload(k.name), f))
+	}
+	return list
+}
+
+// runWorld runs the phases of a simulation. It stops at the first failure.
+func runWorld(w *world.World, o options) {
+	defer w.AbandonProcesses()
+	if o.faultyMessages {
+		w.DisturbMessages()
+	}
+	f := fault.NewInjector(client.NewCluster(w), o.faults)
+	workloads := newWorkloads(f, chooseWorkloads(w, o))
+	if w.Clustered || w.Plan.Kafka {
+		defer w.ReplaceEntropy()()
+	}
+	each := func(phase func(workload)) {
+		for _, k := range workloads {
+			if w.Failed == nil {
+				phase(k)
+			}
+		}
+	}
+	f.Choose()
+	w.StartNodes()
+	each(workload.Start)
+	f.Begin()
+	w.Sleep(w.Plan.Time)
+	w.Heal()
+	w.Await(world.HealTime, w.AllServe)
+	each(workload.Recover)
+	f.RunLasting()
+	each(workload.Check)
+	f.LoseHistory()
+	if w.Idle = true; w.Failed == nil && !w.Plan.SkipShutdown {
+		for _, c := range append(f.Workloads, f.Cluster) {
+			w.Idle = w.Idle && (c.Calm || c == f.Cluster)
+			c.StopClients()
+		}
+		w.ShutDown()
+	}
+}
+
+func workloadNames() (names []string) {
+	for _, k := range workloadKinds {
+		names = append(names, k.name)
+	}
+	return append(names, anyWorkloads)
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/mirror"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/tiering"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/transactions"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// checkWorkload runs a workload with random faults on one node and on three.
+func checkWorkload(t *testing.T, name string, single, cluster int, wanted ...world.Counter) {
+	t.Helper()
+	if underMutants() {
+		single, cluster = 20, 10
+	}
+	checkSeeds(t, on(1, name, ""), runs(1, single), wanted...)
+	checkSeeds(t, on(3, name, ""), runs(1, cluster), wanted...)
+}
+
+// checkEvents runs a workload until all its events have happened, except under -short.
+func checkEvents(t *testing.T, name string, short, all int, wanted []world.Counter) {
+	t.Helper()
+	if testing.Short() {
+		wanted = nil
+	}
+	checkMix(t, []options{on(1, name, ""), on(3, name, "")}, runs(short, all), wanted)
+}
+
+func TestKafkaClients(t *testing.T) {
+	checkWorkload(t, "kafka", 1, 4, client.CountKafkaAcks, client.CountKafkaCommits)
+}
+
+func TestExpiryAndDeduplication(t *testing.T) { checkWorkload(t, "attributes", 3, 3, client.CountAcks) }
+
+func TestRequestsAndReplies(t *testing.T) { checkWorkload(t, "requests", 2, 2, client.CountShown) }
+
+func TestJobsAreNeitherLostNorRerun(t *testing.T) {
+	checkWorkload(t, "jobs", 3, 1, client.CountSettled)
+}
+
+func TestOrderLimitsAndPriorities(t *testing.T) { checkWorkload(t, "order", 4, 1, client.CountSettled) }
+
+func TestScheduledMessages(t *testing.T) {
+	checkWorkload(t, "scheduled", 2, 2, client.CountShown)
+	of := on(1, "scheduled", "")
+	of.faultyMessages = true
+	checkSeeds(t, of, runs(1, 2), world.CountLost)
+}
+
+func TestTransactions(t *testing.T) {
+	checkEvents(t, "transactions", 7, 14, transactions.Events.Counters)
+}
+
+func TestTiering(t *testing.T) {
+	checkEvents(t, "tiering", 4, 16, slices.Concat(tiering.Events.Counters, world.BucketEvents.Counters))
+}
+
+func TestTieringOnFiveNodes(t *testing.T) {
+	checkSeeds(t, on(5, "tiering", ""), runs(1, 2), tiering.EventObject)
+}
+
+func TestMirror(t *testing.T) { checkWorkload(t, "mirror", 2, 3, mirror.Events.Counters...) }
+
+// Each of these faults must have taken effect in at least one seed.
+func TestCombinations(t *testing.T) {
+	for name, c := range map[string]struct {
+		options
+		wanted []world.Counter
+	}{
+		"transactions with a rebalance":     {on(3, "transactions", "move,drain,exchange"), []world.Counter{transactions.EventCommit, world.CountCommands}},
+		"transactions with a deleted topic": {on(3, "transactions", "delete,kill"), []world.Counter{transactions.EventEndedAfterDeletion}},
+		"transactions with a restored disk": {on(3, "transactions", "restore,backup"), []world.Counter{transactions.EventCommit, world.CountOldCopies}},
+		"tiering with a full disk":          {on(3, "tiering", "fill"), []world.Counter{tiering.EventOffload, world.CountFull}},
+		"tiering with a lost bucket":        {on(3, "tiering", "bucket,kill"), []world.Counter{tiering.EventOffloadedLost}},
+		"tiering with a lost majority":      {on(3, "tiering", "force"), []world.Counter{tiering.EventOffload, world.CountForcedControllers}},
+		"transactions, tiering, queues and Kafka": {on(3, "transactions,tiering,queues,kafka", ""),
+			[]world.Counter{transactions.EventCommit, tiering.EventOffload, client.CountSettled, client.CountKafkaCommits}},
+		"whatever the seed picks on one node":  {on(1, "any", ""), nil},
+		"whatever the seed picks in a cluster": {on(3, "any", ""), nil},
+	} {
+		t.Run(name, func(t *testing.T) { checkSeeds(t, c.options, runs(1, 2), c.wanted...) })
+	}
+}

@@ -1,0 +1,188 @@
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	nodes "github.com/pulsemq/pulsemq/netio/peer"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/loop"
+)
+
+// membership is the node state that exists only in a cluster.
+type membership struct {
+	Shards int
+	Skew   int64 // wall clock offset
+	Date   int64 // what a wrong date adds to the skew
+	Boots  int   // machine boot count
+
+	Force     uint64 // cluster.force-controller
+	Corrupted bool   // a byte of its metadata log was corrupted
+
+	RejectsUntil int64
+	PausedUntil  int64
+	DownUntil    int64 // earliest restart time
+	KeptDown     bool  // prevents a restart while set
+	Leaves       bool  // it is decommissioned, and may end by itself
+	Replaced     bool  // its data directory was replaced with an empty one
+	Restored     bool  // it runs on an old copy of its data directory
+	Dark         bool  // powered off, so connections hang instead of being refused
+
+	MovedTo     string  // its address, if it is not the first one
+	Seeds       []*Node // a stranger's seeds; nil for a member
+	ClusterName string
+
+	Router  *nodes.Router // nil without a process
+	Sockets []*socket
+	members *mail.Views
+	View    core.View // the last one seen
+}
+
+// Now and Monotonic are the node's clocks.
+func (n *Node) Now() int64       { return n.World.Clock.Now() + n.Skew + n.Date }
+func (n *Node) Monotonic() int64 { return n.World.Clock.Elapsed }
+
+func (n *Node) Address() string { return cmp.Or(n.MovedTo, fmt.Sprintf("node%d:9091", n.ID)) }
+
+// join configures the next process as a cluster node, if the run has a cluster.
+func (n *Node) join(o *loop.StepOptions) {
+	c := n.World
+	if !c.Clustered {
+		return
+	}
+	var seeds []string
+	seedNodes := n.Seeds
+	if seedNodes == nil {
+		seedNodes = c.Nodes[:c.Size]
+	}
+	for _, seed := range seedNodes {
+		seeds = append(seeds, seed.Address())
+	}
+	n.Dark = false
+	n.Config.Cluster.Listen, n.Config.Cluster.Seeds = n.Address(), strings.Join(seeds, ",")
+	n.Config.Storage.CompactionInterval = 10 * RetentionInterval
+	n.Config.Storage.SegmentTime = Pick(n.World, time.Second, time.Hour)
+	n.Config.Cluster.SuspectTimeout = Pick(n.World, 0, time.Second, time.Hour)
+	n.Config.Cluster.CopyRate = Pick(n.World, 4*core.MiB, core.SizeUnlimited)
+	if c.Seed%3 == 0 {
+		n.Config.Cluster.RebuildAfter = 2 * time.Second
+	}
+	n.Config.Cluster.ClockSkewMax = 3 * SkewMax // only a wrong date is corrected
+	n.Config.Cluster.ForceController = int(n.Force)
+	if c.Seed%4 < 2 { // simulated nodes have too few shards to get several threads by default
+		o.LinkThreads = min(n.Config.Broker.Shards, 2)
+	}
+	o.Credit, o.BootID = c.Plan.Credit, fmt.Sprint("boot ", n.Boots)
+	o.Cluster = &loop.Cluster{Connect: n.connect, RenewInterval: time.Second, Listeners: []core.Listener{
+		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.ID)},
+		{Name: core.ListenerNodes, Address: n.Address()}}}
+}
+
+// connect simulates the threads of netio/peer.
+func (n *Node) connect(started *loop.Node, between *mail.Nodes) error {
+	n.Router = nodes.NewRouter(nodes.NodesOptions{Node: n.ID, DirectoryID: started.DirectoryID,
+		Start: started.Starts, History: started.History, ClusterName: n.ClusterName,
+		Seeds: n.Config.Cluster.SeedList(), Mail: between, Clock: n,
+		Log: n.Log()})
+	between.Kicker, n.members = &routerThread{node: n, send: n.Router.Send}, &between.Members
+	for i, r := range n.Router.Replication {
+		between.LinkThreads[i] = &routerThread{node: n, send: r.Send}
+	}
+	var tick func()
+	tick = func() {
+		n.Router.Tick()
+		n.Router.Peers.Tick(n.Monotonic(), n.dial)
+		for _, r := range n.Router.Replication {
+			r.Send()
+			r.Peers.Tick(n.Monotonic(), n.dial)
+		}
+		n.route(int64(link.PingInterval), tick)
+	}
+	n.route(int64(link.PingInterval), tick)
+	return nil
+}
+
+// watchView checks whether a turn has changed the metadata.
+func (n *Node) watchView() {
+	if n.members != nil && n.members.Load() != n.View {
+		if n.View = n.members.Load(); n.Seeds != nil {
+			n.World.sawStranger(n, n.View)
+			return
+		}
+		n.World.sawView(n, n.View)
+	}
+}
+
+// routerThread is the control thread or a link thread of one process.
+type routerThread struct {
+	node   *Node
+	send   func()
+	kicked bool
+}
+
+// Kick has the thread's router send soon.
+func (t *routerThread) Kick() {
+	if !t.kicked {
+		t.kicked = true
+		t.node.route(t.node.World.Between(1e3, 30e3), func() {
+			t.kicked = false
+			t.send()
+		})
+	}
+}
+
+// route schedules an event on a router's thread. It is dropped if the process exits first.
+func (n *Node) route(wait int64, do func()) {
+	router := n.Router
+	n.at(n.Monotonic()+wait, func() {
+		if router != nil && n.Router == router {
+			do()
+			n.routed()
+		}
+	})
+}
+
+func (n *Node) routed() {
+	n.Router.Peers.Redial(n.dial)
+	for _, r := range n.Router.Replication {
+		r.Flush()
+		r.Peers.Redial(n.dial)
+	}
+}
+
+// at schedules an event in the node's process. It is delayed while the process is paused.
+func (n *Node) at(at int64, do func()) { n.World.events.add(at, n, do) }
+
+// restart starts the next process after a while.
+func (n *Node) restart(wait int64) {
+	for _, s := range n.Sockets {
+		s.abort(n.Dark)
+	}
+	n.Router, n.Sockets, n.PausedUntil = nil, nil, 0
+	n.World.After(wait, func() {
+		if n.KeptDown || n.Monotonic() < n.DownUntil {
+			n.restart(50e6)
+		} else {
+			n.Start()
+		}
+	})
+}
+
+// HandOver simulates SIGTERM: the node stops once it has transferred leadership, or after a
+// timeout.
+func (n *Node) HandOver() {
+	life, deadline := n.Life, n.Monotonic()+2e9
+	n.World.Every(5e6, func() bool {
+		if n.Life != life || n.State != NodeUp {
+			return false
+		}
+		if !n.World.Clustered || n.Step.RequestTransfer() || n.Monotonic() > deadline {
+			n.Stop()
+		}
+		return true
+	})
+}
