@@ -85,16 +85,11 @@ test-system: ## Run the chaos, abuse and install tests, and those with time or m
 soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzing and mutants; takes hours
 	@echo "make soak SEED=$(SEED) repeats this run"
 	RAPID_SEED=$(SEED) RAPID_CHECKS=1000 $(MAKE) test-long
-	$(MAKE) sim SEED=$(SEED) RUNS=1000
-	$(MAKE) sim SEED=$(SEED) RUNS=500 NODES=3
-	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5
-	$(MAKE) sim SEED=$(SEED) RUNS=200 NODES=3 SIMFLAGS=-kafka
-	$(MAKE) sim SEED=$(SEED) RUNS=1000 SIMFLAGS=-transactions
-	$(MAKE) sim SEED=$(SEED) RUNS=1000 NODES=3 SIMFLAGS=-transactions
-	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5 SIMFLAGS=-transactions
-	$(MAKE) sim SEED=$(SEED) RUNS=1000 SIMFLAGS=-tiering
-	$(MAKE) sim SEED=$(SEED) RUNS=1000 NODES=3 SIMFLAGS=-tiering
-	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5 SIMFLAGS=-tiering
+	for workloads in messages transactions tiering any; do \
+		$(MAKE) sim SEED=$(SEED) WORKLOADS=$$workloads RUNS=1000 && \
+		$(MAKE) sim SEED=$(SEED) WORKLOADS=$$workloads RUNS=1000 NODES=3 && \
+		$(MAKE) sim SEED=$(SEED) WORKLOADS=$$workloads RUNS=100 NODES=5 || exit 1; done
+	$(MAKE) sim SEED=$(SEED) WORKLOADS=transactions,tiering,queues,kafka RUNS=200 NODES=3
 	$(MAKE) chaos SEED=$(SEED)
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
@@ -230,8 +225,9 @@ bench-transactions: build ## Compare transactions with plain sends and with Kafk
 	@$(call PEERS_RUN,transactions) -clients "$(KAFKA_CLIENTS)"
 
 .PHONY: sim
-sim: ## Run the deterministic simulator: make sim NODES=3 SEED=7 RUNS=1
-	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) $(SIMFLAGS)
+sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=power,move SEED=7 RUNS=1
+	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
+		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
 
 .PHONY: console
 console: ## Rebuild the web console; needs Node

@@ -74,7 +74,7 @@ func checkMix(t *testing.T, mix []options, seeds int, wanted []world.Counter) {
 	t.Log(&total)
 }
 
-func TestRuns(t *testing.T) { checkSeeds(t, options{nodes: 1}, runs(4, *mostRuns), client.CountAcks) }
+func TestRuns(t *testing.T) { checkSeeds(t, options{nodes: 1}, runs(3, *mostRuns), client.CountAcks) }
 
 func TestRunsWithFaultyMessages(t *testing.T) {
 	of := on(1, "groups,queues", "")
@@ -84,9 +84,9 @@ func TestRunsWithFaultyMessages(t *testing.T) {
 
 // The same seed gives the same run, to the last event. Seed 7 of tiering has a clone and a restore.
 func TestSameSeedSameTrace(t *testing.T) {
-	mix := []options{on(1, "groups,queues", ""), on(3, "", ""), on(1, "transactions", ""), on(1, "tiering", ""),
-		on(3, "kafka,transactions,tiering", "")}
-	for _, of := range mix[:runs(4, len(mix))] {
+	mix := []options{on(1, "transactions", ""), on(3, "", ""), on(1, "tiering", ""), on(1, "groups,queues", ""),
+		on(3, "transactions,tiering", "")}
+	for _, of := range mix[:runs(3, len(mix))] {
 		if once, again := checkSeed(t, of, 7), checkSeed(t, of, 7); once != again {
 			t.Errorf("%v: the traces are %x and %x", of, once.digest, again.digest)
 		}

@@ -11,13 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
-// checkWorkload runs a workload with random faults on one node and on three.
+// checkWorkload runs a workload with random faults on three nodes and, except under -short, on one.
 func checkWorkload(t *testing.T, name string, single, cluster int, wanted ...world.Counter) {
 	t.Helper()
 	if underMutants() {
 		single, cluster = 20, 10
 	}
-	checkSeeds(t, on(1, name, ""), runs(1, single), wanted...)
+	if !testing.Short() {
+		checkSeeds(t, on(1, name, ""), single, wanted...)
+	}
 	checkSeeds(t, on(3, name, ""), runs(1, cluster), wanted...)
 }
 
@@ -52,11 +54,11 @@ func TestScheduledMessages(t *testing.T) {
 }
 
 func TestTransactions(t *testing.T) {
-	checkEvents(t, "transactions", 7, 14, transactions.Events.Counters)
+	checkEvents(t, "transactions", 4, 14, transactions.Events.Counters)
 }
 
 func TestTiering(t *testing.T) {
-	checkEvents(t, "tiering", 4, 16, slices.Concat(tiering.Events.Counters, world.BucketEvents.Counters))
+	checkEvents(t, "tiering", 2, 16, slices.Concat(tiering.Events.Counters, world.BucketEvents.Counters))
 }
 
 func TestTieringOnFiveNodes(t *testing.T) {

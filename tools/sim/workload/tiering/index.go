@@ -286,7 +286,9 @@ func (p *tieredPartition) checkUploaded(key string, frames []byte) {
 
 // Sending checks that a node may put or delete a key.
 func (c *bucketIndex) Sending(n *world.Node, op *core.BucketOp) {
-	c.learnForeign(n)
+	if c.learnForeign(n); c.run.clusterID == "" { // another workload has started first
+		c.run.clusterID = n.Step.Views.Load().ClusterID()
+	}
 	switch _, p, _ := c.locate(op.Key); {
 	case !strings.HasPrefix(op.Key, c.run.clusterPrefix()):
 		c.run.Fail("%v sends a %v of %s, which is outside its prefix", n, op.Kind, op.Key)
