@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -135,6 +136,7 @@ func runWorld(w *world.World, o options) {
 	each(workload.Check)
 	f.LoseHistory()
 	if w.Idle = true; w.Failed == nil && !w.Plan.SkipShutdown {
+		w.Await(world.HealTime, func() string { return cmp.Or(f.Changed(), w.AllServe()) })
 		for _, c := range append(f.Workloads, f.Cluster) {
 			w.Idle = w.Idle && (c.Calm || c == f.Cluster)
 			c.StopClients()

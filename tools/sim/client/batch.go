@@ -50,7 +50,7 @@ func (c *Cluster) NewBatch(h *History) *Batch {
 	case 3:
 		records, size = 1, 66<<10+c.Random.IntN(100<<10) // goes straight to its segment
 	}
-	if c.SmallBatches || c.Plan.Light && records*size > 2<<10 && !c.Chance(10) {
+	if c.SmallBatches || h.Topic.Tiered || c.Plan.Light && records*size > 2<<10 && !c.Chance(10) {
 		records, size = 1, 200
 	}
 	return c.NewSizedBatch(h, records, size)

@@ -84,6 +84,9 @@ func (r *Consumer) Fetch() {
 			h.Ledger.Bounds(response.LogStartOffset, response.HighWatermark, r.then)
 			r.read(p, response.Batches, response.HighWatermark)
 			r.AtEnd = !response.More && r.Next >= response.LogEndOffset
+			if h.Topic.Tiered && len(response.Batches) > 0 && r.Next < response.HighWatermark {
+				r.Fetch() // a response from the bucket has only one tiny block
+			}
 		})
 }
 
@@ -160,6 +163,9 @@ func (r *Consumer) read(p *Conn, batches []byte, highWatermark int64) {
 // rejected resets the offset after an error, as a client's reset policy would.
 func (r *Consumer) rejected(p *Conn, e *proto.Error) {
 	h := r.History
+	if e != nil && e.Code == proto.CodeNotLeader && h.Topic.Tiered {
+		r.AnyReplica = false // only the leader reads the bucket
+	}
 	switch {
 	case e != nil && h.Ledger != nil:
 		h.LastError = e

@@ -25,10 +25,10 @@ type History struct {
 	RejectedAt          int64        // when a producer last got STORAGE_FULL
 	LastError           *proto.Error // for the report of a run that is stuck
 
-	// The bucket leaves out aborted batches. skipped has the offsets that were left out, and abortable
-	// counts the offsets of transactional batches that are not known to be committed.
+	// The bucket leaves out aborted batches. skipped has the offsets that were left out, and Skippable
+	// counts the offsets that may be, such as those of transactions that are not known to be committed.
 	Skipped   map[int64]bool
-	Abortable int64
+	Skippable int64
 
 	Inspect func(proto.Batch)                   // checks batches that no writer created
 	Sees    func(position int64, b proto.Batch) // if set, it replaces a consumer's checks
@@ -118,7 +118,7 @@ func (h *History) Skip(from, to int64) bool {
 		if h.Skipped == nil {
 			h.Skipped = map[int64]bool{}
 		}
-		if h.Skipped[offset] = true; h.At[offset] != nil || int64(len(h.Skipped)) > h.Abortable {
+		if h.Skipped[offset] = true; h.At[offset] != nil || int64(len(h.Skipped)) > h.Skippable {
 			return false
 		}
 	}

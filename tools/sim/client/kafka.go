@@ -96,6 +96,9 @@ func (w *kafkaProducer) initProducer() {
 func (c *Cluster) FollowKafka(consumers ...*Consumer) {
 	c.Consumers = append(c.Consumers, consumers...)
 	conns, bytesMin := KafkaConns{}, world.Pick[int32](c.World, 1, 1, 2000)
+	if consumers[0].History.Topic.Tiered {
+		bytesMin = 1 // the blocks in the bucket are smaller than the other choice
+	}
 	c.Every(world.Pick[int64](c.World, 20e6, 200e6), func() bool {
 		c.fetchKafka(consumers, conns, bytesMin)
 		return true
@@ -133,6 +136,7 @@ func (c *Cluster) fetchKafka(consumers []*Consumer, conns KafkaConns, bytesMin i
 	consumers[0].busy = true
 	conn.Request(m, RequestTime, func(m kmsg.Response) {
 		consumers[0].busy = false
+		behind := false
 		for i, r := range listed {
 			if m == nil {
 				r.rejected(p, nil)
@@ -147,6 +151,10 @@ func (c *Cluster) fetchKafka(consumers []*Consumer, conns KafkaConns, bytesMin i
 			if len(listed) > 1 && len(got.RecordBatches) > 0 {
 				c.Count(countKafkaSetReads)
 			}
+			behind = behind || len(got.RecordBatches) > 0 && r.Next < got.HighWatermark
+		}
+		if behind && chosen.History.Topic.Tiered { // a response from the bucket has only one tiny block
+			c.fetchKafka(consumers, conns, bytesMin)
 		}
 	})
 }

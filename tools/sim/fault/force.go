@@ -31,7 +31,9 @@ func (c *Injector) LoseNodesSafely() bool {
 	c.Once(client.AtRest, func() {})
 	c.Await(world.HealTime, c.Changed)
 	c.Await(world.HealTime, c.Settled)
-	c.eachWorkload(func(view *client.Cluster) { c.Await(world.HealTime, view.Consumed) })
+	if c.Healed || !c.Plan.Combined { // otherwise many producers are running, and some consumer always lags
+		c.eachWorkload(func(view *client.Cluster) { c.Await(world.HealTime, view.Consumed) })
+	}
 	lost, survivors := c.ChooseLost()
 	if c.Failed != nil || len(lost) == 0 {
 		return false

@@ -3,12 +3,14 @@ package fault
 import (
 	"fmt"
 	"log/slog"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -129,7 +131,7 @@ func (c *Injector) replace(n *world.Node) {
 	})
 }
 
-var corruptDirectory = regexp.MustCompile(`(topics/\w+/\d+)/\S+: file header`)
+var corruptReplica = regexp.MustCompile(`partition (\d+) \(id \d+, topic id (\w+)\).*(: file header|no usable .state file)`)
 
 // removeCorrupt follows the manual's procedure for a replica that cannot be opened at startup.
 func (c *Injector) removeCorrupt(n *world.Node, line slog.Record) {
@@ -137,12 +139,12 @@ func (c *Injector) removeCorrupt(n *world.Node, line slog.Record) {
 		return
 	}
 	for a := range line.Attrs {
-		if found := corruptDirectory.FindStringSubmatch(a.Value.String()); found != nil {
+		if found := corruptReplica.FindStringSubmatch(a.Value.String()); found != nil {
 			c.After(1e6, func() {
 				n.Kill()
-				if err := n.Files.Rename(found[1],
-					strings.ReplaceAll(found[1], "/", "-")); err != nil {
-					c.Fail("move %s away: %v", found[1], err)
+				dir := path.Join(format.TopicsDir, found[2], found[1])
+				if err := n.Files.Rename(dir, strings.ReplaceAll(dir, "/", "-")); err != nil {
+					c.Fail("move %s away: %v", dir, err)
 				}
 			})
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -65,6 +66,7 @@ func (a *Run) createTopics() (deadLetters *client.Topic) {
 	t.Resize(1)
 	t.Expires = true
 	a.log = t.Partitions[0]
+	a.log.Skippable = math.MaxInt64 // duplicates and expired messages leave gaps, which the audit checks
 	a.log.Inspect = func(b proto.Batch) { a.observed(b, 0) }
 	t.Set("dedup.window.ms", a.window/1e6)
 	t.Set("segment.ms", 1000) // startup restores the IDs from each segment's state

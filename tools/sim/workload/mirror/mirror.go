@@ -76,7 +76,7 @@ func (s *source) grow() {
 	if c.Chance(6) {
 		b = &client.Batch{Span: world.Pick[int64](c.World, 1, 3, 200)}
 		b.Data = proto.AppendEmptyBatch(nil, s.next, s.next+b.Span, -1)
-		s.Abortable += b.Span
+		s.Skippable += b.Span
 	} else {
 		b = c.NewBatch(s.History)
 		b.Data.SetBaseOffset(s.next)

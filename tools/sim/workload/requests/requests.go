@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/reply"
@@ -35,7 +36,9 @@ func (r *Run) Start() {
 	g := r.Queues[0]
 	r.group, g.Handle = g, r.respond
 	g.Watcher, g.Inspect = r.requestLedger, func(b proto.Batch) { g.EachRecord(b, r.observed) }
+	g.Skippable = math.MaxInt64 // expired requests and replies leave gaps
 	for _, h := range r.replies.Partitions {
+		h.Skippable = math.MaxInt64
 		h.Inspect = func(proto.Batch) {} // for the readers that faults add
 		r.responders = append(r.responders, r.newOutbox(h))
 	}

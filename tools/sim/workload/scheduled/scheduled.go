@@ -17,6 +17,7 @@ type Run struct {
 	*client.Cluster
 	ledger  scheduleLedger
 	topic   *client.Topic
+	readers []*client.Consumer
 	waiting *client.History // the schedule topic's partition
 
 }
@@ -68,7 +69,7 @@ func (s *Run) Start() {
 		r.Take = func(b proto.Batch) {
 			h.EachRecord(b, func(record *proto.Record) { s.ledger.observed(h, record, &newest) })
 		}
-		s.Consumers = append(s.Consumers, r)
+		s.readers = append(s.readers, r)
 		s.Every(50e6, func() bool { r.Fetch(); return true })
 	}
 }
@@ -133,10 +134,10 @@ func (s *Run) Check() {
 			}
 		})
 	s.Await(world.HealTime, s.Changed)
-	for _, r := range s.Consumers {
+	for _, r := range s.readers {
 		r.AtEnd = false
 	}
-	s.ReadAll(s.Consumers)
+	s.ReadAll(s.readers)
 	s.Calm = false // schedules still recur, so a leader may stop with uncommitted batches
 
 }

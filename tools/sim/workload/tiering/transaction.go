@@ -150,7 +150,7 @@ func (x *transactor) write(t *openTransaction) {
 	b.Data.SetProducer(b.Producer, x.reference.ProducerEpoch, b.Sequence)
 
 	x.sequences[h] += int32(b.Span)
-	h.Abortable += b.Span
+	h.Skippable += b.Span
 	reference := x.reference
 	x.call(client.NativePartition(h), &proto.ProduceRequest{TopicID: h.Topic.ID, Partition: h.Number, LeaderEpoch: -1,
 		Acks: proto.AcksDurable, Batch: b.Data, Transaction: &reference}, func(m proto.Message) {
@@ -209,7 +209,7 @@ func (x *transactor) recordCommit(t *openTransaction) {
 	x.committed, x.committedAt = t.number+1, t.began
 	for _, b := range t.order {
 		b.History.Place(b, t.batches[b])
-		b.History.Abortable -= b.Span
+		b.History.Skippable -= b.Span
 	}
 	if t.worker != nil {
 		x.Count(eventJobInTransaction)

@@ -307,10 +307,10 @@ func (o *output) auditOtherReaders(log *finalLog) {
 }
 
 // followerReaders returns a consumer for each follower. Followers apply retention on their own, so
-// the start of their logs is known only if the topic keeps its records.
+// the start of their logs is known only if the topic keeps its records. Only leaders read the bucket.
 func (o *output) followerReaders(start int64) (consumers []*client.Consumer) {
 	r := o.run
-	if !r.Clustered || o.Topic.Expires {
+	if !r.Clustered || o.Topic.Expires || o.Topic.Tiered {
 		return nil
 	}
 	r.Once(client.AtRest, func() {})

@@ -15,7 +15,7 @@ func (r *Run) createScratchTopics() {
 	for i := 0; i < 2 && r.faults.Has("delete"); i++ {
 		t := r.NewReplicatedTopic()
 		t.Resize(1)
-		t.Deletable, t.Partitions[0].Inspect, t.Partitions[0].Abortable = true, func(proto.Batch) {}, math.MaxInt64
+		t.Deletable, t.Partitions[0].Inspect, t.Partitions[0].Skippable = true, func(proto.Batch) {}, math.MaxInt64
 		r.scratch = append(r.scratch, &output{History: t.Partitions[0], run: r})
 		r.Create(t, func() {})
 	}

@@ -142,7 +142,7 @@ func (r *Run) createTopics() {
 			hidden: map[int64]bool{}, stored: map[int64]*resultBatch{}}
 		r.outputs[i], h.Sees = o, func(position int64, b proto.Batch) { o.sawCommitted(position, b) }
 		if t.Tiered {
-			h.Abortable = math.MaxInt64 // sawCommitted checks the gaps
+			h.Skippable = math.MaxInt64 // sawCommitted checks the gaps
 		}
 	}
 	r.createScratchTopics()
