@@ -28,7 +28,7 @@ func (m *Machine) Tick() {
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
-	if m.Memory.Tracked.Load() && m.Now >= m.countMemoryAt {
+	if m.MemoryTracked.Load() && m.Now >= m.countMemoryAt {
 		m.countMemory()
 	}
 }
@@ -39,7 +39,7 @@ const countMemoryInterval = int64(time.Second)
 // countMemory reports the memory of all parts, both committed and serving, to the node's pool.
 func (m *Machine) countMemory() {
 	m.countMemoryAt = m.Now + countMemoryInterval
-	m.Memory.Tracked.Store(false)
+	m.MemoryTracked.Store(false)
 	for _, recount := range m.registry.recounts {
 		recount()
 	}

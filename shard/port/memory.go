@@ -2,7 +2,6 @@ package port
 
 import (
 	"cmp"
-	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -20,13 +19,10 @@ type Memory struct {
 	Answers int64
 
 	waiting core.Queue[Reader] // readers waiting for the shard's memory
-
-	// Tracked is set while parts may hold memory. Concurrent recoveries set it.
-	Tracked atomic.Bool
 }
 
 // TrackMemory makes the shard ask every MemoryUser for its memory. A part may call it before Start.
-func (s *Shard) TrackMemory() { s.Memory.Tracked.Store(true) }
+func (s *Shard) TrackMemory() { s.MemoryTracked.Store(true) }
 
 // Reader reads records, and waits when the shard has no memory for them.
 type Reader interface {

@@ -2,6 +2,7 @@ package port
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -33,6 +34,9 @@ type Shard struct {
 	Cold     ColdReader
 	Stats    Stats
 	Stopping bool
+
+	// MemoryTracked is set while parts may hold memory. Concurrent recoveries set it.
+	MemoryTracked atomic.Bool
 	// SawUnreadable is set once a read on this shard has found corrupt records. Until then, no
 	// partition can have its Unreadable field set.
 	SawUnreadable bool
