@@ -101,7 +101,7 @@ SEAWEEDFS ?= $(ROOT)/bin/seaweedfs
 remote: ## Test tiered storage against SeaweedFS, a real S3 server; needs micromamba
 	@[ -x "$(SEAWEEDFS)/bin/weed" ] || micromamba create -y -q -p "$(SEAWEEDFS)" -c conda-forge seaweedfs >/dev/null
 	@cd "$(ROOT)" && $(AS_BUILT) PULSEMQ_WEED="$(abspath $(SEAWEEDFS))/bin/weed" \
-		go test -count=1 -p 1 -run '$(ONLY)' ./tools/remote ./tools/tiering
+		go test -count=1 -p 1 -parallel 4 -run '$(ONLY)' ./tools/remote ./tools/tiering
 
 .PHONY: sdks
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
