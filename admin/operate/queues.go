@@ -35,6 +35,10 @@ func (q *QueueSummary) addPartition(p *pulsemq.QueuePartition) {
 	if !slices.Contains(q.Topics, p.Topic) {
 		q.Topics = append(q.Topics, p.Topic)
 	}
+	if p.Err != nil {
+		q.Incomplete, q.Unavailable = fmt.Sprintf("topic %s partition %d: %v", p.Topic, p.Partition, p.Err), true
+		return
+	}
 	q.Add(p)
 	if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
 		q.Hold = p.Hold.String()
