@@ -34,12 +34,12 @@ type NewReplay struct {
 
 // Replay is the progress of a replay.
 type Replay struct {
-	ID      string            `json:"id" doc:"The group that stores the replay's progress. Repeating the request resumes from there."`
-	State   string            `json:"state" enum:"running,done,failed"`
-	Passed  int64             `json:"passed" doc:"The number of messages scanned so far."`
-	Letters int64             `json:"letters" doc:"The total number of messages to scan."`
-	Result  *operate.Replayed `json:"result,omitempty"`
-	Error   string            `json:"error,omitempty"`
+	ID          string            `json:"id" doc:"The group that stores the replay's progress. Repeating the request resumes from there."`
+	State       string            `json:"state" enum:"running,done,failed"`
+	Passed      int64             `json:"passed" doc:"The number of messages scanned so far."`
+	DeadLetters int64             `json:"letters" doc:"The total number of messages to scan."`
+	Result      *operate.Replayed `json:"result,omitempty"`
+	Error       string            `json:"error,omitempty"`
 }
 
 // replays tracks running and recently finished replays.
@@ -60,7 +60,7 @@ func (a *API) deadLetterRoutes() {
 		"List the dead-letter topics"), listDeadLetterTopics)
 	route(a, all, operation("GET /dead-letters/{topic}", "countReasons",
 		"Count dead-lettered messages by failure reason"), a.countReasons)
-	register(a, all, alsoAnswers[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
+	register(a, all, alsoReturns[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
 		"Replay dead-lettered messages in the background"), 202, "application/json"), a.replay)
 	route(a, all, operation("GET /replays/{id}", "getReplay",
 		"Get the progress of a replay that you started"), a.getReplay)
@@ -108,7 +108,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Rate: in.Body.Rate,
 		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups}
 	for name, value := range in.Body.Filters {
-		filter, err := operate.NewLetterFilter(name, value)
+		filter, err := operate.NewDeadLetterFilter(name, value)
 		if err != nil {
 			return nil, operate.Inputf("filter %q: %w", name, err)
 		}
@@ -197,7 +197,7 @@ func (a *API) getReplay(ctx context.Context, c *caller, in *struct {
 
 func (r *replay) describe() Replay {
 	d := Replay{ID: r.Group(), State: "running", Result: r.result, Error: textOf(r.err)}
-	switch d.Passed, d.Letters = r.Progress(); {
+	switch d.Passed, d.DeadLetters = r.Progress(); {
 	case r.err != nil:
 		d.State = "failed"
 	case r.result != nil:

@@ -12,19 +12,19 @@ import (
 const (
 	// reasonLettersMax limits how many of the newest dead-lettered messages are read to count
 	// reasons.
-	reasonLettersMax = 20_000
-	reasonsMax       = 50
+	reasonDeadLettersMax = 20_000
+	reasonsMax           = 50
 )
 
 // Reason is a failure reason shared by dead-lettered messages.
 type Reason struct {
-	Topic   string    `json:"topic" doc:"The topic in which the messages failed."`
-	Group   string    `json:"group"`
-	Reason  string    `json:"reason"`
-	Text    string    `json:"text" doc:"The error text that the worker reported."`
-	Letters int64     `json:"letters"`
-	First   time.Time `json:"first"`
-	Newest  time.Time `json:"newest"`
+	Topic       string    `json:"topic" doc:"The topic in which the messages failed."`
+	Group       string    `json:"group"`
+	Reason      string    `json:"reason"`
+	Text        string    `json:"text" doc:"The error text that the worker reported."`
+	DeadLetters int64     `json:"letters"`
+	First       time.Time `json:"first"`
+	Newest      time.Time `json:"newest"`
 
 	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read."`
 }
@@ -45,28 +45,28 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 		return all, err
 	}
 	replays, _ := replaysOf(ctx, c.Admin(), topic) // reasons don't need permission to see replays
-	places, read := map[Reason]int{}, 0
+	positions, read := map[Reason]int{}, 0
 	count := func(r *pulsemq.Record) bool {
 		all.Looked++
 		read += recordBytes(r)
-		if l := NewLetter(r); l.Foreign == nil {
+		if l := NewDeadLetter(r); l.Foreign == nil {
 			p, at := &l.Provenance, jsonTime(r.Timestamp)
 			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
-			if _, known := places[key]; !known {
-				places[key] = len(all.Items)
+			if _, known := positions[key]; !known {
+				positions[key] = len(all.Items)
 				all.Items = append(all.Items, key)
 				if replays != nil {
-					all.Items[places[key]].Replayed = new(int64)
+					all.Items[positions[key]].Replayed = new(int64)
 				}
 			}
-			reason := &all.Items[places[key]]
+			reason := &all.Items[positions[key]]
 			if reason.add(at); replays != nil && replays.sent(&l) {
 				*reason.Replayed++
 			}
 		}
 		return read < searchBytes
 	}
-	share := int64(reasonLettersMax/len(partitions) + 1)
+	share := int64(reasonDeadLettersMax/len(partitions) + 1)
 	for _, p := range partitions {
 		all.Records += p.HighWatermark - p.LogStartOffset
 		base := max(p.LogStartOffset, p.HighWatermark-share)
@@ -78,14 +78,14 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 		}
 	}
 	slices.SortStableFunc(all.Items, func(a, b Reason) int {
-		return cmp.Compare(b.Letters, a.Letters)
+		return cmp.Compare(b.DeadLetters, a.DeadLetters)
 	})
 	all.Reasons, all.Items = len(all.Items), all.Items[:min(len(all.Items), reasonsMax)]
 	return all, nil
 }
 
 func (r *Reason) add(at time.Time) {
-	if r.Letters++; r.Letters == 1 || at.Before(r.First) {
+	if r.DeadLetters++; r.DeadLetters == 1 || at.Before(r.First) {
 		r.First = at
 	}
 	if at.After(r.Newest) {

@@ -31,7 +31,7 @@ const (
 type ReplayOptions struct {
 	Topic   string
 	To      string // if empty, the topic in which each message failed
-	Filters []LetterFilter
+	Filters []DeadLetterFilter
 	Rate    int // maximum records per second; 0 is unlimited
 	Execute bool
 	Timeout time.Duration // per step
@@ -46,11 +46,11 @@ type ReplayOptions struct {
 
 // replayGroup returns the name of the group that stores a replay's progress. The name is derived
 // from the parameters that identify the replay.
-func replayGroup(topic, to string, filters []LetterFilter) string {
+func replayGroup(topic, to string, filters []DeadLetterFilter) string {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q %q", topic, to)
 	sorted := slices.Clone(filters)
-	slices.SortFunc(sorted, func(a, b LetterFilter) int {
+	slices.SortFunc(sorted, func(a, b DeadLetterFilter) int {
 		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.value, b.value))
 	})
 	for _, filter := range sorted {
@@ -74,7 +74,7 @@ type Replayed struct {
 	Singles int64 `json:"singles,omitempty" doc:"Messages skipped because they were already replayed individually."`
 	Repeats int64 `json:"repeats,omitempty" doc:"How many of these messages another replay has already sent. Their jobs run again."`
 
-	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
+	Rejected   []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
@@ -88,18 +88,18 @@ type Replay struct {
 	done     Replayed
 
 	destinations map[string]*destination
-	earlier      *topicReplays   // the other replays of the topic; empty if they cannot be read
-	unlisted     bool            // listing groups failed, so earlier lacks filtered replays
-	only         *letterPosition // the message that a filter names, if one does
+	earlier      *topicReplays       // the other replays of the topic; empty if they cannot be read
+	unlisted     bool                // listing groups failed, so earlier lacks filtered replays
+	only         *deadLetterPosition // the message that a filter names, if one does
 
-	letters   int64        // total messages to process
-	passed    atomic.Int64 // messages processed
-	begun     time.Time
-	round     int              // messages sent since the last commit
-	committed time.Time        // time of the last commit
-	positions map[uint32]int64 // to be committed
-	failed    chan error       // first error of a record that was not stored
-	broken    bool             // a send in this round failed or has an unknown result
+	deadLetters int64        // total messages to process
+	passed      atomic.Int64 // messages processed
+	begun       time.Time
+	round       int              // messages sent since the last commit
+	committed   time.Time        // time of the last commit
+	positions   map[uint32]int64 // to be committed
+	failed      chan error       // first error of a record that was not stored
+	broken      bool             // a send in this round failed or has an unknown result
 }
 
 // NewReplay prepares a replay that resumes where the same replay last stopped. It must be closed.
@@ -132,7 +132,7 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 func (r *Replay) Group() string { return r.done.Group }
 
 // Progress returns the processed and total message counts. It may be called from any goroutine.
-func (r *Replay) Progress() (passed, letters int64) { return r.passed.Load(), r.letters }
+func (r *Replay) Progress() (passed, deadLetters int64) { return r.passed.Load(), r.deadLetters }
 
 // Run sends the messages, or counts them in a dry run. It returns its progress even on error.
 func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
@@ -163,7 +163,7 @@ func (r *Replay) assign(ctx context.Context) error {
 	var needed []uint32 // all partitions, unless a filter selects one message
 	for _, f := range r.options.Filters {
 		if partition, offset, ok := f.position(); ok {
-			r.only, needed = &letterPosition{partition, offset}, []uint32{partition}
+			r.only, needed = &deadLetterPosition{partition, offset}, []uint32{partition}
 			break
 		}
 	}
@@ -190,7 +190,7 @@ func (r *Replay) assign(ctx context.Context) error {
 	for _, p := range d.Partitions {
 		from := min(max(before[p.Number], p.LogStartOffset), p.HighWatermark)
 		r.done.Before += from - p.LogStartOffset
-		r.letters += p.HighWatermark - from
+		r.deadLetters += p.HighWatermark - from
 		if err := r.consumer.AssignPartition(ctx, r.options.Topic, p.Number,
 			pulsemq.StartOffset(from)); err != nil {
 			return err
@@ -219,21 +219,21 @@ func (r *Replay) findEarlier(ctx context.Context, wait time.Duration) error {
 
 // replayedAlone reports whether a message is to be skipped because it was replayed on its own.
 // Without the list of groups, it asks the message's partition, which stores that replay's progress.
-func (r *Replay) replayedAlone(ctx context.Context, l *Letter) (bool, error) {
+func (r *Replay) replayedAlone(ctx context.Context, l *DeadLetter) (bool, error) {
 	if r.options.To != "" || r.options.AllGroups {
 		return false, nil
 	}
 	if !r.unlisted {
-		return r.earlier.singles[letterPosition{l.Partition, l.Offset}], nil
+		return r.earlier.singles[deadLetterPosition{l.Partition, l.Offset}], nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 	defer cancel()
-	group := replayGroup(r.options.Topic, "", []LetterFilter{positionFilter(l.Partition, l.Offset)})
-	places, err := placesOf(ctx, r.client.Admin(), group, r.options.Topic)
+	group := replayGroup(r.options.Topic, "", []DeadLetterFilter{positionFilter(l.Partition, l.Offset)})
+	positions, err := positionsOf(ctx, r.client.Admin(), group, r.options.Topic)
 	if errors.Is(err, pulsemq.ErrNotAllowed) {
 		return false, nil
 	}
-	return places[l.Partition] == l.Offset+1, err
+	return positions[l.Partition] == l.Offset+1, err
 }
 
 // assignOnly starts at the one message to replay, unless the saved progress is past it.
@@ -247,14 +247,14 @@ func (r *Replay) assignOnly(ctx context.Context, partitions []pulsemq.PartitionD
 		r.done.Before = 1
 		return nil
 	}
-	r.letters = 1
+	r.deadLetters = 1
 	return r.consumer.AssignPartition(ctx, r.options.Topic, m.partition,
 		pulsemq.StartOffset(m.offset))
 }
 
 // read processes the dead-lettered messages up to the end offsets.
 func (r *Replay) read(ctx context.Context) error {
-	if r.only != nil && r.letters == 0 {
+	if r.only != nil && r.deadLetters == 0 {
 		return nil
 	}
 	for {
@@ -282,7 +282,7 @@ func (r *Replay) read(ctx context.Context) error {
 // one sends a single message, or counts it in a dry run.
 func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 	r.passed.Add(1)
-	l := NewLetter(record)
+	l := NewDeadLetter(record)
 	switch {
 	case l.Foreign != nil:
 		r.done.Foreign++
@@ -309,7 +309,7 @@ func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 	return r.commit(ctx)
 }
 
-func (r *Replay) send(ctx context.Context, l *Letter) error {
+func (r *Replay) send(ctx context.Context, l *DeadLetter) error {
 	m := pulsemq.Message{Topic: cmp.Or(r.options.To, l.Provenance.Topic), Key: l.Key,
 		Value:   l.Value,
 		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp),
@@ -323,11 +323,11 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 	if err != nil {
 		return err
 	}
-	if to.refused && r.options.Execute {
+	if to.rejected && r.options.Execute {
 		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[4]s on that topic, name a destination with --to, or select other messages with a filter",
 			l.Offset, l.Partition, m.Topic, r.options.Topic)
 	}
-	if to.refused {
+	if to.rejected {
 		to.records++
 		return nil
 	}

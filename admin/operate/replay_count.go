@@ -81,60 +81,60 @@ func listReplayGroups(ctx context.Context, a *pulsemq.Admin) (*replayGroups, err
 }
 
 // replayPlaces holds replay offsets by partition.
-type replayPlaces map[uint32]int64
+type replayPositions map[uint32]int64
 
 // topicReplays holds the progress of one topic's replays.
 type topicReplays struct {
-	byGroup map[string]replayPlaces
-	whole   replayPlaces            // furthest offsets of unfiltered replays
-	all     replayPlaces            // furthest offsets of all replays except singles
-	singles map[letterPosition]bool // messages that were replayed on their own
+	byGroup map[string]replayPositions
+	whole   replayPositions             // furthest offsets of unfiltered replays
+	all     replayPositions             // furthest offsets of all replays except singles
+	singles map[deadLetterPosition]bool // messages that were replayed on their own
 }
 
 // letterPosition is where a message is in its dead-letter topic.
-type letterPosition struct {
+type deadLetterPosition struct {
 	partition uint32
 	offset    int64
 }
 
-func (m letterPosition) retainedIn(partitions []pulsemq.PartitionDescription) bool {
+func (m deadLetterPosition) retainedIn(partitions []pulsemq.PartitionDescription) bool {
 	return int(m.partition) < len(partitions) && m.offset >= partitions[m.partition].LogStartOffset
 }
 
 // singleOf reports whether a group stores the progress of the replay of a single message.
-func singleOf(group, topic string, places replayPlaces) (letterPosition, bool) {
-	for partition, next := range places {
-		if group == replayGroup(topic, "", []LetterFilter{positionFilter(partition, next-1)}) {
-			return letterPosition{partition, next - 1}, true
+func singleOf(group, topic string, positions replayPositions) (deadLetterPosition, bool) {
+	for partition, next := range positions {
+		if group == replayGroup(topic, "", []DeadLetterFilter{positionFilter(partition, next-1)}) {
+			return deadLetterPosition{partition, next - 1}, true
 		}
 	}
-	return letterPosition{}, false
+	return deadLetterPosition{}, false
 }
 
 func (g *replayGroups) of(ctx context.Context, a *pulsemq.Admin,
 	topic string) (*topicReplays, error) {
-	r := &topicReplays{map[string]replayPlaces{}, replayPlaces{}, replayPlaces{},
-		map[letterPosition]bool{}}
+	r := &topicReplays{map[string]replayPositions{}, replayPositions{}, replayPositions{},
+		map[deadLetterPosition]bool{}}
 	// Query the unfiltered replay even if it is not listed. Lists omit groups that the caller may
 	// not see, which must not be reported as "nothing replayed".
 	for _, name := range append([]string{replayGroup(topic, "", nil)}, g.names...) {
 		if r.byGroup[name] != nil || !isReplayOf(name, topic) {
 			continue
 		}
-		places, err := placesOf(ctx, a, name, topic)
+		positions, err := positionsOf(ctx, a, name, topic)
 		if err != nil {
 			return nil, err
 		}
-		r.byGroup[name] = places
-		if m, single := singleOf(name, topic, places); single {
+		r.byGroup[name] = positions
+		if m, single := singleOf(name, topic, positions); single {
 			r.singles[m] = true
 			continue
 		}
-		r.all.advance(places)
+		r.all.advance(positions)
 		if slices.ContainsFunc(g.targets, func(to string) bool {
 			return name == replayGroup(topic, to, nil)
 		}) {
-			r.whole.advance(places)
+			r.whole.advance(positions)
 		}
 	}
 	return r, nil
@@ -153,15 +153,15 @@ func replaysOf(ctx context.Context, a *pulsemq.Admin, topic string) (*topicRepla
 
 // sent reports whether a message was definitely replayed: on its own, by an unfiltered replay, or
 // by a replay filtered on exactly its reason, which is the kind that the console starts.
-func (r *topicReplays) sent(l *Letter) bool {
-	if r.singles[letterPosition{l.Partition, l.Offset}] {
+func (r *topicReplays) sent(l *DeadLetter) bool {
+	if r.singles[deadLetterPosition{l.Partition, l.Offset}] {
 		return true
 	}
 	if l.Offset >= r.all[l.Partition] {
 		return false
 	}
 	p := &l.Provenance
-	own := replayGroup(l.Topic, "", []LetterFilter{{"topic", p.Topic}, {"group", p.Group},
+	own := replayGroup(l.Topic, "", []DeadLetterFilter{{"topic", p.Topic}, {"group", p.Group},
 		{"reason", p.Reason}, {"text", p.Text}})
 	return l.Offset < max(r.whole[l.Partition], r.byGroup[own][l.Partition])
 }
@@ -173,26 +173,26 @@ func isReplayOf(group, topic string) bool {
 		strings.HasPrefix(group, plain[:strings.LastIndexByte(plain, '.')+1])
 }
 
-func placesOf(ctx context.Context, a *pulsemq.Admin, group, topic string) (replayPlaces, error) {
+func positionsOf(ctx context.Context, a *pulsemq.Admin, group, topic string) (replayPositions, error) {
 	offsets, err := a.GroupOffsetsIn(ctx, group, topic)
-	places := replayPlaces{}
+	positions := replayPositions{}
 	for _, o := range offsets {
 		if o.Err != nil {
 			return nil, fmt.Errorf("partition %d: %w", o.Partition, o.Err)
 		}
-		places[o.Partition] = o.Committed
+		positions[o.Partition] = o.Committed
 	}
-	return places, err
+	return positions, err
 }
 
-func (p replayPlaces) advance(to replayPlaces) {
+func (p replayPositions) advance(to replayPositions) {
 	for partition, offset := range to {
 		p[partition] = max(p[partition], offset)
 	}
 }
 
 // behind counts the retained records before the offsets in p.
-func (p replayPlaces) behind(partitions []pulsemq.PartitionDescription) (records int64) {
+func (p replayPositions) behind(partitions []pulsemq.PartitionDescription) (records int64) {
 	for _, d := range partitions {
 		records += min(max(p[d.Number], d.LogStartOffset), d.HighWatermark) - d.LogStartOffset
 	}

@@ -24,7 +24,7 @@ type ReplayTarget struct {
 // destination is what a replay knows about a topic that messages name or are sent to.
 type destination struct {
 	records   int64
-	refused   bool // it does not use this dead-letter topic
+	rejected  bool // it does not use this dead-letter topic
 	allGroups bool
 	failedIn  map[string]bool // the queue groups that the messages are for
 }
@@ -44,7 +44,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		if err != nil {
 			return nil, err
 		}
-		to.refused = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
+		to.rejected = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 		to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
 	}
 	r.destinations[topic] = to
@@ -77,8 +77,8 @@ func (r *Replay) summarize(ctx context.Context) {
 		t := ReplayTarget{Topic: topic, Records: to.records, Missing: r.topics[topic] == 0}
 		switch {
 		case to.records == 0:
-		case to.refused:
-			r.done.Refused = append(r.done.Refused, t)
+		case to.rejected:
+			r.done.Rejected = append(r.done.Rejected, t)
 		default:
 			if t.AllGroups = to.allGroups; !r.options.Execute {
 				t.listGroups(readers, to.failedIn, r.done.Incomplete == "")

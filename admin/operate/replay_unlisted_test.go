@@ -38,13 +38,13 @@ func TestAReplayDoesNotNeedTheListOfGroups(t *testing.T) {
 	}
 	check(producer.Close(ctx))
 	check(worker.Close(ctx))
-	for letters := int64(0); letters < 3; time.Sleep(10 * time.Millisecond) {
+	for deadLetters := int64(0); deadLetters < 3; time.Sleep(10 * time.Millisecond) {
 		d, err := client.Admin().DescribeTopic(ctx, "t.dead")
 		check(err)
-		letters = d.Partitions[0].HighWatermark
+		deadLetters = d.Partitions[0].HighWatermark
 	}
 
-	replay := func(filters ...LetterFilter) *Replayed {
+	replay := func(filters ...DeadLetterFilter) *Replayed {
 		r, err := NewReplay(ctx, client, ReplayOptions{Topic: "t.dead", Filters: filters,
 			Execute: true, Timeout: time.Minute})
 		check(err)

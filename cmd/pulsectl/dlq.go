@@ -68,13 +68,13 @@ messages count as waiting again.`,
 				for _, t := range topics {
 					all = append(all, &deadLetterTopic{DeadLetterTopic: t})
 				}
-				if err := s.oldestLetters(ctx, all); err != nil {
+				if err := s.oldestDeadLetters(ctx, all); err != nil {
 					return err
 				}
 				counts, err := operate.CountReplayed(ctx, a, topics)
 				if err != nil { // the list is useful without them
 					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n",
-						s.tell(err))
+						s.formatError(err))
 				}
 				for i, d := range all {
 					d.ReplayCount = counts[i]
@@ -116,7 +116,7 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 }
 
 // oldestLetters reads the first record of each partition that has one.
-func (s *session) oldestLetters(ctx context.Context, all []*deadLetterTopic) error {
+func (s *session) oldestDeadLetters(ctx context.Context, all []*deadLetterTopic) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ type peekFlags struct {
 }
 
 // peekedLetter is a dead-lettered message's metadata in JSON output of peek.
-type peekedLetter struct {
+type peekedDeadLetter struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
 	Offset    int64  `json:"offset"`
@@ -87,7 +87,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	if err != nil {
 		return err
 	}
-	from, err := operate.ParsePlace("--from", f.from, time.Now())
+	from, err := operate.ParsePosition("--from", f.from, time.Now())
 	if err != nil {
 		return err
 	}
@@ -119,14 +119,14 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 			break
 		}
 		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.tell(err))
+			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.formatError(err))
 			continue
 		}
 		if err != nil {
 			return errors.Join(err, show.finish())
 		}
 		for i := range records {
-			l := operate.NewLetter(&records[i])
+			l := operate.NewDeadLetter(&records[i])
 			show.sawDeadLetter = show.sawDeadLetter || l.Foreign == nil
 			if left == 0 || !operate.AllHold(filters, &l) {
 				continue
@@ -173,14 +173,14 @@ func newPeekPrinter(s *session) *peekPrinter {
 	return &peekPrinter{session: s, lines: newRecordLines(s.out)}
 }
 
-func (p *peekPrinter) print(l *operate.Letter) error {
+func (p *peekPrinter) print(l *operate.DeadLetter) error {
 	if p.session.output == outputJSON {
 		if l.Foreign != nil {
 			return p.lines.printWith(l.Record, "dead_letter", nil)
 		}
 		o := &l.Provenance
 		return p.lines.printWith(l.Record, "dead_letter",
-			&peekedLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
+			&peekedDeadLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
 				o.Reason, o.Text})
 	}
 	origin, group, attempts, reason := "-", "-", "-", "not dead-lettered: "

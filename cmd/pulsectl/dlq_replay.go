@@ -97,15 +97,15 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 		AllGroups: f.allGroups,
 		PassedOver: func(err error) {
 			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n",
-				s.tell(err))
+				s.formatError(err))
 		}})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	stop := s.progress(func() string {
-		passed, letters := r.Progress()
-		return fmt.Sprintf("%d of %s", passed, counted(letters, "message"))
+		passed, deadLetters := r.Progress()
+		return fmt.Sprintf("%d of %s", passed, counted(deadLetters, "message"))
 	})
 	done, err := r.Run(ctx)
 	stop()
@@ -158,7 +158,7 @@ func replaySummary(done *operate.Replayed) string {
 	if done.Incomplete != "" {
 		fmt.Fprintf(&b, "The list of groups above may be incomplete: %s\n", printable(done.Incomplete))
 	}
-	for _, t := range done.Refused {
+	for _, t := range done.Rejected {
 		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops when it reaches these messages. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
 	}

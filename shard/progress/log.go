@@ -53,13 +53,13 @@ func (m *Shard) NewLog(of *port.Partition, intents func() port.Intents) *Log {
 }
 
 // cursorFrame is a frame in the commit queue.
-type cursorFrame struct {
+type offsetFrame struct {
 	log    *Log
 	index  core.Index
 	writes []*Write
 }
 
-var cursorFrames = port.NewPool[cursorFrame]()
+var offsetFrames = port.NewPool[offsetFrame]()
 
 // Write is one entry and its waiter.
 type Write struct {
@@ -94,12 +94,12 @@ type QueueGroups interface {
 // checkRoom returns an error if the table cannot grow by the given number of bytes.
 func (cs *Log) checkRoom(growth int) *proto.Error {
 	held := cs.Table.Bytes() + cs.Growth
-	if growth <= 0 || held+growth <= core.CursorBytesMax {
+	if growth <= 0 || held+growth <= core.StateFrameBytesMax {
 		return nil
 	}
 	err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
-		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.CursorBytesMax)
-	err.Limit = core.CursorBytesMax
+		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.StateFrameBytesMax)
+	err.Limit = core.StateFrameBytesMax
 	return err
 }
 
@@ -180,7 +180,7 @@ func (cs *Log) flush() bool {
 		}
 		return false // no room in this turn; the writes have their own timeouts
 	}
-	f := cursorFrames.Get(m.Shard)
+	f := offsetFrames.Get(m.Shard)
 	f.log, f.index = cs, index
 	f.writes = append(f.writes, cs.pending[:n]...)
 	cs.pending = core.ShrinkSlice(slices.Delete(cs.pending, 0, n))
@@ -188,12 +188,12 @@ func (cs *Log) flush() bool {
 	if cs.staging.pending > 0 {
 		cs.openIntents(f)
 	}
-	m.Counts.CursorFrames++
+	m.Counts.OffsetFrames++
 	return len(cs.pending) == 0
 }
 
 // Committed applies the frame's entries and notifies their waiters.
-func (f *cursorFrame) Committed() {
+func (f *offsetFrame) Committed() {
 	cs := f.log
 	var waiting []string // the frame's groups that have waiting requests
 	for _, w := range f.writes {
@@ -227,15 +227,15 @@ func (f *cursorFrame) Committed() {
 }
 
 // Failed fails the waiters of the frame's entries.
-func (f *cursorFrame) Failed(err *proto.Error) {
+func (f *offsetFrame) Failed(err *proto.Error) {
 	f.log.failWrites(f.writes, err)
 	f.release()
 }
 
-func (f *cursorFrame) release() {
+func (f *offsetFrame) release() {
 	shard := f.log.Shard
-	*f = cursorFrame{}
-	cursorFrames.Put(shard, f)
+	*f = offsetFrame{}
+	offsetFrames.Put(shard, f)
 }
 
 // Durable reports whether everything in Table would survive a power loss.
@@ -307,7 +307,7 @@ func (cs *Log) hasNewerOwner(group string, epoch int64) bool {
 			e.Epoch > epoch && e.Group == group
 	}
 	for waiter := range cs.Commits.All {
-		if f, ok := waiter.(*cursorFrame); ok && slices.ContainsFunc(f.writes, above) {
+		if f, ok := waiter.(*offsetFrame); ok && slices.ContainsFunc(f.writes, above) {
 			return true
 		}
 	}

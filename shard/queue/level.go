@@ -47,7 +47,7 @@ type level struct {
 
 // loadLevels syncs the levels with the group's windows in the cursor table.
 func (q *queueGroup) loadLevels() {
-	windows := q.partition.Cursors.Table.Windows(q.name)
+	windows := q.partition.Offsets.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
 		v.scanner, v.removed = nil, true
 	}
@@ -150,7 +150,7 @@ func (v *level) quantum() int64 { return deliveryRecordsMin << (levelWeightBits 
 // claimLimits returns the limits for a delivery of up to the given number of records.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
-	room, grow := q.config().WindowMax, p.Cursors.Table.QueueCapacity()
+	room, grow := q.config().WindowMax, p.Offsets.Table.QueueCapacity()
 	if waiting := v.window.KeyWaiting(); waiting > 0 && q.settings.LimitsKeys() {
 		room = max(room, min(room+slotsPerWaitingJob*waiting, core.QueueWindowMax,
 			v.window.Records()+grow-roomForOtherGroups))
@@ -209,7 +209,7 @@ func (v *level) failPermanently(base, next int64, attempts uint16, reason window
 	}
 	op := window.Op{Kind: window.MarkDead, Base: base, Next: next, Reason: reason, Text: text}
 	if v.queue.config().DeadLetterTopic != "" {
-		op.Kind = window.MarkDying
+		op.Kind = window.MarkDeadLettering
 	}
 	v.add(op)
 }

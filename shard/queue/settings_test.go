@@ -56,8 +56,8 @@ func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records 
 	}
 	r := n.ProduceBatch(id, batch)
 	n.Send(&r)
-	if answers := n.Worker(id, 1).RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil {
-		n.T.Fatalf("%+v", answers)
+	if responses := n.Worker(id, 1).RunUntilIdle(); len(responses) != 1 || responses[0].Err != nil {
+		n.T.Fatalf("%+v", responses)
 	}
 }
 

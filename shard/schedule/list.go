@@ -70,7 +70,7 @@ func (l *lister) run(stalled bool) {
 	}
 	if p.Expired() || l.fill(p) {
 		p.InTransit = l.stage.inTransit()
-		l.pages.Pop().answer(nil)
+		l.pages.Pop().respond(nil)
 		l.wake()
 	}
 }
@@ -172,6 +172,6 @@ func (p *page) noteNulls(c *content) {
 
 func (l *lister) end(err *proto.Error) {
 	for l.pages.Len() > 0 {
-		l.pages.Pop().answer(err)
+		l.pages.Pop().respond(err)
 	}
 }

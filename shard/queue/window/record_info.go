@@ -1,7 +1,7 @@
 package window
 
 // DyingRecord is a record on its way to the dead-letter topic.
-type DyingRecord struct {
+type DeadLetteringRecord struct {
 	Offset   int64
 	Sequence uint64 // sequence number among the window's dying records; gapless even across crashes
 	Attempts uint16
@@ -11,28 +11,30 @@ type DyingRecord struct {
 
 // AppendDying appends to list the records that are being dead-lettered, in the order of their
 // sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
-func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
-	w.forgetNotDying()
-	for i := 0; i < w.dying.Len() && len(list) < limit; i++ {
-		o := *w.dying.At(i)
-		if !w.isDying(o) || uint64(w.at(w.slotOf(o)).at) < number {
+func (w *Window) AppendDeadLettering(list []DeadLetteringRecord, number uint64, limit int) []DeadLetteringRecord {
+	w.forgetUnlessDeadLettering()
+	for i := 0; i < w.deadLettering.Len() && len(list) < limit; i++ {
+		o := *w.deadLettering.At(i)
+		if !w.isDeadLettering(o) || uint64(w.at(w.slotOf(o)).at) < number {
 			continue
 		}
 		r := w.at(w.slotOf(o))
 		reason, text := w.causes.of(r)
-		list = append(list, DyingRecord{o, uint64(r.at), r.attempts, reason, text})
+		list = append(list, DeadLetteringRecord{o, uint64(r.at), r.attempts, reason, text})
 	}
 	return list
 }
 
-func (w *Window) isDying(o int64) bool { return o >= w.Low() && w.at(w.slotOf(o)).state == Dying }
+func (w *Window) isDeadLettering(o int64) bool {
+	return o >= w.Low() && w.at(w.slotOf(o)).state == DeadLettering
+}
 
-func (w *Window) forgetNotDying() {
-	for w.dying.Len() > 0 {
-		if w.isDying(*w.dying.Front()) {
+func (w *Window) forgetUnlessDeadLettering() {
+	for w.deadLettering.Len() > 0 {
+		if w.isDeadLettering(*w.deadLettering.Front()) {
 			return
 		}
-		w.dying.Pop()
+		w.deadLettering.Pop()
 	}
 }
 

@@ -55,7 +55,7 @@ func (w *Window) durable(i slot) durable {
 	switch r.state {
 	case Settled:
 		d.attempts = 0
-	case Delayed, Dying:
+	case Delayed, DeadLettering:
 		d.at = r.at
 	}
 	d.reason, d.text = w.causes.of(r)
@@ -66,7 +66,7 @@ func (w *Window) durable(i slot) durable {
 func (w *Window) put(i slot, d durable) {
 	r := w.at(i)
 	r.attempts, r.at = d.attempts, d.at
-	if d.state == Dying || d.state == Dead {
+	if d.state == DeadLettering || d.state == Dead {
 		r.tag = w.causes.add(d.reason, d.text)
 	}
 	if d.state == Delayed {
@@ -105,7 +105,7 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 		}
 		base, d := w.offsetOf(i), first
 		for i++; i < end; i++ {
-			if d.state == Dying {
+			if d.state == DeadLettering {
 				d.at++
 			}
 			if w.durable(i) != d || w.width(i) > 1 {
@@ -118,10 +118,10 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 		switch first.state {
 		case Delayed:
 			b = binary.AppendVarint(b, first.at)
-		case Dying:
+		case DeadLettering:
 			b = binary.AppendUvarint(b, uint64(first.at))
 		}
-		if first.state == Dying || first.state == Dead {
+		if first.state == DeadLettering || first.state == Dead {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
@@ -163,10 +163,10 @@ func Restore(b []byte) (*Window, error) {
 			n, d.state = 1, Settled
 		}
 		switch d.state {
-		case Available, Settled, Dead, Held:
+		case Available, Settled, Dead, Reserved:
 		case Delayed:
 			d.at = r.time()
-		case Dying:
+		case DeadLettering:
 			d.at = int64(r.uvarint(timeMax))
 			if uint64(d.at+n) > w.nextSequence {
 				r.fail(fmt.Errorf("a job that is being dead-lettered has sequence number %d, but the group has issued only %d", d.at,
@@ -175,7 +175,7 @@ func Restore(b []byte) (*Window, error) {
 		default:
 			r.fail(fmt.Errorf("found a record in state %d, which is invalid", d.state))
 		}
-		if d.state == Dying || d.state == Dead {
+		if d.state == DeadLettering || d.state == Dead {
 			d.reason, d.text = r.reason()
 		}
 		if n == 0 || n > int64(w.high-i) {
@@ -187,8 +187,8 @@ func Restore(b []byte) (*Window, error) {
 				break
 			}
 			w.put(i, d)
-			if d.state == Dying {
-				w.dying.Push(w.offsetOf(i))
+			if d.state == DeadLettering {
+				w.deadLettering.Push(w.offsetOf(i))
 				d.at++
 			}
 			i++
@@ -209,20 +209,20 @@ func Restore(b []byte) (*Window, error) {
 	if r.err != nil {
 		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)
 	}
-	w.sortDying()
+	w.sortDeadLettering()
 	return w, nil
 }
 
 // sortDying sorts the dying records by sequence number.
-func (w *Window) sortDying() {
-	offsets := make([]int64, 0, w.dying.Len())
-	for w.dying.Len() > 0 {
-		offsets = append(offsets, w.dying.Pop())
+func (w *Window) sortDeadLettering() {
+	offsets := make([]int64, 0, w.deadLettering.Len())
+	for w.deadLettering.Len() > 0 {
+		offsets = append(offsets, w.deadLettering.Pop())
 	}
 	slices.SortFunc(offsets, func(a, b int64) int {
 		return cmp.Compare(w.at(w.slotOf(a)).at, w.at(w.slotOf(b)).at)
 	})
 	for _, o := range offsets {
-		w.dying.Push(o)
+		w.deadLettering.Push(o)
 	}
 }

@@ -18,17 +18,17 @@ const (
 	// Settled records are finished.
 	Settled
 	// Dying records are being dead-lettered.
-	Dying
+	DeadLettering
 	// Dead records are never delivered again.
 	Dead
 	// Held records were acknowledged in a transaction that has not ended (held.go).
-	Held
+	Reserved
 
 	states
 )
 
 // ended reports whether the record will never be delivered to a worker again.
-func (s State) ended() bool { return s >= Settled && s != Held }
+func (s State) ended() bool { return s >= Settled && s != Reserved }
 
 // mark is a record's transient state. It exists only in memory.
 type mark uint8
@@ -87,11 +87,11 @@ type Window struct {
 	byMark     [marks]int
 	waiting    int // delayed records that are not due yet
 
-	identity     uint64
-	nextSequence uint64            // sequence numbers assigned to dying records so far
-	dying        core.Queue[int64] // offsets
-	causes       causes
-	errors       lastErrors
+	identity      uint64
+	nextSequence  uint64            // sequence numbers assigned to dying records so far
+	deadLettering core.Queue[int64] // offsets
+	causes        causes
+	errors        lastErrors
 
 	deadRanges   []deadRange // dead records below low, ascending
 	deadBelowLow int         // number of records in deadRanges
@@ -124,7 +124,7 @@ func (w *Window) Ready() int { return w.readyCount }
 
 // Leased returns the number of records that are claimed, leased, being settled or held.
 func (w *Window) Leased() int {
-	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Held]
+	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Reserved]
 }
 
 // Claims returns the number of records that are claimed but not delivered yet.
@@ -148,7 +148,7 @@ func (w *Window) Delayed() int { return w.waiting + w.byMark[backingOff] }
 func (w *Window) Dead() int { return w.byState[Dead] + w.deadBelowLow }
 
 // Dying returns the number of records being dead-lettered.
-func (w *Window) Dying() int { return w.byState[Dying] }
+func (w *Window) DeadLettering() int { return w.byState[DeadLettering] }
 
 // Identity returns a number that distinguishes the window from earlier, deleted ones.
 func (w *Window) Identity() uint64 { return w.identity }
@@ -317,7 +317,7 @@ func (w *Window) Apply(op *Op, room int) {
 	w.extendTo(max(next, w.high))
 	for i := base; i < next; i++ {
 		r := w.at(i)
-		if r.state == Settled || r.state == Held && op.Kind != Settle {
+		if r.state == Settled || r.state == Reserved && op.Kind != Settle {
 			continue
 		}
 		switch op.Kind {
@@ -333,22 +333,22 @@ func (w *Window) Apply(op *Op, room int) {
 			if w.retry(i, r, op); !r.state.ended() && r.attempts > 0 {
 				room = w.errors.put(w.offsetOf(i), op.Text, room)
 			}
-		case MarkDying:
-			if r.state != Dying && r.state != Dead {
+		case MarkDeadLettering:
+			if r.state != DeadLettering && r.state != Dead {
 				room -= w.setCause(i, r, op, room)
 				r.at = int64(w.nextSequence)
 				w.nextSequence++
-				w.set(i, r, Dying, free, false)
-				w.dying.Push(w.offsetOf(i))
+				w.set(i, r, DeadLettering, free, false)
+				w.deadLettering.Push(w.offsetOf(i))
 			}
 		case MarkDead:
 			room -= w.setCause(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
-		case Hold:
+		case Reserve:
 			if !r.state.ended() {
 				r.attempts, r.at, r.tag = op.Attempts, 0, NoHolder
-				w.set(i, r, Held, free, false)
+				w.set(i, r, Reserved, free, false)
 			}
 		}
 	}
@@ -360,7 +360,7 @@ func (w *Window) Apply(op *Op, room int) {
 // lease stores a record's new attempt count. A record that is claimed stays claimed, because it has
 // yet to be delivered.
 func (w *Window) lease(i slot, r *record, attempts uint16) {
-	if r.state == Dying || r.state == Dead {
+	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
 	r.attempts = attempts
@@ -372,7 +372,7 @@ func (w *Window) lease(i slot, r *record, attempts uint16) {
 }
 
 func (w *Window) retry(i slot, r *record, op *Op) {
-	if r.state == Dying || r.state == Dead {
+	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
@@ -408,7 +408,7 @@ func (w *Window) settleAll(next slot) {
 	}
 	w.advance()
 	w.low, w.high, w.first, w.errors = next, next, next, lastErrors{}
-	w.dying = core.Queue[int64]{} // after a Reset the same offsets may fail again
+	w.deadLettering = core.Queue[int64]{} // after a Reset the same offsets may fail again
 }
 
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying
