@@ -148,7 +148,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	return &response[Replay]{http.StatusAccepted, r.describe()}, nil
 }
 
-// add refuses a replay that is already running, because both would send every message.
+// add rejects a replay that is already running, because both would send every message.
 func (l *replays) add(r *replay, administrator bool) error {
 	running, own := 0, 0
 	for _, other := range l.list {

@@ -80,7 +80,7 @@ func listReplayGroups(ctx context.Context, a *pulsemq.Admin) (*replayGroups, err
 	return &g, nil
 }
 
-// replayPlaces holds replay offsets by partition.
+// replayPositions holds replay offsets by partition.
 type replayPositions map[uint32]int64
 
 // topicReplays holds the progress of one topic's replays.
@@ -91,7 +91,7 @@ type topicReplays struct {
 	singles map[deadLetterPosition]bool // messages that were replayed on their own
 }
 
-// letterPosition is where a message is in its dead-letter topic.
+// deadLetterPosition is where a message is in its dead-letter topic.
 type deadLetterPosition struct {
 	partition uint32
 	offset    int64

@@ -32,7 +32,7 @@ type peekFlags struct {
 	partitionGiven bool
 }
 
-// peekedLetter is a dead-lettered message's metadata in JSON output of peek.
+// peekedDeadLetter is a dead-lettered message's metadata in JSON output of peek.
 type peekedDeadLetter struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`

@@ -16,8 +16,8 @@ import (
 //
 //	low varint | identity u64 | next sequence uvarint | records uvarint | runs that cover them
 //	run  records uvarint | state u8 | attempts uvarint | if delayed: time varint
-//	     | if dying: the first record's sequence uvarint (the others are consecutive)
-//	     | if dying or dead: reason u8, text: length uvarint, bytes
+//	     | if dead-lettering: the first record's sequence uvarint (the others are consecutive)
+//	     | if dead-lettering or dead: reason u8, text: length uvarint, bytes
 //
 // If there are dead records below low, the runs are followed by a count (uvarint) and that many
 // ranges:
@@ -32,7 +32,7 @@ import (
 //
 //	error  offset minus the previous error's offset: uvarint | reason u8, text
 //
-// From core.LevelTransactions on, a run may have the state Held.
+// From core.LevelTransactions on, a run may have the state Reserved.
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -213,7 +213,7 @@ func Restore(b []byte) (*Window, error) {
 	return w, nil
 }
 
-// sortDying sorts the dying records by sequence number.
+// sortDeadLettering sorts the records being dead-lettered by sequence number.
 func (w *Window) sortDeadLettering() {
 	offsets := make([]int64, 0, w.deadLettering.Len())
 	for w.deadLettering.Len() > 0 {
