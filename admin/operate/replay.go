@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -56,7 +56,7 @@ func replayGroup(topic, to string, filters []DeadLetterFilter) string {
 	for _, filter := range sorted {
 		fmt.Fprintf(h, " %q=%q", filter.name, filter.value)
 	}
-	return fmt.Sprintf("%s%.*s.%016x", alarm.ReplayGroupPrefix, replayTopicBytesMax, topic,
+	return fmt.Sprintf("%s%.*s.%016x", alert.ReplayGroupPrefix, replayTopicBytesMax, topic,
 		h.Sum64())
 }
 

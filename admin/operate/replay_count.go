@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -67,7 +67,7 @@ func listReplayGroups(ctx context.Context, a *pulsemq.Admin) (*replayGroups, err
 		if err != nil {
 			return nil, err
 		}
-		if strings.HasPrefix(group.Group, alarm.ReplayGroupPrefix) {
+		if strings.HasPrefix(group.Group, alert.ReplayGroupPrefix) {
 			g.names = append(g.names, group.Group)
 		}
 	}
