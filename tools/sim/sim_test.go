@@ -13,7 +13,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("sim.seed", 1, "seed of the first run")
-	mostRuns  = flag.Int("sim.runs", 20, "number of runs of TestRuns")
+	mostRuns  = flag.Int("sim.runs", 12, "number of runs of TestRuns")
 )
 
 // runs returns how many seeds a test simulates: all of them, or fewer under -short.

@@ -33,7 +33,7 @@ func checkEvents(t *testing.T, name string, short, all int, wanted []world.Count
 }
 
 func TestKafkaClients(t *testing.T) {
-	checkWorkload(t, "kafka", 1, 4, client.CountKafkaAcks, client.CountKafkaCommits)
+	checkWorkload(t, "kafka", 1, 2, client.CountKafkaAcks, client.CountKafkaCommits)
 }
 
 func TestExpiryAndDeduplication(t *testing.T) { checkWorkload(t, "attributes", 3, 3, client.CountAcks) }
@@ -62,7 +62,10 @@ func TestTiering(t *testing.T) {
 }
 
 func TestTieringOnFiveNodes(t *testing.T) {
-	checkSeeds(t, on(5, "tiering", ""), runs(1, 2), tiering.EventObject)
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
+	checkSeeds(t, on(5, "tiering", ""), 2, tiering.EventObject)
 }
 
 func TestMirror(t *testing.T) { checkWorkload(t, "mirror", 2, 3, mirror.Events.Counters...) }

@@ -69,6 +69,9 @@ func (r *Run) createTopics() {
 	for _, i := range r.Random.Perm(len(kinds))[:1+r.Random.IntN(2)] {
 		kinds[i]()
 	}
+	if r.Seed%8 == 4 && r.timers == nil && !r.losesBucket() { // such a run is restored, which few timers would otherwise see
+		r.addTimers()
+	}
 	if !r.Chance(3) {
 		r.transactor = &transactor{Run: r, offsets: r.events.logs[0]}
 	}
