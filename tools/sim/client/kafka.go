@@ -100,18 +100,17 @@ func (c *Cluster) FollowKafka(consumers ...*Consumer) {
 		bytesMin = 1 // the blocks in the bucket are smaller than the other choice
 	}
 	c.Every(world.Pick[int64](c.World, 20e6, 200e6), func() bool {
-		c.fetchKafka(consumers, conns, bytesMin)
+		c.fetchKafka(world.Pick(c.World, consumers...), consumers, conns, bytesMin)
 		return true
 	})
 }
 
-// fetchKafka sends one Fetch to the leader of a random reader's partition. It lists all partitions
+// fetchKafka sends one Fetch to the leader of the chosen consumer's partition. It lists all partitions
 // that the node leads, and sometimes the others too.
-func (c *Cluster) fetchKafka(consumers []*Consumer, conns KafkaConns, bytesMin int32) {
+func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns KafkaConns, bytesMin int32) {
 	if consumers[0].busy {
 		return
 	}
-	chosen := world.Pick(c.World, consumers...)
 	p := chosen.LeaderOf(chosen.History)
 	conn := conns.To(p)
 	if conn == nil {
@@ -136,7 +135,7 @@ func (c *Cluster) fetchKafka(consumers []*Consumer, conns KafkaConns, bytesMin i
 	consumers[0].busy = true
 	conn.Request(m, RequestTime, func(m kmsg.Response) {
 		consumers[0].busy = false
-		behind := false
+		var behind *Consumer
 		for i, r := range listed {
 			if m == nil {
 				r.rejected(p, nil)
@@ -151,10 +150,12 @@ func (c *Cluster) fetchKafka(consumers []*Consumer, conns KafkaConns, bytesMin i
 			if len(listed) > 1 && len(got.RecordBatches) > 0 {
 				c.Count(countKafkaSetReads)
 			}
-			behind = behind || len(got.RecordBatches) > 0 && r.Next < got.HighWatermark
+			if r.Next < got.HighWatermark && len(got.RecordBatches) > 0 {
+				behind = r
+			}
 		}
-		if behind && chosen.History.Topic.Tiered { // a response from the bucket has only one tiny block
-			c.fetchKafka(consumers, conns, bytesMin)
+		if behind != nil && chosen.History.Topic.Tiered { // a response from the bucket has only one tiny block
+			c.fetchKafka(behind, consumers, conns, bytesMin)
 		}
 	})
 }

@@ -133,7 +133,7 @@ type kafkaOwned struct {
 
 func (m *kafkaMember) step() bool {
 	for _, o := range m.owned {
-		o.fetchKafka([]*Consumer{o.Consumer}, o.conns, 1)
+		o.fetchKafka(o.Consumer, []*Consumer{o.Consumer}, o.conns, 1)
 	}
 	if m.busy {
 		return true

@@ -32,7 +32,10 @@ func (c *Injector) LoseNodesSafely() bool {
 	c.Await(world.HealTime, c.Changed)
 	c.Await(world.HealTime, c.Settled)
 	if c.Healed || !c.Plan.Combined { // otherwise many producers are running, and some consumer always lags
-		c.eachWorkload(func(view *client.Cluster) { c.Await(world.HealTime, view.Consumed) })
+		c.eachWorkload(func(view *client.Cluster) {
+			view.WriteAfter = c.Clock.Elapsed // its producers pause, so that slow consumers catch up
+			c.Await(world.HealTime, view.Consumed)
+		})
 	}
 	lost, survivors := c.ChooseLost()
 	if c.Failed != nil || len(lost) == 0 {
