@@ -89,13 +89,14 @@ func (m *Machine) listLagging(msg *mail.Message) {
 	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Body: body})
 }
 
-// describeReplicas responds with the lag of each of a partition's followers.
+// describeReplicas responds with the lag of each of a partition's followers. A corrupt follower is not
+// in sync, although it still receives new records until its repair starts.
 func (p *partition) describeReplicas(r *mail.Request) {
 	response := &proto.PartitionReplicas{Served: true, LeaderEpoch: int32(p.LeaderEpoch()),
 		SizeBytes: uint64(max(0, p.Log.SizeBytes()))}
 	for _, f := range p.Replica.Followers() {
 		response.Followers = append(response.Followers, proto.FollowerLag{NodeID: uint32(f.Node),
-			Voter: f.Voter, InSync: f.InSync, LagRecords: uint64(f.LagRecords),
+			Voter: f.Voter, InSync: f.InSync && !p.local.awaitsRepair(f.Node), LagRecords: uint64(f.LagRecords),
 			LagBytes: uint64(f.LagBytes), LagMs: uint64(time.Duration(f.LagNanos).Milliseconds())})
 	}
 	p.machine.Reply(r, response)

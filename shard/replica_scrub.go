@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -23,15 +24,17 @@ const scrubRangeBytes = 16
 // followerScrub is a leader's request to one follower. It is repeated until it is answered.
 type followerScrub struct {
 	port.RPC
-	node core.NodeID
-	done bool
+	machine *Machine
+	node    core.NodeID
+	done    bool
+	doneAt  int64 // monotonic
 	// result is nil until the follower has finished. It stays nil if the follower had no replica.
 	result *proto.FollowerScrub
 }
 
 // OnResponse records what the follower has found.
 func (s *followerScrub) OnResponse(response *mail.Message) {
-	if s.done = true; len(response.Body) == 0 {
+	if s.done, s.doneAt = true, s.machine.Now; len(response.Body) == 0 {
 		return
 	}
 	s.result = &proto.FollowerScrub{NodeID: uint32(s.node)}
@@ -65,7 +68,7 @@ func (r *localReplica) scrubFollowers() {
 			slices.ContainsFunc(r.scrubs, func(s *followerScrub) bool { return s.node == node }) {
 			continue
 		}
-		s := &followerScrub{node: node}
+		s := &followerScrub{machine: m, node: node}
 		r.scrubs = append(r.scrubs, s)
 		m.SendRPC(&s.RPC, s, &mail.Message{Kind: mail.MessageScrubReplica, To: m.AddressAt(node, id),
 			Body: binary.BigEndian.AppendUint64(nil, uint64(id))})
@@ -92,6 +95,19 @@ func (r *localReplica) followerResults() (results []proto.FollowerScrub) {
 		}
 	}
 	return results
+}
+
+// awaitsRepair reports whether a follower's log is corrupt, and this leader's is not. A scrub's result
+// stands in for the follower's own report until that has had time to arrive. r is nil on a standalone
+// broker.
+func (r *localReplica) awaitsRepair(node core.NodeID) bool {
+	if r == nil || r.corrupt() {
+		return false
+	}
+	return r.log.CorruptOn(node) || slices.ContainsFunc(r.scrubs, func(s *followerScrub) bool {
+		return s.node == node && s.result != nil && len(s.result.Damages) > 0 &&
+			r.machine().Now-s.doneAt < int64(replica.CorruptionReportDelay)
+	})
 }
 
 // watchOwnScrub records what a scrub for the leader has found so far, and reports whether it is

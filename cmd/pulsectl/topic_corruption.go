@@ -35,7 +35,7 @@ func newTopicCorruption(s *session) *cobra.Command {
 		Long: `Lists the known corrupt ranges of the given topics (all topics by default). The broker
 finds corruption at startup, when a consumer reads, and during background scrubs. Reading
 a corrupt range returns CORRUPT_RECORD, but the rest of the partition stays readable. To
-check now, run pulsectl scrub start.`,
+check now, run pulsectl scrub start. In a cluster, only the leaders' replicas are listed.`,
 		Example: `  pulsectl topic damage
   pulsectl topic damage orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,
