@@ -37,9 +37,6 @@ const (
 	// LevelMirroring adds topics that are copied from another cluster with their offsets.
 	LevelMirroring
 
-	// LevelJobs adds the formats of release 0.4, such as queue windows that hold many waiting jobs.
-	LevelJobs
-
 	levelNext
 )
 
@@ -56,7 +53,6 @@ var levels = [...]struct{ brings, since string }{
 	LevelTransactions: {"transactions", "0.3"},
 	LevelTiering:      {"tiered storage", "0.3"},
 	LevelMirroring:    {"mirroring", "0.3"},
-	LevelJobs:         {"queues with many waiting jobs", "0.4"},
 }
 
 // This fails to compile if the newest level has no description.
