@@ -19,7 +19,6 @@ type Batch struct {
 	Data     proto.Batch // as it was sent
 	Span     int64
 	Producer int64 // producer ID, or -1
-	epoch    int16
 	Sequence int32
 
 	sends     int
