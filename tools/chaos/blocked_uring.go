@@ -84,7 +84,7 @@ func blockedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 			return err
 		}
 		if len(c.rejected) > 0 {
-			return fmt.Errorf("messages were refused for good: %v", c.rejected)
+			return fmt.Errorf("messages were rejected permanently: %v", c.rejected)
 		}
 		if _, err := c.verify(ctx); err != nil {
 			return err

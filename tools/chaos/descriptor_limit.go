@@ -113,7 +113,7 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	stop()
 	all.Wait()
 	if len(c.rejected) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.rejected)
+		return fmt.Errorf("messages were rejected permanently: %v", c.rejected)
 	}
 	records, err := c.verify(ctx)
 	if err != nil {

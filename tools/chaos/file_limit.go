@@ -56,7 +56,7 @@ func runFileLimit(ctx context.Context, s *env) error {
 			return err
 		}
 		if len(c.rejected) > 0 {
-			return fmt.Errorf("messages were refused for good: %v", c.rejected)
+			return fmt.Errorf("messages were rejected permanently: %v", c.rejected)
 		}
 		if _, err := c.verify(ctx); err != nil {
 			return err

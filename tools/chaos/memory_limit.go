@@ -118,7 +118,7 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 		return fmt.Errorf("after the load: %w", err)
 	}
 	if len(c.rejected) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.rejected)
+		return fmt.Errorf("messages were rejected permanently: %v", c.rejected)
 	}
 	records, err := c.verify(ctx)
 	if err != nil {

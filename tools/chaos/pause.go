@@ -106,7 +106,7 @@ func runPause(ctx context.Context, s *env) error {
 	stop()
 	all.Wait()
 	if len(c.rejected) > 0 {
-		return fmt.Errorf("messages of the patient producer were refused for good: %v", c.rejected)
+		return fmt.Errorf("messages of the patient producer were rejected permanently: %v", c.rejected)
 	}
 	if len(hasty.rejected) == 0 {
 		return fmt.Errorf("no message was given up during %v: the pause did not bite", length)

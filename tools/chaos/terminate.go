@@ -124,7 +124,7 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 	hush()
 	all.Wait()
 	if len(c.rejected) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.rejected)
+		return fmt.Errorf("messages were rejected permanently: %v", c.rejected)
 	}
 	if cut, err := b.Metric("pulsemq_tails_cut_total"); err != nil || cut > 0 {
 		return fmt.Errorf("after a clean exit %v tails were cut (%v)", cut, err)
