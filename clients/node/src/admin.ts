@@ -5,6 +5,7 @@ import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
 import { type Cluster, placeIn, type Topic } from './net/cluster.js';
 import type { Call } from './net/connection.js';
+import { checkCoverage, leadersOf } from './net/coverage.js';
 import type { Start } from './options.js';
 import type { DescribeGroupResponse } from './protocol/describe-group.js';
 import type { QueuePartition } from './protocol/describe-queue.js';
@@ -12,7 +13,7 @@ import type { DescribeTopicResponse } from './protocol/describe-topic.js';
 import type { FetchOffsetsResult } from './protocol/fetch-offsets.js';
 import type { ListedGroup } from './protocol/list-groups.js';
 import { type MetadataTopic, TopicSelection } from './protocol/metadata.js';
-import type { TopicConfig } from './protocol/shared.js';
+import type { Coverage, TopicConfig } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
 import { createQueue } from './queue/create.js';
 import { Scheduler } from './scheduler.js';
@@ -160,12 +161,15 @@ export class Admin {
 
   groups(): Promise<ListedGroup[]> {
     return this.retry(async () => {
-      const nodes = new Set(
-        (await this.cluster.groupsTopic(true))?.partitions.map((p) => p.leader),
-      );
-      const lists = [...nodes].map((node) =>
-        pages((cursor) => this.ask(calls.listGroups, { cursor, pageGroupsMax: 0 }, node)),
-      );
+      const topic = await this.cluster.groupsTopic(true);
+      const topics = topic ? [topic] : [];
+      const lists = leadersOf(topics).map(async (node) => {
+        const all = await pages((cursor) =>
+          this.ask(calls.listGroups, { cursor, pageGroupsMax: 0 }, node),
+        );
+        checkCoverage(topics, node, all);
+        return all;
+      });
       return (await Promise.all(lists)).flat().flatMap((page) => page.groups);
     });
   }
@@ -207,14 +211,19 @@ export class Admin {
 
   /** Puts together the items of each broker that leads something, by topic and partition. */
   private askLeaders<Q, Item extends { topicId: string; partition: number }>(
-    call: Call<Q, { items: Item[] }>,
+    call: Call<Q, { items: Item[]; coverage?: Coverage }>,
     request: NoInfer<Q>,
   ): Promise<(Item & { topic: string })[]> {
     return this.retry(async () => {
       const topics = await this.topics();
       const names = new Map(topics.map((t) => [t.topicId, t.name]));
-      const nodes = new Set(topics.flatMap((t) => t.partitions.flatMap((p) => p.leader || [])));
-      const answers = await Promise.all([...nodes].map((node) => this.ask(call, request, node)));
+      const answers = await Promise.all(
+        leadersOf(topics).map(async (node) => {
+          const response = await this.ask(call, request, node);
+          checkCoverage(topics, node, [response]);
+          return response;
+        }),
+      );
       return answers
         .flatMap(({ items }) => items.map((p) => ({ ...p, topic: names.get(p.topicId) ?? '' })))
         .sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);

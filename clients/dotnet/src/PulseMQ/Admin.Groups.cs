@@ -8,16 +8,21 @@ public sealed partial class Admin
         return Retry(async () =>
         {
             var names = new SortedSet<string>(StringComparer.Ordinal);
-            foreach (var coordinator in await Leaders(await Topics([Cluster.GroupsTopic])))
+            var topics = await Topics([Cluster.GroupsTopic]);
+            foreach (var node in Leaders(topics))
             {
+                var coordinator = await cluster.Node(node, Lane.Produce);
+                var pages = new List<Coverage?>();
                 var request = new ListGroupsRequest { Cursor = default, PageGroupsMax = 0 };
                 do
                 {
                     var page = await coordinator.Call<ListGroupsResponse>(request.Write);
                     names.UnionWith(page.Groups.Select(each => each.Group));
+                    pages.Add(page.Coverage);
                     request = request with { Cursor = page.Cursor };
                 }
                 while (!request.Cursor.IsEmpty);
+                CheckCoverage(topics, node, pages);
             }
 
             return names.ToArray();
@@ -49,7 +54,7 @@ public sealed partial class Admin
         var request = new FetchOffsetsRequest { Group = group, All = true, Items = [] };
         var (topics, items) = await AtAllLeaders(
             request.Write,
-            (FetchOffsetsResponse answer) => answer.Items,
+            (FetchOffsetsResponse answer) => (answer.Items.AsEnumerable(), answer.Coverage),
             item => item.Committed < 0 ? item.Error : null,
             cancel).ConfigureAwait(false);
         var offsets =
@@ -70,7 +75,7 @@ public sealed partial class Admin
         var request = new DescribeQueueRequest { Group = group, All = true, Items = [] };
         var (topics, items) = await AtAllLeaders(
             request.Write,
-            (DescribeQueueResponse answer) => answer.Items,
+            (DescribeQueueResponse answer) => (answer.Items.AsEnumerable(), answer.Coverage),
             item => item.Error,
             cancel).ConfigureAwait(false);
         var found =
@@ -162,7 +167,7 @@ public sealed partial class Admin
 
     private Task<(List<MetadataTopic> Topics, List<TItem> Items)> AtAllLeaders<T, TItem>(
         Action<Writer> request,
-        Func<T, IEnumerable<TItem>> itemsOf,
+        Func<T, (IEnumerable<TItem>, Coverage?)> split,
         Func<TItem, Failure?> errorOf,
         CancellationToken cancel)
         where T : IMessage<T>
@@ -170,9 +175,14 @@ public sealed partial class Admin
         return Retry(async () =>
         {
             var topics = await Topics(null);
-            var leaders = await Leaders(topics);
-            var answers = await Task.WhenAll(leaders.Select(leader => leader.Call<T>(request)));
-            var items = answers.SelectMany(itemsOf).ToList();
+            var lists = await Task.WhenAll(Leaders(topics).Select(async node =>
+            {
+                var leader = await cluster.Node(node, Lane.Produce);
+                var (found, coverage) = split(await leader.Call<T>(request));
+                CheckCoverage(topics, node, [coverage]);
+                return found;
+            }));
+            var items = lists.SelectMany(list => list).ToList();
             items.ForEach(item => MqException.ThrowIfSet(errorOf(item)));
             return (topics, items);
         }, cancel);
@@ -201,9 +211,39 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    private Task<Connection[]> Leaders(List<MetadataTopic> topics)
+    private static IEnumerable<uint> Leaders(List<MetadataTopic> topics)
     {
-        var nodes = topics.SelectMany(topic => topic.Partitions).Select(each => each.Leader);
-        return Task.WhenAll(nodes.Distinct().Select(node => cluster.Node(node, Lane.Produce)));
+        CheckCoverage(topics, 0, []);
+        return topics.SelectMany(topic => topic.Partitions).Select(each => each.Leader).Distinct();
+    }
+
+    /// <summary>
+    /// Throws a retriable error unless a node has reported exactly the partitions that it leads.
+    /// Otherwise a leader change could drop or repeat a partition. Before 0.4, each page is null.
+    /// </summary>
+    private static void CheckCoverage(List<MetadataTopic> topics, uint node, List<Coverage?> pages)
+    {
+        var known = pages.OfType<Coverage>().ToList();
+        var covered = known
+            .SelectMany(page => page.Topics)
+            .SelectMany(topic => topic.Partitions.Select(number => (topic.TopicId, number)))
+            .ToHashSet();
+        foreach (var topic in topics)
+        {
+            var number = 0u;
+            foreach (var leader in topic.Partitions.Select(each => each.Leader))
+            {
+                var reported = covered.Contains((topic.TopicId, number));
+                if (leader == 0 || (known.Count > 0 && (leader == node) != reported))
+                {
+                    throw new MqException(
+                        Code.PartitionUnavailable,
+                        $"topic {topic.Name} partition {number} is unavailable, "
+                            + "or its leader is changing");
+                }
+
+                number++;
+            }
+        }
     }
 }

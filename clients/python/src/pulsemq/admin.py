@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
 from pulsemq import _create_queue
 from pulsemq._backoff import retry
-from pulsemq._cluster import GROUPS, Cluster, Place
+from pulsemq._cluster import GROUPS, Cluster, Place, Topic
 from pulsemq._connection import M
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
@@ -37,13 +37,14 @@ from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataTopic, TopicSelection
-from pulsemq._protocol.shared import TopicConfig
+from pulsemq._protocol.shared import Coverage, TopicConfig
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.options import Start, require_start
 from pulsemq.scheduler import Scheduler
 
 T = TypeVar("T")
+Covering = TypeVar("Covering", FetchOffsetsResponse, DescribeQueueResponse)
 
 _BY_NAME = bytes(16)
 
@@ -53,6 +54,21 @@ class GroupOffset(NamedTuple):
 
     committed: int
     lag: int
+
+
+def _check_coverage(topics: Iterable[Topic], node: int, pages: list[Coverage | None]) -> None:
+    """Raise a retriable error unless a node has reported exactly the partitions that it leads.
+
+    Otherwise a leader change could drop or repeat a partition. Brokers before 0.4 send no coverage.
+    """
+    known = [page for page in pages if page is not None]
+    covered = {(bytes(t.topic_id), n) for page in known for t in page.topics for n in t.partitions}
+    for topic in topics:
+        for number, leader in enumerate(topic.leaders):
+            if not leader or (known and (leader == node) != ((topic.id, number) in covered)):
+                name = topic.places[number].topic
+                text = f"topic {name} partition {number} is unavailable, or its leader is changing"
+                raise Refused.of(Code.PARTITION_UNAVAILABLE, text)
 
 
 class Admin:
@@ -183,13 +199,15 @@ class Admin:
             return []  # there has never been one
 
     async def _groups(self) -> list[ListedGroup]:
-        groups = []
-        for node in set((await self._cluster.topic(GROUPS, refresh=True)).leaders):
-            page = await self._ask(ListGroupsRequest(b"", 0), ListGroupsResponse, node)
-            groups += page.groups
-            while page.cursor:
-                page = await self._ask(ListGroupsRequest(page.cursor, 0), ListGroupsResponse, node)
-                groups += page.groups
+        groups, topic = [], await self._cluster.topic(GROUPS, refresh=True)
+        _check_coverage([topic], 0, [])
+        for node in set(topic.leaders):
+            pages = [await self._ask(ListGroupsRequest(b"", 0), ListGroupsResponse, node)]
+            while pages[-1].cursor:
+                request = ListGroupsRequest(pages[-1].cursor, 0)
+                pages.append(await self._ask(request, ListGroupsResponse, node))
+            _check_coverage([topic], node, [page.coverage for page in pages])
+            groups += [group for page in pages for group in page.groups]
         return groups
 
     async def describe_group(self, group: str) -> DescribeGroupResponse:
@@ -198,13 +216,16 @@ class Admin:
         return await self._retry(lambda: ask(DescribeGroupResponse))
 
     async def _ask_leaders(
-        self, request: Message, kind: type[M]
-    ) -> tuple[dict[bytes, str], list[M]]:
-        """Give the names of all topics, and the answer of each broker that leads something."""
-        topics = await self._topics()
-        nodes = {p.leader for topic in topics for p in topic.partitions if p.leader}
-        names = {bytes(topic.topic_id): topic.name for topic in topics}
-        return names, [await self._ask(request, kind, node) for node in nodes]
+        self, request: Message, kind: type[Covering]
+    ) -> tuple[dict[bytes, str], list[Covering]]:
+        """Return the names of all topics, and the response of each partition leader."""
+        listed = await self._topics()
+        topics, responses = [Topic(topic, 0) for topic in listed], []
+        _check_coverage(topics, 0, [])
+        for node in {leader for topic in topics for leader in topic.leaders}:
+            responses.append(await self._ask(request, kind, node))
+            _check_coverage(topics, node, [responses[-1].coverage])
+        return {bytes(topic.topic_id): topic.name for topic in listed}, responses
 
     async def group_offsets(self, group: str) -> dict[tuple[str, int], GroupOffset]:
         """Return a group's committed offsets by topic and partition."""

@@ -8,7 +8,7 @@ use crate::error::{check, exactly};
 use crate::net::{Cluster, Role, Topic};
 use crate::protocol::*;
 use crate::waiting::retry;
-use crate::{Result, Start, TopicPartition};
+use crate::{ErrorKind, Result, Start, TopicPartition};
 
 /// The options for a new topic. A count of 0 selects the broker's default.
 #[derive(Clone, Copy, Debug, Default)]
@@ -19,6 +19,37 @@ pub struct TopicOptions<'a> {
     pub replicas: u16,
     /// The topic settings, such as `("retention.ms", "7d")`.
     pub config: &'a [(&'a str, &'a str)],
+}
+
+/// A topic's name, ID and partitions.
+type Led<'a> = (&'a str, [u8; 16], &'a [MetadataPartition]);
+
+/// Splits a response into its items and its coverage.
+type Split<R, T> = fn(R) -> (Vec<T>, Option<Coverage>);
+
+/// Returns the brokers that lead the topics' partitions. It fails if a partition has no leader.
+fn leaders(topics: &[Led]) -> Result<BTreeSet<u32>> {
+    check_coverage(topics, 0, &[])?;
+    Ok(topics.iter().flat_map(|t| t.2).map(|p| p.leader).collect())
+}
+
+/// Returns a retriable error unless a node has reported exactly the partitions that it leads.
+/// Otherwise a leader change could drop or repeat a partition. Brokers before 0.4 send no coverage.
+fn check_coverage(topics: &[Led], node: u32, pages: &[Coverage]) -> Result<()> {
+    let covered: BTreeSet<_> = (pages.iter().flat_map(|page| &page.topics))
+        .flat_map(|t| t.partitions.iter().map(|number| (t.topic_id, *number)))
+        .collect();
+    for (name, id, partitions) in topics {
+        for (number, p) in (0..).zip(*partitions) {
+            let reported = covered.contains(&(*id, number));
+            if p.leader == 0 || !pages.is_empty() && (p.leader == node) != reported {
+                return Err(ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because(format!(
+                    "topic {name} partition {number} is unavailable, or its leader is changing"
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// The admin API for topics and groups.
@@ -179,15 +210,17 @@ impl Admin {
         let mut groups = Vec::new();
         self.0.doubt(Cluster::GROUPS);
         let Some(topic) = self.0.groups_topic().await? else { return Ok(groups) };
-        let nodes: BTreeSet<_> = topic.partitions.iter().map(|p| p.leader).collect();
-        for node in nodes {
-            let mut next = Some(Default::default());
+        let topics = [(Cluster::GROUPS, topic.id, &topic.partitions[..])];
+        for node in leaders(&topics)? {
+            let (mut next, mut coverage) = (Some(Default::default()), Vec::new());
             while let Some(cursor) = next {
                 let page =
                     self.ask(node, &ListGroupsRequest { cursor, ..Default::default() }).await?;
                 groups.extend(page.groups);
+                coverage.extend(page.coverage);
                 next = Some(page.cursor).filter(|cursor| !cursor.is_empty());
             }
+            check_coverage(&topics, node, &coverage)?;
         }
         Ok(groups)
     }
@@ -205,7 +238,7 @@ impl Admin {
     ) -> Result<BTreeMap<TopicPartition, FetchOffsetsResult>> {
         let request = FetchOffsetsRequest { group: group.into(), all: true, ..Default::default() };
         retry(self.limit(), || {
-            self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
+            self.ask_leaders(&request, |a| (a.items, a.coverage), |p| (p.topic_id, p.partition))
         })
         .await
     }
@@ -217,7 +250,7 @@ impl Admin {
     ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
         let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
         retry(self.limit(), || {
-            self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
+            self.ask_leaders(&request, |a| (a.items, a.coverage), |p| (p.topic_id, p.partition))
         })
         .await
     }
@@ -258,15 +291,17 @@ impl Admin {
     async fn ask_leaders<R: Request, T>(
         &self,
         request: &R,
-        items: fn(R::Response) -> Vec<T>,
+        split: Split<R::Response, T>,
         key: fn(&T) -> ([u8; 16], u32),
     ) -> Result<BTreeMap<TopicPartition, T>> {
         let (topics, mut all) = (self.topics().await?, BTreeMap::new());
         let names: HashMap<_, _> = topics.iter().map(|t| (t.topic_id, t.name.as_str())).collect();
-        let nodes: BTreeSet<_> =
-            topics.iter().flat_map(|t| &t.partitions).map(|p| p.leader).collect();
-        for node in nodes.range(1..) {
-            for item in items(self.ask(*node, request).await?) {
+        let led: Vec<_> =
+            topics.iter().map(|t| (t.name.as_str(), t.topic_id, &t.partitions[..])).collect();
+        for node in leaders(&led)? {
+            let (items, coverage) = split(self.ask(node, request).await?);
+            check_coverage(&led, node, coverage.as_slice())?;
+            for item in items {
                 let (id, partition) = key(&item);
                 let topic = names.get(&id).copied().unwrap_or_default().into();
                 all.insert(TopicPartition { topic, partition }, item);

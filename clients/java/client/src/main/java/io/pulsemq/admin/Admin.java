@@ -25,6 +25,7 @@ import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CommitOffsetItem;
 import io.pulsemq.protocol.CommitOffsetRequest;
 import io.pulsemq.protocol.CommitOffsetResponse;
+import io.pulsemq.protocol.Coverage;
 import io.pulsemq.protocol.CreateTopicRequest;
 import io.pulsemq.protocol.CreateTopicResponse;
 import io.pulsemq.protocol.DeleteGroupRequest;
@@ -51,7 +52,6 @@ import io.pulsemq.protocol.GroupMember;
 import io.pulsemq.protocol.GroupState;
 import io.pulsemq.protocol.ListGroupsRequest;
 import io.pulsemq.protocol.ListGroupsResponse;
-import io.pulsemq.protocol.MetadataPartition;
 import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.MetadataTopic;
 import io.pulsemq.protocol.QueueConfigEntry;
@@ -61,6 +61,7 @@ import io.pulsemq.protocol.TopicSelection;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -70,6 +71,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -235,13 +237,14 @@ public class Admin {
 
   private List<String> readGroups() {
     Set<String> names = new TreeSet<>();
-    for (long node :
-        leaders(
-            ask(() ->
-                    cluster
-                        .metadata()
-                        .ask(TopicSelection.NAMES, List.of(Cluster.GROUPS_TOPIC), FIRST_PAGE))
-                .topics())) {
+    List<MetadataTopic> topics =
+        ask(() ->
+                cluster
+                    .metadata()
+                    .ask(TopicSelection.NAMES, List.of(Cluster.GROUPS_TOPIC), FIRST_PAGE))
+            .topics();
+    for (long node : Leaders.of(topics)) {
+      List<Coverage> pages = new ArrayList<>();
       ByteBuffer cursor = FIRST_PAGE;
       do {
         ListGroupsResponse page =
@@ -252,8 +255,10 @@ public class Admin {
                     new ListGroupsRequest(cursor, 0)::write,
                     ListGroupsResponse::read));
         page.groups().forEach(group -> names.add(group.group()));
+        pages.add(page.coverage());
         cursor = page.cursor();
       } while (cursor.hasRemaining());
+      Leaders.checkCoverage(topics, node, pages);
     }
     return List.copyOf(names);
   }
@@ -290,6 +295,7 @@ public class Admin {
     List<GroupOffset> offsets = new ArrayList<>();
     askLeaders(
         new Call<>(Command.FETCH_OFFSETS, request::write, FetchOffsetsResponse::read),
+        FetchOffsetsResponse::coverage,
         (answer, names) -> {
           for (FetchOffsetsResult item : answer.items()) {
             if (item.committed() < 0) {
@@ -317,6 +323,7 @@ public class Admin {
     List<QueueInfo> found = new ArrayList<>();
     askLeaders(
         new Call<>(Command.DESCRIBE_QUEUE, request::write, DescribeQueueResponse::read),
+        DescribeQueueResponse::coverage,
         (answer, names) -> {
           for (QueuePartition item : answer.items()) {
             Require.success(item.error());
@@ -503,19 +510,16 @@ public class Admin {
     return ask(() -> cluster.callNode(node, Lane.PRODUCE, call));
   }
 
-  private <T> void askLeaders(Call<T> call, BiConsumer<T, Map<UUID, String>> answers) {
+  private <T> void askLeaders(
+      Call<T> call, Function<T, Coverage> coverage, BiConsumer<T, Map<UUID, String>> answers) {
     List<MetadataTopic> topics = allTopics();
     Map<UUID, String> names =
         topics.stream().collect(Collectors.toMap(MetadataTopic::topicId, MetadataTopic::name));
-    leaders(topics).forEach(node -> answers.accept(askNode(node, call), names));
-  }
-
-  private static List<Long> leaders(List<MetadataTopic> topics) {
-    return topics.stream()
-        .flatMap(topic -> topic.partitions().stream())
-        .map(MetadataPartition::leader)
-        .distinct()
-        .toList();
+    for (long node : Leaders.of(topics)) {
+      T response = askNode(node, call);
+      Leaders.checkCoverage(topics, node, Collections.singletonList(coverage.apply(response)));
+      answers.accept(response, names);
+    }
   }
 
   private Topic lookUp(String name) {
