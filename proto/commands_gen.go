@@ -40,6 +40,8 @@ const (
 	CommandDescribeCluster      Command = 40
 	CommandDescribeReplicas     Command = 41
 	CommandAlterCluster         Command = 42
+	CommandDescribeDeadLetters  Command = 50
+	CommandMarkDeadLetters      Command = 51
 	CommandAlterAccess          Command = 60
 	CommandDescribeAccess       Command = 61
 	CommandDescribeBroker       Command = 70
@@ -94,6 +96,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeCluster, Name: "DESCRIBE_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeReplicas, Name: "DESCRIBE_REPLICAS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterCluster, Name: "ALTER_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeDeadLetters, Name: "DESCRIBE_DEAD_LETTERS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandMarkDeadLetters, Name: "MARK_DEAD_LETTERS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -184,6 +188,10 @@ func commandName(c Command) string {
 		return "DESCRIBE_REPLICAS"
 	case CommandAlterCluster:
 		return "ALTER_CLUSTER"
+	case CommandDescribeDeadLetters:
+		return "DESCRIBE_DEAD_LETTERS"
+	case CommandMarkDeadLetters:
+		return "MARK_DEAD_LETTERS"
 	case CommandAlterAccess:
 		return "ALTER_ACCESS"
 	case CommandDescribeAccess:
@@ -287,6 +295,10 @@ func NewRequest(c Command) Message {
 		return new(DescribeReplicasRequest)
 	case CommandAlterCluster:
 		return new(AlterClusterRequest)
+	case CommandDescribeDeadLetters:
+		return new(DescribeDeadLettersRequest)
+	case CommandMarkDeadLetters:
+		return new(MarkDeadLettersRequest)
 	case CommandAlterAccess:
 		return new(AlterAccessRequest)
 	case CommandDescribeAccess:
@@ -386,6 +398,10 @@ func NewResponse(c Command) Message {
 		return new(DescribeReplicasResponse)
 	case CommandAlterCluster:
 		return new(AlterClusterResponse)
+	case CommandDescribeDeadLetters:
+		return new(DescribeDeadLettersResponse)
+	case CommandMarkDeadLetters:
+		return new(MarkDeadLettersResponse)
 	case CommandAlterAccess:
 		return new(AlterAccessResponse)
 	case CommandDescribeAccess:

@@ -35,6 +35,8 @@ var needs = [128]Need{
 	CommandListGroups:           {Listed: true, Group: RightSee},
 	CommandDescribeGroup:        {Listed: true, Group: RightSee},
 	CommandDescribeQueue:        {Listed: true, Topic: RightSee, Group: RightSee},
+	CommandDescribeDeadLetters:  {Listed: true, Topic: RightSee},
+	CommandMarkDeadLetters:      {Listed: true, Topic: RightManage},
 	CommandDescribeQueueConfig:  {Listed: true, Group: RightSee},
 	CommandAlterQueue:           {Listed: true, Group: RightManage},
 	CommandFenceGroup:           {Listed: true, Group: RightManage},

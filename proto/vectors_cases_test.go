@@ -346,6 +346,16 @@ func frameCases() []frameCase {
 		{"list_groups.json", "list groups response with coverage", 25, &ListGroupsResponse{Coverage: vectorCoverage}},
 		{"fetch_offsets.json", "fetch offsets response with coverage", 24, &FetchOffsetsResponse{Coverage: vectorCoverage}},
 		{"describe_queue.json", "describe queue response with coverage", 33, &DescribeQueueResponse{Coverage: vectorCoverage}},
+		{"describe_dead_letters.json", "describe dead letters request", 50,
+			&DescribeDeadLettersRequest{TopicID: vectorTopic, Partition: 3, FromOffset: 7}},
+		{"describe_dead_letters.json", "describe dead letters response", 50,
+			&DescribeDeadLettersResponse{LogStartOffset: 5, HighWatermark: 20, Waiting: 12, Replayed: 2, Discarded: 1,
+				Ranges: vectorDeadLetters, More: true, CanMark: true,
+				ReplayGroups: []ReplayGroup{{Group: "dlq-replay.orders.dead.0123456789abcdef", Committed: 6}}}},
+		{"mark_dead_letters.json", "mark dead letters request", 51,
+			&MarkDeadLettersRequest{TopicID: vectorTopic, Partition: 3, Ranges: vectorDeadLetters, Again: true,
+				Transaction: &TransactionRef{Name: "n", ProducerID: 9, ProducerEpoch: 1}}},
+		{"mark_dead_letters.json", "mark dead letters response", 51, &MarkDeadLettersResponse{Marked: vectorDeadLetters}},
 		{"describe_group.json", "describe group request", 26,
 			&DescribeGroupRequest{Group: "billing"}},
 		{"describe_group.json", "describe group response", 26,
@@ -657,3 +667,6 @@ var vectorSchedule = RecurringSchedule{Name: "report", Cron: "0 9 * * MON-FRI",
 var vectorTransaction = TransactionRef{Name: "5f2c9a", ProducerID: 1<<52 | 5<<10 | 3, ProducerEpoch: 7}
 
 var vectorCoverage = &Coverage{Topics: []CoveredTopic{{TopicID: vectorTopic, Partitions: []uint32{0, 3}}}}
+
+var vectorDeadLetters = []DeadLetterRange{{BaseOffset: 7, NextOffset: 9, State: DeadLetterStateReplayed},
+	{BaseOffset: 12, NextOffset: 13, State: DeadLetterStateDiscarded}}

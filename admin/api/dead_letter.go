@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -25,16 +26,23 @@ type DeadLetterTopic struct {
 // NewReplay selects the dead-lettered messages to replay.
 type NewReplay struct {
 	To      string            `json:"to,omitempty" doc:"The destination topic. By default each message returns to its original topic."`
-	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id and header.NAME."`
+	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id, state and header.NAME."`
 	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"The maximum number of messages per second."`
 	Execute bool              `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 
 	AllGroups bool `json:"all_groups,omitempty" doc:"Deliver each message to every queue group. By default, only the queue group in which it failed receives it."`
+	Again     bool `json:"again,omitempty" doc:"Also send messages that are already replayed or discarded."`
+}
+
+// NewDiscard selects the waiting messages to discard.
+type NewDiscard struct {
+	Filters map[string]string `json:"filters,omitempty" doc:"Discard only matching messages. The keys are those of a replay."`
+	Confirmation
 }
 
 // Replay is the progress of a replay.
 type Replay struct {
-	ID      string            `json:"id" doc:"The group that stores the replay's progress. Repeating the request resumes from there."`
+	ID      string            `json:"id" doc:"Identifies the replay by its topic, destination and filters."`
 	State   string            `json:"state" enum:"running,done,failed"`
 	Passed  int64             `json:"passed" doc:"The number of messages scanned so far."`
 	Letters int64             `json:"letters" doc:"The total number of messages to scan."`
@@ -62,6 +70,10 @@ func (a *API) deadLetterRoutes() {
 		"Count dead-lettered messages by failure reason"), a.countReasons)
 	register(a, all, alsoAnswers[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
 		"Replay dead-lettered messages in the background"), 202, "application/json"), a.replay)
+	route(a, all, operation("GET /dead-letters/{topic}/messages", "listDeadLetters",
+		"List dead-lettered messages with their states"), a.listDeadLetters)
+	route(a, all, operation("POST /dead-letters/{topic}/discard", "discardDeadLetters",
+		"Discard dead-lettered messages, so that replays skip them"), a.discardDeadLetters)
 	route(a, all, operation("GET /replays/{id}", "getReplay",
 		"Get the progress of a replay that you started"), a.getReplay)
 	route(a, all, operation("POST /dead-letters/{topic}/purge", "purge",
@@ -93,6 +105,64 @@ func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (opera
 	return operate.CountReasons(ctx, c.Client, in.Topic)
 }
 
+func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Filters []string `query:"filter,explode" doc:"List only messages that match NAME=VALUE, such as state=waiting. The names are those of a replay's filters. Repeat it to combine filters."`
+	After   string   `query:"after" doc:"The value of the next field in the previous page. A page can be short or empty, and still have a next one."`
+	Limit   int      `query:"limit" default:"50" minimum:"1" maximum:"200"`
+}) (list List[operate.ListedLetter], err error) {
+	filters := make([]operate.LetterFilter, len(in.Filters))
+	for i, text := range in.Filters {
+		name, value, found := strings.Cut(text, "=")
+		if !found {
+			return list, operate.Inputf("filter %q: must be NAME=VALUE", text)
+		}
+		if filters[i], err = operate.NewLetterFilter(name, value); err != nil {
+			return list, operate.Inputf("filter %q: %w", name, err)
+		}
+	}
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
+		return list, err
+	}
+	defer a.reads.leave(c.principal)
+	items, next, err := operate.ListLetters(ctx, c.Client, in.Topic, filters, in.After, in.Limit)
+	list = listOf(items)
+	list.Next = next
+	return list, err
+}
+
+func (a *API) discardDeadLetters(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body NewDiscard
+}) (Effect, error) {
+	filters, err := letterFilters(in.Body.Filters)
+	if err != nil {
+		return Effect{}, err
+	}
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
+		return Effect{}, err
+	}
+	defer a.reads.leave(c.principal)
+	r, err := operate.NewReplay(ctx, c.Client, operate.ReplayOptions{Topic: in.Topic, Filters: filters,
+		Discard: true, Execute: in.Body.Execute, Timeout: requestTime / 3})
+	if err != nil {
+		return Effect{}, err
+	}
+	done, err := r.Run(ctx)
+	return Effect{Records: done.Records, Executed: done.Executed}, err
+}
+
+func letterFilters(values map[string]string) (filters []operate.LetterFilter, _ error) {
+	for name, value := range values {
+		filter, err := operate.NewLetterFilter(name, value)
+		if err != nil {
+			return nil, operate.Inputf("filter %q: %w", name, err)
+		}
+		filters = append(filters, filter)
+	}
+	return filters, nil
+}
+
 func purge(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body Confirmation
@@ -105,15 +175,12 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body NewReplay
 }) (*response[Replay], error) {
-	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Rate: in.Body.Rate,
-		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups}
-	for name, value := range in.Body.Filters {
-		filter, err := operate.NewLetterFilter(name, value)
-		if err != nil {
-			return nil, operate.Inputf("filter %q: %w", name, err)
-		}
-		o.Filters = append(o.Filters, filter)
+	filters, err := letterFilters(in.Body.Filters)
+	if err != nil {
+		return nil, err
 	}
+	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Filters: filters, Rate: in.Body.Rate,
+		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups, Again: in.Body.Again}
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return nil, err
 	}
@@ -128,18 +195,15 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	}
 	r := &replay{Replay: prepared, owner: c.principal}
 	if !o.Execute {
-		defer r.Close()
 		r.result, err = r.Run(ctx)
 		return &response[Replay]{http.StatusOK, r.describe()}, err
 	}
 	if err := cmp.Or(a.ctx.Err(), a.replays.add(r, c.administers(ctx))); err != nil {
-		r.Close()
 		return nil, err
 	}
 	c.retain()
 	a.running.Go(func() {
 		defer c.release()
-		defer r.Close()
 		result, err := r.Run(a.ctx)
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
@@ -148,7 +212,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	return &response[Replay]{http.StatusAccepted, r.describe()}, nil
 }
 
-// add refuses a replay that is already running, because both would send every message.
+// add refuses a replay that is already running, because both would have the same ID.
 func (l *replays) add(r *replay, administrator bool) error {
 	running, own := 0, 0
 	for _, other := range l.list {

@@ -213,6 +213,9 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 		}
 		missed += n
 		w.Next = p.HighWatermark
+		if t.Partitions[i].DeadLetters, err = j.readDeadLetters(ctx, d.Name, p.Number); err != nil {
+			return Summary{}, err
+		}
 	}
 	s := t.summary()
 	s.Copied, s.Missed = s.Records-before, missed

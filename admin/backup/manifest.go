@@ -57,6 +57,15 @@ type Partition struct {
 	CRC           uint32 `json:"crc32"` // IEEE CRC of the file; batch CRCs omit the offset
 	BatchBytesMax int    `json:"batch_bytes_max"`
 	Attributes    bool   `json:"attributes,omitempty"` // some batches have attributes
+
+	DeadLetters []DeadLetters `json:"dead_letters,omitempty"` // in offset order
+}
+
+// DeadLetters is a range of replayed or discarded messages.
+type DeadLetters struct {
+	Base      int64 `json:"base"`
+	Next      int64 `json:"next"`
+	Discarded bool  `json:"discarded,omitempty"`
 }
 
 // Group holds a group's committed offsets in a topic.

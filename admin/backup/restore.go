@@ -202,12 +202,14 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 // 0 and have no gaps, so a committed offset becomes the number of records before it.
 func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
 	places, next := make([]int64, len(t.Groups)), int64(0)
+	states := restoredStates{left: t.Partitions[number].DeadLetters}
 	err := readBatches(t.file(j.Folder, int(number)), &t.Partitions[number],
 		func(b proto.Batch) error {
 			count := int64(b.Count())
 			for i, g := range t.Groups {
 				places[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)
 			}
+			states.add(b.BaseOffset(), next, count)
 			b.SetBaseOffset(0)
 			base, err := within(ctx, j, func(ctx context.Context) (int64, error) {
 				for ; ; time.Sleep(pollTime) {
@@ -232,7 +234,10 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 			g.Committed[number] = places[i]
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return j.restoreDeadLetters(ctx, t.Name, number, &states)
 }
 
 func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {

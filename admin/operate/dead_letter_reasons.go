@@ -26,7 +26,8 @@ type Reason struct {
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
 
-	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read."`
+	Replayed  *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed."`
+	Discarded int64  `json:"discarded,omitempty" doc:"How many of these messages were discarded."`
 }
 
 // Reasons groups a topic's dead-lettered messages by failure reason.
@@ -40,40 +41,33 @@ type Reasons struct {
 // CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
 func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
-	partitions, err := partitionsOf(ctx, c.Admin(), topic, AllPartitions)
+	partitions, err := ReadLetterStates(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
 		return all, err
 	}
-	replays, _ := replaysOf(ctx, c.Admin(), topic) // reasons don't need permission to see replays
 	places, read := map[Reason]int{}, 0
-	count := func(r *pulsemq.Record) bool {
+	count := func(l *Letter) bool {
 		all.Looked++
-		read += recordBytes(r)
-		if l := NewLetter(r); l.Foreign == nil {
-			p, at := &l.Provenance, jsonTime(r.Timestamp)
+		read += recordBytes(l.Record)
+		if l.Foreign == nil {
+			p, at := &l.Provenance, jsonTime(l.Timestamp)
 			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
 			if _, known := places[key]; !known {
 				places[key] = len(all.Items)
 				all.Items = append(all.Items, key)
-				if replays != nil {
-					all.Items[places[key]].Replayed = new(int64)
-				}
+				all.Items[places[key]].Replayed = new(int64)
 			}
-			reason := &all.Items[places[key]]
-			if reason.add(at); replays != nil && replays.sent(&l) {
-				*reason.Replayed++
-			}
+			all.Items[places[key]].add(at, l.State)
 		}
 		return read < searchBytes
 	}
 	share := int64(reasonLettersMax/len(partitions) + 1)
 	for _, p := range partitions {
-		all.Records += p.HighWatermark - p.LogStartOffset
-		base := max(p.LogStartOffset, p.HighWatermark-share)
-		if base == p.HighWatermark || read >= searchBytes {
+		all.Records += p.end - p.start
+		if p.start = max(p.start, p.end-share); read >= searchBytes {
 			continue
 		}
-		if err := readRange(ctx, c, topic, p.Number, base, p.HighWatermark, count); err != nil {
+		if err := p.read(ctx, c, false, nil, count); err != nil {
 			return all, err
 		}
 	}
@@ -84,7 +78,13 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 	return all, nil
 }
 
-func (r *Reason) add(at time.Time) {
+func (r *Reason) add(at time.Time, state pulsemq.DeadLetterState) {
+	switch state {
+	case pulsemq.DeadLetterReplayed:
+		*r.Replayed++
+	case pulsemq.DeadLetterDiscarded:
+		r.Discarded++
+	}
 	if r.Letters++; r.Letters == 1 || at.Before(r.First) {
 		r.First = at
 	}

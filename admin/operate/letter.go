@@ -17,6 +17,7 @@ type Letter struct {
 	*pulsemq.Record
 	Provenance deadletter.Provenance
 	Foreign    error // why the record is not a dead-lettered message
+	State      pulsemq.DeadLetterState
 }
 
 // NewLetter parses a record's provenance.
@@ -45,7 +46,7 @@ type LetterFilter struct{ name, value string }
 
 // letterFields lists the fields that a filter can use, in addition to header.NAME.
 var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
-	"id", "text", messageFilter}
+	"id", "text", "state", messageFilter}
 
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
@@ -71,12 +72,14 @@ func NewLetterFilter(name, value string) (LetterFilter, error) {
 	if _, _, ok := f.position(); name == messageFilter && !ok {
 		return LetterFilter{}, Inputf("a message must be PARTITION@OFFSET, such as 0@17")
 	}
+	if name == "state" && !slices.Contains([]string{"waiting", "replayed", "discarded"}, value) {
+		return LetterFilter{}, Inputf("a state must be waiting, replayed or discarded")
+	}
 	return f, nil
 }
 
 // holds reports whether a message matches. A record without provenance has no provenance fields.
 func (f *LetterFilter) holds(l *Letter) bool {
-	p := &l.Provenance
 	if header, is := strings.CutPrefix(f.name, "header."); is {
 		for _, h := range l.Headers {
 			if h.Key == header && string(h.Value) == f.value {
@@ -88,29 +91,38 @@ func (f *LetterFilter) holds(l *Letter) bool {
 	if f.name == messageFilter {
 		return *f == positionFilter(l.Partition, l.Offset)
 	}
+	if f.name == "state" {
+		return l.State.String() == f.value
+	}
 	if f.name == "key" {
 		return l.Key != nil && string(l.Key) == f.value
 	}
 	if l.Foreign != nil {
 		return false
 	}
-	switch f.name {
+	return l.field(f.name) == f.value
+}
+
+// field returns the value that a filter on the provenance or the ID compares.
+func (l *Letter) field(name string) string {
+	switch p := &l.Provenance; name {
 	case "topic":
-		return p.Topic == f.value
+		return p.Topic
 	case "partition":
-		return strconv.FormatUint(uint64(p.Partition), 10) == f.value
+		return strconv.FormatUint(uint64(p.Partition), 10)
 	case "offset":
-		return strconv.FormatInt(p.Offset, 10) == f.value
+		return strconv.FormatInt(p.Offset, 10)
 	case "id":
-		return l.ID() == f.value
+		return l.ID()
 	case "group":
-		return p.Group == f.value
+		return p.Group
 	case "text":
-		return p.Text == f.value
+		return p.Text
 	case "reason":
-		return p.Reason == f.value
+		return p.Reason
+	default:
+		return strconv.FormatUint(uint64(p.Attempts), 10)
 	}
-	return strconv.FormatUint(uint64(p.Attempts), 10) == f.value
 }
 
 // AllHold reports whether a dead-lettered message matches all filters.

@@ -103,6 +103,12 @@ func recordBytes(r *pulsemq.Record) int {
 // records that are corrupt or have since been deleted.
 func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
 	base, next int64, each func(*pulsemq.Record) bool) error {
+	return readRangeReporting(ctx, c, topic, partition, base, next, nil, each)
+}
+
+// readRangeReporting is like readRange, and calls skipped, unless it is nil, for the records that it skips.
+func readRangeReporting(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
+	base, next int64, skipped func(error), each func(*pulsemq.Record) bool) error {
 	consumer, err := c.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true),
 		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest), pulsemq.ConsumerFetchWait(0),
 		pulsemq.ConsumerFetchRecords(int(min(max(next-base, 1), 1<<20))),
@@ -118,6 +124,9 @@ func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition u
 	for r, err := range consumer.Records(ctx) {
 		switch {
 		case passedOver(err):
+			if skipped != nil {
+				skipped(err)
+			}
 		case err != nil:
 			return err
 		case r.Offset < base, r.Offset >= next, !each(r), r.Offset == next-1:

@@ -24,7 +24,7 @@ type QueueSummary struct {
 
 	Scheduled        int64    `json:"scheduled" doc:"Messages that are scheduled for the group's topics. Canceled ones count until they are cleaned up."`
 	DeadLetterTopics []string `json:"dead_letter_topics"`
-	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"Dead-lettered messages that have not been replayed, from all groups that share the dead-letter topics. Absent if they cannot be counted."`
+	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"The group's dead-lettered messages that are neither replayed nor discarded. Absent if they cannot be counted."`
 
 	Incomplete string `json:"incomplete,omitempty" doc:"Why some counts are incomplete."`
 	// Unavailable is true if the cause is an outage, and not a missing permission.
@@ -116,33 +116,33 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 	}
 }
 
-// addDeadLettered counts the pending messages in the dead-letter topics that the caller may see.
+// addDeadLettered counts each group's waiting messages in the dead-letter topics that the caller may see.
 func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
 	names := distinct(queues, func(q QueueSummary) []string { return q.DeadLetterTopics })
-	topics, _ := inParallel(names, func(name string) (*DeadLetterTopic, error) {
-		d, err := a.DescribeTopic(ctx, name)
-		topic := &DeadLetterTopic{Topic: name}
-		if err = cmp.Or(err, topic.setPartitions(d.Partitions)); err != nil {
+	counts, errs := inParallel(names, func(name string) (map[string]int64, error) {
+		states, err := ReadLetterStates(ctx, a, name, AllPartitions)
+		if err != nil {
 			return nil, err
 		}
-		return topic, nil
-	})
-	topics = slices.DeleteFunc(topics, func(t *DeadLetterTopic) bool { return t == nil })
-	waiting := map[string]int64{}
-	if len(topics) > 0 {
-		counts, _ := CountReplayed(ctx, a, topics) // without them, all messages count
-		for i, t := range topics {
-			waiting[t.Topic] = *cmp.Or(counts[i].Waiting, &t.Records)
+		byGroup := countWaitingByGroup(ctx, a.Client(), states)
+		users := slices.DeleteFunc(slices.Clone(queues),
+			func(q QueueSummary) bool { return !slices.Contains(q.DeadLetterTopics, name) })
+		if byGroup == nil && len(users) == 1 {
+			byGroup = map[string]int64{users[0].Group: countState(states, pulsemq.DeadLetterWaiting)}
 		}
-	}
+		return byGroup, nil
+	})
 	for n := range queues {
-		sum, known := int64(0), true
-		for _, name := range queues[n].DeadLetterTopics {
-			count, ok := waiting[name]
-			sum, known = sum+count, known && ok
+		q, sum, known := &queues[n], int64(0), true
+		for _, name := range q.DeadLetterTopics {
+			i, _ := slices.BinarySearch(names, name)
+			sum, known = sum+counts[i][q.Group], known && counts[i] != nil
+			if errs[i] != nil && !errors.Is(errs[i], pulsemq.ErrNotAllowed) {
+				q.Incomplete, q.Unavailable = cmp.Or(q.Incomplete, errs[i].Error()), true
+			}
 		}
 		if known {
-			queues[n].DeadLettered = &sum
+			q.DeadLettered = &sum
 		}
 	}
 }

@@ -5,26 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
+	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
+// A replay sends its messages in rounds. Each round is one transaction, which also marks them as replayed.
 const (
-	// ReplayRoundMax limits the messages sent between progress commits, and therefore the
-	// duplicates after a replay is killed.
-	ReplayRoundMax = 500
-	// replayRoundTime is the longest that sent messages wait for a progress commit.
-	replayRoundTime = time.Second
-	// replayTopicBytesMax limits the topic name within a replay's group name, whose length is
-	// limited.
-	replayTopicBytesMax = 150
+	replayRoundMax      = 500
+	replayRoundBytesMax = 2 << 20
+	// replayRoundsPerSecond makes the rounds of a replay with a rate small enough to be even.
+	replayRoundsPerSecond = 10
 )
 
 // ReplayOptions selects the dead-lettered messages to replay and their destination.
@@ -39,386 +33,266 @@ type ReplayOptions struct {
 	// AllGroups delivers each message to every queue group, not only to the one in which it failed.
 	// To implies it.
 	AllGroups bool
+	// Again also selects the messages that are replayed or discarded.
+	Again bool
+	// Discard marks the messages as discarded instead of sending them.
+	Discard bool
 
 	// PassedOver is called for messages that are corrupt or have been deleted. It may be nil.
 	PassedOver func(error)
-}
-
-// replayGroup returns the name of the group that stores a replay's progress. The name is derived
-// from the parameters that identify the replay.
-func replayGroup(topic, to string, filters []LetterFilter) string {
-	h := fnv.New64a()
-	fmt.Fprintf(h, "%q %q", topic, to)
-	sorted := slices.Clone(filters)
-	slices.SortFunc(sorted, func(a, b LetterFilter) int {
-		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.value, b.value))
-	})
-	for _, filter := range sorted {
-		fmt.Fprintf(h, " %q=%q", filter.name, filter.value)
-	}
-	return fmt.Sprintf("%s%.*s.%016x", alarm.ReplayGroupPrefix, replayTopicBytesMax, topic,
-		h.Sum64())
 }
 
 // Replayed is what a replay has done, or would do.
 type Replayed struct {
 	Topic    string         `json:"topic"`
 	Group    string         `json:"group"`
-	Before   int64          `json:"before"` // messages covered by earlier runs of this replay
+	Before   int64          `json:"before" doc:"Messages skipped because they were already replayed."`
 	Records  int64          `json:"records"`
 	Targets  []ReplayTarget `json:"targets"`
 	Filtered int64          `json:"filtered"` // messages excluded by the filters
 	Foreign  int64          `json:"foreign"`  // records that are not dead-lettered messages
 	Executed bool           `json:"executed"`
 
-	Singles int64 `json:"singles,omitempty" doc:"Messages skipped because they were already replayed individually."`
-	Repeats int64 `json:"repeats,omitempty" doc:"How many of these messages another replay has already sent. Their jobs run again."`
+	Singles   int64 `json:"singles,omitempty" deprecated:"true" doc:"Never set. The field before includes these messages."`
+	Repeats   int64 `json:"repeats,omitempty" doc:"With again, how many of these messages were already replayed. Their jobs run again."`
+	Discarded int64 `json:"discarded,omitempty" doc:"Messages skipped because they were discarded."`
+	Blocked   int64 `json:"blocked,omitempty" doc:"Messages that stay waiting because their topic or queue group cannot take them. The replay sends the others, and then fails."`
 
-	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
+	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. They count as blocked."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
 // Replay is one pass over a dead-letter topic.
 type Replay struct {
-	options  ReplayOptions
-	consumer *pulsemq.Consumer
-	client   *pulsemq.Client
-	producer *pulsemq.Producer // nil in a dry run
-	topics   map[string]int    // partition counts of all topics
-	done     Replayed
-
+	options      ReplayOptions
+	client       *pulsemq.Client
+	states       []*LetterStates
+	topics       map[string]int // partition counts of all topics
 	destinations map[string]*destination
-	earlier      *topicReplays   // the other replays of the topic; empty if they cannot be read
-	unlisted     bool            // listing groups failed, so earlier lacks filtered replays
-	only         *letterPosition // the message that a filter names, if one does
+	done         Replayed
+	blockedBy    error // the first reason
 
-	letters   int64        // total messages to process
-	passed    atomic.Int64 // messages processed
-	begun     time.Time
-	round     int              // messages sent since the last commit
-	committed time.Time        // time of the last commit
-	positions map[uint32]int64 // to be committed
-	failed    chan error       // first error of a record that was not stored
-	broken    bool             // a send in this round failed or has an unknown result
+	letters int64        // total messages to process
+	passed  atomic.Int64 // messages processed
+	begun   time.Time
+
+	round      map[int64]*pulsemq.Message // by offset; the messages are nil if they are to be discarded
+	roundBytes int
 }
 
-// NewReplay prepares a replay that resumes where the same replay last stopped. It must be closed.
+// NewReplay prepares a replay of the messages that are in the topic now.
 func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*Replay, error) {
 	if o.To == o.Topic {
 		return nil, Inputf("cannot replay dead-letter topic %s into itself", o.To)
 	}
-	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd(),
-		pulsemq.ConsumerSkipCorrupt(true), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
-		pulsemq.ConsumerBufferBytes(4<<20))
-	if err != nil {
-		return nil, err
-	}
-	r := &Replay{options: o, client: client, consumer: consumer, topics: map[string]int{},
-		destinations: map[string]*destination{}, begun: time.Now(), committed: time.Now(),
-		positions: map[uint32]int64{}, failed: make(chan error, 1),
-		done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
+	r := &Replay{options: o, client: client, topics: map[string]int{}, destinations: map[string]*destination{},
+		round: map[int64]*pulsemq.Message{}, done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
 			Targets: []ReplayTarget{}, Executed: o.Execute}}
-	if err = r.assign(ctx); err == nil {
-		err = r.findEarlier(ctx, min(readersTime, o.Timeout))
-	}
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	topics, err := client.Admin().ListTopics(ctx)
 	if err != nil {
-		r.Close()
 		return nil, err
+	}
+	for _, topic := range topics {
+		r.topics[topic.Name] = len(topic.Partitions)
+	}
+	if err := r.readStates(ctx); err != nil {
+		return nil, err
+	}
+	if _, known := r.topics[o.To]; !known && o.To != "" {
+		return nil, pulsemq.ErrUnknownTopic.Errorf("the target topic %q does not exist", o.To)
+	}
+	for _, s := range r.states {
+		if o.Again {
+			r.letters += s.end - s.start
+			continue
+		}
+		r.letters += s.count(pulsemq.DeadLetterWaiting)
+		r.done.Before += s.count(pulsemq.DeadLetterReplayed)
+		r.done.Discarded += s.count(pulsemq.DeadLetterDiscarded)
 	}
 	return r, nil
 }
 
-// Group returns the name of the group that stores the replay's progress.
+// readStates reads the states of all messages, or of the one that a filter selects by its position.
+func (r *Replay) readStates(ctx context.Context) (err error) {
+	topic := r.options.Topic
+	for _, f := range r.options.Filters {
+		partition, offset, ok := f.position()
+		if !ok {
+			continue
+		}
+		if count, known := r.topics[topic]; !known || int64(partition) < int64(count) {
+			if r.states, err = ReadLetterStates(ctx, r.client.Admin(), topic, int64(partition)); err != nil {
+				return err
+			}
+		}
+		if r.states == nil || offset < r.states[0].start || offset >= r.states[0].end {
+			return Inputf("topic %s has no message %d@%d", topic, partition, offset)
+		}
+		r.states[0].start, r.states[0].end = offset, offset+1
+		return nil
+	}
+	r.states, err = ReadLetterStates(ctx, r.client.Admin(), topic, AllPartitions)
+	return err
+}
+
+// Group identifies the replay by its topic, destination and filters. Below feature level 9, the group with
+// this name stores its progress.
 func (r *Replay) Group() string { return r.done.Group }
 
 // Progress returns the processed and total message counts. It may be called from any goroutine.
 func (r *Replay) Progress() (passed, letters int64) { return r.passed.Load(), r.letters }
 
 // Run sends the messages, or counts them in a dry run. It returns its progress even on error.
-func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
-	if !r.options.Execute {
-		err = r.read(ctx)
-		r.done.Records = int64(r.round)
-	} else if r.producer, err = r.client.NewProducer(); err == nil {
-		err = r.end(ctx, r.read(ctx))
+func (r *Replay) Run(ctx context.Context) (_ *Replayed, err error) {
+	r.begun = time.Now()
+	for i := 0; i < len(r.states) && err == nil; i++ {
+		err = r.runPartition(ctx, r.states[i])
+	}
+	if err == nil && r.blockedBy != nil && r.options.Execute {
+		err = fmt.Errorf("%d of the messages could not be replayed: %w", r.done.Blocked, r.blockedBy)
 	}
 	r.summarize(ctx)
 	return &r.done, err
 }
 
-// Close releases the replay's consumer.
-func (r *Replay) Close() { r.consumer.Close() }
+func (r *Replay) runPartition(ctx context.Context, s *LetterStates) (err error) {
+	size := replayRoundMax
+	if r.options.Rate > 0 {
+		size = min(size, max(1, r.options.Rate/replayRoundsPerSecond))
+	}
+	readErr := s.read(ctx, r.client, !r.options.Again, r.options.PassedOver, func(l *Letter) bool {
+		r.passed.Add(1)
+		blocked := r.done.Blocked
+		err = r.add(ctx, s, l)
+		if r.done.Blocked > blocked && r.options.Execute && !s.canMark {
+			return false // an offset cannot record progress past a message that is still waiting
+		}
+		if err == nil && (len(r.round) >= size || r.roundBytes >= replayRoundBytesMax) {
+			err = r.finishRound(ctx, s)
+		}
+		return err == nil
+	})
+	if err = cmp.Or(err, readErr); err != nil {
+		return err
+	}
+	return r.finishRound(ctx, s)
+}
 
-// assign starts each partition where the same replay last stopped.
-func (r *Replay) assign(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
-	defer cancel()
-	admin := r.client.Admin()
-	for topic, err := range admin.Topics(ctx) {
-		if err != nil {
+// add puts a message into the round, or counts why it is skipped.
+func (r *Replay) add(ctx context.Context, s *LetterStates, l *Letter) error {
+	o := &r.options
+	matches := AllHold(o.Filters, l)
+	if matches && l.State == pulsemq.DeadLetterWaiting && l.Offset < s.groups[r.done.Group] && l.Foreign == nil {
+		l.State = pulsemq.DeadLetterReplayed // by this command, below feature level 9
+	}
+	switch {
+	case l.State != pulsemq.DeadLetterWaiting && !o.Again:
+		r.done.Before++
+	case l.Foreign != nil && !o.Discard:
+		r.done.Foreign++
+	case !matches:
+		r.done.Filtered++
+	case o.Discard:
+		r.round[l.Offset] = nil
+	default:
+		m, err := r.message(ctx, l)
+		if m == nil {
 			return err
 		}
-		r.topics[topic.Name] = len(topic.Partitions)
-	}
-	var needed []uint32 // all partitions, unless a filter selects one message
-	for _, f := range r.options.Filters {
-		if partition, offset, ok := f.position(); ok {
-			r.only, needed = &letterPosition{partition, offset}, []uint32{partition}
-			break
+		if l.State == pulsemq.DeadLetterReplayed {
+			r.done.Repeats++
 		}
-	}
-	d, err := admin.AwaitLeaders(ctx, r.options.Topic, needed...)
-	if err != nil {
-		return err
-	}
-	if _, known := r.topics[r.options.To]; !known && r.options.To != "" {
-		return pulsemq.ErrUnknownTopic.Errorf("the target topic %q does not exist", r.options.To)
-	}
-	before := map[uint32]int64{}
-	offsets, err := admin.GroupOffsetsIn(ctx, r.done.Group, r.options.Topic)
-	if err != nil {
-		return err
-	}
-	for _, o := range offsets {
-		if o.TopicID == d.ID && o.Committed >= 0 {
-			before[o.Partition] = o.Committed
-		}
-	}
-	if r.only != nil {
-		return r.assignOnly(ctx, d.Partitions, before[r.only.partition])
-	}
-	for _, p := range d.Partitions {
-		from := min(max(before[p.Number], p.LogStartOffset), p.HighWatermark)
-		r.done.Before += from - p.LogStartOffset
-		r.letters += p.HighWatermark - from
-		if err := r.consumer.AssignPartition(ctx, r.options.Topic, p.Number,
-			pulsemq.StartOffset(from)); err != nil {
-			return err
-		}
+		r.round[l.Offset] = m
+		r.roundBytes += recordBytes(l.Record)
 	}
 	return nil
 }
 
-// findEarlier reads the progress of the topic's other replays. Listing their groups needs every
-// group coordinator, so the replay continues without the list if it does not arrive within wait.
-func (r *Replay) findEarlier(ctx context.Context, wait time.Duration) error {
-	admin := r.client.Admin()
-	short, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	groups, err := listReplayGroups(short, admin)
-	if r.unlisted = err != nil; r.unlisted {
-		groups = &replayGroups{targets: []string{""}}
-	}
-	ctx, cancel = context.WithTimeout(ctx, r.options.Timeout)
-	defer cancel()
-	if r.earlier, err = groups.of(ctx, admin, r.options.Topic); errors.Is(err, pulsemq.ErrNotAllowed) {
-		r.earlier, err = &topicReplays{}, nil
-	}
-	return err
-}
-
-// replayedAlone reports whether a message is to be skipped because it was replayed on its own.
-// Without the list of groups, it asks the message's partition, which stores that replay's progress.
-func (r *Replay) replayedAlone(ctx context.Context, l *Letter) (bool, error) {
-	if r.options.To != "" || r.options.AllGroups {
-		return false, nil
-	}
-	if !r.unlisted {
-		return r.earlier.singles[letterPosition{l.Partition, l.Offset}], nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
-	defer cancel()
-	group := replayGroup(r.options.Topic, "", []LetterFilter{positionFilter(l.Partition, l.Offset)})
-	places, err := placesOf(ctx, r.client.Admin(), group, r.options.Topic)
-	if errors.Is(err, pulsemq.ErrNotAllowed) {
-		return false, nil
-	}
-	return places[l.Partition] == l.Offset+1, err
-}
-
-// assignOnly starts at the one message to replay, unless the saved progress is past it.
-func (r *Replay) assignOnly(ctx context.Context, partitions []pulsemq.PartitionDescription,
-	progress int64) error {
-	m := r.only
-	if !m.retainedIn(partitions) || m.offset >= partitions[m.partition].HighWatermark {
-		return Inputf("topic %s has no message %d@%d", r.options.Topic, m.partition, m.offset)
-	}
-	if progress > m.offset {
-		r.done.Before = 1
+// finishRound sends or discards the round's messages. Once it has begun, it ignores cancellation, so that the
+// outcome is known.
+func (r *Replay) finishRound(ctx context.Context, s *LetterStates) (err error) {
+	if len(r.round) == 0 {
 		return nil
 	}
-	r.letters = 1
-	return r.consumer.AssignPartition(ctx, r.options.Topic, m.partition,
-		pulsemq.StartOffset(m.offset))
-}
-
-// read processes the dead-lettered messages up to the end offsets.
-func (r *Replay) read(ctx context.Context) error {
-	if r.only != nil && r.letters == 0 {
-		return nil
-	}
-	for {
-		records, err := r.consumer.Poll(ctx)
-		if errors.Is(err, pulsemq.ErrEndOfLog) {
-			return nil
-		}
-		if passedOver(err) {
-			if r.options.PassedOver != nil {
-				r.options.PassedOver(err)
-			}
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		for i := range records {
-			if err := r.one(ctx, &records[i]); err != nil || r.only != nil {
-				return err
-			}
-		}
-	}
-}
-
-// one sends a single message, or counts it in a dry run.
-func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
-	r.passed.Add(1)
-	l := NewLetter(record)
-	switch {
-	case l.Foreign != nil:
-		r.done.Foreign++
-	case !AllHold(r.options.Filters, &l):
-		r.done.Filtered++
-	default:
-		alone, err := r.replayedAlone(ctx, &l)
-		if alone {
-			r.done.Singles++
-		} else if err == nil {
-			err = r.send(ctx, &l)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if !r.options.Execute {
-		return nil
-	}
-	r.positions[record.Partition] = record.Offset + 1
-	if r.round < ReplayRoundMax && time.Since(r.committed) < replayRoundTime {
-		return nil
-	}
-	return r.commit(ctx)
-}
-
-func (r *Replay) send(ctx context.Context, l *Letter) error {
-	m := pulsemq.Message{Topic: cmp.Or(r.options.To, l.Provenance.Topic), Key: l.Key,
-		Value:   l.Value,
-		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp),
-		Priority: min(l.Priority(), proto.PriorityMax)}
-	partitions, known := r.topics[m.Topic]
-	if !known && r.options.Execute {
-		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not exist; create that topic with dead.letter.topic=%s, replay to another topic, or exclude the message with a filter",
-			l.Offset, l.Partition, m.Topic, r.options.Topic)
-	}
-	to, err := r.destination(ctx, m.Topic)
-	if err != nil {
-		return err
-	}
-	if to.refused && r.options.Execute {
-		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[4]s on that topic, name a destination with --to, or select other messages with a filter",
-			l.Offset, l.Partition, m.Topic, r.options.Topic)
-	}
-	if to.refused {
-		to.records++
-		return nil
-	}
-	// Only a message for one group is exempt from deduplication. With its ID, any other could be
-	// dropped as a duplicate of its original.
-	if group := l.Provenance.Group; !to.allGroups && group != "" {
-		m.ReplayGroup, to.failedIn[group] = group, true
-		if id := l.ID(); len(id) <= proto.IDBytesMax {
-			m.ID = id
-		}
-	}
-	if r.options.To == "" && int64(l.Provenance.Partition) < int64(partitions) {
-		m.Partition = pulsemq.PartitionNumber(l.Provenance.Partition)
-	}
-	if r.options.Execute {
+	defer clear(r.round)
+	r.roundBytes = 0
+	o, offsets := &r.options, slices.Sorted(maps.Keys(r.round))
+	if o.Execute {
 		if err := r.pace(ctx); err != nil {
 			return err
 		}
-		err := r.producer.SendAsync(ctx, &m, func(_ pulsemq.Result, err error) {
-			if err != nil {
-				select {
-				case r.failed <- err:
-				default:
-				}
-			}
-		})
-		if err != nil {
-			return err
-		}
 	}
-	if r.options.To == "" && r.earlier.sent(l) {
-		r.done.Repeats++
-	}
-	r.round++
-	to.records++
-	return nil
-}
-
-// pace waits until the rate allows another record.
-func (r *Replay) pace(ctx context.Context) error {
-	if r.options.Rate == 0 {
-		return ctx.Err()
-	}
-	sent := r.done.Records + int64(r.round)
-	wait := time.Until(r.begun.Add(time.Duration(float64(sent) / float64(r.options.Rate) *
-		float64(time.Second))))
-	select {
-	case <-time.After(wait):
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// commit waits until the sent messages are stored, then commits the progress. It ignores
-// cancellation, because those messages would otherwise be sent again.
-func (r *Replay) commit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Timeout)
 	defer cancel()
-	if err := r.producer.Flush(ctx); err != nil {
-		r.broken = true
-		return err
-	}
-	select {
-	case err := <-r.failed:
-		r.broken = true
-		return err
+	switch {
+	case o.Discard:
+		return r.discard(ctx, s, offsets)
+	case !o.Execute:
+	case s.canMark:
+		offsets, err = r.client.Admin().ReplayDeadLettersAs(ctx, o.Topic, s.partition, r.round, o.Again)
 	default:
+		err = r.sendAndCommit(ctx, s, offsets)
 	}
-	if len(r.positions) > 0 {
-		if err := r.client.Admin().SeekGroup(ctx, r.done.Group, r.options.Topic, r.positions,
-			false); err != nil {
-			return fmt.Errorf("save the replay's progress: %w", err)
-		}
+	if err != nil {
+		return err
 	}
-	r.done.Records += int64(r.round)
-	r.round, r.committed = 0, time.Now()
-	clear(r.positions)
+	r.done.Records += int64(len(offsets))
+	r.done.Before += int64(len(r.round) - len(offsets)) // another replay was faster
+	for _, offset := range offsets {
+		r.destinations[r.round[offset].Topic].records++
+	}
 	return nil
 }
 
-// end commits in-flight messages, even if the replay was interrupted or hit a message that it
-// cannot send.
-func (r *Replay) end(ctx context.Context, err error) error {
-	if !r.broken {
-		err = errors.Join(err, r.commit(ctx))
+func (r *Replay) discard(ctx context.Context, s *LetterStates, offsets []int64) (err error) {
+	n := int64(len(offsets))
+	if r.options.Execute {
+		var ranges []pulsemq.DeadLetterRange
+		for _, offset := range offsets {
+			ranges = append(ranges,
+				pulsemq.DeadLetterRange{BaseOffset: offset, NextOffset: offset + 1, State: pulsemq.DeadLetterDiscarded})
+		}
+		n, err = r.client.Admin().MarkDeadLetters(ctx, s.topic, s.partition, ranges...)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Timeout)
-	defer cancel()
-	if closeErr := r.producer.Close(ctx); err == nil {
-		err = closeErr
-	}
+	r.done.Records += n
 	return err
+}
+
+// sendAndCommit sends a round below feature level 9, and then commits its end as the offset of the replay's
+// group. A replay that is killed in between sends the round again.
+func (r *Replay) sendAndCommit(ctx context.Context, s *LetterStates, offsets []int64) error {
+	producer, err := r.client.NewProducer()
+	if err != nil {
+		return err
+	}
+	errs := make([]error, len(offsets))
+	for i := 0; i < len(offsets) && err == nil; i++ {
+		err = producer.SendAsync(ctx, r.round[offsets[i]], func(_ pulsemq.Result, err error) { errs[i] = err })
+	}
+	if err := errors.Join(err, producer.Close(ctx)); err != nil {
+		return err
+	}
+	if err := cmp.Or(errs...); err != nil || r.options.Again {
+		return err
+	}
+	next := map[uint32]int64{s.partition: offsets[len(offsets)-1] + 1}
+	if err := r.client.Admin().SeekGroup(ctx, r.done.Group, s.topic, next, false); err != nil {
+		return fmt.Errorf("save the replay's progress: %w", err)
+	}
+	return nil
+}
+
+// pace waits until the rate allows another round.
+func (r *Replay) pace(ctx context.Context) error {
+	if r.options.Rate > 0 {
+		due := time.Duration(float64(r.done.Records) / float64(r.options.Rate) * float64(time.Second))
+		select {
+		case <-time.After(time.Until(r.begun.Add(due))):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
 }

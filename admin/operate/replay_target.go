@@ -1,9 +1,13 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,7 +21,7 @@ type ReplayTarget struct {
 
 	AllGroups      bool     `json:"all_groups,omitempty" doc:"True if every queue group receives the messages. Otherwise, each goes only to the queue group in which it failed."`
 	QueueGroups    []string `json:"queue_groups,omitempty" doc:"The queue groups that would receive messages. Dry runs only."`
-	AbsentGroups   []string `json:"absent_groups,omitempty" doc:"The queue_groups that do not consume the topic now. Dry runs only."`
+	AbsentGroups   []string `json:"absent_groups,omitempty" doc:"The queue_groups that do not consume the topic now. Their messages are blocked. Dry runs only."`
 	ConsumerGroups []string `json:"consumer_groups,omitempty" doc:"The consumer groups that would also receive the messages, because they read the whole topic. Dry runs only."`
 }
 
@@ -25,8 +29,72 @@ type ReplayTarget struct {
 type destination struct {
 	records   int64
 	refused   bool // it does not use this dead-letter topic
+	blocked   int64
 	allGroups bool
-	failedIn  map[string]bool // the queue groups that the messages are for
+	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
+}
+
+// message returns the message that replays a dead letter, or nil if it is blocked.
+func (r *Replay) message(ctx context.Context, l *Letter) (*pulsemq.Message, error) {
+	o, p := &r.options, &l.Provenance
+	m := &pulsemq.Message{Topic: cmp.Or(o.To, p.Topic), Key: l.Key, Value: l.Value, Headers: l.own(),
+		Timestamp: time.UnixMilli(p.Timestamp), Priority: min(l.Priority(), proto.PriorityMax)}
+	to, err := r.destination(ctx, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	block := func(format string, args ...any) (*pulsemq.Message, error) {
+		r.done.Blocked++
+		to.blocked++
+		r.blockedBy = cmp.Or(r.blockedBy,
+			fmt.Errorf("the message at offset %d of partition %d %s", l.Offset, l.Partition, fmt.Sprintf(format, args...)))
+		return nil, nil
+	}
+	partitions, known := r.topics[m.Topic]
+	switch {
+	case !known:
+		return block("came from topic %q, which does not exist; create that topic with dead.letter.topic=%s, replay to another topic, or discard the message",
+			m.Topic, o.Topic)
+	case to.refused:
+		return block("came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[2]s on that topic, name a destination with --to, or discard the message",
+			m.Topic, o.Topic)
+	}
+	// Only a message for one group is exempt from deduplication. With its ID, any other could be
+	// dropped as a duplicate of its original.
+	if !to.allGroups && p.Group != "" {
+		present, err := r.consumes(ctx, p.Group, m.Topic)
+		if err != nil {
+			return nil, err
+		}
+		if !present {
+			return block("failed in queue group %q, which no longer consumes topic %s; start its workers, add --all-groups, or discard the message",
+				p.Group, m.Topic)
+		}
+		if m.ReplayGroup = p.Group; len(l.ID()) <= proto.IDBytesMax {
+			m.ID = l.ID()
+		}
+	}
+	if o.To == "" && int64(p.Partition) < int64(partitions) {
+		m.Partition = pulsemq.PartitionNumber(p.Partition)
+	}
+	return m, nil
+}
+
+// consumes reports whether a queue group would run a job that is replayed to a topic. It assumes so if the
+// caller may not see the group.
+func (r *Replay) consumes(ctx context.Context, group, topic string) (bool, error) {
+	failedIn := r.destinations[topic].failedIn
+	if _, known := failedIn[group]; !known {
+		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
+		defer cancel()
+		partitions, err := r.client.Admin().DescribeQueueIn(ctx, group, topic)
+		hidden := errors.Is(err, pulsemq.ErrNotAllowed)
+		if err != nil && !hidden && !errors.Is(err, pulsemq.ErrInvalidName) {
+			return false, err
+		}
+		failedIn[group] = hidden || len(partitions) > 0
+	}
+	return failedIn[group], nil
 }
 
 // destination looks a topic up when the first message needs it. Anyone who may write to the
@@ -76,21 +144,24 @@ func (r *Replay) summarize(ctx context.Context) {
 		to := r.destinations[topic]
 		t := ReplayTarget{Topic: topic, Records: to.records, Missing: r.topics[topic] == 0}
 		switch {
-		case to.records == 0:
+		case to.records == 0 && (r.options.Execute || to.blocked == 0):
 		case to.refused:
+			t.Records = to.blocked
 			r.done.Refused = append(r.done.Refused, t)
+		case t.Missing:
+			t.Records = to.blocked
+			r.done.Targets = append(r.done.Targets, t)
 		default:
 			if t.AllGroups = to.allGroups; !r.options.Execute {
-				t.listGroups(readers, to.failedIn, r.done.Incomplete == "")
+				t.listGroups(readers, to.failedIn)
 			}
 			r.done.Targets = append(r.done.Targets, t)
 		}
 	}
 }
 
-// listGroups fills in the groups that would receive the messages. complete indicates that readers
-// includes every group.
-func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool, complete bool) {
+// listGroups fills in the groups that would receive the messages.
+func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool) {
 	for _, r := range readers {
 		switch {
 		case r.topic != t.Topic:
@@ -104,10 +175,9 @@ func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool, co
 	if t.AllGroups {
 		return
 	}
-	present := t.QueueGroups
 	t.QueueGroups = slices.Sorted(maps.Keys(failedIn))
 	for _, group := range t.QueueGroups {
-		if complete && !slices.Contains(present, group) {
+		if !failedIn[group] {
 			t.AbsentGroups = append(t.AbsentGroups, group)
 		}
 	}

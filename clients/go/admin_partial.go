@@ -34,6 +34,9 @@ func (a *Admin) Partial() *Admin {
 	return &Admin{client: a.client, absent: &absences{partitions: map[partKey]error{}}}
 }
 
+// Client returns the client that the Admin belongs to.
+func (a *Admin) Client() *Client { return a.client }
+
 // Missing returns an [ErrPartial] that lists what a partial Admin skipped, or nil if it skipped
 // nothing.
 func (a *Admin) Missing() error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 func newDLQ(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
-		Short: "Inspect, replay and purge dead-lettered messages",
+		Short: "Inspect, replay and discard dead-lettered messages",
 		Long: `A dead-letter topic stores the messages that a queue group failed to process. Extra headers
 say where each message came from and why it failed. To set up dead-lettering for a topic,
 run:
@@ -28,7 +29,7 @@ run:
 			return usagef("missing subcommand, such as dlq list")
 		},
 	}
-	cmd.AddCommand(newDLQList(s), newDLQPeek(s), newDLQReplay(s), newDLQPurge(s))
+	cmd.AddCommand(newDLQList(s), newDLQPeek(s), newDLQReplay(s), newDLQDiscard(s), newDLQPurge(s))
 	return cmd
 }
 
@@ -48,14 +49,9 @@ func newDLQList(s *session) *cobra.Command {
 its oldest message failed. The table shows the first three source topics, and -o json
 shows all.
 
-  REPLAYED         covered by a replay without --filter
-  WAITING          all other messages
-  MAYBE REPLAYED   waiting messages that a replay with --filter has scanned (it doesn't
-                   record which ones it sent)
-
-The counts come from the consumer groups in which replays save their progress. Without
-permission to see those groups, they show as "?". If you delete a replay's group, its
-messages count as waiting again.`,
+  WAITING     the next replay sends these messages
+  REPLAYED    a replay has sent them
+  DISCARDED   replays skip them`,
 		Example: "  pulsectl dlq list\n  pulsectl dlq list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -72,14 +68,14 @@ messages count as waiting again.`,
 					return err
 				}
 				counts, err := operate.CountReplayed(ctx, a, topics)
-				if err != nil { // the list is useful without them
-					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n",
-						s.tell(err))
+				if errors.Is(err, pulsemq.ErrNotAllowed) { // the list is useful without them
+					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n", s.tell(err))
+					err = nil
 				}
 				for i, d := range all {
 					d.ReplayCount = counts[i]
 				}
-				return s.printDeadLetterTopics(all)
+				return cmp.Or(s.printDeadLetterTopics(all), err)
 			})
 		},
 	}
@@ -106,13 +102,13 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 			sources += fmt.Sprintf(" and %d more", more)
 		}
 		rows = append(rows, []string{d.Topic, sources, strconv.FormatInt(d.Records, 10), oldest,
-			known(d.Waiting), known(d.Replayed), known(d.MaybeReplayed)})
+			known(d.Waiting), known(d.Replayed), known(d.Discarded)})
 	}
 	if s.output == outputJSON {
 		return printJSON(s, all...)
 	}
 	return s.table([]string{"TOPIC", "SOURCES", "MESSAGES", "OLDEST", "WAITING", "REPLAYED",
-		"MAYBE REPLAYED"}, rows)
+		"DISCARDED"}, rows)
 }
 
 // oldestLetters reads the first record of each partition that has one.

@@ -42,6 +42,7 @@ type peekedLetter struct {
 	Attempts  uint32 `json:"attempts"`
 	Reason    string `json:"reason"`
 	Text      string `json:"text"`
+	State     string `json:"state"`
 }
 
 func newDLQPeek(s *session) *cobra.Command {
@@ -50,7 +51,7 @@ func newDLQPeek(s *session) *cobra.Command {
 		Use:   "peek TOPIC",
 		Short: "Show dead-lettered messages without consuming them",
 		Long: `Shows the oldest messages in a dead-letter topic, with their origin, group, number of
-attempts and failure reason. Nothing is committed or changed.
+attempts, failure reason and state. Nothing is committed or changed.
 
 The table truncates long keys, values and reasons. With -o json, each message is printed
 in full, with the failure details in dead_letter. That field is null for a message that
@@ -107,6 +108,10 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		from.Start()); err != nil {
 		return err
 	}
+	states, err := s.letterStates(ctx, client.Admin(), f)
+	if err != nil {
+		return err
+	}
 	show := newPeekPrinter(s)
 	defer func() {
 		if !show.sawDeadLetter {
@@ -126,7 +131,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 			return errors.Join(err, show.finish())
 		}
 		for i := range records {
-			l := operate.NewLetter(&records[i])
+			l := states[records[i].Partition].Letter(&records[i])
 			show.sawDeadLetter = show.sawDeadLetter || l.Foreign == nil
 			if left == 0 || !operate.AllHold(filters, &l) {
 				continue
@@ -138,6 +143,22 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		}
 	}
 	return show.finish()
+}
+
+// letterStates returns the states of the partitions to peek at, by partition.
+func (s *session) letterStates(ctx context.Context, a *pulsemq.Admin, f *peekFlags) (map[uint32]*operate.LetterStates, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	partition := int64(operate.AllPartitions)
+	if f.partitionGiven {
+		partition = int64(f.partition)
+	}
+	list, err := operate.ReadLetterStates(ctx, a, f.topic, partition)
+	states := map[uint32]*operate.LetterStates{}
+	for i, one := range list {
+		states[f.partition+uint32(i)] = one
+	}
+	return states, err
 }
 
 // hintAtDeadLetterTopic helps a user who has named a topic that is not a dead-letter topic.
@@ -181,7 +202,7 @@ func (p *peekPrinter) print(l *operate.Letter) error {
 		o := &l.Provenance
 		return p.lines.printWith(l.Record, "dead_letter",
 			&peekedLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
-				o.Reason, o.Text})
+				o.Reason, o.Text, l.State.String()})
 	}
 	origin, group, attempts, reason := "-", "-", "-", "not dead-lettered: "
 	if l.Foreign != nil {
@@ -197,7 +218,7 @@ func (p *peekPrinter) print(l *operate.Letter) error {
 	}
 	p.rows = append(p.rows, []string{fmt.Sprintf("%d@%d", l.Partition, l.Offset),
 		l.Timestamp.UTC().Format(time.RFC3339),
-		origin, group, attempts, cell([]byte(reason)), cell(l.Key), cell(l.Value)})
+		origin, group, attempts, cell([]byte(reason)), cell(l.Key), cell(l.Value), l.State.String()})
 	return nil
 }
 
@@ -206,7 +227,7 @@ func (p *peekPrinter) finish() error {
 		return p.lines.flush()
 	}
 	return p.session.table([]string{"MESSAGE", "FAILED AT", "ORIGIN", "GROUP", "ATTEMPTS", "REASON", "KEY",
-		"VALUE"}, p.rows)
+		"VALUE", "STATE"}, p.rows)
 }
 
 // cell formats a prefix of some bytes as one terminal line: - for null, quoted if not plain text.

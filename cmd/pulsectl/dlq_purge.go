@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// purged is a topic in JSON output of dlq purge.
+// purged is a topic in JSON output of dlq purge and dlq discard.
 type purged struct {
 	Topic    string `json:"topic"`
 	Records  int64  `json:"records"`

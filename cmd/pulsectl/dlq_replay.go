@@ -19,6 +19,7 @@ type replayFlags struct {
 	filters   []string
 	rate      int
 	allGroups bool
+	again     bool
 	change
 }
 
@@ -27,34 +28,29 @@ func newDLQReplay(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replay TOPIC",
 		Short: "Send dead-lettered messages back to their original topic",
-		Long: `Shows how many messages would be replayed, and which groups would receive them. Add
---execute to replay them.
+		Long: `Shows how many waiting messages would be replayed, and which groups would receive them.
+Add --execute to replay them.
 
 Each message returns to its original topic and partition with its timestamp, ID and
 priority. Only the queue group in which it failed runs it again. Consumer groups read the
-whole topic, so they receive it too. The replay stops with an error at a message whose
-original topic does not exist or does not use this dead-letter topic.
+whole topic, so they receive it too. A message stays waiting if its topic or queue group
+is gone, or if its topic does not use this dead-letter topic. The replay sends the other
+messages, and then exits with an error.
 
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,
 every queue group receives them and their IDs are removed. Below feature level 5, this
 always happens.
 
-A replay covers the messages that were there when it started. It does not remove them from
-the dead-letter topic: use dlq purge for that.
-
-Progress is saved in a consumer group. Run the same command again to resume after an
-interruption or to replay newer messages. If the command was killed, up to ` + strconv.Itoa(operate.ReplayRoundMax) + `
-messages may be sent twice.
-
-If you change --to or --filter, the replay starts over. It then skips only the messages
-that you replayed individually with --filter message. It also starts over if its group is
-deleted or has been idle for offsets.retention. Two simultaneous replays each send every
-message.
+A replay covers the messages that were there when it started. It marks each one as replayed
+in the transaction that sends it, so no other replay sends it again unless you add --again.
+After an interruption, run the same command to resume. Below feature level 9, a replay that
+is killed or runs alongside another can send messages twice.
 
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead
   pulsectl dlq replay orders.dead --execute --rate 100
   pulsectl dlq replay orders.dead --filter message=0@17 --execute
+  pulsectl dlq replay orders.dead --filter message=0@17 --again --execute
   pulsectl dlq replay orders.dead --filter id=invoice-17 --execute
   pulsectl dlq replay orders.dead --filter reason=rejected --to orders.review --execute`,
 		Args:              oneArgument("TOPIC"),
@@ -77,46 +73,52 @@ message.
 	flags.IntVar(&f.rate, "rate", 0, "maximum messages per second (default: unlimited)")
 	flags.BoolVar(&f.allGroups, "all-groups", false,
 		"deliver to every queue group, including those that already acked the message")
+	flags.BoolVar(&f.again, "again", false, "also send messages that are already replayed or discarded")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "to", allTopics)
 	return cmd
 }
 
-func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
-	filters, err := parseFilters(f.filters)
-	if err != nil {
+func (s *session) replay(ctx context.Context, f *replayFlags) error {
+	done, err := s.runReplay(ctx, f.filters, operate.ReplayOptions{Topic: f.topic, To: f.to, Rate: f.rate,
+		Execute: f.execute, AllGroups: f.allGroups, Again: f.again})
+	if done == nil {
 		return err
+	}
+	switch err = cmp.Or(err, s.printReplayed(done)); {
+	case err == nil || !f.execute:
+		return err
+	case f.again:
+		return fmt.Errorf("%w; %s replayed so far", err, counted(done.Records, "message"))
+	}
+	return fmt.Errorf("%w; %s replayed so far, run the same command to resume", err, counted(done.Records, "message"))
+}
+
+// runReplay replays or discards messages, and shows the progress. The result is nil if it could not start.
+func (s *session) runReplay(ctx context.Context, filters []string, o operate.ReplayOptions) (_ *operate.Replayed, err error) {
+	if o.Filters, err = parseFilters(filters); err != nil {
+		return nil, err
 	}
 	client, err := s.connect(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer client.Close()
-	r, err := operate.NewReplay(ctx, client, operate.ReplayOptions{Topic: f.topic, To: f.to,
-		Filters: filters, Rate: f.rate, Execute: f.execute, Timeout: s.timeout,
-		AllGroups: f.allGroups,
-		PassedOver: func(err error) {
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n",
-				s.tell(err))
-		}})
+	o.Timeout = s.timeout
+	o.PassedOver = func(err error) { fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.tell(err)) }
+	r, err := operate.NewReplay(ctx, client, o)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer r.Close()
 	stop := s.progress(func() string {
 		passed, letters := r.Progress()
 		return fmt.Sprintf("%d of %s", passed, counted(letters, "message"))
 	})
 	done, err := r.Run(ctx)
-	stop()
-	if err == nil && done.Records == 0 {
-		defer s.hintAtDeadLetterTopic(ctx, client.Admin(), f.topic)
+	if stop(); err == nil && done.Records == 0 {
+		s.hintAtDeadLetterTopic(ctx, client.Admin(), o.Topic)
 	}
-	if err = cmp.Or(err, s.printReplayed(done)); err != nil && f.execute {
-		err = fmt.Errorf("%w; %s replayed so far, run the same command to resume", err,
-			counted(done.Records, "message"))
-	}
-	return err
+	return done, err
 }
 
 func (s *session) printReplayed(done *operate.Replayed) error {
@@ -159,15 +161,16 @@ func replaySummary(done *operate.Replayed) string {
 		fmt.Fprintf(&b, "The list of groups above may be incomplete: %s\n", printable(done.Incomplete))
 	}
 	for _, t := range done.Refused {
-		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops when it reaches these messages. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
+		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
 	}
 	if done.Repeats > 0 {
 		fmt.Fprintf(&b, "Warning: another replay has already sent %d of them, so those jobs will run again.\n",
 			done.Repeats)
 	}
-	if done.Singles > 0 {
-		fmt.Fprintf(&b, "Skipped %s already replayed individually.\n", counted(done.Singles, "message"))
+	if done.Blocked > 0 {
+		fmt.Fprintf(&b, "Skipped %s whose topic or queue group cannot take them. They stay waiting.\n",
+			counted(done.Blocked, "message"))
 	}
 	if done.Filtered > 0 {
 		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",
@@ -178,9 +181,10 @@ func replaySummary(done *operate.Replayed) string {
 			counted(done.Foreign, "message"))
 	}
 	if done.Before > 0 {
-		fmt.Fprintf(&b,
-			"Skipped %s covered by an earlier run. To start over, run: pulsectl group delete %s\n",
-			counted(done.Before, "message"), done.Group)
+		fmt.Fprintf(&b, "Skipped %s already replayed. To send them again, add --again.\n", counted(done.Before, "message"))
+	}
+	if done.Discarded > 0 {
+		fmt.Fprintf(&b, "Skipped %s.\n", counted(done.Discarded, "discarded message"))
 	}
 	return b.String()
 }

@@ -30,7 +30,7 @@ func newQueueList(s *session) *cobra.Command {
   IN FLIGHT       leased to a worker
   RETRYING        waiting for a retry, or snoozed
   SCHEDULED       delayed messages that are not in the topic yet
-  DEAD-LETTERED   in the dead-letter topic and not replayed, from any group that uses it
+  DEAD-LETTERED   in the dead-letter topic, and neither replayed nor discarded
   DEAD            failed permanently and not moved to a dead-letter topic
 
 ACKS/S and FAILS/S cover the last 10 seconds, and need the operate permission.

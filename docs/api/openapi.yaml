@@ -617,15 +617,20 @@ components:
     DeadLetterTopic:
       additionalProperties: false
       properties:
+        discarded:
+          description: The number of discarded messages. The fields waiting, replayed and discarded add up to the total.
+          format: int64
+          type: integer
         maybe_replayed:
-          description: The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent.
+          deprecated: true
+          description: Always 0.
           format: int64
           type: integer
         records:
           format: int64
           type: integer
         replayed:
-          description: The number of messages replayed individually or by an unfiltered replay. The fields waiting and replayed add up to the total.
+          description: The number of replayed messages.
           format: int64
           type: integer
         sources:
@@ -635,7 +640,7 @@ components:
         topic:
           type: string
         waiting:
-          description: The number of messages not yet replayed, ignoring filtered replays. Absent if replay progress cannot be read.
+          description: The number of messages that are neither replayed nor discarded. Absent if the states cannot be read.
           format: int64
           type: integer
       required:
@@ -1306,6 +1311,19 @@ components:
       required:
         - items
       type: object
+    ListListedLetter:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/ListedLetter"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
     ListListedTopic:
       additionalProperties: false
       properties:
@@ -1417,6 +1435,41 @@ components:
         - state
         - members
       type: object
+    ListedLetter:
+      additionalProperties: false
+      properties:
+        attempts:
+          format: int32
+          minimum: 0
+          type: integer
+        group:
+          type: string
+        id:
+          type: string
+        message:
+          $ref: "#/components/schemas/Message"
+          description: The message, truncated to 4 KiB.
+        origin:
+          $ref: "#/components/schemas/JobRef"
+        position:
+          description: PARTITION@OFFSET in the dead-letter topic, for the message filter.
+          type: string
+        reason:
+          type: string
+        state:
+          enum:
+            - waiting
+            - replayed
+            - discarded
+          type: string
+        text:
+          description: The error text that the worker reported.
+          type: string
+      required:
+        - position
+        - state
+        - message
+      type: object
     ListedTopic:
       additionalProperties: false
       properties:
@@ -1527,6 +1580,18 @@ components:
         - partition
         - from
         - to
+      type: object
+    NewDiscard:
+      additionalProperties: false
+      properties:
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        filters:
+          additionalProperties:
+            type: string
+          description: Discard only matching messages. The keys are those of a replay.
+          type: object
       type: object
     NewFactor:
       additionalProperties: false
@@ -1649,6 +1714,9 @@ components:
     NewReplay:
       additionalProperties: false
       properties:
+        again:
+          description: Also send messages that are already replayed or discarded.
+          type: boolean
         all_groups:
           description: Deliver each message to every queue group. By default, only the queue group in which it failed receives it.
           type: boolean
@@ -1658,7 +1726,7 @@ components:
         filters:
           additionalProperties:
             type: string
-          description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id and header.NAME.
+          description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id, state and header.NAME.
           type: object
         rate:
           description: The maximum number of messages per second.
@@ -2156,7 +2224,7 @@ components:
             type: string
           type: array
         dead_lettered:
-          description: Dead-lettered messages that have not been replayed, from all groups that share the dead-letter topics. Absent if they cannot be counted.
+          description: The group's dead-lettered messages that are neither replayed nor discarded. Absent if they cannot be counted.
           format: int64
           type: integer
         dying:
@@ -2274,6 +2342,10 @@ components:
     Reason:
       additionalProperties: false
       properties:
+        discarded:
+          description: How many of these messages were discarded.
+          format: int64
+          type: integer
         first:
           format: date-time
           type: string
@@ -2288,7 +2360,7 @@ components:
         reason:
           type: string
         replayed:
-          description: How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read.
+          description: How many of these messages were replayed.
           format: int64
           type: integer
         text:
@@ -2692,7 +2764,7 @@ components:
         error:
           type: string
         id:
-          description: The group that stores the replay's progress. Repeating the request resumes from there.
+          description: Identifies the replay by its topic, destination and filters.
           type: string
         letters:
           description: The total number of messages to scan.
@@ -2720,7 +2792,7 @@ components:
       additionalProperties: false
       properties:
         absent_groups:
-          description: The queue_groups that do not consume the topic now. Dry runs only.
+          description: The queue_groups that do not consume the topic now. Their messages are blocked. Dry runs only.
           items:
             type: string
           type: array
@@ -2750,6 +2822,15 @@ components:
       additionalProperties: false
       properties:
         before:
+          description: Messages skipped because they were already replayed.
+          format: int64
+          type: integer
+        blocked:
+          description: Messages that stay waiting because their topic or queue group cannot take them. The replay sends the others, and then fails.
+          format: int64
+          type: integer
+        discarded:
+          description: Messages skipped because they were discarded.
           format: int64
           type: integer
         executed:
@@ -2769,16 +2850,17 @@ components:
           format: int64
           type: integer
         refused:
-          description: Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only.
+          description: Messages whose original topic does not use this dead-letter topic. They count as blocked.
           items:
             $ref: "#/components/schemas/ReplayTarget"
           type: array
         repeats:
-          description: How many of these messages another replay has already sent. Their jobs run again.
+          description: With again, how many of these messages were already replayed. Their jobs run again.
           format: int64
           type: integer
         singles:
-          description: Messages skipped because they were already replayed individually.
+          deprecated: true
+          description: Never set. The field before includes these messages.
           format: int64
           type: integer
         targets:
@@ -3892,6 +3974,87 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Count dead-lettered messages by failure reason
+      tags:
+        - dead-letters
+  /api/v1/dead-letters/{topic}/discard:
+    post:
+      operationId: discardDeadLetters
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewDiscard"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Effect"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Discard dead-lettered messages, so that replays skip them
+      tags:
+        - dead-letters
+  /api/v1/dead-letters/{topic}/messages:
+    get:
+      operationId: listDeadLetters
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - description: List only messages that match NAME=VALUE, such as state=waiting. The names are those of a replay's filters. Repeat it to combine filters.
+          explode: true
+          in: query
+          name: filter
+          schema:
+            description: List only messages that match NAME=VALUE, such as state=waiting. The names are those of a replay's filters. Repeat it to combine filters.
+            items:
+              type: string
+            type: array
+        - description: The value of the next field in the previous page. A page can be short or empty, and still have a next one.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of the next field in the previous page. A page can be short or empty, and still have a next one.
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 50
+            format: int64
+            maximum: 200
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListListedLetter"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List dead-lettered messages with their states
       tags:
         - dead-letters
   /api/v1/dead-letters/{topic}/purge:

@@ -70,6 +70,10 @@ func (s *session) handle(p []byte) {
 		s.settleLeases(h.RequestID, p)
 	case proto.CommandDescribeQueue:
 		s.describeQueue(h.RequestID, p)
+	case proto.CommandDescribeDeadLetters:
+		s.describeDeadLetters(h.RequestID, p)
+	case proto.CommandMarkDeadLetters:
+		s.markDeadLetters(h.RequestID, p)
 	case proto.CommandDescribeQueueConfig:
 		s.describeQueueConfig(h.RequestID, p)
 	case proto.CommandCreateTopic, proto.CommandDeleteTopic, proto.CommandAlterTopic,

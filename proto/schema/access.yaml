@@ -35,6 +35,8 @@ access:
   - {command: LIST_GROUPS, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: DESCRIBE_GROUP, group: see, doc: 'Lists only the topics that the caller may `see`.'}
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
+  - {command: DESCRIBE_DEAD_LETTERS, topic: see}
+  - {command: MARK_DEAD_LETTERS, topic: manage, doc: '`consume` on the topic is enough with `manage` on the groups `dlq-replay.TOPIC.*`.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}

@@ -36,6 +36,9 @@ const (
 	// CursorCommit commits an offset, CursorSeek sets it.
 	CursorCommit
 	CursorSeek
+	// CursorDeadLetters carries DESCRIBE_DEAD_LETTERS or MARK_DEAD_LETTERS in Message. It is answered by
+	// AnswerAdmin.
+	CursorDeadLetters
 )
 
 // Cursor is one item of COMMIT_OFFSET or FETCH_OFFSETS.
@@ -46,8 +49,9 @@ type Cursor struct {
 	Offset    int64
 	LastEpoch int32
 	Metadata  string
-	// Transaction is set for a CursorCommit that is part of a transaction.
+	// Transaction is set for a CursorCommit or CursorDeadLetters that is part of a transaction.
 	Transaction *Transaction
+	Message     proto.Message
 }
 
 // CursorState is the response to a Cursor: the group's state in the partition.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -185,7 +186,8 @@ func (c *Coordinator) Expire() {
 		}
 		last = name
 		if e := c.ByName[name]; len(e.Members) == 0 && m.SteadyOf(e.EmptySince) < before &&
-			e.deletion == nil && !e.dirty && (e.neededAt == 0 || e.neededAt < before) {
+			e.deletion == nil && !e.dirty && (e.neededAt == 0 || e.neededAt < before) &&
+			!strings.HasPrefix(name, proto.ReplayGroupPrefix) { // its dead letters would be replayed again
 			c.beginDeletion(e, &deletion{before: before})
 		}
 	}

@@ -44,6 +44,7 @@ type Log struct {
 	marks          LagMarks
 	serving        bool // false for the instance that only replays the log
 	staging        staging
+	marking        []*cursor.Entry // Mark entries outside transactions that are not in Table yet
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's
@@ -206,7 +207,7 @@ func (f *cursorFrame) Committed() {
 		if outcome == cursor.Done {
 			cs.changedBy = f.index
 		}
-		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit && !w.Entry.Staged() {
+		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit && w.Entry.Kind != cursor.Mark && !w.Entry.Staged() {
 			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
@@ -284,7 +285,7 @@ func (cs *Log) Replay(h *format.FrameHeader, payload []byte) error {
 
 // AppendState appends the offsets.
 func (cs *Log) AppendState(b []byte) []byte {
-	if cs.Table.Groups() == 0 {
+	if cs.Table.Empty() {
 		return b
 	}
 	return cs.Table.AppendSnapshot(b)

@@ -28,6 +28,9 @@ func (cs *Log) Receive(request mail.Request) {
 	case mail.CursorRead:
 		cs.answer(r, c.Group, nil)
 		return
+	case mail.CursorDeadLetters:
+		cs.receiveDeadLetters(request)
+		return
 	case mail.CursorOwn:
 		e.Kind = cursor.Own
 	case mail.CursorCommit:

@@ -50,6 +50,8 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 			Add: []proto.LeasePartition{{TopicID: id, LeaderEpoch: -1}}},
 		&proto.SettleRequest{Group: name, MemberID: "m", TopicID: id,
 			Ranges: []proto.SettledRange{{NextOffset: 1}}},
+		&proto.DescribeDeadLettersRequest{TopicID: id},
+		&proto.MarkDeadLettersRequest{TopicID: id},
 		&proto.DescribeGroupRequest{Group: name},
 		&proto.DescribeQueueRequest{Group: name, Items: []proto.TopicPartition{{TopicID: id}}},
 		&proto.DescribeQueueConfigRequest{Group: name},

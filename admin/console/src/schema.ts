@@ -190,6 +190,7 @@ export interface Damage {
 }
 
 export interface DeadLetterTopic {
+  discarded?: number;
   maybe_replayed?: number;
   records: number;
   replayed?: number;
@@ -414,6 +415,11 @@ export interface ListListedGroup {
   next?: string;
 }
 
+export interface ListListedLetter {
+  items: ListedLetter[];
+  next?: string;
+}
+
 export interface ListListedTopic {
   items: ListedTopic[];
   next?: string;
@@ -456,6 +462,18 @@ export interface ListedGroup {
   state: string;
 }
 
+export interface ListedLetter {
+  attempts?: number;
+  group?: string;
+  id?: string;
+  message: Message;
+  origin?: JobRef;
+  position: string;
+  reason?: string;
+  state: "waiting" | "replayed" | "discarded";
+  text?: string;
+}
+
 export interface ListedTopic {
   name: string;
   partitions: number;
@@ -492,6 +510,11 @@ export interface Move {
   from: number;
   partition: number;
   to: number;
+}
+
+export interface NewDiscard {
+  execute?: boolean;
+  filters?: Record<string, string>;
 }
 
 export interface NewFactor {
@@ -532,6 +555,7 @@ export interface NewQueue {
 }
 
 export interface NewReplay {
+  again?: boolean;
   all_groups?: boolean;
   execute?: boolean;
   filters?: Record<string, string>;
@@ -709,6 +733,7 @@ export interface Quota {
 }
 
 export interface Reason {
+  discarded?: number;
   first: string;
   group: string;
   letters: number;
@@ -842,6 +867,8 @@ export interface ReplayTarget {
 
 export interface Replayed {
   before: number;
+  blocked?: number;
+  discarded?: number;
   executed: boolean;
   filtered: number;
   foreign: number;
@@ -1121,6 +1148,14 @@ export interface Operations {
   countReasons: {
     input: { topic: string };
     output: Reasons;
+  };
+  discardDeadLetters: {
+    input: { body: NewDiscard; topic: string };
+    output: Effect;
+  };
+  listDeadLetters: {
+    input: { after?: string; filter?: string[]; limit?: number; topic: string };
+    output: ListListedLetter;
   };
   purge: {
     input: { body: Confirmation; topic: string };
@@ -1408,6 +1443,8 @@ export const routes = {
   closeConnection: ["DELETE", "/api/v1/connections/{id}"],
   listDeadLetterTopics: ["GET", "/api/v1/dead-letters"],
   countReasons: ["GET", "/api/v1/dead-letters/{topic}"],
+  discardDeadLetters: ["POST", "/api/v1/dead-letters/{topic}/discard"],
+  listDeadLetters: ["GET", "/api/v1/dead-letters/{topic}/messages"],
   purge: ["POST", "/api/v1/dead-letters/{topic}/purge"],
   replay: ["POST", "/api/v1/dead-letters/{topic}/replay"],
   listEvents: ["GET", "/api/v1/events"],

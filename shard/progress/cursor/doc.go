@@ -9,6 +9,10 @@
 //
 //	producer ID i64 | epoch i16 | number i32 | the other entry's kind u8 | the other entry's body
 //
+// An entry of kind 7 changes the states of dead letters (mark.go). Its group is empty, and its body is:
+//
+//	log start offset i64 | ranges to the end: base i64 | next i64 | state u8
+//
 // Entries take effect in log order once they are stored. An entry's effect depends only on the
 // table, never on the request that caused it, so replay produces the same table.
 package cursor

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
 // Kind is the type of an entry. Numbers are never reused.
@@ -22,9 +23,11 @@ const (
 	Delete Kind = 4
 	// Queue holds a change to a queue group's window. Package window defines its body.
 	Queue Kind = 5
-	// staged wraps a Commit, Seek or Queue entry that is part of a transaction. An Entry has the
+	// staged wraps a Commit, Seek, Queue or Mark entry that is part of a transaction. An Entry has the
 	// wrapped kind instead. It needs core.LevelTransactions.
 	staged Kind = 6
+	// Mark changes the states of dead letters. It belongs to no group, and needs core.LevelJobs.
+	Mark Kind = 7
 )
 
 const (
@@ -43,6 +46,8 @@ type Entry struct {
 	Time      int64 // wall clock, milliseconds since the Unix epoch
 	Metadata  string
 	Queue     []byte // the body of a Queue entry; aliases the payload after Parse
+	// Marks are the new states of a Mark entry. Its Offset is the log start, below which states are dropped.
+	Marks deadletter.Marks
 
 	// Intent is zero unless the entry is staged in a transaction.
 	Intent core.IntentID
@@ -82,6 +87,8 @@ func (e *Entry) Append(b []byte) []byte {
 		return binary.BigEndian.AppendUint64(b, uint64(e.Epoch))
 	case Queue:
 		return append(b, e.Queue...)
+	case Mark:
+		return e.appendMarks(b)
 	}
 	return b
 }
@@ -94,6 +101,8 @@ func (e *Entry) bodyBytes() int {
 		return 8
 	case Queue:
 		return len(e.Queue)
+	case Mark:
+		return 8 + markBytes*len(e.Marks)
 	}
 	return 0
 }
@@ -144,7 +153,7 @@ func (t *Table) parseEntry(e *Entry, b []byte) (rest []byte, err error) {
 			Epoch: int16(binary.BigEndian.Uint16(body[8:]))}
 		e.Number = int32(binary.BigEndian.Uint32(body[10:]))
 		e.Kind, body = Kind(body[14]), body[stagedBytes:]
-		if !e.Staged() || e.Kind != Commit && e.Kind != Seek && (e.Kind != Queue || !holdsJobs(body)) {
+		if !e.Staged() || e.Kind != Commit && e.Kind != Seek && e.Kind != Mark && (e.Kind != Queue || !holdsJobs(body)) {
 			return nil, fmt.Errorf("this build cannot read a staged entry of kind %d", e.Kind)
 		}
 	}
@@ -160,6 +169,7 @@ func (t *Table) parseEntry(e *Entry, b []byte) (rest []byte, err error) {
 	case e.Kind == Delete && len(body) == 0:
 	case e.Kind == Queue:
 		e.Queue = body
+	case e.Kind == Mark && e.parseMarks(body):
 	default:
 		return nil, fmt.Errorf("this build cannot read an entry of kind %d with a body of %d bytes",
 			e.Kind, len(body))

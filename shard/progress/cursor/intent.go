@@ -98,10 +98,14 @@ func (t *Table) forgetIntent(in *Entry) {
 }
 
 // EndIntent applies a transaction's marker to one intent. It returns the intent, or nil if the
-// intent was discarded, and whether it took effect.
+// intent was discarded, and whether it changed a group.
 func (t *Table) EndIntent(id core.IntentID, commit bool) (in *Entry, applied bool) {
 	if in = t.intents[id]; in == nil {
 		return nil, false
+	}
+	if in.Kind == Mark {
+		t.endMark(in, commit)
+		return in, false
 	}
 	p := t.byGroup[in.Group]
 	i := slices.Index(p.intents, in)
@@ -144,14 +148,16 @@ func (t *Table) endHolds(p *groupEntry, in *Entry, commit bool) {
 	}
 }
 
-// appendIntents appends the intents of the named groups to a snapshot.
+// appendIntents appends the intents of the named groups, and the states of dead letters, to a snapshot.
 func (t *Table) appendIntents(b []byte, groups []string) []byte {
+	var entries []*Entry
 	for _, group := range groups {
-		for _, in := range t.byGroup[group].intents {
-			b = binary.BigEndian.AppendUint32(b, uint32(in.Intent.Term))
-			b = binary.BigEndian.AppendUint64(b, uint64(in.Intent.Index))
-			b = in.Append(binary.BigEndian.AppendUint32(b, in.Intent.Position))
-		}
+		entries = append(entries, t.byGroup[group].intents...)
+	}
+	for _, in := range append(entries, t.snapshotMarks()...) {
+		b = binary.BigEndian.AppendUint32(b, uint32(in.Intent.Term))
+		b = binary.BigEndian.AppendUint64(b, uint64(in.Intent.Index))
+		b = in.Append(binary.BigEndian.AppendUint32(b, in.Intent.Position))
 	}
 	return b
 }
@@ -164,10 +170,16 @@ func (t *Table) restoreIntents(b []byte) bool {
 		e.Intent.Term = core.Term(binary.BigEndian.Uint32(b))
 		e.Intent.Index = core.Index(binary.BigEndian.Uint64(b[4:]))
 		e.Intent.Position = binary.BigEndian.Uint32(b[12:])
-		if err != nil || !e.Staged() || t.byGroup[e.Group] == nil || t.intents[e.Intent] != nil {
+		switch {
+		case err != nil || t.intents[e.Intent] != nil:
 			return false
+		case e.Kind == Mark:
+			t.applyMark(&e)
+		case !e.Staged() || t.byGroup[e.Group] == nil:
+			return false
+		default:
+			t.addIntent(&e)
 		}
-		t.addIntent(&e)
 		b = rest
 	}
 	return len(b) == 0

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -64,6 +65,9 @@ type Table struct {
 
 	intents     map[core.IntentID]*Entry // of all groups
 	intentsPeak int                      // peak size of intents
+
+	marks       deadletter.Marks
+	stagedMarks []*Entry // in log order; also in intents
 }
 
 // groupEntry is a group's entry in a table.
@@ -133,6 +137,8 @@ func (t *Table) Growth(e *Entry) int {
 	switch {
 	case e.Kind == Delete:
 		return 0
+	case e.Kind == Mark: // each range may split another
+		return intentBytes(e) + markBytes*len(e.Marks)
 	case e.Staged() && s == nil:
 		return entryBytes + len(e.Group) + intentBytes(e)
 	case e.Staged():
@@ -145,6 +151,9 @@ func (t *Table) Growth(e *Entry) int {
 
 // Apply applies a stored entry.
 func (t *Table) Apply(e *Entry) Outcome {
+	if e.Kind == Mark {
+		return t.applyMark(e)
+	}
 	if e.Staged() {
 		return t.stage(e)
 	}
@@ -256,6 +265,8 @@ func (t *Table) swap(a, b int) {
 // A table with intents has intentsVersion instead. Its intents follow the groups, to the end:
 //
 //	term u32 | index u64 | position u32 | entry, as in a frame
+//
+// The states of dead letters are stored in the same way, as a Mark entry that is not staged.
 const (
 	snapshotVersion = 1
 	intentsVersion  = 2
@@ -264,7 +275,7 @@ const (
 // AppendSnapshot appends the table to b.
 func (t *Table) AppendSnapshot(b []byte) []byte {
 	version, groups := uint16(snapshotVersion), t.names()
-	if len(t.intents) > 0 {
+	if len(t.intents)+len(t.marks) > 0 {
 		version = intentsVersion
 	}
 	b = binary.BigEndian.AppendUint16(b, version)

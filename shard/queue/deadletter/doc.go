@@ -19,4 +19,6 @@
 // A dead letter's timestamp is the time it was written, so the dead-letter topic's retention counts
 // from then. Otherwise a record that was already old when it failed could be deleted before anyone
 // saw it.
+//
+// Marks records which dead letters have been replayed or discarded.
 package deadletter

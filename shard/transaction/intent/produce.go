@@ -68,14 +68,15 @@ func Validate(p *port.Partition, r *mail.Request, batch proto.Batch, b *port.Bat
 }
 
 // checkAttributes is like producer.CheckAttributes, but also rejects message IDs. An undecided
-// ID would block other producers, and two transactions could wait for each other's IDs.
+// ID would block other producers, and two transactions could wait for each other's IDs. The ID of a
+// replayed job is allowed, because it is not deduplicated.
 func checkAttributes(p *port.Partition, batch proto.Batch) *proto.Error {
 	it := &p.Shard.Records
 	for it.Reset(batch, core.DecompressedBytesMax); it.Next(); {
 		switch a, _ := proto.AttributesOf(it.Record().Headers); { // CheckAttributes reports errors
 		case a.Scheduled():
 			return errScheduledInTransaction
-		case len(a.ID) > 0 && producer.DedupWindow(p.Topic) > 0:
+		case len(a.ID) > 0 && producer.DedupWindow(p.Topic) > 0 && len(proto.ReplayGroupOf(it.Record().Headers)) == 0:
 			return proto.CodeInvalidRequest.Errorf("a transaction cannot contain messages with IDs, because topic %s deduplicates them: omit the IDs, or set dedup.window.ms=0",
 				p.TopicLabel())
 		}

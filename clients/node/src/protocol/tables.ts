@@ -19,6 +19,7 @@ import { readDeliverPush, writeDeliverPush } from './deliver.js';
 import { readDescribeAccessRequest, readDescribeAccessResponse, writeDescribeAccessRequest, writeDescribeAccessResponse } from './describe-access.js';
 import { readDescribeBrokerRequest, readDescribeBrokerResponse, writeDescribeBrokerRequest, writeDescribeBrokerResponse } from './describe-broker.js';
 import { readDescribeClusterRequest, readDescribeClusterResponse, writeDescribeClusterRequest, writeDescribeClusterResponse } from './describe-cluster.js';
+import { readDescribeDeadLettersRequest, readDescribeDeadLettersResponse, writeDescribeDeadLettersRequest, writeDescribeDeadLettersResponse } from './describe-dead-letters.js';
 import { readDescribeGroupRequest, readDescribeGroupResponse, writeDescribeGroupRequest, writeDescribeGroupResponse } from './describe-group.js';
 import { readDescribeQueueRequest, readDescribeQueueResponse, writeDescribeQueueRequest, writeDescribeQueueResponse } from './describe-queue.js';
 import { readDescribeQueueConfigRequest, readDescribeQueueConfigResponse, writeDescribeQueueConfigRequest, writeDescribeQueueConfigResponse } from './describe-queue-config.js';
@@ -41,6 +42,7 @@ import { readLeasedPush, writeLeasedPush } from './leased.js';
 import { readLeaveGroupRequest, readLeaveGroupResponse, writeLeaveGroupRequest, writeLeaveGroupResponse } from './leave-group.js';
 import { readListGroupsRequest, readListGroupsResponse, writeListGroupsRequest, writeListGroupsResponse } from './list-groups.js';
 import { readListOffsetsRequest, readListOffsetsResponse, writeListOffsetsRequest, writeListOffsetsResponse } from './list-offsets.js';
+import { readMarkDeadLettersRequest, readMarkDeadLettersResponse, writeMarkDeadLettersRequest, writeMarkDeadLettersResponse } from './mark-dead-letters.js';
 import { readMetadataRequest, readMetadataResponse, writeMetadataRequest, writeMetadataResponse } from './metadata.js';
 import { readMirrorRequest, readMirrorResponse, writeMirrorRequest, writeMirrorResponse } from './mirror.js';
 import { readPingRequest, readPingResponse, writePingRequest, writePingResponse } from './ping.js';
@@ -88,6 +90,8 @@ export const commands = {
   DESCRIBE_CLUSTER: { number: 40, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_REPLICAS: { number: 41, versionMin: 1, versionMax: 1, served: true },
   ALTER_CLUSTER: { number: 42, versionMin: 1, versionMax: 1, served: true },
+  DESCRIBE_DEAD_LETTERS: { number: 50, versionMin: 1, versionMax: 1, served: true },
+  MARK_DEAD_LETTERS: { number: 51, versionMin: 1, versionMax: 1, served: true },
   ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
@@ -336,6 +340,10 @@ export const messages = {
   describe_replicas_response: { read: readDescribeReplicasResponse, write: writeDescribeReplicasResponse },
   alter_cluster_request: { read: readAlterClusterRequest, write: writeAlterClusterRequest },
   alter_cluster_response: { read: readAlterClusterResponse, write: writeAlterClusterResponse },
+  describe_dead_letters_request: { read: readDescribeDeadLettersRequest, write: writeDescribeDeadLettersRequest },
+  describe_dead_letters_response: { read: readDescribeDeadLettersResponse, write: writeDescribeDeadLettersResponse },
+  mark_dead_letters_request: { read: readMarkDeadLettersRequest, write: writeMarkDeadLettersRequest },
+  mark_dead_letters_response: { read: readMarkDeadLettersResponse, write: writeMarkDeadLettersResponse },
   alter_access_request: { read: readAlterAccessRequest, write: writeAlterAccessRequest },
   alter_access_response: { read: readAlterAccessResponse, write: writeAlterAccessResponse },
   describe_access_request: { read: readDescribeAccessRequest, write: writeDescribeAccessRequest },
@@ -400,6 +408,8 @@ export const calls = {
   describeCluster: { command: 40, version: 1, write: writeDescribeClusterRequest, read: readDescribeClusterResponse },
   describeReplicas: { command: 41, version: 1, write: writeDescribeReplicasRequest, read: readDescribeReplicasResponse },
   alterCluster: { command: 42, version: 1, write: writeAlterClusterRequest, read: readAlterClusterResponse },
+  describeDeadLetters: { command: 50, version: 1, write: writeDescribeDeadLettersRequest, read: readDescribeDeadLettersResponse },
+  markDeadLetters: { command: 51, version: 1, write: writeMarkDeadLettersRequest, read: readMarkDeadLettersResponse },
   alterAccess: { command: 60, version: 1, write: writeAlterAccessRequest, read: readAlterAccessResponse },
   describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
   describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },

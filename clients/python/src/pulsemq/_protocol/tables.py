@@ -21,6 +21,7 @@ from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.describe_access import DescribeAccessRequest, DescribeAccessResponse
 from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBrokerResponse
 from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
+from pulsemq._protocol.describe_dead_letters import DescribeDeadLettersRequest, DescribeDeadLettersResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
 from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
@@ -43,6 +44,7 @@ from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.list_groups import ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from pulsemq._protocol.mark_dead_letters import MarkDeadLettersRequest, MarkDeadLettersResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse
 from pulsemq._protocol.mirror import MirrorRequest, MirrorResponse
 from pulsemq._protocol.ping import PingRequest, PingResponse
@@ -93,6 +95,8 @@ class Command:
     DESCRIBE_CLUSTER = 40
     DESCRIBE_REPLICAS = 41
     ALTER_CLUSTER = 42
+    DESCRIBE_DEAD_LETTERS = 50
+    MARK_DEAD_LETTERS = 51
     ALTER_ACCESS = 60
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
@@ -385,6 +389,8 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (40, 1, 1),
     (41, 1, 1),
     (42, 1, 1),
+    (50, 1, 1),
+    (51, 1, 1),
     (60, 1, 1),
     (61, 1, 1),
     (70, 1, 1),
@@ -473,6 +479,10 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_replicas_response": DescribeReplicasResponse,
     "alter_cluster_request": AlterClusterRequest,
     "alter_cluster_response": AlterClusterResponse,
+    "describe_dead_letters_request": DescribeDeadLettersRequest,
+    "describe_dead_letters_response": DescribeDeadLettersResponse,
+    "mark_dead_letters_request": MarkDeadLettersRequest,
+    "mark_dead_letters_response": MarkDeadLettersResponse,
     "alter_access_request": AlterAccessRequest,
     "alter_access_response": AlterAccessResponse,
     "describe_access_request": DescribeAccessRequest,

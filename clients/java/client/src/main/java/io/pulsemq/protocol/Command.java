@@ -39,6 +39,8 @@ public enum Command {
   DESCRIBE_CLUSTER(40, 1, 1, true),
   DESCRIBE_REPLICAS(41, 1, 1, true),
   ALTER_CLUSTER(42, 1, 1, true),
+  DESCRIBE_DEAD_LETTERS(50, 1, 1, true),
+  MARK_DEAD_LETTERS(51, 1, 1, true),
   ALTER_ACCESS(60, 1, 1, true),
   DESCRIBE_ACCESS(61, 1, 1, true),
   DESCRIBE_BROKER(70, 1, 1, true),

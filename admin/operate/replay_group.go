@@ -1,0 +1,84 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
+)
+
+// Below feature level 9, a replay stores only how far it has come, as the offsets of a group. This file reads
+// that progress.
+
+// replayGroup returns the name of a replay's group.
+func replayGroup(topic, to string, filters []LetterFilter) string {
+	var pairs [][2]string
+	for _, f := range filters {
+		pairs = append(pairs, [2]string{f.name, f.value})
+	}
+	slices.SortFunc(pairs, func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
+	return proto.ReplayGroupName(topic, to, pairs...)
+}
+
+// addReplaysToTopics marks the messages that were replayed without filters to another topic.
+func addReplaysToTopics(ctx context.Context, a *pulsemq.Admin, topic string, all []*LetterStates) error {
+	if !slices.ContainsFunc(all, func(s *LetterStates) bool { return len(s.groups) > 0 }) {
+		return nil
+	}
+	topics, err := a.ListTopics(ctx)
+	for _, to := range topics {
+		group := replayGroup(topic, to.Name, nil)
+		for _, s := range all {
+			if next := s.groups[group]; next > 0 {
+				s.marks = s.marks.WithReplayed([]pulsemq.DeadLetterRange{{NextOffset: next}})
+			}
+		}
+	}
+	return err
+}
+
+// sentByFilteredReplay reports whether a replay with filters has sent a message. A group's name has only a
+// hash of the filters, so this tries each single filter, and the combination that the console uses.
+func (s *LetterStates) sentByFilteredReplay(l *Letter) bool {
+	if len(s.groups) == 0 || l.Foreign != nil {
+		return false
+	}
+	var filters []LetterFilter
+	for _, name := range []string{"topic", "group", "reason", "text", "partition", "offset", "attempts", "id"} {
+		filters = append(filters, LetterFilter{name, l.field(name)})
+	}
+	sent := func(filters ...LetterFilter) bool { return l.Offset < s.groups[replayGroup(l.Topic, "", filters)] }
+	return sent(filters[:4]...) || l.Key != nil && sent(LetterFilter{"key", string(l.Key)}) ||
+		slices.ContainsFunc(filters, func(f LetterFilter) bool { return sent(f) })
+}
+
+// describeFromGroups is like Admin.DescribeDeadLetters for a broker before 0.4.
+func describeFromGroups(ctx context.Context, a *pulsemq.Admin, topic string,
+	p *pulsemq.PartitionDescription) (d pulsemq.DeadLetters, _ error) {
+	// The list omits the groups that the caller may not see, which must not look like "nothing replayed".
+	unfiltered := replayGroup(topic, "", nil)
+	names, prefix := []string{unfiltered}, unfiltered[:strings.LastIndexByte(unfiltered, '.')+1]
+	for g, err := range a.ListGroups(ctx) {
+		if err != nil {
+			return d, err
+		}
+		if strings.HasPrefix(g.Group, prefix) && g.Group != unfiltered {
+			names = append(names, g.Group)
+		}
+	}
+	groups, errs := inParallel(names, func(name string) (g proto.ReplayGroup, _ error) {
+		offsets, err := a.ReadGroupOffsets(ctx, name, map[string][]uint32{topic: {p.Number}})
+		if err != nil {
+			return g, err
+		}
+		return proto.ReplayGroup{Group: name, Committed: offsets[0].Committed}, nil
+	})
+	replayed, others := deadletter.SplitReplayGroups(topic, p.Number, groups)
+	d.LogStartOffset, d.HighWatermark = p.LogStartOffset, p.HighWatermark
+	d.Ranges, d.ReplayGroups = deadletter.Marks{}.WithReplayed(replayed), others
+	return d, cmp.Or(errs...)
+}

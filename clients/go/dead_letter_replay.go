@@ -1,0 +1,151 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// ReplayDeadLetter sends a waiting message in a dead-letter topic back to the queue group in which it failed,
+// exactly once. It reports false if the message is not waiting. With again, it sends the message whatever its
+// state. The broker must be at feature level 9.
+//
+// It fails if the message's original topic doesn't use this dead-letter topic, or if the group no longer
+// consumes that topic.
+func (a *Admin) ReplayDeadLetter(ctx context.Context, topic string, partition uint32, offset int64,
+	again bool) (bool, error) {
+	r, err := a.readRecord(ctx, topic, partition, offset)
+	if err != nil {
+		return false, err
+	}
+	m, origin, err := replayOf(r)
+	if err != nil {
+		return false, err
+	}
+	// Anyone who may write to the dead-letter topic can make a message name any topic.
+	d, err := a.DescribeTopic(ctx, m.Topic)
+	if err != nil {
+		return false, err
+	}
+	if !slices.ContainsFunc(d.Config, func(c ConfigEntry) bool {
+		return c.Key == proto.TopicConfigDeadLetterTopic && c.Value == topic
+	}) {
+		return false, ErrInvalidRequest.Errorf("the message came from topic %q, which does not use %s as its dead-letter topic",
+			m.Topic, topic)
+	}
+	if int64(origin) < int64(len(d.Partitions)) {
+		m.Partition = PartitionNumber(origin)
+	}
+	switch queue, err := a.DescribeQueueIn(ctx, m.ReplayGroup, m.Topic); {
+	case err == nil && len(queue) == 0:
+		return false, ErrUnknownGroup.Errorf("the message failed in queue group %q, which no longer consumes topic %s; start its workers first",
+			m.ReplayGroup, m.Topic)
+	case err != nil && !errors.Is(err, ErrNotAllowed):
+		return false, err
+	}
+	sent, err := a.ReplayDeadLettersAs(ctx, topic, partition, map[int64]*Message{offset: m}, again)
+	return len(sent) > 0, err
+}
+
+// ReplayDeadLettersAs replays up to 1,000 messages of a dead-letter topic's partition in one transaction. The
+// map has the message to send for each offset. Unless again is set, it skips those that are not waiting. It
+// returns the offsets that it has sent, in order.
+func (a *Admin) ReplayDeadLettersAs(ctx context.Context, topic string, partition uint32,
+	messages map[int64]*Message, again bool) (sent []int64, err error) {
+	c, offsets := a.client, slices.Sorted(maps.Keys(messages))
+	request := proto.MarkDeadLettersRequest{Partition: partition, Again: again}
+	for _, offset := range offsets {
+		if last := len(request.Ranges) - 1; last >= 0 && request.Ranges[last].NextOffset == offset {
+			request.Ranges[last].NextOffset++
+		} else {
+			request.Ranges = append(request.Ranges,
+				DeadLetterRange{BaseOffset: offset, NextOffset: offset + 1, State: DeadLetterReplayed})
+		}
+	}
+	replay := func(tx *Tx) (err error) {
+		if tx.name, err = c.txNames.take(ctx, c, 0); err != nil {
+			return err
+		}
+		// The messages must not be written again under a new name, which would not have the marks.
+		tx.flushed, request.Transaction = true, new(tx.name.ref)
+		marked, err := c.markDeadLetters(ctx, topic, request)
+		for _, offset := range offsets {
+			if err == nil && stateIn(marked, offset) != DeadLetterWaiting {
+				sent, err = append(sent, offset), tx.Send(messages[offset])
+			}
+		}
+		return err
+	}
+	// A failover or a lost connection can abort the transaction.
+	for failures, began := 1, time.Now(); ; failures++ {
+		if err = c.Transact(ctx, replay); err == nil {
+			return sent, nil
+		}
+		if sent = nil; !brokerAborted(err) || time.Since(began) > c.config.requestTimeout {
+			return nil, err
+		}
+		select {
+		case <-time.After(txBackoff.After(failures)):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// brokerAborted reports whether the broker ended a transaction, as opposed to rejecting its content.
+func brokerAborted(err error) bool {
+	if aborted, ok := errors.AsType[*abortedError](err); ok {
+		err = aborted.cause
+	}
+	return nameRetired(err)
+}
+
+// readRecord reads the record at an offset.
+func (a *Admin) readRecord(ctx context.Context, topic string, partition uint32, offset int64) (*Record, error) {
+	consumer, err := a.client.NewConsumer(ConsumerStopAtEnd(), ConsumerFetchRecords(1))
+	if err != nil {
+		return nil, err
+	}
+	defer consumer.Close()
+	if err := consumer.AssignPartition(ctx, topic, partition, StartOffset(offset)); err != nil {
+		return nil, err
+	}
+	records, err := consumer.Poll(ctx)
+	if err != nil && !errors.Is(err, ErrEndOfLog) {
+		return nil, err
+	}
+	if len(records) == 0 || records[0].Offset != offset {
+		return nil, ErrOffsetOutOfRange.Errorf("topic %s has no message %d@%d", topic, partition, offset)
+	}
+	return &records[0], nil
+}
+
+// replayOf returns the message that replays a dead letter, and the partition in which it failed.
+func replayOf(r *Record) (m *Message, partition uint32, _ error) {
+	m = &Message{Key: r.Key, Value: r.Value, Priority: min(r.Priority(), proto.PriorityMax)}
+	reserved := map[string]string{}
+	for _, h := range r.Headers {
+		if strings.HasPrefix(h.Key, "mq-") {
+			reserved[h.Key] = string(h.Value)
+		} else {
+			m.Headers = append(m.Headers, h)
+		}
+	}
+	number, numberErr := strconv.ParseUint(reserved["mq-partition"], 10, 32)
+	ms, timeErr := strconv.ParseUint(reserved["mq-timestamp"], 10, 63)
+	m.Topic, m.ReplayGroup, m.Timestamp = reserved[proto.HeaderTopic], reserved[proto.HeaderGroup], time.UnixMilli(int64(ms))
+	if m.Topic == "" || m.ReplayGroup == "" || numberErr != nil || timeErr != nil {
+		return nil, 0, ErrInvalidRequest.Errorf("message %d@%d of topic %s has no valid dead-letter headers",
+			r.Partition, r.Offset, r.Topic)
+	}
+	if id := r.ID(); len(id) <= proto.IDBytesMax {
+		m.ID = id
+	}
+	return m, uint32(number), nil
+}
