@@ -138,6 +138,10 @@ const (
 	QueueBytesMax     = 5 << 20
 	QueueTextBytesMax = 1 << 20
 
+	// ProgressBytesMax limits the cursors and windows together. From LevelJobs on, the windows may
+	// exceed QueueBytesMax by the space that the cursors don't use.
+	ProgressBytesMax = CursorBytesMax + QueueBytesMax
+
 	// QueuePositionsMax limits how many positions of skipped dead records a partition keeps for its
 	// queue groups. QueuePositionsBytesMax is their share of QueueBytesMax.
 	QueuePositionsMax      = 10_000

@@ -95,12 +95,12 @@ type QueueGroups interface {
 // checkRoom returns an error if the table cannot grow by the given number of bytes.
 func (cs *Log) checkRoom(growth int) *proto.Error {
 	held := cs.Table.Bytes() + cs.Growth
-	if growth <= 0 || held+growth <= core.CursorBytesMax {
+	if growth <= 0 || held+growth <= cs.Table.BytesMax() {
 		return nil
 	}
 	err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
-		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.CursorBytesMax)
-	err.Limit = core.CursorBytesMax
+		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, cs.Table.BytesMax())
+	err.Limit = uint64(cs.Table.BytesMax())
 	return err
 }
 

@@ -87,7 +87,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)
-	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.CursorBytesMax:
+	case cs.checkRoom(w.Growth) != nil:
 		w.answer(proto.CodeGroupFull)
 	default:
 		cs.Write(&w.Write)

@@ -13,8 +13,9 @@ import (
 // nullQueue is a NullDiskNode with a member that settles each record individually.
 type nullQueue struct {
 	*shardtest.NullDiskNode
-	settle  mail.Settle
-	settled int
+	settle   mail.Settle
+	settled  int
+	nackEven bool // nack the jobs at even offsets
 }
 
 func newNullQueue(t testing.TB, settings ...string) *nullQueue {
@@ -44,6 +45,9 @@ func (q *nullQueue) turn(batches int) {
 			for o := r.BaseOffset; o < r.NextOffset; o++ {
 				ranges = append(ranges, proto.SettledRange{BaseOffset: o, NextOffset: o + 1,
 					Attempt: r.Attempt})
+				if q.nackEven && o%2 == 0 {
+					ranges[len(ranges)-1].Outcome = proto.SettlementNack
+				}
 			}
 		}
 		m.Receive(&mail.Request{Kind: mail.RequestReturn, Batches: batches})

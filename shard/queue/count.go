@@ -54,7 +54,7 @@ func (q *queueGroup) stats() progress.QueueStats {
 }
 
 // full reports whether this priority level's window has reached its size limit. It then accepts no
-// new records until its oldest record is settled.
+// new records until some of its records are settled.
 func (v *level) full() bool {
 	w, q := v.window, v.queue
 	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&

@@ -20,11 +20,12 @@ func (q *queueGroup) Serve() push.Next {
 		return push.Done
 	}
 	q.trim()
+	q.makeSparse()
 	if q.lacksLevels() {
 		q.addLevels()
 		return push.Done
 	}
-	if q.needsScan() || q.settings.Paused {
+	if q.needsScan() || q.settings.Paused || q.levels[0].outOfCapacity() {
 		defer q.arm()
 	}
 	for without := 0; ; {

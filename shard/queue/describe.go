@@ -75,9 +75,9 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		Leased:  uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
-		Blockers: q.blockers(),
+		Blockers: q.blockers(g.DeadNow > 0),
 		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
-			int(min(r.RecordsMax, queueRetryingMax))),
+			int(min(int64(r.RecordsMax), queueRetryingMax, g.Delayed))),
 	}
 	var ranges []window.DeadRange
 	var unread int64
@@ -102,9 +102,12 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 
 // blockers returns the oldest unsettled records in offset order. Dead records block nothing, so
 // they are not allowed to crowd out the others.
-func (q *queueGroup) blockers() []proto.QueueBlocker {
+func (q *queueGroup) blockers(anyDead bool) []proto.QueueBlocker {
 	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
-	dead := q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
+	var dead []proto.QueueBlocker
+	if anyDead { // otherwise the search would visit every waiting job
+		dead = q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
+	}
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
 	slices.SortFunc(list, byOffset)

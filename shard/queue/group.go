@@ -67,6 +67,7 @@ type queueGroup struct {
 	breakerOpen   bool     // as last reported by the limiter
 	breakerStored bool     // the window's value once the ops in flight are stored
 	addingLevels  bool     // AddLevel ops are in flight
+	makingSparse  bool     // a MakeSparse op has been written
 	searchUntil   int64    // see searching; 0 when the search is over
 
 	ops     []window.Op
@@ -160,6 +161,9 @@ func (q *queueGroup) started() bool { return len(q.levels) > 0 }
 // enqueue is called after any change. It reports to the limiter, and schedules the group on its
 // shard if workers are waiting or it needs to scan.
 func (q *queueGroup) enqueue() {
+	for _, v := range q.levels {
+		v.charge()
+	}
 	if q.permits != nil {
 		q.permits.report()
 	}
@@ -215,6 +219,9 @@ func (q *queueGroup) nextDue() int64 {
 		lease, delay := v.window.Due()
 		if at = min(at, lease); delay != math.MaxInt64 {
 			at = min(at, m.Due(delay))
+		}
+		if q.ready.Len() > 0 && v.outOfCapacity() {
+			at = min(at, m.Now+int64(capacityCheckInterval))
 		}
 	}
 	return at

@@ -104,9 +104,13 @@ func (p *Partition) Lease(r *mail.Request) {
 	start := int64(max(b.Start, 0)) // ignored if the group already has an offset
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
+	body := op.Append(header.Append(nil), 0)
+	if m.levelEnabled(core.LevelJobs) {
+		body = (&window.Op{Kind: window.MakeSparse}).Append(body, start)
+	}
 	w := &queueBegin{consumer: s,
 		Write: progress.Write{Entry: cursor.Entry{Kind: cursor.Queue,
-			Group: b.Group, Epoch: b.Owner, Queue: op.Append(header.Append(nil), 0)}}}
+			Group: b.Group, Epoch: b.Owner, Queue: body}}}
 	w.Waiter = w
 	w.Growth, w.WindowGrowth = p.Cursors.Table.QueueGrowth(b.Group)
 	m.StartTimeout(&w.RequestTimeout, r)
@@ -147,18 +151,18 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	}
 	growth, windows := cs.Table.QueueGrowth(b.Group)
 	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.WindowGrowth
+	room := cs.Table.QueueRoom(cs.Growth) - cs.WindowGrowth
 	if p.byName[b.Group] == nil && len(p.byName) >= core.QueuesPerPartitionMax {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has reached its limit of %d queue groups: delete unused groups",
 			p.Number, p.Topic.Name, len(p.byName))
 		err.Limit = core.QueuesPerPartitionMax
 		return err
 	}
-	if growth > 0 && held+growth > core.CursorBytesMax ||
-		full+windows > core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax {
+	if growth > 0 && held+growth > cs.Table.BytesMax() || windows > room {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: finish outstanding jobs, or delete unused groups. The offsets of %d groups use %d bytes, and the jobs of %d queue groups use %d bytes; the limits are %d and %d bytes",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
-			core.CursorBytesMax, core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax)
-		err.Limit = core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePositionsBytesMax
+			cs.Table.BytesMax(), full+room)
+		err.Limit = uint64(full + room)
 		return err
 	}
 	return nil
@@ -370,7 +374,7 @@ func (s *consumer) end(abandon bool) {
 	q.ready.Purge(len(q.consumers))
 	if len(q.consumers) == 0 {
 		for _, v := range q.levels {
-			if v.window.Shrink(); v.window.Records() == 0 {
+			if v.window.Shrink(); v.window.Size() == 0 {
 				v.expiries = jobExpiries{}
 			}
 		}

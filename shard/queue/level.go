@@ -16,15 +16,6 @@ const (
 	// first record of each higher priority. After that, records of lower priority are delivered
 	// while the scan continues.
 	searchTimeout = time.Second
-
-	// A window grows to fit the jobs that a per-key limit holds back, so that they do not block
-	// other keys. Each waiting job needs three slots: its own, one for the compacted run of
-	// finished jobs after it, and a spare for jobs that finish between compactions.
-	slotsPerWaitingJob = 3
-
-	// roomForOtherGroups is how many of a partition's slots must stay free when a window grows to
-	// fit jobs that a per-key limit holds back.
-	roomForOtherGroups = core.QueueWindowMax
 )
 
 // level tracks a group's progress through the records of one priority in a partition. Each level
@@ -40,6 +31,7 @@ type level struct {
 	deadLetters *deadLetterWriter // nil until a record needs dead-lettering
 	trimmed     core.Offset       // an op in flight settles everything below this offset
 	served      int64             // records delivered in the current round of levels
+	charged     int               // its share of Shard.jobs
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
@@ -50,12 +42,13 @@ func (q *queueGroup) loadLevels() {
 	windows := q.partition.Cursors.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
 		v.scanner, v.removed = nil, true
+		v.charge()
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]
 	for i := len(q.levels); i < len(windows); i++ {
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
-	q.addingLevels = false
+	q.addingLevels, q.makingSparse = false, false
 	q.breakerStored = q.started() && q.levels[0].window.BreakerOpen
 	q.rescan()
 	q.beginSearch()
@@ -150,16 +143,8 @@ func (v *level) quantum() int64 { return deliveryRecordsMin << (levelWeightBits 
 // claimLimits returns the limits for a delivery of up to the given number of records.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
-	room, grow := q.config().WindowMax, p.Cursors.Table.QueueCapacity()
-	if waiting := v.window.KeyWaiting(); waiting > 0 && q.settings.LimitsKeys() {
-		room = max(room, min(room+slotsPerWaitingJob*waiting, core.QueueWindowMax,
-			v.window.Records()+grow-roomForOtherGroups))
-	}
-	if grow < room-v.window.Records() {
-		room = v.window.Records() + max(0, grow)
-	}
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		Start: v.claimStart(), End: int64(p.RecordsEnd()), WindowMax: room, AttemptsMax: q.attemptsMax(),
+		Start: v.claimStart(), End: int64(p.RecordsEnd()), WindowMax: v.windowMax(), AttemptsMax: q.attemptsMax(),
 		Now: p.shard.Now}
 }
 

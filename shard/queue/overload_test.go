@@ -3,7 +3,6 @@ package queue_test
 import (
 	"testing"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -16,7 +15,7 @@ func TestTooManyQueues(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	cs := n.Machines[0].Parts(id).Cursors
-	cs.WindowGrowth = core.QueueBytesMax - core.QueueTextBytesMax - cs.Table.QueueBytes()
+	cs.WindowGrowth = cs.Table.QueueRoom(0)
 	r := w.Request(mail.RequestLease)
 	r.ID, r.Body = 78, &mail.Lease{Group: "h", Member: "x", Owner: 2}
 	if a := n.One(r); a.Err == nil || a.Err.Code != proto.CodeGroupFull ||

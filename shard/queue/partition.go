@@ -99,6 +99,9 @@ func (p *Partition) Stop(why *proto.Error) {
 		q.stopped = slices.Clone(q.departed)
 		q.dropDeparted()
 		q.endSweep()
+		for _, v := range q.levels {
+			v.charge()
+		}
 	}
 	p.failPending(why)
 	if p.Retired && p.registered {

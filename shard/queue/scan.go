@@ -121,11 +121,13 @@ func (q *queueGroup) scan() (admitted, more bool) {
 func (s *scanner) admit() bool {
 	v, w := s.level, s.level.window
 	limits := v.claimLimits(1)
-	end := w.High() + int64(max(0, limits.WindowMax-w.Records()))
+	var end int64 // the records below this offset fit in the window
 	for o := w.Unread(); o < limits.End && s.wants(o); o = w.Unread() {
-		if o >= end {
-			v.compact()
-			break
+		if o >= end { // only some of the records admitted so far may have used up room
+			if end = w.High() + int64(max(0, v.windowMax()-w.Records())); o >= end {
+				v.compact()
+				break
+			}
 		}
 		for len(s.pending) > 0 && s.pending[0].next <= o {
 			s.pending = s.pending[1:]

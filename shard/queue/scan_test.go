@@ -130,42 +130,55 @@ func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
 	passed := len(ackAll(w, w.Credit(150)))
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
-	if passed += len(ackAll(w, w.Credit(1000))); passed != 297 {
+	if passed += len(ackAll(w, w.Credit(1000))); passed != 298 {
 		t.Fatalf("%d records have passed the key", passed)
 	}
-	if d := w.Describe(); d.WindowRecords != 20 || d.LowOffset != 0 || d.Available != 0 {
-		t.Fatalf("the key's own records fill the window, and it is described as %+v", d)
+	if d := w.Describe(); d.KeyWaiting != 22 || d.LowOffset != 0 || d.Available != 0 {
+		t.Fatalf("only the key's own records wait, and the group is described as %+v", d)
 	}
 	wantOffsets(t, "after the retry", ackAll(w, w.Wait(61*time.Second))[:2], 0, 100)
 	w.WantState(321, 321, 0, 0, 0, 0)
 }
 
 // olderView is the view of a broker whose upgrade is not finalized.
-type olderView struct{ core.View }
+type olderView struct {
+	core.View
+	level core.Level
+}
 
-func (olderView) Level() core.Level { return core.LevelQueues }
-func (v olderView) Epoch() uint64   { return v.View.Epoch() - 1 }
+func (v olderView) Level() core.Level { return v.level }
+func (v olderView) Epoch() uint64     { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }
 
+// A window changes its format only when the feature level allows that.
 func TestWindowsAreCompactedFromTheirLevelOn(t *testing.T) {
-	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
-	alter(n, "order=key")
-	produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
-	ports := &n.Owner(id).Parts(id).Shard.Ports
-	view := olderView{ports.View()}
-	publish := func(view core.View) {
-		ports.View = func() core.View { return view }
-		if shardtest.Clustered() {
-			ports.Members.Publish(view)
+	for _, c := range []struct {
+		order string
+		level core.Level
+	}{{"key", core.LevelWindows}, {"key", core.LevelJobs}, {"none", core.LevelJobs}} {
+		n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
+		alter(n, "order="+c.order)
+		produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
+		ports := &n.Owner(id).Parts(id).Shard.Ports
+		newest := ports.View()
+		publish := func(level core.Level) {
+			view := olderView{newest, level}
+			ports.View = func() core.View { return view }
+			if shardtest.Clustered() {
+				ports.Members.Publish(view)
+			}
 		}
-	}
-	publish(view)
-	w := n.Worker(id, 1)
-	w.Lease(0)
-	if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
-		t.Fatalf("%d records have passed the first", passed)
-	}
-	publish(view.View)
-	if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
-		t.Fatalf("%d more have passed it since the upgrade is final", passed)
+		publish(core.LevelQueues)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
+			t.Fatalf("%v: %d records have passed the first", c, passed)
+		}
+		publish(c.level)
+		if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
+			t.Fatalf("%v: %d more have passed it since the upgrade is final", c, passed)
+		}
+		if sparse := n.Owner(id).Parts(id).Cursors.Table.Window("g").Sparse; sparse != (c.level == core.LevelJobs) {
+			t.Fatalf("%v: sparse is %v", c, sparse)
+		}
 	}
 }

@@ -51,7 +51,7 @@ func (m *Shard) RefreshSettings() {
 		for _, q := range p.list {
 			q.configure(m.settingsOf(q.name))
 			if upgraded {
-				q.enqueue() // a full window may be compacted now
+				q.enqueue() // a full window may be compacted or made sparse now
 			}
 		}
 	}

@@ -32,29 +32,7 @@ func alter(n *shardtest.Node, settings ...string) {
 // to the lowercase letter and the priority to 1.
 func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records string) {
 	n.T.Helper()
-	var b proto.BatchBuilder
-	if b.Reset(codec); strings.ContainsAny(records, "123AB") {
-		b.UseAttributes()
-	}
-	for _, c := range []byte(records) {
-		r := proto.Record{Timestamp: n.Clock.Wall / 1e6, Value: []byte("a value of some length")}
-		if c >= 'a' {
-			r.Key = []byte{c}
-		} else if c >= 'A' {
-			r.Key = []byte{c - 'A' + 'a'}
-			r.Headers = (&proto.Attributes{Priority: 1}).AppendHeaders(nil, nil)
-		} else if c != '.' {
-			r.Headers = (&proto.Attributes{Priority: c - '0'}).AppendHeaders(nil, nil)
-		}
-		if err := b.Append(&r); err != nil {
-			n.T.Fatal(err)
-		}
-	}
-	batch, err := b.Build()
-	if err != nil {
-		n.T.Fatal(err)
-	}
-	r := n.ProduceBatch(id, batch)
+	r := n.ProduceBatch(id, jobBatch(n, codec, records))
 	n.Send(&r)
 	if answers := n.Worker(id, 1).RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil {
 		n.T.Fatalf("%+v", answers)
@@ -97,4 +75,31 @@ func TestPauseOutlastsAPowerCut(t *testing.T) {
 	alter(n, "paused=false")
 	w.Lease(-1)
 	wantOffsets(t, "resumed", w.Credit(2), 2, 3)
+}
+
+// jobBatch returns the batch that produce stores.
+func jobBatch(n *shardtest.Node, codec proto.Codec, records string) proto.Batch {
+	var b proto.BatchBuilder
+	if b.Reset(codec); strings.ContainsAny(records, "123AB") {
+		b.UseAttributes()
+	}
+	for _, c := range []byte(records) {
+		r := proto.Record{Timestamp: n.Clock.Wall / 1e6, Value: []byte("a value of some length")}
+		if c >= 'a' {
+			r.Key = []byte{c}
+		} else if c >= 'A' {
+			r.Key = []byte{c - 'A' + 'a'}
+			r.Headers = (&proto.Attributes{Priority: 1}).AppendHeaders(nil, nil)
+		} else if c != '.' {
+			r.Headers = (&proto.Attributes{Priority: c - '0'}).AppendHeaders(nil, nil)
+		}
+		if err := b.Append(&r); err != nil {
+			n.T.Fatal(err)
+		}
+	}
+	batch, err := b.Build()
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	return batch
 }

@@ -232,14 +232,14 @@ func TestAllExpireAtOnce(t *testing.T) {
 	}
 }
 
-// Many messages that are delayed by a day fill the window but need little state. After a restart,
+// Many messages that are delayed by a day need little state. After a restart,
 // none is delivered early, and no acked one is redelivered.
 func TestManyDelayedByADay(t *testing.T) {
 	const count = 2_000
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "queue.window.max", fmt.Sprint(count), "retention.ms",
 		"unlimited").Partitions[0].ID
-	shardtest.ProduceN(n, id, 10, 500, 10)
+	shardtest.ProduceN(n, id, 4, 500, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	if got := len(w.Credit(2 * count)); got != count {
@@ -271,7 +271,7 @@ func TestManyDelayedByADay(t *testing.T) {
 	w.Credit(2 * count)
 	got := w.Wait(21*time.Hour + 50*time.Minute)
 	for _, d := range got {
-		if d.Offset != 0 && d.Offset < count { // 0 has finally failed, and the window advances
+		if d.Offset != 0 {
 			t.Fatalf("%v came early", d)
 		}
 	}

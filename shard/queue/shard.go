@@ -20,6 +20,8 @@ type Shard struct {
 	settingsEpoch uint64              // the metadata epoch of the groups' current settings
 	level         core.Level          // the feature level at that epoch
 
+	jobs int // unfinished jobs in all windows
+
 	Counts      progress.QueueCounts
 	DeadLetters DeadLetters
 }

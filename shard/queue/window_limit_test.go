@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// queue.window.max limits how far workers can run ahead of the oldest unsettled record.
+// queue.window.max limits the jobs in flight. A slow job takes one place, however many pass it.
 func TestQueueWindow(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 100, "queue.window.max", "20")
 	w := n.Worker(id, 1)
@@ -19,21 +19,17 @@ func TestQueueWindow(t *testing.T) {
 	shardtest.WantRecords(t, "a full window", w.Credit(50), shardtest.Records(1, 0, 20))
 	w.Ack(1, 1, 20)
 	w.RunUntilIdle()
-	shardtest.WantRecords(t, "the oldest holds it", w.NewDeliveries(), nil)
+	shardtest.WantRecords(t, "past the slow job", w.NewDeliveries(), shardtest.Records(1, 20, 39))
 	if d := w.Describe(); d.WindowRecords != 20 || d.WindowRecordsMax != 20 || d.Available != 0 ||
-		len(d.Blockers) != 1 || d.Blockers[0].MemberID != "m1" {
+		d.Blockers[0].Offset != 0 || d.Blockers[0].MemberID != "m1" {
 		t.Fatalf("%+v", d)
 	}
-	stands := progress.QueueStats{Group: "g", QueueCounts: progress.QueueCounts{Delivered: 20, Acked: 19},
-		Windows:     1,
-		WindowsFull: 1, Records: 20, Ready: 80, Leased: 1}
-	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != stands ||
+	want := progress.QueueStats{Group: "g", QueueCounts: progress.QueueCounts{Delivered: 39, Acked: 19},
+		Windows: 1, WindowsFull: 1, Records: 20, Ready: 61, Leased: 20}
+	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != want ||
 		s.QueueOthers != (progress.QueueStats{}) || s.Lags[0].Records != 100 {
 		t.Errorf("shown %+v, others %+v, lags %+v", s.Queues, s.QueueOthers, s.Lags)
 	}
-	w.Ack(1, 0, 1)
-	w.RunUntilIdle()
-	shardtest.WantRecords(t, "the next window", w.NewDeliveries(), shardtest.Records(1, 20, 40))
 }
 
 // Without a dead-letter topic, dead records don't block the window. They are listed until they are
@@ -117,12 +113,12 @@ func TestTrimSettles(t *testing.T) {
 	shardtest.WantRecords(t, "the rest", w.Credit(9), shardtest.Records(1, 15, 20))
 }
 
-// A message that is never acked blocks the window, and the group reports that. It does not block
+// A message that is never acked can fill the window, and the group reports that. It does not block
 // retention, which deletes the message and settles it.
 func TestUnackedRecordHoldsNoSpace(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "retention.bytes", "4MiB", "segment.bytes", "1MiB",
-		"max.message.bytes", "512KiB", "queue.window.max", "20").Partitions[0].ID
+		"max.message.bytes", "512KiB", "queue.window.max", "1").Partitions[0].ID
 	w := n.Worker(id, 1)
 	p := n.Machines[0].Parts(id)
 	w.Lease(0)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
 )
@@ -77,10 +78,10 @@ func NewNullDisk(t testing.TB, settings ...string) *NullDiskNode {
 }
 
 // SetBatch sets the batch that Produce sends.
-func (n *NullDiskNode) SetBatch(spec BatchSpec) {
-	batch := n.Node.Batch(spec)
-	n.Batch, n.crc = batch, batch.RecordsCRC()
-}
+func (n *NullDiskNode) SetBatch(spec BatchSpec) { n.UseBatch(n.Node.Batch(spec)) }
+
+// UseBatch is like SetBatch, for a batch that has been built.
+func (n *NullDiskNode) UseBatch(batch proto.Batch) { n.Batch, n.crc = batch, batch.RecordsCRC() }
 
 // Produce sends the batch.
 func (n *NullDiskNode) Produce() {

@@ -72,16 +72,40 @@ func (p *groupEntry) reset(offset int64) {
 	p.levels[0].Reset(offset)
 }
 
+func (p *groupEntry) makeSparse() {
+	for _, w := range p.levels {
+		w.Apply(&window.Op{Kind: window.MakeSparse}, 0)
+	}
+}
+
 // Queues is how many groups have a window.
 func (t *Table) Queues() int { return len(t.windows) }
 
-// QueueCapacity is how many more records the windows may hold.
-func (t *Table) QueueCapacity() int {
-	bytes := core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePositionsBytesMax
+// cursorBytesSpare is how much the cursors can still grow when the windows have taken all they may.
+const cursorBytesSpare = 1 << 20
+
+// queueBytesReserved returns the most that the windows can take without getting more records.
+func (t *Table) queueBytesReserved() int {
+	bytes := core.QueueTextBytesMax + core.QueuePositionsBytesMax
 	for p, w := range t.allWindows {
-		bytes -= queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.DeadRangeBytes()
+		bytes += queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.DeadRangeBytes()
 	}
-	return bytes / window.RecordBytes
+	return bytes
+}
+
+// QueueRoom returns how many more bytes of records the windows may hold. Growth is what entries that
+// are being written may add to the cursors.
+func (t *Table) QueueRoom(growth int) int {
+	limit := core.QueueBytesMax
+	if slices.ContainsFunc(t.windows, func(p *groupEntry) bool { return p.levels[0].Sparse }) {
+		limit = max(limit, core.ProgressBytesMax-t.bytes-growth-cursorBytesSpare)
+	}
+	return limit - t.queueBytesReserved()
+}
+
+// BytesMax returns the limit for Bytes.
+func (t *Table) BytesMax() int {
+	return min(core.CursorBytesMax, core.ProgressBytesMax-t.queueBytesReserved())
 }
 
 // QueueNames are the groups with a window, in ascending order.
@@ -113,7 +137,7 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 		table = entryBytes + len(group)
 	}
 	if p == nil || p.levels == nil {
-		windows = queueBytes + len(group) + window.New(0, 0).Bytes()
+		windows = queueBytes + len(group) + (&window.Window{Sparse: true}).Bytes()
 	}
 	return table, windows
 }
@@ -161,8 +185,12 @@ func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 // reset to another offset or deleted.
 func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Outcome {
 	state, known := t.Get(group)
-	if len(ops) > 0 && ops[0].Kind == window.Begin { // alone in its entry
-		return t.beginQueue(group, state, head, &ops[0])
+	if len(ops) > 0 && ops[0].Kind == window.Begin { // alone in its entry, or followed by MakeSparse
+		outcome := t.beginQueue(group, state, head, &ops[0])
+		if outcome == Done && len(ops) > 1 {
+			t.byGroup[group].makeSparse()
+		}
+		return outcome
 	}
 	p := t.byGroup[group]
 	if !known || p.levels == nil || head.Owner != p.Owner {
@@ -177,11 +205,13 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 		if op.Text != "" {
 			room = t.textCapacity()
 		}
-		if level := int(op.Level); level < len(p.levels) {
+		if level := int(op.Level); op.Kind == window.MakeSparse {
+			p.makeSparse()
+		} else if level < len(p.levels) {
 			p.levels[level].Apply(op, room)
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {
 			w := window.New(op.Base, op.Identity)
-			w.Since = op.Base
+			w.Since, w.Sparse = op.Base, p.levels[0].Sparse
 			t.addWindow(p, w, p.startEpoch)
 		}
 	}

@@ -1,5 +1,7 @@
 package window
 
+import "cmp"
+
 // gapMax is the largest gap of unclaimable records within one delivery. Reading past a few
 // records is cheaper than another delivery.
 const gapMax = 16
@@ -24,7 +26,7 @@ type ClaimLimits struct {
 	Records     int    // maximum number of records
 	Start       int64  // records in the window below this offset are passed over
 	End         int64  // end of the offsets that workers may see
-	WindowMax   int    // maximum records from low to high; lowering it evicts nothing
+	WindowMax   int    // maximum of Window.Records; lowering it evicts nothing
 	AttemptsMax uint16 // maximum deliveries per record; 0 means unlimited
 	Now         int64  // monotonic time, for per-key rate limits
 
@@ -41,7 +43,15 @@ type ClaimLimits struct {
 
 // isFinalAttempt reports whether the next delivery of a record with this many attempts is its last.
 func (limits *ClaimLimits) isFinalAttempt(attempts uint16) bool {
-	return limits.AttemptsMax > 0 && attempts+1 == limits.AttemptsMax
+	return int(attempts) == limits.finalAttempts()
+}
+
+// finalAttempts returns the attempt count of a record whose next delivery is its last.
+func (limits *ClaimLimits) finalAttempts() int {
+	if limits.AttemptsMax == 0 {
+		return AttemptsMax + 1
+	}
+	return int(limits.AttemptsMax) - 1
 }
 
 // Span describes a claim, which is a set of records reserved for one delivery. They lie in
@@ -56,7 +66,7 @@ type Span struct {
 // fits reports whether the window may grow by one record, so that the record at w.high can be
 // claimed.
 func (w *Window) fits(limits *ClaimLimits) bool {
-	return w.gate == nil && w.High() < limits.End && int(w.high-w.low) < limits.WindowMax
+	return w.gate == nil && w.High() < limits.End && w.Records() < limits.WindowMax
 }
 
 // startAt returns the first slot at or after i that the limits don't pass over.
@@ -64,7 +74,7 @@ func (w *Window) startAt(i slot, limits *ClaimLimits) slot {
 	if limits.Start == 0 {
 		return i
 	}
-	return max(i, min(w.slotOf(limits.Start), w.high))
+	return max(i, w.slotOf(limits.Start))
 }
 
 // hasReady reports whether the window has a ready record that the limits don't pass over.
@@ -81,10 +91,8 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 	if fits && !limits.isFinalAttempt(0) {
 		return true
 	}
-	for i := w.nextReady(w.startAt(w.first, limits)); i < w.high; i = w.nextReady(i + 1) {
-		if !limits.isFinalAttempt(w.at(i).attempts) {
-			return true
-		}
+	if w.nextReadyBelow(w.startAt(w.first, limits), limits.finalAttempts()) < w.high {
+		return true
 	}
 	return (fits || w.hasReady(limits)) && w.finalAttemptsLeft(limits) > 0
 }
@@ -96,8 +104,10 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 		return 0
 	}
 	least := AttemptsMax
-	for i := w.nextReady(w.startAt(w.first, limits)); i < w.high && least > 0; i = w.nextReady(i + 1) {
-		least = min(least, int(w.at(i).attempts))
+	for i := w.startAt(w.first, limits); least > 0; least = int(w.at(i).attempts) {
+		if i = w.nextReadyBelow(i, least); i == w.high {
+			break
+		}
 	}
 	return least
 }
@@ -105,9 +115,8 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 // finalAttemptsLeft returns how many more final-attempt records the holder may take.
 func (w *Window) finalAttemptsLeft(limits *ClaimLimits) int {
 	left := limits.FinalAttemptsMax
-	for i := w.low; i < w.high && w.byMark[leased]+w.byMark[settling] > 0; i++ {
-		if r := w.at(i); (r.mark == leased || r.mark == settling) && r.tag == limits.Holder &&
-			r.attempts >= limits.AttemptsMax {
+	for i := range w.all(classLeased) {
+		if r := w.at(i); r.tag == limits.Holder && r.attempts >= limits.AttemptsMax {
 			left--
 		}
 	}
@@ -118,6 +127,7 @@ func (w *Window) finalAttemptsLeft(limits *ClaimLimits) int {
 // records, that one read can cover. Records with no attempts left are appended to the exhausted
 // list instead, and the caller must fail them permanently.
 func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
+	w.tidy()
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}
 	w.first = w.nextReady(w.first)
@@ -137,8 +147,9 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 	}
 	from := w.startAt(w.claimFrom(limits), limits)
 	lowest := from == w.first
+	below := cmp.Or(limits.AttemptsBelow, AttemptsMax+1)
 	for i := from; s.Records < limits.Records; {
-		i = w.nextReady(i)
+		i = w.nextReadyBelow(i, below)
 		o := w.offsetOf(i)
 		if i == w.high {
 			if !w.fits(limits) || barred(0) {
@@ -147,7 +158,7 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 			if s.Records > 0 && o-s.Next > gapLimit {
 				break
 			}
-			w.extendTo(w.high + 1)
+			w.extendTo(o + 1)
 		}
 		if o >= limits.End { // raising the durability can hide previously leased records
 			break
@@ -156,9 +167,8 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 			break
 		}
 		r := w.at(i)
-		if barred(r.attempts) ||
-			limits.AttemptsBelow > 0 && int(r.attempts) >= limits.AttemptsBelow {
-			i++
+		if barred(r.attempts) {
+			below = int(r.attempts)
 			continue
 		}
 		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {
@@ -189,30 +199,30 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempts uint16) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {
-			base, attempts = w.offsetOf(i), r.attempts
-			for i++; i < to; i++ {
-				if r := w.at(i); r.mark != claimed || r.tag != tag || r.attempts != attempts {
+			base, attempts = r.offset, r.attempts
+			for end = base; i < to; i, end = i+1, end+1 {
+				if r := w.at(i); r.offset != end || r.mark != claimed || r.tag != tag || r.attempts != attempts {
 					break
 				}
 			}
-			return base, w.offsetOf(i), attempts
+			return base, end, attempts
 		}
 	}
 	return next, next, 0
 }
 
 // AttemptRun returns the end and attempt count of the run of records, starting at from, that have
-// the same attempt count.
+// the same attempt count. None of the records may be settled.
 func (w *Window) AttemptRun(from, next int64) (end int64, attempts uint16) {
 	i, to := w.slots(from, next)
 	if i >= to {
 		return next, 0
 	}
 	attempts = w.at(i).attempts
-	for i < to && w.at(i).attempts == attempts {
+	for i++; i < to && w.at(i).attempts == attempts; {
 		i++
 	}
-	return w.offsetOf(i), attempts
+	return w.at(i-1).offset + 1, attempts
 }
 
 // Unclaim releases a claim's records in [base, next) and returns their number.
@@ -246,13 +256,11 @@ func (w *Window) Close(tag uint32, base, next int64) (records int) {
 func (w *Window) Grant(tag uint32, base, next int64, holder uint32, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {
-			r.tag, r.at = holder, deadline
+			r.tag = holder
+			w.setDeadline(i, deadline)
 			w.set(i, r, Available, leased, false)
 			records++
 		}
-	}
-	if records > 0 {
-		w.leaseDue = min(w.leaseDue, deadline)
 	}
 	return records
 }

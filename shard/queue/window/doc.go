@@ -7,6 +7,9 @@
 //	------------+--------------------------------+---------------
 //	            |<--- a Window holds these ----->|
 //
+// A window keeps 24 bytes for each unsettled record (slot.go), so it can hold a million waiting
+// records (docs/adr/0088-waiting-jobs.md).
+//
 // Each record has a durable state. Only stored Ops change it, in log order, so a replay reaches the
 // same state. A record also has an in-memory mark, which shows who leases it and until when, or
 // that an op for it is being written. Only the code that set a mark may touch a marked record. A
@@ -29,6 +32,7 @@
 //	9, 10                                                     none; the circuit breaker opened (9) or closed (10)
 //	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
 //	12 hold      attempts uvarint                             held until a transaction ends (held.go)
+//	13 sparse                                                 none; settled records take no room from now on
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

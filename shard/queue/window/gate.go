@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
 // hold is the reason why the gate keeps a record from being delivered. It is independent of the
@@ -13,18 +14,23 @@ type hold uint8
 const (
 	unread     hold = iota // the record's key and priority level are not known yet
 	open                   // not blocked
-	keyBlocked             // earlier records with the same key have not ended
+	keyBlocked             // it is in key.waiting
 	throttled              // the key has reached its rate limit
 	lockedOut              // records of other priority levels hold the key's lock
 )
 
 // gated is the gate's state for one record.
 type gated struct {
-	key            *key // nil if the record has no key or has ended
-	previous, next slot // links in the key's list of waiting records
-	hold           hold
-	ready          bool // claimable according to its state and mark
-	locked         bool // holds its key's lock
+	hold   hold
+	ready  bool // claimable according to its state and mark
+	locked bool // holds its key's lock
+	fresh  bool // counted in key.fresh
+}
+
+// gatedBlock is the gate's state for the records of a block.
+type gatedBlock struct {
+	records [blockSlots]gated
+	keys    [blockSlots]*key // nil if the record has no key or has ended
 }
 
 // KeyLimits are the limits that apply to each key in a window.
@@ -43,8 +49,9 @@ var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 //
 // Invariant: a record is unread if and only if its slot is at or after gate.admitted.
 type gate struct {
-	ring        []gated // parallel to the window's ring
 	admitted    slot
+	unadmitted  int      // unread records that are otherwise ready
+	refunded    bool     // a throttled key has had a token returned since the last unthrottle
 	settled     int      // records settled since the last compaction
 	locks       KeyLocks // nil with a single level or without a limit
 	waiting     int      // records blocked by their key
@@ -54,21 +61,27 @@ type gate struct {
 	keys
 }
 
-func (g *gate) at(i slot) *gated { return &g.ring[int(i)&(len(g.ring)-1)] }
+func (w *Window) gated(i slot) *gated { return &w.block(i).gated.records[uint(i)%blockSlots] }
+
+func (w *Window) key(i slot) **key { return &w.block(i).gated.keys[uint(i)%blockSlots] }
 
 // Gate installs a new gate, replacing any existing one. No record can be claimed until it is
 // admitted. Windows that share locks must be gated and ungated together.
 func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.Ungate()
-	g := &gate{ring: make([]gated, len(w.ring)), admitted: w.low, due: never,
+	g := &gate{admitted: w.low, unadmitted: w.readyCount, due: never,
 		settled: w.byState[Settled], locks: locks,
-		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active}}
+		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active, freshMax: freshMin}}
 	if limits.Rate != core.RateUnlimited {
 		g.interval = limits.Rate.Interval()
 		g.firstDue = now + min(g.interval, int64(time.Second))
+		g.freshMax = freshMin + int16(min(int64(limit.Burst)/g.interval, gatedGapMax))
 	}
-	for i := w.nextReady(w.low); i < w.high; i = w.nextReady(i + 1) {
-		g.at(i).ready = true
+	for i := w.low; i < w.high; i = w.blockEnd(i) {
+		w.block(i).gated = new(gatedBlock)
+	}
+	for i := range w.all(classReady) {
+		w.gated(i).ready = true
 		w.setReady(i, false)
 	}
 	w.gate = g
@@ -77,7 +90,10 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 // Ungate removes the gate, if there is one.
 func (w *Window) Ungate() {
 	for i := w.low; i < w.high && w.gate != nil; i++ {
-		w.setReady(i, w.gate.at(i).ready)
+		w.setReady(i, w.gated(i).ready)
+	}
+	for i := range w.blocks {
+		w.blocks[i].gated, w.blocks[i].bits[classThrottled] = nil, 0
 	}
 	w.gate = nil
 }
@@ -88,16 +104,11 @@ func (w *Window) Unread() int64 { return w.offsetOf(w.unread()) }
 func (w *Window) unread() slot { return max(w.gate.admitted, w.low) }
 
 // Unadmitted returns the number of available records that are only waiting to be read.
-func (w *Window) Unadmitted() (records int) {
+func (w *Window) Unadmitted() int {
 	if w.gate == nil {
 		return 0
 	}
-	for i := w.unread(); i < w.high; i++ {
-		if w.gate.at(i).ready {
-			records++
-		}
-	}
-	return records
+	return w.gate.unadmitted
 }
 
 // KeyWaiting returns the number of records blocked by their key.
@@ -116,7 +127,7 @@ func (w *Window) Admit(hash uint64, now int64) {
 		return
 	}
 	w.joinKey(i, w.gate.find(hash, now))
-	if (r.attempts > 0 || r.state == Delayed || r.mark != free) && w.gate.at(i).hold == open {
+	if (r.attempts > 0 || r.state == Delayed || r.mark != free) && w.gated(i).hold == open {
 		w.lock(i) // it held the lock before this gate was installed
 	}
 }
@@ -135,33 +146,43 @@ func (w *Window) Exclude() bool {
 }
 
 func (w *Window) read() (slot, *record) {
+	w.tidy()
 	i := w.unread()
 	w.gate.admitted = i + 1
-	w.extendTo(i + 1)
+	w.extendTo(w.offsetOf(i) + 1)
 	return i, w.at(i)
 }
 
 func (w *Window) setHold(i slot, h hold) {
-	s := w.gate.at(i)
-	if s.hold > open {
+	s := w.gated(i)
+	if s.hold == unread && s.ready {
+		w.gate.unadmitted--
+	} else if s.hold > open {
 		w.gate.waiting--
 	}
 	if s.hold = h; h > open {
 		w.gate.waiting++
 	}
+	w.block(i).put(classThrottled, i, h == throttled)
 	w.setReady(i, s.ready && h == open)
 }
 
 // setGated updates the gate when Window.set changes a record. It returns whether the record was
 // ready before the call, regardless of whether the gate was blocking it.
 func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
-	s := w.gate.at(i)
-	was, s.ready = s.ready, ready
+	s := w.gated(i)
+	switch was, s.ready = s.ready, ready; {
+	case s.hold != unread || was == ready:
+	case ready:
+		w.gate.unadmitted++
+	default:
+		w.gate.unadmitted--
+	}
 	w.setReady(i, ready && s.hold == open)
 	if state == Settled {
 		w.gate.settled++
 	}
-	if s.key != nil && state.ended() {
+	if state.ended() && *w.key(i) != nil {
 		w.leaveKey(i)
 	}
 	return was
@@ -195,13 +216,4 @@ func (g *gate) claimed(s Span, lowest bool, now int64) {
 		g.gatherUntil = now + gatherTime
 	}
 	g.frontier = max(g.frontier, s.Next)
-}
-
-// grow resizes the gate's ring to match the window's.
-func (g *gate) grow(size int, low, high slot) {
-	was := *g
-	g.ring = make([]gated, size)
-	for i := low; i < high; i++ {
-		*g.at(i) = *was.at(i)
-	}
 }

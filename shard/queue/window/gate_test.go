@@ -21,6 +21,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 		gate(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"gate":    gate,
+			"sparse":  func(*rapid.T) { w.Apply(&Op{Kind: MakeSparse}, 0) },
 			"rest":    func(*rapid.T) { w.Shrink() },
 			"compact": func(*rapid.T) { w.Apply(&Op{Kind: Compact}, 0) },
 			"admit": func(t *rapid.T) {
@@ -47,8 +48,8 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 							want, waiting = false, waiting+1
 						}
 					}
-					if got := w.nextReady(w.slotOf(o)) == w.slotOf(o); got != want {
-						t.Fatalf("record %d can be claimed: %v", o, got)
+					if i, ok := w.lookup(o); (ok && w.is(classReady, i)) != want {
+						t.Fatalf("record %d can be claimed: %v", o, !want)
 					}
 				}
 				if w.KeyWaiting() != waiting {

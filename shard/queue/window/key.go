@@ -1,13 +1,15 @@
 package window
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
-// noRecord ends a list of records.
-const noRecord = -1
+// freshMin is how many of a key's records wait for its first tokens, in addition to those that a burst
+// may take. The rest of a backlog stays in key.waiting, where it costs no time.
+const freshMin = 16
 
 // sweepFactor is how much the key map may grow before idle keys are evicted. Deleting each key with
 // its last record would cost an extra CPU cache miss, and most keys recur.
@@ -18,15 +20,16 @@ const sweepFactor = 4
 const idleKeysMax = 100_000
 
 // key tracks the records in a window that share a key hash and have not ended. The earliest are
-// active. The rest wait in a list linked through the gate's ring.
+// active, and the rest wait.
 //
-// Invariant: no record waits while fewer than activeMax are active.
+// Invariant: no record waits while another may become active.
 type key struct {
-	hash        uint64
-	active      int
-	first, last slot // ends of the waiting list
-	bucket      limit.Bucket
-	throttled   bool // records are waiting for a token, which later records must not take
+	hash      uint64
+	bucket    limit.Bucket
+	waiting   *offsetQueue // nil until it is needed; may have records that have ended since
+	active    int32
+	fresh     int16 // active records that have yet to get their first token
+	throttled bool  // records are waiting for a token, which later records must not take
 }
 
 // keys holds the state of three kinds of keys: those with records in the window, those still needed
@@ -36,6 +39,7 @@ type keys struct {
 	spare     []*key
 	sweepAt   int // key count at which find evicts idle keys
 	activeMax int
+	freshMax  int16
 	interval  int64 // time between claims of a key; 0 without a rate limit
 	// firstDue is when a new key gets its first rate limit token. It has to wait because it may
 	// have used a token just before the gate was installed. The wait is capped at a second, so that
@@ -56,7 +60,7 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	} else {
 		k = new(key)
 	}
-	*k = key{hash: hash, first: noRecord, last: noRecord, bucket: limit.Bucket{Due: ks.firstDue}}
+	*k = key{hash: hash, waiting: k.waiting, bucket: limit.Bucket{Due: ks.firstDue}}
 	ks.byHash[hash] = k
 	return k
 }
@@ -68,7 +72,7 @@ func (ks *keys) sweep(now int64) {
 	for kept := ks.interval / 2; idle > idleKeysMax && ks.interval > int64(time.Second); kept /= 2 {
 		idle = ks.forgetIdle(now + int64(limit.Burst) + ks.interval - kept)
 	}
-	ks.sweepAt = min(sweepFactor*len(ks.byHash), len(ks.byHash)+3*idleKeysMax) + ringMin
+	ks.sweepAt = min(sweepFactor*len(ks.byHash), len(ks.byHash)+3*idleKeysMax) + blockSlots
 }
 
 // forgetIdle evicts the idle keys whose buckets are full at the given time, and returns the number
@@ -89,74 +93,54 @@ func (ks *keys) forgetIdle(at int64) (left int) {
 
 // joinKey adds a record as the newest of its key.
 func (w *Window) joinKey(i slot, k *key) {
-	g, s := w.gate, w.gate.at(i)
-	if s.key = k; k.active < g.activeMax {
-		k.active++
-		w.setHold(i, open)
+	if *w.key(i) = k; w.gate.mayActivate(k) {
+		w.activate(i, k)
 		return
 	}
-	w.link(i)
-}
-
-// link appends a record to its key's waiting list.
-func (w *Window) link(i slot) {
-	g, s := w.gate, w.gate.at(i)
-	k := s.key
-	if s.previous, s.next = k.last, noRecord; k.last == noRecord {
-		k.first = i
-	} else {
-		g.at(k.last).next = i
+	if k.waiting == nil {
+		k.waiting = new(offsetQueue)
 	}
-	k.last = i
+	k.waiting.push(w.offsetOf(i))
 	w.setHold(i, keyBlocked)
 }
 
-// relink rebuilds the waiting lists after records have moved to different slots.
-func (w *Window) relink() {
-	for i := w.low; i < w.high; i++ {
-		if s := w.gate.at(i); s.hold == keyBlocked {
-			s.key.last = noRecord
-		}
+func (g *gate) mayActivate(k *key) bool { return int(k.active) < g.activeMax && k.fresh < g.freshMax }
+
+func (w *Window) activate(i slot, k *key) {
+	k.active++
+	if s := w.gated(i); w.gate.interval > 0 && s.ready && w.at(i).attempts == 0 {
+		s.fresh = true
+		k.fresh++
 	}
-	for i := w.low; i < w.high; i++ {
-		if w.gate.at(i).hold == keyBlocked {
-			w.link(i)
+	w.setHold(i, open)
+}
+
+// activateWaiting activates as many of a key's waiting records as its limits allow. The record at i
+// has just ended or taken a token.
+func (w *Window) activateWaiting(i slot, k *key) {
+	if s := w.gated(i); s.fresh {
+		s.fresh = false
+		k.fresh--
+	}
+	for !k.waiting.empty() && w.gate.mayActivate(k) {
+		if next, ok := w.lookup(k.waiting.pop()); ok && w.gated(next).hold == keyBlocked {
+			w.activate(next, k)
 		}
 	}
 }
 
-// leaveKey removes an ended record from its key and activates the next waiting record.
+// leaveKey removes an ended record from its key.
 func (w *Window) leaveKey(i slot) {
-	s := w.gate.at(i)
+	s, k := w.gated(i), *w.key(i)
 	if s.locked || s.hold == lockedOut {
 		w.unlock(i)
 	}
-	switch k := s.key; {
-	case s.hold == keyBlocked: // it was trimmed, or leased before the gate was installed
-		w.unlink(i)
-	case k.first != noRecord:
-		w.unlink(k.first)
-	default:
+	if s.hold != keyBlocked { // otherwise it was trimmed, or leased before the gate was installed
 		k.active--
 	}
-	s.key = nil
+	*w.key(i) = nil
 	w.setHold(i, open)
-}
-
-// unlink removes a record from its key's waiting list.
-func (w *Window) unlink(i slot) {
-	g, s := w.gate, w.gate.at(i)
-	if s.previous == noRecord {
-		s.key.first = s.next
-	} else {
-		g.at(s.previous).next = s.next
-	}
-	if s.next == noRecord {
-		s.key.last = s.previous
-	} else {
-		g.at(s.next).previous = s.previous
-	}
-	w.setHold(i, open)
+	w.activateWaiting(i, k)
 }
 
 // ratedKey returns a record's key, or nil if there is no per-key rate limit.
@@ -164,7 +148,7 @@ func (w *Window) ratedKey(i slot) *key {
 	if w.gate == nil || w.gate.interval == 0 {
 		return nil
 	}
-	return w.gate.at(i).key
+	return *w.key(i)
 }
 
 // keyAllows reports whether the per-key limits let a record be delivered now. If not, it blocks the
@@ -178,11 +162,13 @@ func (w *Window) keyAllows(i slot, now int64) bool {
 // returns false.
 func (w *Window) takeToken(i slot, k *key, now int64) bool {
 	if k.throttled = k.throttled || k.bucket.Due > now; k.throttled {
-		w.gate.due = min(w.gate.due, k.bucket.Due)
+		b := w.block(i)
+		w.gate.due, b.throttleDue = min(w.gate.due, k.bucket.Due), min(b.throttleDue, k.bucket.Due)
 		w.setHold(i, throttled)
 		return false
 	}
 	k.bucket.Take(now, w.gate.interval, 1)
+	w.activateWaiting(i, k)
 	return true
 }
 
@@ -190,7 +176,7 @@ func (w *Window) takeToken(i slot, k *key, now int64) bool {
 func (w *Window) refundToken(i slot) {
 	if k := w.ratedKey(i); k != nil {
 		k.bucket.Refund(w.gate.interval, 1)
-		w.gate.due = min(w.gate.due, k.bucket.Due)
+		w.gate.due, w.gate.refunded = min(w.gate.due, k.bucket.Due), w.gate.refunded || k.throttled
 	}
 }
 
@@ -198,14 +184,21 @@ func (w *Window) refundToken(i slot) {
 func (w *Window) unthrottle(now int64) {
 	g := w.gate
 	g.due = never
-	for i := w.low; i < w.high; i++ {
-		switch s := g.at(i); {
-		case s.hold != throttled:
-		case s.key.bucket.Due > now:
-			g.due = min(g.due, s.key.bucket.Due)
-		default:
-			s.key.throttled = false
-			w.setHold(i, open)
+	for i := w.low; i < w.high; i = w.blockEnd(i) {
+		b := w.block(i)
+		if g.refunded || b.throttleDue <= now {
+			b.throttleDue = never
+			for word := b.bits[classThrottled]; word != 0; word &= word - 1 {
+				j := i - i%blockSlots + slot(bits.TrailingZeros64(word))
+				if k := *w.key(j); k.bucket.Due > now {
+					b.throttleDue = min(b.throttleDue, k.bucket.Due)
+				} else {
+					k.throttled = false
+					w.setHold(j, open)
+				}
+			}
 		}
+		g.due = min(g.due, b.throttleDue)
 	}
+	g.refunded = false
 }

@@ -80,7 +80,7 @@ func (e *lastErrors) append(b []byte) []byte {
 
 func (w *Window) readLastErrors(r *reader) {
 	offset := int64(0)
-	for n := r.uvarint(uint64(w.Records())); n > 0 && r.err == nil; n-- {
+	for n := r.uvarint(uint64(w.Size())); n > 0 && r.err == nil; n-- {
 		offset += int64(r.uvarint(uint64(w.High() - offset)))
 		if _, text := r.reason(); w.Pending(offset) && w.at(w.slotOf(offset)).attempts > 0 {
 			w.errors.put(offset, text, core.QueueTextBytesMax)

@@ -16,7 +16,8 @@ const NoHolder = 0
 func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, end int64) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if w.isLeasedTo(i, holder, attempts) {
-			for base = w.offsetOf(i); i < to && w.isLeasedTo(i, holder, attempts); i++ {
+			base = w.offsetOf(i)
+			for end = base; i < to && w.at(i).offset == end && w.isLeasedTo(i, holder, attempts); i, end = i+1, end+1 {
 				r := w.at(i)
 				if holder == NoHolder {
 					// If the write of this outcome is lost, the record becomes available
@@ -25,7 +26,7 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 				}
 				w.set(i, r, Available, settling, false)
 			}
-			return base, w.offsetOf(i)
+			return base, end
 		}
 	}
 	return next, next
@@ -34,7 +35,7 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 // TakeAll is like Take, for all records that a holder has leased. It passes every record to the
 // each callback.
 func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)) {
-	for i := w.low; i < w.high && w.byMark[leased] > 0; i++ {
+	for i := range w.all(classLeased) {
 		if r := w.at(i); r.mark == leased && r.tag == holder {
 			w.set(i, r, Available, settling, false)
 			each(w.offsetOf(i), r.attempts)
@@ -72,12 +73,10 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 			continue
 		}
 		r := w.at(i)
-		r.tag, r.at = holder, deadline
+		r.tag = holder
+		w.setDeadline(i, deadline)
 		w.set(i, r, Available, leased, false)
 		records++
-	}
-	if records > 0 {
-		w.leaseDue = min(w.leaseDue, deadline)
 	}
 	return records
 }
@@ -86,12 +85,9 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if w.isLeasedTo(i, holder, attempts) {
-			w.at(i).at = deadline
+			w.setDeadline(i, deadline)
 			records++
 		}
-	}
-	if records > 0 {
-		w.leaseDue = min(w.leaseDue, deadline)
 	}
 	return records
 }
@@ -106,10 +102,11 @@ func (w *Window) TakeDead(from, next int64) (base, end int64) {
 	}
 	for i, to := w.slots(from, next); i < to; i++ {
 		if w.isDead(i) {
-			for base = w.offsetOf(i); i < to && w.isDead(i); i++ {
+			base = w.offsetOf(i)
+			for end = base; i < to && w.at(i).offset == end && w.isDead(i); i, end = i+1, end+1 {
 				w.set(i, w.at(i), Dead, closing, false)
 			}
-			return base, w.offsetOf(i)
+			return base, end
 		}
 	}
 	return next, next
@@ -137,7 +134,7 @@ func (w *Window) InheritLeases(old *Window, end int64) {
 				m = backingOff
 			}
 			w.set(at, r, Available, m, false)
-			w.leaseDue = min(w.leaseDue, r.at)
+			w.setDeadline(at, r.at)
 		}
 	}
 }
@@ -150,10 +147,7 @@ type BackoffFunc func(attempts uint16) int64
 // returns with an outcome, and are then ended by Expire.
 func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc,
 	grace int64) {
-	if w.byMark[leased] == 0 {
-		return
-	}
-	for i := w.low; i < w.high; i++ {
+	for i := range w.all(classLeased) {
 		r := w.at(i)
 		if r.mark != leased || r.tag != holder {
 			continue
@@ -173,9 +167,9 @@ func (w *Window) backOff(i slot, r *record, now, wait int64) {
 		w.set(i, r, Available, free, true)
 		return
 	}
-	r.at, r.tag = now+wait, NoHolder
+	r.tag = NoHolder
 	w.set(i, r, Available, backingOff, false)
-	w.leaseDue = min(w.leaseDue, r.at)
+	w.setDeadline(i, now+wait)
 }
 
 // ShortenBackoffs caps the backoff of lost leases in [from, next). The latest callback returns the
@@ -184,8 +178,7 @@ func (w *Window) backOff(i slot, r *record, now, wait int64) {
 func (w *Window) ShortenBackoffs(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
 	for i, to := w.slots(from, next); i < to && w.byMark[backingOff] > 0; i++ {
 		if r := w.at(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
-			r.at = min(r.at, latest(w.offsetOf(i)))
-			w.leaseDue = min(w.leaseDue, r.at)
+			w.setDeadline(i, min(r.at, latest(r.offset)))
 		}
 	}
 }
@@ -211,11 +204,24 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 		return e
 	}
 	w.leaseDue, w.delayDue = never, never
-	for i := w.low; i < w.high; i++ {
+	for i := w.low; i < w.high; i = w.blockEnd(i) {
+		b := w.block(i)
+		if now >= b.leaseDue || wall >= b.delayDue {
+			b.leaseDue, b.delayDue = never, never
+			w.expireBlock(i, &e, now, wall, attemptsMax, backoff)
+		}
+		w.leaseDue, w.delayDue = min(w.leaseDue, b.leaseDue), min(w.delayDue, b.delayDue)
+	}
+	return e
+}
+
+// expireBlock is Expire for the slots from i to the end of its block.
+func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax uint16, backoff BackoffFunc) {
+	for end := w.blockEnd(i); i < end; i++ {
 		r := w.at(i)
 		switch {
 		case (r.mark == leased || r.mark == backingOff) && r.at > now:
-			w.leaseDue = min(w.leaseDue, r.at)
+			w.setDeadline(i, r.at)
 		case r.mark == leased:
 			e.TimedOut++
 			if attemptsMax > 0 && r.attempts >= attemptsMax {
@@ -234,10 +240,9 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 		case r.state == Delayed && r.mark == free && (r.at <= wall || r.at-wall > delayMax):
 			w.set(i, r, Delayed, free, true)
 		case r.state == Delayed && r.mark == free:
-			w.delayDue = min(w.delayDue, r.at)
+			w.setDelay(i, r.at)
 		}
 	}
-	return e
 }
 
 // Recover prepares a window recovered at startup. The next Expire checks every delay, because the
@@ -246,12 +251,9 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 func (w *Window) Recover(now int64, backoff BackoffFunc) {
 	for i := w.low; i < w.high; i++ {
 		if r := w.at(i); r.mark == free && r.state == Available && r.attempts > 0 {
-			if wait := backoff(r.attempts); wait > 0 {
-				r.at, r.tag = now+wait, NoHolder
-				w.set(i, r, Available, backingOff, false)
-				w.leaseDue = min(w.leaseDue, r.at)
-			}
+			w.backOff(i, r, now, backoff(r.attempts))
 		}
+		w.block(i).delayDue = 0
 	}
 	if w.byState[Delayed] > 0 {
 		w.delayDue = 0

@@ -23,25 +23,25 @@ type waiter struct {
 // returns true if the record now holds the lock or needs none. Otherwise it queues the record for
 // the lock.
 func (w *Window) lock(i slot) bool {
-	g, s := w.gate, w.gate.at(i)
-	if g.locks == nil || s.key == nil || s.locked {
+	g, s, k := w.gate, w.gated(i), *w.key(i)
+	if g.locks == nil || k == nil || s.locked {
 		return true
 	}
-	l := g.locks[s.key.hash]
+	l := g.locks[k.hash]
 	if s.locked = l.holders < g.activeMax; s.locked {
 		l.holders++
 	} else {
 		l.waiters = append(l.waiters, waiter{w, w.offsetOf(i)})
 		w.setHold(i, lockedOut)
 	}
-	g.locks[s.key.hash] = l
+	g.locks[k.hash] = l
 	return s.locked
 }
 
 // unlock releases an ended record's key lock, or removes the record from the waiters.
 func (w *Window) unlock(i slot) {
-	g, s := w.gate, w.gate.at(i)
-	l := g.locks[s.key.hash]
+	g, s, k := w.gate, w.gated(i), *w.key(i)
+	l := g.locks[k.hash]
 	switch {
 	case !s.locked:
 		n := slices.Index(l.waiters, waiter{w, w.offsetOf(i)})
@@ -49,12 +49,12 @@ func (w *Window) unlock(i slot) {
 	case len(l.waiters) > 0:
 		other := l.waiters[0].window
 		next := other.slotOf(l.waiters[0].offset)
-		other.gate.at(next).locked, l.waiters = true, l.waiters[1:]
+		other.gated(next).locked, l.waiters = true, l.waiters[1:]
 		other.setHold(next, open)
 	default:
 		l.holders--
 	}
-	if g.locks[s.key.hash] = l; l.holders == 0 {
-		delete(g.locks, s.key.hash)
+	if g.locks[k.hash] = l; l.holders == 0 {
+		delete(g.locks, k.hash)
 	}
 }

@@ -23,8 +23,14 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 		r := w.at(o)
 		byState[r.state]++
 		byMark[r.mark]++
-		slot := uint64(o) & uint64(len(w.ring)-1)
-		is := w.ready[slot/64]>>(slot%64)&1 != 0
+		is, b := w.is(classReady, o), w.block(o)
+		if w.is(classLeased, o) != (r.mark == leased || r.mark == settling) ||
+			w.is(classSettled, o) != (r.state == Settled) || is && r.attempts < b.attempts ||
+			(r.mark == leased || r.mark == backingOff) && r.at < max(b.leaseDue, w.leaseDue) ||
+			w.isDelayed(o, r) && r.at < max(b.delayDue, w.delayDue) ||
+			r.offset >= w.offsetOf(o+1) || w.slotOf(r.offset) != o {
+			t.Fatalf("record %+v contradicts its block %+v", *r, *b)
+		}
 		if is {
 			ready++
 			lowest = min(lowest, o)
@@ -49,8 +55,8 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 		text += int(p.next-p.base) * len(w.causes.list[p.tag].text)
 	}
 	bits := 0
-	for _, word := range w.ready {
-		for ; word != 0; word &= word - 1 {
+	for _, b := range w.blocks {
+		for word := b.bits[classReady]; word != 0; word &= word - 1 {
 			bits++
 		}
 	}
@@ -70,6 +76,21 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 		t.Fatalf("a snapshot of %d bytes, and %d are reckoned", len(w.AppendSnapshot(nil)),
 			w.Bytes())
 	}
+}
+
+// get returns the record at an offset, whether or not it has a slot.
+func (w *Window) get(offset int64) (record, durable) {
+	if i, ok := w.lookup(offset); ok {
+		return *w.at(i), w.durable(i)
+	} else if offset < w.High() {
+		return record{state: Settled}, durable{state: Settled}
+	}
+	return record{}, durable{}
+}
+
+func (w *Window) record(offset int64) record {
+	r, _ := w.get(offset)
+	return r
 }
 
 // plain is a simple model of a window: a list of each record's state.
@@ -370,7 +391,7 @@ func TestQueueModel(t *testing.T) {
 				}
 				r.w.Resume(holder, attempts, from, next, r.now+100)
 				for o := max(from, r.w.Low()); o < min(next, r.w.High()); o++ {
-					if w := r.w.at(r.w.slotOf(o)); w.mark == leased && w.tag == holder && !had[o] {
+					if w := r.w.record(o); w.mark == leased && w.tag == holder && !had[o] {
 						if w.attempts != attempts {
 							t.Fatalf("record %d is resumed in attempt %d, and was delivered %d times",
 								o, attempts, w.attempts)
@@ -383,7 +404,7 @@ func TestQueueModel(t *testing.T) {
 				from, next := range2(t)
 				r.w.Extend(2, 1, from, next, r.now+200)
 				for o := from; o < next; o++ {
-					if r.held[o] == 2 && r.w.at(r.w.slotOf(o)).attempts == 1 {
+					if r.held[o] == 2 && r.w.record(o).attempts == 1 {
 						r.until[o] = r.now + 200
 					}
 				}
@@ -412,7 +433,7 @@ func TestQueueModel(t *testing.T) {
 				over := e.TimedOut
 				before := len(r.held)
 				r.forget(func(o int64) bool {
-					return o < r.w.Low() || o >= r.w.High() || r.w.at(r.w.slotOf(o)).mark != leased
+					return o < r.w.Low() || o >= r.w.High() || r.w.record(o).mark != leased
 				})
 				for o := range r.held {
 					if r.until[o] <= r.now {
@@ -431,6 +452,7 @@ func TestQueueModel(t *testing.T) {
 				r.ops = Add(r.ops, Op{Kind: Settle, Base: 0, Next: to})
 			},
 			"compact": func(*rapid.T) { r.ops = Add(r.ops, Op{Kind: Compact}) },
+			"sparse":  func(*rapid.T) { r.ops = Add(r.ops, Op{Kind: MakeSparse}) },
 			"breaker": func(t *rapid.T) {
 				kind := rapid.SampledFrom([]OpKind{OpenBreaker, CloseBreaker}).Draw(t, "op")
 				r.ops = Add(r.ops, Op{Kind: kind})
@@ -440,7 +462,7 @@ func TestQueueModel(t *testing.T) {
 				r.durable(t, rapid.IntRange(0, len(r.frames)).Draw(t, "frames"))
 				// Trimmed records are no longer leased.
 				r.forget(func(o int64) bool {
-					return o < r.w.Low() || r.w.at(r.w.slotOf(o)).state == Settled
+					return o < r.w.Low() || r.w.record(o).state == Settled
 				})
 			},
 			"lose": func(t *rapid.T) {
@@ -449,12 +471,12 @@ func TestQueueModel(t *testing.T) {
 				r.w.InheritLeases(old, r.end)
 				r.frames, r.ops, r.flights = nil, nil, nil
 				for o, holder := range r.held {
-					if w := r.w.at(r.w.slotOf(o)); w.mark != leased || w.tag != holder {
+					if w := r.w.record(o); w.mark != leased || w.tag != holder {
 						t.Fatalf("record %d is no longer leased to %d", o, holder)
 					}
 				}
 				for o := r.w.Low(); o < r.w.High(); o++ { // lost outcomes return to their holders
-					if w := r.w.at(r.w.slotOf(o)); w.mark == leased {
+					if w := r.w.record(o); w.mark == leased {
 						r.held[o], r.until[o], r.given[o] = w.tag, w.at, int(w.attempts)
 					}
 				}
@@ -473,11 +495,7 @@ func TestQueueModel(t *testing.T) {
 					t.Fatalf("low %d, by the list %d", r.w.Low(), r.plain.low)
 				}
 				for o := r.w.Low(); o < max(r.w.High(), r.end); o++ {
-					got := durable{}
-					if o < r.w.High() {
-						got = r.w.durable(r.w.slotOf(o))
-					}
-					if got != r.plain.known[o] {
+					if _, got := r.w.get(o); got != r.plain.known[o] {
 						t.Fatalf("record %d is %+v, by the list %+v", o, got, r.plain.known[o])
 					}
 				}

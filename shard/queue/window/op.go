@@ -38,6 +38,8 @@ const (
 	Fail OpKind = 11
 	// Hold acknowledges records in a transaction. It needs core.LevelTransactions.
 	Hold OpKind = 12
+	// MakeSparse applies to all of a group's windows, present and future. It needs core.LevelJobs.
+	MakeSparse OpKind = 13
 )
 
 // kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
@@ -258,7 +260,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Hold:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse:
 		case Retry, Fail:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 			if op.Time = r.time(); op.Kind == Fail {

@@ -12,28 +12,21 @@ type DyingRecord struct {
 // AppendDying appends to list the records that are being dead-lettered, in the order of their
 // sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
 func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
-	w.forgetNotDying()
-	for i := 0; i < w.dying.Len() && len(list) < limit; i++ {
-		o := *w.dying.At(i)
-		if !w.isDying(o) || uint64(w.at(w.slotOf(o)).at) < number {
+	for rest, passed := w.dying, true; !rest.empty() && len(list) < limit; {
+		i, ok := w.lookup(rest.pop())
+		if !ok || w.at(i).state != Dying {
+			if passed {
+				w.dying = rest
+			}
 			continue
 		}
-		r := w.at(w.slotOf(o))
-		reason, text := w.causes.of(r)
-		list = append(list, DyingRecord{o, uint64(r.at), r.attempts, reason, text})
+		passed = false
+		if r := w.at(i); uint64(r.at) >= number {
+			reason, text := w.causes.of(r)
+			list = append(list, DyingRecord{r.offset, uint64(r.at), r.attempts, reason, text})
+		}
 	}
 	return list
-}
-
-func (w *Window) isDying(o int64) bool { return o >= w.Low() && w.at(w.slotOf(o)).state == Dying }
-
-func (w *Window) forgetNotDying() {
-	for w.dying.Len() > 0 {
-		if w.isDying(*w.dying.Front()) {
-			return
-		}
-		w.dying.Pop()
-	}
 }
 
 // RecordInfo describes one record.
@@ -64,7 +57,7 @@ func (l RecordInfo) Retrying() bool { return l.State == Delayed }
 func (w *Window) Blocker(from int64) (RecordInfo, bool) { return w.Find(from, nil) }
 
 // Find is like Blocker, but returns only a record that the filter accepts. A nil filter accepts
-// all.
+// all. The filter must not depend on Reason or Text.
 func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool) {
 	for i := range w.deadRanges {
 		if p := &w.deadRanges[i]; p.next > from {
@@ -78,6 +71,9 @@ func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool
 	for i := w.slotOf(from); i < w.high; i++ {
 		if r := w.at(i); r.state != Settled {
 			if l := w.info(i, r); which == nil || which(l) {
+				if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
+					l.Text = w.errors.byOffset[l.Offset]
+				}
 				return l, true
 			}
 		}
@@ -97,15 +93,13 @@ func (w *Window) info(i slot, r *record) RecordInfo {
 			l.State, l.Delay = Available, 0 // the delay is over, matching the counters
 		}
 	}
-	if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
-		l.Text = w.errors.byOffset[l.Offset]
-	}
 	return l
 }
 
 // Pending reports whether the window holds a record that may still be delivered.
 func (w *Window) Pending(offset int64) bool {
-	return offset >= w.Low() && offset < w.High() && !w.at(w.slotOf(offset)).state.ended()
+	i, ok := w.lookup(offset)
+	return ok && !w.at(i).state.ended()
 }
 
 // Unsettled returns the number of unsettled records below an offset, including those not yet in the

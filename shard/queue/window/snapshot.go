@@ -33,6 +33,8 @@ import (
 //	error  offset minus the previous error's offset: uvarint | reason u8, text
 //
 // From core.LevelTransactions on, a run may have the state Held.
+//
+// A sparse window stores the complement of low, and entries instead of runs (sparse_snapshot.go).
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -62,15 +64,15 @@ func (w *Window) durable(i slot) durable {
 	return d
 }
 
-// put sets a slot's record from its durable state.
-func (w *Window) put(i slot, d durable) {
-	r := w.at(i)
+// restore appends a record with a durable state.
+func (w *Window) restore(d durable) {
+	i, r := w.push()
 	r.attempts, r.at = d.attempts, d.at
 	if d.state == Dying || d.state == Dead {
 		r.tag = w.causes.add(d.reason, d.text)
 	}
 	if d.state == Delayed {
-		w.delayDue = min(w.delayDue, d.at)
+		w.setDelay(i, d.at)
 	}
 	w.set(i, r, d.state, free, d.state == Available)
 }
@@ -85,18 +87,43 @@ const (
 
 // Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
-	return headerBytes + RecordBytes*w.Records() + w.DeadRangeBytes() + w.TextBytes()
+	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes()
+	if w.Sparse {
+		return bytes + w.entriesBytes()
+	}
+	return bytes + RecordBytes*w.Size()
 }
 
 // AppendSnapshot appends the window to b.
 func (w *Window) AppendSnapshot(b []byte) []byte {
-	end := w.high
-	for end > w.low && w.durable(end-1) == (durable{}) {
-		end--
+	end, next := w.high, w.next
+	for end > w.low && w.at(end-1).offset == next-1 && w.durable(end-1) == (durable{}) {
+		end, next = end-1, next-1
 	}
-	b = binary.AppendVarint(b, w.Low())
-	b = binary.BigEndian.AppendUint64(b, w.identity)
-	b = binary.AppendUvarint(b, w.nextSequence)
+	low := w.Low()
+	if w.Sparse {
+		low = ^low
+	}
+	b = binary.BigEndian.AppendUint64(binary.AppendVarint(b, low), w.identity)
+	if b = binary.AppendUvarint(b, w.nextSequence); w.Sparse {
+		b = w.appendEntries(b, end, next)
+	} else {
+		b = w.appendRuns(b, end)
+	}
+	if b = w.encodeDeadRanges(b); w.flags() != 0 {
+		b = append(b, w.flags())
+	}
+	if w.HasLastErrors() {
+		b = w.errors.append(b)
+	}
+	return b
+}
+
+// width returns the number of records that a slot stands for in a window that is not sparse.
+func (w *Window) width(i slot) int64 { return w.offsetOf(i+1) - w.offsetOf(i) }
+
+// appendRuns appends the slots below end.
+func (w *Window) appendRuns(b []byte, end slot) []byte {
 	b = binary.AppendUvarint(b, uint64(end-w.low))
 	for i := w.low; i < end; {
 		first := w.durable(i)
@@ -125,12 +152,6 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
-	if b = w.encodeDeadRanges(b); w.flags() != 0 {
-		b = append(b, w.flags())
-	}
-	if w.HasLastErrors() {
-		b = w.errors.append(b)
-	}
 	return b
 }
 
@@ -148,19 +169,47 @@ func (w *Window) flags() (flags byte) {
 func Restore(b []byte) (*Window, error) {
 	r := reader{b: b}
 	low := r.varint()
-	if low < 0 || low > math.MaxInt64-core.QueueWindowMax {
+	sparse := low < 0
+	if sparse {
+		low = ^low
+	}
+	if low > math.MaxInt64-core.QueueWindowMax {
 		r.fail(fmt.Errorf("the window's start offset %d is out of range", low))
 	}
 	w := New(low, r.u64())
 	w.nextSequence = r.uvarint(timeMax)
-	records := r.uvarint(core.QueueWindowMax)
-	w.extendTo(w.low + slot(records))
-	for i := w.low; i < w.high && r.err == nil; {
+	if w.Sparse = sparse; sparse {
+		w.readEntries(&r)
+	} else {
+		w.readRuns(&r)
+	}
+	if r.err == nil && len(r.b) > 0 {
+		w.decodeDeadRanges(&r)
+	}
+	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= breakerOpenFlag|lastErrorsFlag {
+		flags := r.u8()
+		if w.BreakerOpen = flags&breakerOpenFlag != 0; flags&lastErrorsFlag != 0 {
+			w.readLastErrors(&r)
+		}
+	}
+	if len(r.b) > 0 {
+		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))
+	}
+	if r.err != nil {
+		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)
+	}
+	w.queueDying()
+	return w, nil
+}
+
+// readRuns reads what appendRuns writes.
+func (w *Window) readRuns(r *reader) {
+	for left := int64(r.uvarint(core.QueueWindowMax)); left > 0 && r.err == nil; {
 		n := int64(r.uvarint(math.MaxInt64))
 		d := durable{state: State(r.u8()), attempts: uint16(r.uvarint(AttemptsMax))}
+		var slotless int64
 		if d.state == compactedRun && n > 1 && n < math.MaxInt64-core.QueueWindowMax-w.High() {
-			w.widen(i, n)
-			n, d.state = 1, Settled
+			n, slotless, d.state = 1, n-1, Settled
 		}
 		switch d.state {
 		case Available, Settled, Dead, Held:
@@ -178,51 +227,33 @@ func Restore(b []byte) (*Window, error) {
 		if d.state == Dying || d.state == Dead {
 			d.reason, d.text = r.reason()
 		}
-		if n == 0 || n > int64(w.high-i) {
-			r.fail(fmt.Errorf("a run has an invalid length of %d records (the window has %d left)", n, w.high-i))
+		if n == 0 || n > left {
+			r.fail(fmt.Errorf("a run has an invalid length of %d records (the window has %d left)", n, left))
 		}
 		for ; n > 0 && r.err == nil; n-- {
-			if d.state == Settled && i == w.low {
+			if d.state == Settled && w.high == w.low {
 				r.fail(fmt.Errorf("the window starts at a record that is already finished"))
 				break
 			}
-			w.put(i, d)
-			if d.state == Dying {
-				w.dying.Push(w.offsetOf(i))
+			if w.restore(d); d.state == Dying {
 				d.at++
 			}
-			i++
+			left--
 		}
+		w.next += slotless
 	}
-	if r.err == nil && len(r.b) > 0 {
-		w.decodeDeadRanges(&r)
-	}
-	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= breakerOpenFlag|lastErrorsFlag {
-		flags := r.u8()
-		if w.BreakerOpen = flags&breakerOpenFlag != 0; flags&lastErrorsFlag != 0 {
-			w.readLastErrors(&r)
-		}
-	}
-	if len(r.b) > 0 {
-		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))
-	}
-	if r.err != nil {
-		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)
-	}
-	w.sortDying()
-	return w, nil
 }
 
-// sortDying sorts the dying records by sequence number.
-func (w *Window) sortDying() {
-	offsets := make([]int64, 0, w.dying.Len())
-	for w.dying.Len() > 0 {
-		offsets = append(offsets, w.dying.Pop())
+// queueDying queues the restored dying records by sequence number.
+func (w *Window) queueDying() {
+	dying := make([]slot, 0, w.Dying())
+	for i := w.low; len(dying) < cap(dying); i++ {
+		if w.at(i).state == Dying {
+			dying = append(dying, i)
+		}
 	}
-	slices.SortFunc(offsets, func(a, b int64) int {
-		return cmp.Compare(w.at(w.slotOf(a)).at, w.at(w.slotOf(b)).at)
-	})
-	for _, o := range offsets {
-		w.dying.Push(o)
+	slices.SortFunc(dying, func(a, b slot) int { return cmp.Compare(w.at(a).at, w.at(b).at) })
+	for _, i := range dying {
+		w.dying.push(w.offsetOf(i))
 	}
 }

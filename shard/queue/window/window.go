@@ -44,8 +44,9 @@ const (
 	marks
 )
 
-// record is a window's state for one record. It is kept to 16 bytes because there are many.
+// record is a window's state for one record. It is kept to 24 bytes because there are many.
 type record struct {
+	offset int64
 	// at is the deadline of a leased, settling or backingOff record, in monotonic nanoseconds.
 	// Otherwise it is the end of a Delayed record's delay in milliseconds, or a Dying record's
 	// sequence number.
@@ -56,14 +57,11 @@ type record struct {
 	mark     mark
 }
 
-// ringMin is the minimum ring size, equal to one word of the bitmap.
-const ringMin = 64
-
 // Window tracks a group's progress in a partition.
 //
 // Invariants:
 //   - low <= high, and the record at low is neither settled nor dead.
-//   - The ready bitmap has a bit set for exactly the records that can be leased now.
+//   - The class classReady has exactly the records that can be leased now.
 //   - The first field is at or below the lowest of those records.
 //   - The counters cover the records in [low, high).
 type Window struct {
@@ -74,11 +72,13 @@ type Window struct {
 	// BreakerOpen is the last state of the group's circuit breaker that the partition learned.
 	BreakerOpen bool
 
+	// Sparse is set once the window has applied MakeSparse. Only records that are in flight or ready
+	// then count toward ClaimLimits.WindowMax.
+	Sparse bool
+
+	blocks    []block
 	low, high slot
-	offsets   []int64  // first offset of each slot from low to the last compacted slot
-	shift     int64    // offset minus slot number, for all later slots
-	ring      []record // indexed by slot modulo its length, a power of two
-	ready     []uint64 // bitmap, indexed like ring
+	next      int64 // see High
 	first     slot
 	gate      *gate // nil while keys and priorities do not matter
 
@@ -88,8 +88,8 @@ type Window struct {
 	waiting    int // delayed records that are not due yet
 
 	identity     uint64
-	nextSequence uint64            // sequence numbers assigned to dying records so far
-	dying        core.Queue[int64] // offsets
+	nextSequence uint64      // sequence numbers assigned to dying records so far
+	dying        offsetQueue // in the order of their sequence numbers
 	causes       causes
 	errors       lastErrors
 
@@ -106,18 +106,31 @@ const never = math.MaxInt64
 
 // New returns an empty window.
 func New(low int64, identity uint64) *Window {
-	return &Window{low: slot(low), high: slot(low), first: slot(low), identity: identity,
-		leaseDue: never, delayDue: never}
+	return &Window{next: low, identity: identity, leaseDue: never, delayDue: never}
 }
 
 // Low returns the offset below which every record is settled or dead.
 func (w *Window) Low() int64 { return w.offsetOf(w.low) }
 
 // High returns the offset at and after which no record has ever been leased.
-func (w *Window) High() int64 { return int64(w.high) + w.shift }
+func (w *Window) High() int64 { return w.next }
 
-// Records returns the number of records from Low to High. A compacted run counts as one.
-func (w *Window) Records() int { return int(w.high - w.low) }
+// Records returns the number of records that count toward ClaimLimits.WindowMax.
+func (w *Window) Records() int {
+	if w.Sparse {
+		return w.readyCount + w.Leased() + w.byMark[closing]
+	}
+	return w.Size()
+}
+
+// Size returns the number of records that take space in a snapshot. In a sparse window, those are the
+// unsettled ones. Otherwise they are all from Low to High, and a compacted run counts as one.
+func (w *Window) Size() int {
+	if w.Sparse {
+		return int(w.high-w.low) - w.byState[Settled]
+	}
+	return int(w.high - w.low)
+}
 
 // Ready returns the number of records that can be leased now.
 func (w *Window) Ready() int { return w.readyCount }
@@ -133,10 +146,8 @@ func (w *Window) Claims() int { return w.byMark[claimed] }
 // Holders returns the set of holders that have leases.
 func (w *Window) Holders() map[uint32]struct{} {
 	holders := make(map[uint32]struct{})
-	for i := w.low; i < w.high; i++ {
-		if r := w.at(i); r.mark == leased || r.mark == settling {
-			holders[r.tag] = struct{}{}
-		}
+	for i := range w.all(classLeased) {
+		holders[w.at(i).tag] = struct{}{}
 	}
 	return holders
 }
@@ -157,8 +168,6 @@ func (w *Window) Identity() uint64 { return w.identity }
 // identity, derived from era, a number that rises with each such loss (see port.EraCounter).
 func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) * 0x9e3779b97f4a7c15 }
 
-func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }
-
 // set is the only way in which a record changes its state, its mark or its readiness.
 func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	delayed := r.state == Delayed && r.mark == free
@@ -167,6 +176,9 @@ func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	w.byMark[r.mark]--
 	w.byMark[m]++
 	r.state, r.mark = s, m
+	b := w.block(i)
+	b.put(classLeased, i, m == leased || m == settling)
+	b.put(classSettled, i, s == Settled)
 	var was bool
 	if w.gate == nil {
 		was = w.setReady(i, ready)
@@ -183,16 +195,18 @@ func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 
 // setReady sets whether a record can be claimed, and returns the previous value.
 func (w *Window) setReady(i slot, ready bool) (was bool) {
-	position := uint64(i) & uint64(len(w.ring)-1)
-	bit := uint64(1) << (position % 64)
-	was = w.ready[position/64]&bit != 0
+	b := w.block(i)
+	was = b.bits[classReady]&i.bit() != 0
+	if ready {
+		b.attempts = min(b.attempts, b.records[uint(i)%blockSlots].attempts)
+	}
 	switch {
 	case ready && !was:
-		w.ready[position/64] |= bit
+		b.bits[classReady] |= i.bit()
 		w.readyCount++
 		w.first = min(w.first, i)
 	case !ready && was:
-		w.ready[position/64] &^= bit
+		b.bits[classReady] &^= i.bit()
 		w.readyCount--
 	}
 	return was
@@ -204,70 +218,51 @@ func (w *Window) isDelayed(i slot, r *record) bool {
 	case r.state != Delayed || r.mark != free:
 		return false
 	case w.gate != nil:
-		return !w.gate.at(i).ready
+		return !w.gated(i).ready
 	}
-	position := uint64(i) & uint64(len(w.ring)-1)
-	return w.ready[position/64]>>(position%64)&1 == 0
+	return !w.is(classReady, i)
 }
 
 // nextReady returns the first leasable slot at or after i, or high if there is none.
 func (w *Window) nextReady(i slot) slot {
-	for i < w.high {
-		position := uint64(i) & uint64(len(w.ring)-1)
-		if word := w.ready[position/64] >> (position % 64); word != 0 {
-			// Cap the result at high: in a full ring, the bits after the window's end in this word
-			// can belong to the window's start.
-			return min(i+slot(bits.TrailingZeros64(word)), w.high)
-		}
-		i += 64 - slot(position%64)
+	if w.readyCount == 0 {
+		return w.high
 	}
-	return w.high
+	if i > w.first {
+		return w.nextOf(classReady, i)
+	}
+	w.first = w.nextOf(classReady, w.first)
+	return w.first
 }
 
-// extendTo extends the window up to slot next.
-func (w *Window) extendTo(next slot) {
-	w.grow(int(next - w.low))
-	for ; w.high < next; w.high++ {
-		r := w.at(w.high)
-		*r = record{}
-		if w.gate != nil {
-			*w.gate.at(w.high) = gated{}
+// nextReadyBelow is like nextReady, but passes over records with at least the given attempts.
+func (w *Window) nextReadyBelow(i slot, attempts int) slot {
+	for i = w.nextReady(i); i < w.high && int(w.at(i).attempts) >= attempts; {
+		b := w.block(i)
+		if int(b.attempts) < attempts {
+			b.attempts = AttemptsMax
+			for word := b.bits[classReady]; word != 0; word &= word - 1 {
+				b.attempts = min(b.attempts, b.records[bits.TrailingZeros64(word)].attempts)
+			}
 		}
-		w.byState[Available]++
-		w.byMark[free]++
-		w.set(w.high, r, Available, free, true)
+		for i++; i < w.high && int(w.block(i).attempts) >= attempts; {
+			i = w.blockEnd(i)
+		}
+		i = w.nextOf(classReady, i)
 	}
+	return i
 }
 
-// grow enlarges the ring to hold the given number of records.
-func (w *Window) grow(records int) {
-	if records <= len(w.ring) {
-		return
-	}
-	size := max(ringMin, len(w.ring))
-	for size < records {
-		size *= 2
-	}
-	if w.gate != nil {
-		w.gate.grow(size, w.low, w.high)
-	}
-	was := *w
-	w.ring, w.ready = make([]record, size), make([]uint64, size/64)
-	for i := w.low; i < w.high; i++ {
-		*w.at(i) = *was.at(i)
-		from, to := uint64(i)&uint64(len(was.ring)-1), uint64(i)&uint64(size-1)
-		w.ready[to/64] |= was.ready[from/64] >> (from % 64) & 1 << (to % 64)
-	}
+// setDeadline sets when a record's lease or backoff ends, in monotonic nanoseconds.
+func (w *Window) setDeadline(i slot, at int64) {
+	b := w.block(i)
+	w.at(i).at, b.leaseDue, w.leaseDue = at, min(b.leaseDue, at), min(w.leaseDue, at)
 }
 
-// Shrink frees the buffers of an empty window.
-func (w *Window) Shrink() {
-	if w.low == w.high {
-		w.ring, w.ready, w.offsets = nil, nil, nil
-		if w.gate != nil {
-			w.gate.ring, w.gate.spare = nil, nil
-		}
-	}
+// setDelay sets when a record's delay ends, in milliseconds.
+func (w *Window) setDelay(i slot, at int64) {
+	b := w.block(i)
+	w.at(i).at, b.delayDue, w.delayDue = at, min(b.delayDue, at), min(w.delayDue, at)
 }
 
 // advance moves low past settled and dead records. Dead records are kept in deadRanges, where they
@@ -281,11 +276,8 @@ func (w *Window) advance() {
 		if r.state == Dead {
 			w.addDead(w.Low(), r)
 		}
-		w.byState[r.state]--
-		w.byMark[r.mark]--
-		if w.low++; len(w.offsets) > 0 {
-			w.offsets = w.offsets[1:]
-		}
+		w.forget(w.low)
+		w.low++
 	}
 	w.first = max(w.first, w.low)
 }
@@ -297,7 +289,10 @@ func (w *Window) Apply(op *Op, room int) {
 	case Begin, AddLevel:
 		return
 	case Compact:
-		w.compact()
+		w.compact(w.low)
+		return
+	case MakeSparse:
+		w.Sparse = true
 		return
 	case OpenBreaker, CloseBreaker:
 		w.BreakerOpen = op.Kind == OpenBreaker
@@ -307,15 +302,19 @@ func (w *Window) Apply(op *Op, room int) {
 		w.removeDead(op.Base, min(op.Next, w.Low()))
 	}
 	if op.Kind == Settle && op.Base <= w.Low() && op.Next > w.High() {
-		w.settleAll(w.slotOf(op.Next))
+		w.settleAll(op.Next)
 		return
 	}
-	base, next := w.slotOf(op.Base), min(w.slotOf(op.Next), w.low+core.QueueWindowMax)
-	if base >= next {
+	next := op.Next
+	if room := int64(w.sizeMax() - w.Size()); next-w.next > room {
+		next = w.next + room
+	}
+	if op.Base >= next {
 		return
 	}
-	w.extendTo(max(next, w.high))
-	for i := base; i < next; i++ {
+	w.tidy()
+	w.extendTo(next)
+	for i, to := w.slots(op.Base, next); i < to; i++ {
 		r := w.at(i)
 		if r.state == Settled || r.state == Held && op.Kind != Settle {
 			continue
@@ -339,7 +338,7 @@ func (w *Window) Apply(op *Op, room int) {
 				r.at = int64(w.nextSequence)
 				w.nextSequence++
 				w.set(i, r, Dying, free, false)
-				w.dying.Push(w.offsetOf(i))
+				w.dying.push(w.offsetOf(i))
 			}
 		case MarkDead:
 			room -= w.setCause(i, r, op, room)
@@ -352,9 +351,17 @@ func (w *Window) Apply(op *Op, room int) {
 			}
 		}
 	}
-	if (op.Kind == Settle || op.Kind == MarkDead) && base == w.low {
+	if op.Kind == Settle || op.Kind == MarkDead {
 		w.advance()
 	}
+}
+
+// sizeMax returns the largest Size that the window's format allows.
+func (w *Window) sizeMax() int {
+	if w.Sparse {
+		return sparseSizeMax
+	}
+	return core.QueueWindowMax
 }
 
 // lease stores a record's new attempt count. A record that is claimed stays claimed, because it has
@@ -384,7 +391,7 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 		return
 	}
 	w.set(i, r, Delayed, free, false)
-	w.delayDue = min(w.delayDue, op.Time)
+	w.setDelay(i, op.Time)
 }
 
 // setCause stores a record's failure reason and returns the bytes of text used.
@@ -400,24 +407,25 @@ func (w *Window) setCause(i slot, r *record, op *Op, room int) int {
 }
 
 // settleAll settles everything up to next, which is at or after the end of the window.
-func (w *Window) settleAll(next slot) {
+func (w *Window) settleAll(next int64) {
 	for i := w.low; i < w.high; i++ {
 		r := w.at(i)
 		w.causes.drop(r)
 		w.set(i, r, Settled, free, false)
 	}
 	w.advance()
-	w.low, w.high, w.first, w.errors = next, next, next, lastErrors{}
-	w.dying = core.Queue[int64]{} // after a Reset the same offsets may fail again
+	w.next, w.errors = next, lastErrors{}
+	w.dying = offsetQueue{} // after a Reset the same offsets may fail again
 }
 
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying
 // records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
 	w.Ungate()
-	w.settleAll(w.high)
+	w.settleAll(w.next)
 	w.removeDead(w.Oldest(), w.Low())
-	w.low, w.high, w.first, w.shift = slot(offset), slot(offset), slot(offset), 0
+	w.Shrink()
+	w.next = offset
 	w.leaseDue, w.delayDue = never, never
 }
 

@@ -143,7 +143,7 @@ func TestSettledStaysSettled(t *testing.T) {
 }
 
 func TestSteadyDeliveryAllocatesNothing(t *testing.T) {
-	w := New(0, 1)
+	w := newSparse()
 	ops := make([]Op, 0, 64)
 	body := make([]byte, 0, 4096)
 	end := int64(0)
@@ -207,6 +207,8 @@ func FuzzParse(f *testing.F) {
 		}
 	}
 	f.Add(body)
+	f.Add(w.AppendSnapshot(nil))
+	w.Apply(&Op{Kind: MakeSparse}, 0)
 	f.Add(w.AppendSnapshot(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if head, ops, err := Parse(b, nil); err == nil {

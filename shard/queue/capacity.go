@@ -1,0 +1,72 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// queue.window.max limits a window's jobs in flight. Its waiting jobs are limited only by the space in
+// the partition's state file and by the shard's memory (docs/adr/0088-waiting-jobs.md).
+
+const (
+	// jobMemoryBytes is about what an unfinished job takes in a leader's memory: 24 bytes each in the
+	// committed and the serving copy, and the rest for per-key limits.
+	jobMemoryBytes = 64
+
+	// roomForOtherGroups is the space, in jobs, that a window with more than queue.window.max unfinished
+	// jobs leaves free in its partition.
+	roomForOtherGroups = core.QueueWindowMax
+
+	// capacityCheckInterval is how often a group without capacity checks whether others have freed some.
+	capacityCheckInterval = time.Second
+
+	// slotsPerWaitingJob is how much a window that is not sparse grows for each job that a per-key
+	// limit holds back: its own slot, one for the compacted run of finished jobs after it, and a spare
+	// for jobs that finish between compactions.
+	slotsPerWaitingJob = 3
+)
+
+// windowMax returns the current limit for the window's Records.
+func (v *level) windowMax() int {
+	q, w := v.queue, v.window
+	limit, capacity := q.config().WindowMax, v.capacity()
+	if waiting := w.KeyWaiting(); !w.Sparse && waiting > 0 && q.settings.LimitsKeys() {
+		limit = max(limit, min(limit+slotsPerWaitingJob*waiting, core.QueueWindowMax,
+			w.Records()+capacity-roomForOtherGroups))
+	}
+	return min(limit, w.Records()+max(0, capacity))
+}
+
+// capacity returns how many more unfinished jobs the window can store.
+func (v *level) capacity() int {
+	q, m, log := v.queue, v.queue.shard(), v.queue.partition.Cursors
+	room := log.Table.QueueRoom(log.Growth)
+	if !v.window.Sparse {
+		return room / window.RecordBytes
+	}
+	size, disk := v.window.Size(), room/window.EntryBytes
+	memory := int(m.Options.MemoryBytes/jobMemoryBytes) - (m.jobs - v.charged + size)
+	return min(disk, max(q.config().WindowMax-size, min(disk-roomForOtherGroups, memory)))
+}
+
+func (v *level) outOfCapacity() bool { return v.capacity() <= 0 }
+
+// charge brings the window's share of Shard.jobs up to date.
+func (v *level) charge() {
+	size := v.window.Size()
+	if v.removed || v.queue.partition.Retired {
+		size = 0
+	}
+	v.queue.shard().jobs += size - v.charged
+	v.charged = size
+}
+
+// makeSparse converts the windows of a group that started before core.LevelJobs.
+func (q *queueGroup) makeSparse() {
+	if !q.levels[0].window.Sparse && !q.makingSparse && q.shard().levelEnabled(core.LevelJobs) {
+		q.makingSparse = true
+		q.levels[0].add(window.Op{Kind: window.MakeSparse})
+	}
+}
