@@ -28,7 +28,7 @@ const (
 
 // QueueConfig is how queue groups treat the records of a topic.
 type QueueConfig struct {
-	WindowMax       int // records per partition and group
+	WindowMax       int // jobs in flight per partition and group
 	AckTimeout      time.Duration
 	DeliveriesMax   int // CountUnlimited when there is no bound
 	Backoff         Backoff

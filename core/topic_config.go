@@ -164,7 +164,7 @@ var topicKeys = []TopicKey{
 		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
 		func(c *TopicConfig) any { return &c.Overload }},
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
-		"How many jobs a queue group may deliver past a partition's oldest unfinished job. At the limit, newer jobs wait until the oldest is finished. If you use ordering by key, per-key limits or priorities, consecutive finished jobs count as one toward the limit.",
+		"How many jobs a queue group may have in flight in a partition. Jobs that wait for a retry, a snooze, their key or the dead-letter topic don't count.",
 		func(c *TopicConfig) any { return &c.Queue.WindowMax }},
 	{"queue.ack.timeout.ms", "", Domain{Kind: KindDuration, Min: int64(QueueAckTimeoutMin),
 		Max: int64(QueueAckTimeoutMax), Millis: true},

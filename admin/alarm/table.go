@@ -116,10 +116,10 @@ var Table = []*Alarm{down, {
 	},
 }, {
 	Name: "QueueBlocked", Severity: Act, Scope: Group, Page: "operations/queues.md",
-	Summary: "Queue group %s is blocked by its oldest jobs",
-	Meaning: "a partition has been at its queue.window.max limit for a minute, so it delivers no new jobs",
+	Summary: "Queue group %s has too many unfinished jobs",
+	Meaning: "a partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs",
 	Check:   "`pulsectl queue describe GROUP` lists the oldest unfinished jobs. It shows whether each is held by a worker, waiting for a retry or waiting for the dead-letter topic.",
-	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. Fix the worker that holds them, or raise queue.window.max.",
+	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them.",
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",

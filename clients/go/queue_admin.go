@@ -52,8 +52,8 @@ type QueuePartition struct {
 	Delayed       uint64
 	Dying         uint64
 	Dead          uint64
-	Window        uint64 // distance from the oldest unfinished, non-dead job to HighOffset
-	WindowMax     uint64 // at this size, leasing waits for the oldest job to finish
+	Window        uint64 // jobs that count toward WindowMax: those in flight or about to be
+	WindowMax     uint64 // at this number, no new job is leased
 	Blockers      []QueueBlocker
 	DeadPlaces    []QueuePlace // dead jobs that the group has moved past, oldest first
 	Err           error

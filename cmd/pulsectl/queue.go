@@ -146,7 +146,7 @@ func newQueueDescribe(s *session) *cobra.Command {
   DELAYED          waiting for a delay to end, such as a retry backoff
   DEAD-LETTERING   being moved to the dead-letter topic
   DEAD             failed permanently and not moved to a dead-letter topic
-  WINDOW           how much of queue.window.max is in use
+  WINDOW           jobs in flight or about to be, and their limit (queue.window.max)
 
 It also lists the oldest unacked messages. Unless they are dead, they hold back the
 group's committed offset. With -o json, the output includes the offsets of all dead
@@ -236,6 +236,6 @@ func (s *session) queueHolds(list []queuePartition) {
 		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
 	}) {
 		fmt.Fprintln(s.out,
-			"\nA window is full: in one or more partitions, workers have reached the limit on how far they can run ahead of the oldest unfinished message (queue.window.max). Newer messages in those partitions wait until older ones are finished, or until you raise that limit.")
+			"\nA window is full: in one or more partitions, the group has reached its limit of jobs in flight (queue.window.max) or of waiting jobs. Newer jobs in those partitions wait until some are finished.")
 	}
 }

@@ -35,8 +35,8 @@ structs:
       - {name: delayed, type: u64, doc: 'Records waiting for a retry delay.'}
       - {name: dying, type: u64, doc: 'Records that are being dead-lettered.'}
       - {name: dead, type: u64, doc: 'Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.'}
-      - {name: window_records, type: u64, doc: 'Number of records in the window, which runs from the oldest unsettled record to high_offset. Dead records do not hold the window back.'}
-      - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased until the oldest is settled.'}
+      - {name: window_records, type: u64, doc: 'Number of records that are in flight or about to be. Below feature level 9, all records from the oldest unsettled one to high_offset.'}
+      - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased.'}
       - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not dead.'}
     tagged:
       - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first. The list is limited by the size of the response.'}

@@ -35,8 +35,8 @@ type QueueStats struct {
 	Group string
 	QueueCounts
 	Windows     int   // partitions in which the group has started
-	WindowsFull int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group until its oldest job is finished (see queue.window.max)."`
-	Records     int64 `group:"pulsemq_group_queue_window_records Jobs between a queue group's oldest unfinished job and its newest delivered job, summed over partitions."`
+	WindowsFull int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group because it has too many jobs in flight (see queue.window.max) or waiting."`
+	Records     int64 `group:"pulsemq_group_queue_window_records Jobs of a queue group that count toward queue.window.max, summed over partitions."`
 	Ready       int64 `group:"pulsemq_group_queue_ready_records Jobs waiting for a worker, including those held back by a limit. With priorities, this is an upper bound."`
 	Leased      int64 `group:"pulsemq_group_queue_leased_records Jobs in flight: delivered to a worker, but not yet acked or nacked."`
 	Delayed     int64 `group:"pulsemq_group_queue_delayed_records Jobs waiting for a retry."`

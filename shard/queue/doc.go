@@ -16,7 +16,7 @@
 // reject or release it.
 //
 // group.go holds the shared state: a group in one partition, with its window, which tracks the
-// records from the oldest unfinished one to the newest delivered one (package window). The state
+// unfinished records (package window) within the limits of capacity.go. The state
 // changes of one turn go to the partition's progress log (package progress) as a single
 // entry. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.

@@ -8,7 +8,7 @@
 //	            |<--- a Window holds these ----->|
 //
 // A window keeps 24 bytes for each unsettled record (slot.go), so it can hold a million waiting
-// records (docs/adr/0088-waiting-jobs.md).
+// records (docs/adr/0088-sparse-windows.md).
 //
 // Each record has a durable state. Only stored Ops change it, in log order, so a replay reaches the
 // same state. A record also has an in-memory mark, which shows who leases it and until when, or
