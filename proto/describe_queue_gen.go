@@ -312,10 +312,10 @@ type QueuePartition struct {
 	Dying uint64
 	// Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.
 	Dead uint64
-	// Number of records in the window, which runs from the oldest unsettled record to high_offset. Dead records do
-	// not hold the window back.
+	// Number of records that are in flight or about to be. Below feature level 9, all records from the oldest
+	// unsettled one to high_offset.
 	WindowRecords uint64
-	// The limit on window_records. At the limit, no new record is leased until the oldest is settled.
+	// The limit on window_records. At the limit, no new record is leased.
 	WindowRecordsMax uint64
 	// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not
 	// dead.
@@ -331,6 +331,9 @@ type QueuePartition struct {
 	// Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by
 	// retrying_max and by the size of the response. (Tag 3; omitted if empty.)
 	Retrying []QueueBlocker
+	// All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has
+	// found. With priorities, it is an upper bound. Absent before release 0.4. (Tag 4; omitted if 0.)
+	Ready uint64
 }
 
 // size is the number of bytes that append writes.
@@ -368,6 +371,10 @@ func (m *QueuePartition) size() int {
 		}
 		n += sizeTag(3, body)
 	}
+	if m.Ready != 0 {
+		tags++
+		n += sizeTag(4, 8)
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -404,6 +411,9 @@ func (m *QueuePartition) append(b []byte) []byte {
 	if len(m.Retrying) > 0 {
 		tags++
 	}
+	if m.Ready != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if len(m.DeadPlaces) > 0 {
 		body := 0
@@ -437,6 +447,10 @@ func (m *QueuePartition) append(b []byte) []byte {
 			b = m.Retrying[i].append(b)
 		}
 	}
+	if m.Ready != 0 {
+		b = appendTag(b, 4, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Ready))
+	}
 	return b
 }
 
@@ -466,6 +480,7 @@ func (m *QueuePartition) decode(r *reader) {
 	m.Hold = 0
 	m.KeyWaiting = 0
 	m.Retrying = m.Retrying[:0]
+	m.Ready = 0
 	tags := r.tags("queue_partition")
 	for tags.next(r) {
 		switch tags.tag {
@@ -489,6 +504,8 @@ func (m *QueuePartition) decode(r *reader) {
 					return
 				}
 			}
+		case 4:
+			m.Ready = r.u64("queue_partition.ready")
 		default:
 			tags.skip(r)
 		}

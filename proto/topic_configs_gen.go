@@ -40,7 +40,7 @@ const (
 	// What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows
 	// producers down before memory fills up.
 	TopicConfigProducerOverload = "producer.overload"
-	// Maximum records per partition between a queue group's oldest unsettled record and its newest leased one.
+	// Maximum records that a queue group has in flight in a partition.
 	TopicConfigQueueWindowMax = "queue.window.max"
 	// The lease duration, unless LEASE overrides it.
 	TopicConfigQueueAckTimeoutMs = "queue.ack.timeout.ms"

@@ -59,6 +59,7 @@ type QueuePartition struct {
 	Err           error
 	Hold          QueueHold
 	KeyWaiting    uint64 // jobs in the window that wait for their key's order or rate limit
+	Ready         uint64 // all jobs that wait for a worker or their key; 0 if the broker is older than 0.4
 }
 
 // QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue and can still be
@@ -114,7 +115,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		HighOffset: r.HighOffset, HighWatermark: r.HighWatermark,
 		Available: r.Available, Leased: r.Leased, Delayed: r.Delayed, Dying: r.Dying, Dead: r.Dead,
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
-		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting,
+		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready,
 	}
 	for _, b := range r.Blockers {
 		p.Blockers = append(p.Blockers, queueBlocker(&b))

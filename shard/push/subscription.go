@@ -56,6 +56,9 @@ func (s *Subscription[S]) CanDeliver() bool {
 	return !s.ended && !s.blocked && s.Credit > 0 && s.inFlight < s.inFlightMax
 }
 
+// Delivering reports whether a delivery is in flight.
+func (s *Subscription[S]) Delivering() bool { return s.inFlight > 0 }
+
 // Ended reports whether the subscription has ended.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 

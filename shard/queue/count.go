@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
@@ -25,10 +24,11 @@ func (p *Partition) GroupStats(name string) (progress.QueueStats, bool) {
 // stats returns the group's statistics in the partition.
 func (q *queueGroup) stats() progress.QueueStats {
 	g := progress.QueueStats{QueueCounts: q.counts, Windows: 1}
+	q.countGaps()
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
 		w := v.window
-		unread = max(unread, int64(w.Unadmitted())+int64(q.partition.LagEnd(core.Offset(w.High())))-w.High())
+		unread = max(unread, int64(w.Unadmitted())+v.jobsAfterWindow())
 		g.Ready += int64(w.Ready() + w.KeyWaiting())
 		g.Records = max(g.Records, int64(w.Records()))
 		g.Leased += int64(w.Leased())

@@ -47,6 +47,10 @@ func (q *queueGroup) Serve() push.Next {
 			s.park()
 			l.announceMore()
 			continue
+		case s.makesWay():
+			q.ready.Push(q.ready.Pop())
+			without++
+			continue
 		case q.permitted() == 0:
 			q.requestPermits()
 			continue
@@ -95,20 +99,30 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
+	if v = s.takesAlone(); v != nil && (below == 0 || below >= int(q.attemptsMax())) {
+		if span, changed = s.claimAlone(v); span.Records > 0 || changed {
+			return v, span, changed
+		}
+	}
 	v, turn := s.nextLevel(below)
 	if v == nil {
 		return nil, span, false
 	}
 	limits := s.claimLimits(v, min(v.deliverySize(s.subscription.Credit), turn, q.permitted()))
 	limits.AttemptsBelow = below
-	waiting := v.window.KeyWaiting()
-	span, q.exhausted = v.window.Claim(&limits, q.exhausted[:0])
+	span, changed = v.claim(&limits)
+	return v, span, changed
+}
+
+func (v *level) claim(limits *window.ClaimLimits) (span window.Span, changed bool) {
+	q, waiting := v.queue, v.window.KeyWaiting()
+	span, q.exhausted = v.window.Claim(limits, q.exhausted[:0])
 	v.failAllPermanently(q.exhausted, window.Exhausted)
 	v.served += int64(span.Records)
 	if q.permits != nil {
 		q.permits.left -= span.Records
 	}
-	return v, span, len(q.exhausted) > 0 || v.window.KeyWaiting() > waiting
+	return span, len(q.exhausted) > 0 || v.window.KeyWaiting() > waiting
 }
 
 // deliverySize returns the size of the next delivery. Available records are split evenly among
@@ -176,7 +190,7 @@ func (q *queueGroup) trim() {
 
 // Expire ends the leases and delays that have run out.
 func (q *queueGroup) Expire() {
-	q.stalled = false
+	q.stalled, q.drain.polls = false, false
 	m := q.shard()
 	if !q.started() || q.partition.Retired || m.Stopping {
 		return

@@ -75,6 +75,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		Leased:  uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
+		Ready:    uint64(g.Ready),
 		Blockers: q.blockers(g.DeadNow > 0),
 		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
 			int(min(int64(r.RecordsMax), queueRetryingMax, g.Delayed))),
@@ -86,7 +87,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
 		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
 		d.Available += uint64(w.Ready())
-		unread = max(unread, int64(w.Unadmitted())+v.newRecords())
+		unread = max(unread, int64(w.Unadmitted())+min(v.newRecords(), v.jobsAfterWindow()))
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)

@@ -25,6 +25,7 @@
 //
 // # Which record is next
 //
+//	isolate.go            runs a last attempt alone after a crash
 //	settings.go           the group's settings, from the metadata
 //	level.go              a window for each priority level, and the round robin between them
 //	scan.go               reads ahead for keys and priorities (classifier.go), for per-key limits

@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -57,8 +58,7 @@ func TestLastDeliveriesDoNotWait(t *testing.T) {
 	}
 	lease(a)
 	shardtest.WantRecords(t, "first deliveries", a.Credit(10), deliveredOnce(0, 10))
-	a.Disconnect() // it was killed
-	lease(a)
+	a.Wait(31 * time.Second) // the leases time out
 	lease(b)
 	shardtest.WantRecords(t, "last deliveries", a.Credit(5),
 		append(shardtest.Records(2, 0, 2), deliveredOnce(10, 3)...))

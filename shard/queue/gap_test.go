@@ -99,3 +99,24 @@ func TestAbortedJobsDoNotCountAsExpired(t *testing.T) {
 		t.Errorf("%d aborted jobs count as expired", g.Expired)
 	}
 }
+
+func TestGapsDoNotCountTowardTheDepth(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "100")
+	w, tx := n.Worker(id, 1), n.NewKafkaTransactionalProducer("k")
+	w.Lease(0)
+	for i := range 10 {
+		tx.Produce(id, 1)
+		if tx.Commit(); i%3 == 0 {
+			tx.Produce(id, 500)
+			tx.Abort()
+		}
+	}
+	w.Describe() // starts the count
+	for _, want := range []uint64{10, 7} {
+		w.RunUntilIdle()
+		if d, g := w.Describe(), queueMetrics(n, id); d.Ready != want || d.Available != want || g.Ready != int64(want) {
+			t.Errorf("got %+v and %d ready jobs, want %d", d, g.Ready, want)
+		}
+		w.Credit(3)
+	}
+}

@@ -82,6 +82,8 @@ type queueGroup struct {
 	holders   uint32                     // the last holder ID issued
 
 	download  deliveryDownload
+	gaps      *gapCounter // nil until the partition has transactions
+	drain     drain
 	sweeper   *sweeper // nil until it is needed
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
@@ -212,6 +214,9 @@ func (q *queueGroup) arm() {
 // nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
 	m, at := q.shard(), cmp.Or(q.searchUntil, math.MaxInt64)
+	if q.drain.polls {
+		at = min(at, m.Now+int64(isolationCheckInterval))
+	}
 	if q.settings.Paused && len(q.consumers) > 0 {
 		at = min(at, m.Now+int64(pausedCheckInterval))
 	}

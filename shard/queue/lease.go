@@ -22,6 +22,7 @@ import (
 // parked while the subscription can accept deliveries.
 type leaseSubscription struct {
 	push.Subscription[*consumer]
+	isolation
 	departed []*consumer // ended consumers that may still hold leases
 	// parked holds the consumers that are parked until the subscription can accept deliveries
 	// again. Some may have ended.
@@ -450,6 +451,7 @@ func (q *queueGroup) dropDeparted() {
 // claimLimits returns the limits for a delivery to the consumer.
 func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 	limits := v.claimLimits(records)
+	limits.SkipAlone = true
 	if s.concurrency > 0 {
 		limits.Holder, limits.FinalAttemptsMax = s.holder, s.concurrency-s.finalAttempts
 	}
@@ -458,7 +460,8 @@ func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 
 // claimable reports whether any record can be leased to the consumer now.
 func (s *consumer) claimable() bool {
-	return s.queue.claimable() && slices.ContainsFunc(s.queue.levels, s.claimableAt)
+	return s.queue.claimable() && !s.isolated() &&
+		(slices.ContainsFunc(s.queue.levels, s.claimableAt) || s.takesAlone() != nil)
 }
 
 func (s *consumer) claimableAt(v *level) bool {

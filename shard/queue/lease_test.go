@@ -176,11 +176,11 @@ func TestLeavingGivesBack(t *testing.T) {
 		if way == "remove, then disconnect" {
 			first = 1
 		}
-		shardtest.WantRecords(t, way+": b", b.NewDeliveries(), shardtest.Records(2, first, 3))
+		shardtest.WantRecords(t, way+": b, alone", b.NewDeliveries(), shardtest.Records(2, first, first+1))
 		b.Disconnect()
-		b.WantState(first, 10, 0, 0, uint64(3-first), 0) // it may come back with an outcome
+		b.WantState(first, 10, uint64(2-first), 0, 1, 0) // it may come back with an outcome
 		b.Wait(queue.QueueGrace)
-		b.WantState(first, 10, 0, 0, 0, uint64(3-first))
+		b.WantState(first, 10, uint64(2-first), 0, 0, 1)
 		if d := b.Describe(); d.Blockers[0].Reason != "abandoned" {
 			t.Errorf("%s: %+v", way, d.Blockers[0])
 		}

@@ -50,6 +50,7 @@ func (q *queueGroup) loadLevels() {
 	}
 	q.addingLevels, q.makingSparse = false, false
 	q.breakerStored = q.started() && q.levels[0].window.BreakerOpen
+	q.gaps = nil
 	q.rescan()
 	q.beginSearch()
 }

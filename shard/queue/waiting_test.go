@@ -131,21 +131,21 @@ func BenchmarkMillionWaitingJobs(b *testing.B) {
 	for _, name := range []string{"retries-baseline", "retries", "key-baseline", "key"} {
 		b.Run(name, func(b *testing.B) {
 			q := newNullQueue(b, "queue.backoff.ms", "1h", "queue.backoff.jitter.percent", "20")
-			others, baseline := q.Batch, strings.HasSuffix(name, "baseline")
+			others, baseline := jobBatch(q.Node, proto.CodecNone, "...."), strings.HasSuffix(name, "baseline")
+			q.UseBatch(others)
 			if strings.HasPrefix(name, "key") {
 				alter(q.Node, "key.max.rate=1/h")
 			}
-			for range 1000 { // fills the cache
+			for range 3000 { // fills the cache
 				q.turn(64)
 			}
 			before, table := heapMiB(), &q.Machines[0].Parts(q.ID).Cursors.Table
 			if q.nackEven = name == "retries"; name == "key" {
 				q.UseBatch(jobBatch(q.Node, proto.CodecNone, "a.a."))
 			}
-			for !baseline && table.Window("g").Size() < jobs {
-				settled := q.settled
-				if q.turn(64); q.settled == settled {
-					b.Fatalf("deliveries stopped with %d jobs waiting", table.Window("g").Size())
+			for turns := 0; !baseline && table.Window("g").Size() < jobs; turns++ {
+				if q.turn(64); turns > jobs/100 {
+					b.Fatalf("deliveries stopped with %d jobs waiting: %+v", table.Window("g").Size(), queueMetrics(q.Node, q.ID))
 				}
 			}
 			q.nackEven, q.settled = false, 0

@@ -33,6 +33,9 @@ type ClaimLimits struct {
 	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
 
+	// SkipAlone makes Claim skip the records that must run alone.
+	SkipAlone bool
+
 	// Holder identifies the consumer. The consumer may have at most FinalAttemptsMax records on
 	// their final attempt, including those it already holds. The reason is that a disconnect fails
 	// all such records permanently, even the ones it has not started. A Holder of 0 has no such
@@ -79,6 +82,9 @@ func (w *Window) startAt(i slot, limits *ClaimLimits) slot {
 
 // hasReady reports whether the window has a ready record that the limits don't pass over.
 func (w *Window) hasReady(limits *ClaimLimits) bool {
+	if limits.SkipAlone && w.readyCount == w.readyAlone {
+		return false
+	}
 	return w.readyCount > 0 && (limits.Start == 0 || w.nextReady(w.startAt(w.first, limits)) < w.high)
 }
 
@@ -158,7 +164,7 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 			if s.Records > 0 && o-s.Next > gapLimit {
 				break
 			}
-			w.extendTo(o + 1)
+			w.push() // it is claimed below
 		}
 		if o >= limits.End { // raising the durability can hide previously leased records
 			break
@@ -169,6 +175,10 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 		r := w.at(i)
 		if barred(r.attempts) {
 			below = int(r.attempts)
+			continue
+		}
+		if limits.SkipAlone && w.is(classAlone, i) {
+			i++
 			continue
 		}
 		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {

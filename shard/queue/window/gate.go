@@ -21,16 +21,11 @@ const (
 
 // gated is the gate's state for one record.
 type gated struct {
+	key    uint32 // see key.number; 0 if the record has no key or has ended
 	hold   hold
 	ready  bool // claimable according to its state and mark
 	locked bool // holds its key's lock
 	fresh  bool // counted in key.fresh
-}
-
-// gatedBlock is the gate's state for the records of a block.
-type gatedBlock struct {
-	records [blockSlots]gated
-	keys    [blockSlots]*key // nil if the record has no key or has ended
 }
 
 // KeyLimits are the limits that apply to each key in a window.
@@ -61,9 +56,15 @@ type gate struct {
 	keys
 }
 
-func (w *Window) gated(i slot) *gated { return &w.block(i).gated.records[uint(i)%blockSlots] }
+func (w *Window) gated(i slot) *gated { return &w.block(i).gated[uint(i)%blockSlots] }
 
-func (w *Window) key(i slot) **key { return &w.block(i).gated.keys[uint(i)%blockSlots] }
+// key returns a record's key, or nil.
+func (w *Window) key(i slot) *key {
+	if n := w.gated(i).key; n != 0 {
+		return w.gate.list[n-1]
+	}
+	return nil
+}
 
 // Gate installs a new gate, replacing any existing one. No record can be claimed until it is
 // admitted. Windows that share locks must be gated and ungated together.
@@ -78,7 +79,7 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 		g.freshMax = freshMin + int16(min(int64(limit.Burst)/g.interval, gatedGapMax))
 	}
 	for i := w.low; i < w.high; i = w.blockEnd(i) {
-		w.block(i).gated = new(gatedBlock)
+		w.block(i).gated = new([blockSlots]gated)
 	}
 	for i := range w.all(classReady) {
 		w.gated(i).ready = true
@@ -182,7 +183,7 @@ func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 	if state == Settled {
 		w.gate.settled++
 	}
-	if state.ended() && *w.key(i) != nil {
+	if state.ended() && s.key != 0 {
 		w.leaveKey(i)
 	}
 	return was

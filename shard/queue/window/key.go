@@ -1,7 +1,9 @@
 package window
 
 import (
+	"maps"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
@@ -27,6 +29,7 @@ type key struct {
 	hash      uint64
 	bucket    limit.Bucket
 	waiting   *offsetQueue // nil until it is needed; may have records that have ended since
+	number    uint32       // its index in keys.list, plus 1
 	active    int32
 	fresh     int16 // active records that have yet to get their first token
 	throttled bool  // records are waiting for a token, which later records must not take
@@ -36,6 +39,7 @@ type key struct {
 // to enforce the per-key rate limit, and idle ones that have not been evicted yet.
 type keys struct {
 	byHash    map[uint64]*key
+	list      []*key // those in byHash and in spare
 	spare     []*key
 	sweepAt   int // key count at which find evicts idle keys
 	activeMax int
@@ -58,11 +62,22 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	if n := len(ks.spare); n > 0 {
 		k, ks.spare = ks.spare[n-1], ks.spare[:n-1]
 	} else {
-		k = new(key)
+		k = &key{number: uint32(len(ks.list)) + 1}
+		ks.list = append(ks.list, k)
 	}
-	*k = key{hash: hash, waiting: k.waiting, bucket: limit.Bucket{Due: ks.firstDue}}
+	*k = key{hash: hash, number: k.number, waiting: k.waiting, bucket: limit.Bucket{Due: ks.firstDue}}
 	ks.byHash[hash] = k
 	return k
+}
+
+// dropSpare frees the spare keys. It renumbers the others, so the window must be empty.
+func (ks *keys) dropSpare() {
+	if len(ks.spare) > 0 {
+		ks.list, ks.spare = slices.Collect(maps.Values(ks.byHash)), nil
+		for i, k := range ks.list {
+			k.number = uint32(i) + 1
+		}
+	}
 }
 
 // sweep forgets the idle keys that the rate limit no longer restricts. If too many idle keys
@@ -93,7 +108,7 @@ func (ks *keys) forgetIdle(at int64) (left int) {
 
 // joinKey adds a record as the newest of its key.
 func (w *Window) joinKey(i slot, k *key) {
-	if *w.key(i) = k; w.gate.mayActivate(k) {
+	if w.gated(i).key = k.number; w.gate.mayActivate(k) {
 		w.activate(i, k)
 		return
 	}
@@ -131,14 +146,14 @@ func (w *Window) activateWaiting(i slot, k *key) {
 
 // leaveKey removes an ended record from its key.
 func (w *Window) leaveKey(i slot) {
-	s, k := w.gated(i), *w.key(i)
+	s, k := w.gated(i), w.key(i)
 	if s.locked || s.hold == lockedOut {
 		w.unlock(i)
 	}
 	if s.hold != keyBlocked { // otherwise it was trimmed, or leased before the gate was installed
 		k.active--
 	}
-	*w.key(i) = nil
+	s.key = 0
 	w.setHold(i, open)
 	w.activateWaiting(i, k)
 }
@@ -148,7 +163,7 @@ func (w *Window) ratedKey(i slot) *key {
 	if w.gate == nil || w.gate.interval == 0 {
 		return nil
 	}
-	return *w.key(i)
+	return w.key(i)
 }
 
 // keyAllows reports whether the per-key limits let a record be delivered now. If not, it blocks the
@@ -190,7 +205,7 @@ func (w *Window) unthrottle(now int64) {
 			b.throttleDue = never
 			for word := b.bits[classThrottled]; word != 0; word &= word - 1 {
 				j := i - i%blockSlots + slot(bits.TrailingZeros64(word))
-				if k := *w.key(j); k.bucket.Due > now {
+				if k := w.key(j); k.bucket.Due > now {
 					b.throttleDue = min(b.throttleDue, k.bucket.Due)
 				} else {
 					k.throttled = false

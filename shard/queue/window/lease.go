@@ -76,6 +76,7 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 		r.tag = holder
 		w.setDeadline(i, deadline)
 		w.set(i, r, Available, leased, false)
+		w.setAlone(i, false)
 		records++
 	}
 	return records
@@ -156,6 +157,7 @@ func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, bac
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
 			wait = grace
 		}
+		w.setAlone(i, r.attempts+1 == attemptsMax)
 		w.backOff(i, r, now, wait)
 	}
 }

@@ -23,7 +23,7 @@ type waiter struct {
 // returns true if the record now holds the lock or needs none. Otherwise it queues the record for
 // the lock.
 func (w *Window) lock(i slot) bool {
-	g, s, k := w.gate, w.gated(i), *w.key(i)
+	g, s, k := w.gate, w.gated(i), w.key(i)
 	if g.locks == nil || k == nil || s.locked {
 		return true
 	}
@@ -40,7 +40,7 @@ func (w *Window) lock(i slot) bool {
 
 // unlock releases an ended record's key lock, or removes the record from the waiters.
 func (w *Window) unlock(i slot) {
-	g, s, k := w.gate, w.gated(i), *w.key(i)
+	g, s, k := w.gate, w.gated(i), w.key(i)
 	l := g.locks[k.hash]
 	switch {
 	case !s.locked:

@@ -22,7 +22,7 @@ const (
 
 	// unusedSlotsMax bounds the slots that settled records keep. A compaction may have to move every
 	// record, so a large window must not compact often.
-	unusedSlotsMax = 1 << 16
+	unusedSlotsMax = 1 << 15
 
 	// spareBlocksMax bounds the empty blocks that a window keeps for reuse.
 	spareBlocksMax = 2 * unusedSlotsMax / blockSlots
@@ -36,6 +36,7 @@ const (
 	classLeased              // leased or settling
 	classSettled
 	classThrottled
+	classAlone // see alone.go
 
 	classes
 )
@@ -44,7 +45,7 @@ const (
 // summaries, so waiting records cost them almost no time.
 type block struct {
 	records *[blockSlots]record
-	gated   *gatedBlock // nil without a gate
+	gated   *[blockSlots]gated // nil without a gate
 	bits    [classes]uint64
 
 	// These are lower bounds.
@@ -116,7 +117,12 @@ func (w *Window) slotOf(offset int64) slot {
 }
 
 // slots returns the slots of the records in [base, next).
-func (w *Window) slots(base, next int64) (from, to slot) { return w.slotOf(base), w.slotOf(next) }
+func (w *Window) slots(base, next int64) (from, to slot) {
+	if n := w.next - base; uint64(n-1) < uint64(w.high-w.low) && w.at(w.high-slot(n)).offset == base {
+		return w.high - slot(n), w.high - slot(min(n, max(0, w.next-next))) // every later record has a slot
+	}
+	return w.slotOf(base), w.slotOf(next)
+}
 
 // lookup returns the slot of a record, or false if the record has none.
 func (w *Window) lookup(offset int64) (slot, bool) {
@@ -142,9 +148,9 @@ func (w *Window) push() (slot, *record) {
 	*r = record{offset: w.next}
 	if b := w.block(i); w.gate != nil {
 		if b.gated == nil {
-			b.gated = new(gatedBlock)
+			b.gated = new([blockSlots]gated)
 		}
-		*w.gated(i), *w.key(i) = gated{}, nil
+		*w.gated(i) = gated{}
 	}
 	w.byState[Available]++
 	w.byMark[free]++
@@ -155,10 +161,11 @@ func (w *Window) push() (slot, *record) {
 
 // forget removes a settled or dead record from the counters.
 func (w *Window) forget(i slot) {
-	r := w.at(i)
+	b, r := w.block(i), w.at(i)
 	w.byState[r.state]--
 	w.byMark[r.mark]--
-	w.block(i).put(classSettled, i, false)
+	b.bits[classSettled] &^= i.bit()
+	b.bits[classAlone] &^= i.bit()
 }
 
 // tidy reclaims the slots of settled records once there are enough of them. It takes constant
@@ -227,7 +234,7 @@ func (w *Window) compact(from slot) {
 func (w *Window) move(i, to slot) {
 	*w.at(to) = *w.at(i)
 	if w.gate != nil {
-		*w.gated(to), *w.key(to) = *w.gated(i), *w.key(i)
+		*w.gated(to) = *w.gated(i)
 	}
 	a, b := w.block(i), w.block(to)
 	for c := range classes {
@@ -245,7 +252,8 @@ func (w *Window) Shrink() {
 	if w.low == w.high {
 		w.blocks, w.low, w.high, w.first = nil, 0, 0, 0
 		if w.gate != nil {
-			w.gate.admitted, w.gate.spare = 0, nil
+			w.gate.admitted = 0
+			w.gate.dropSpare()
 		}
 	}
 }

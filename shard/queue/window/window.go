@@ -44,6 +44,8 @@ const (
 	marks
 )
 
+func (m mark) hasHolder() bool { return m == leased || m == settling }
+
 // record is a window's state for one record. It is kept to 24 bytes because there are many.
 type record struct {
 	offset int64
@@ -83,6 +85,7 @@ type Window struct {
 	gate      *gate // nil while keys and priorities do not matter
 
 	readyCount int
+	readyAlone int
 	byState    [states]int
 	byMark     [marks]int
 	waiting    int // delayed records that are not due yet
@@ -171,19 +174,27 @@ func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) *
 // set is the only way in which a record changes its state, its mark or its readiness.
 func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	delayed := r.state == Delayed && r.mark == free
-	w.byState[r.state]--
-	w.byState[s]++
-	w.byMark[r.mark]--
-	w.byMark[m]++
+	b, bit := w.block(i), i.bit()
+	if r.state != s {
+		w.byState[r.state]--
+		w.byState[s]++
+		if s == Settled { // it stays settled
+			b.bits[classSettled] |= bit
+		}
+	}
+	if r.mark != m {
+		w.byMark[r.mark]--
+		w.byMark[m]++
+		if r.mark.hasHolder() != m.hasHolder() {
+			b.bits[classLeased] ^= bit
+		}
+	}
 	r.state, r.mark = s, m
-	b := w.block(i)
-	b.put(classLeased, i, m == leased || m == settling)
-	b.put(classSettled, i, s == Settled)
 	var was bool
-	if w.gate == nil {
-		was = w.setReady(i, ready)
-	} else {
+	if w.gate != nil {
 		was = w.setGated(i, s, ready)
+	} else if was = b.bits[classReady]&bit != 0; was || ready {
+		w.setReady(i, ready)
 	}
 	if delayed && !was {
 		w.waiting--
@@ -204,10 +215,12 @@ func (w *Window) setReady(i slot, ready bool) (was bool) {
 	case ready && !was:
 		b.bits[classReady] |= i.bit()
 		w.readyCount++
+		w.readyAlone += bits.OnesCount64(b.bits[classAlone] & i.bit())
 		w.first = min(w.first, i)
 	case !ready && was:
 		b.bits[classReady] &^= i.bit()
 		w.readyCount--
+		w.readyAlone -= bits.OnesCount64(b.bits[classAlone] & i.bit())
 	}
 	return was
 }

@@ -175,14 +175,11 @@ export interface QueuePartition {
    */
   dead: bigint;
   /**
-   * Number of records in the window, which runs from the oldest unsettled record to high_offset.
-   * Dead records do not hold the window back.
+   * Number of records that are in flight or about to be. Below feature level 9, all records from
+   * the oldest unsettled one to high_offset.
    */
   windowRecords: bigint;
-  /**
-   * The limit on window_records. At the limit, no new record is leased until the oldest is
-   * settled.
-   */
+  /** The limit on window_records. At the limit, no new record is leased. */
   windowRecordsMax: bigint;
   /**
    * Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
@@ -206,6 +203,11 @@ export interface QueuePartition {
    * limited by retrying_max and by the size of the response.
    */
   retrying?: QueueBlocker[];
+  /**
+   * All records that are waiting for a worker or for their key, excluding the offset gaps that
+   * the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+   */
+  ready?: bigint;
 }
 
 export function readQueuePartition(r: Reader): QueuePartition {
@@ -238,6 +240,9 @@ export function readQueuePartition(r: Reader): QueuePartition {
         return true;
       case 3:
         m.retrying = r.list('queue_partition.retrying', 24, () => readQueueBlocker(r));
+        return true;
+      case 4:
+        m.ready = r.u64('queue_partition.ready');
         return true;
       default:
         return false;
@@ -290,6 +295,12 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
       t.list(retrying, (x) => {
     writeQueueBlocker(t, x);
   });
+    });
+  }
+  const ready = m.ready;
+  if (ready !== undefined && ready !== 0n) {
+    tags.add(4, (t) => {
+      t.u64(ready);
     });
   }
   w.tags(tags);

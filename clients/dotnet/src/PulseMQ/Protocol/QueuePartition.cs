@@ -51,15 +51,12 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required ulong Dead { get; init; }
 
     /// <summary>
-    /// Number of records in the window, which runs from the oldest unsettled record to
-    /// high_offset. Dead records do not hold the window back.
+    /// Number of records that are in flight or about to be. Below feature level 9, all records
+    /// from the oldest unsettled one to high_offset.
     /// </summary>
     public required ulong WindowRecords { get; init; }
 
-    /// <summary>
-    /// The limit on window_records. At the limit, no new record is leased until the oldest is
-    /// settled.
-    /// </summary>
+    /// <summary>The limit on window_records. At the limit, no new record is leased.</summary>
     public required ulong WindowRecordsMax { get; init; }
 
     /// <summary>
@@ -88,6 +85,12 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// limited by retrying_max and by the size of the response.
     /// </summary>
     public IReadOnlyList<QueueBlocker> Retrying { get; set; } = [];
+
+    /// <summary>
+    /// All records that are waiting for a worker or for their key, excluding the offset gaps that
+    /// the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+    /// </summary>
+    public ulong Ready { get; set; }
 
     /// <inheritdoc/>
     public static QueuePartition Read(Reader r)
@@ -124,6 +127,9 @@ public sealed record QueuePartition : IStructure<QueuePartition>
                     break;
                 case 3:
                     m.Retrying = r.List("queue_partition.retrying", 24, () => QueueBlocker.Read(r));
+                    break;
+                case 4:
+                    m.Ready = r.U64("queue_partition.ready");
                     break;
                 default:
                     r.Skip();
@@ -166,6 +172,10 @@ public sealed record QueuePartition : IStructure<QueuePartition>
         if (Retrying.Count > 0)
         {
             tags.Add(3, t => t.List(Retrying, x => x.Write(t)));
+        }
+        if (Ready != 0)
+        {
+            tags.Add(4, t => t.U64(Ready));
         }
         w.Tags(tags);
     }

@@ -198,10 +198,10 @@ class QueuePartition(Structure):
     dying: Records that are being dead-lettered.
     dead: Records that failed permanently (out of attempts, or rejected) while the topic
         had no dead-letter topic.
-    window_records: Number of records in the window, which runs from the oldest
-        unsettled record to high_offset. Dead records do not hold the window back.
+    window_records: Number of records that are in flight or about to be. Below feature
+        level 9, all records from the oldest unsettled one to high_offset.
     window_records_max: The limit on window_records. At the limit, no new record is
-        leased until the oldest is settled.
+        leased.
     blockers: Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
         reserved for records that are not dead.
     dead_places: Ranges of dead records that the group has moved past, oldest first. The
@@ -211,6 +211,9 @@ class QueuePartition(Structure):
         same key, or for the key's rate limit.
     retrying: Records that are waiting for a retry delay or snooze to end, in offset
         order. The list is limited by retrying_max and by the size of the response.
+    ready: All records that are waiting for a worker or for their key, excluding the
+        offset gaps that the broker has found. With priorities, it is an upper bound. Absent
+        before release 0.4.
     """
 
     __slots__ = (
@@ -232,6 +235,7 @@ class QueuePartition(Structure):
         "hold",
         "key_waiting",
         "retrying",
+        "ready",
     )
 
     def __init__(
@@ -254,6 +258,7 @@ class QueuePartition(Structure):
         hold: int = 0,
         key_waiting: int = 0,
         retrying: list[QueueBlocker] | None = None,
+        ready: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -273,6 +278,7 @@ class QueuePartition(Structure):
         self.hold = hold
         self.key_waiting = key_waiting
         self.retrying = retrying
+        self.ready = ready
 
     @classmethod
     def read(cls, r: Reader) -> QueuePartition:
@@ -295,6 +301,7 @@ class QueuePartition(Structure):
         hold: int = 0
         key_waiting: int = 0
         retrying: list[QueueBlocker] | None = None
+        ready: int = 0
         for tag in r.tags("queue_partition"):
             if tag == 0:
                 dead_places = [QueuePlace.read(r) for _ in range(r.count("queue_partition.dead_places", 22))]
@@ -304,6 +311,8 @@ class QueuePartition(Structure):
                 key_waiting = r.one(_L5, "queue_partition.key_waiting")
             elif tag == 3:
                 retrying = [QueueBlocker.read(r) for _ in range(r.count("queue_partition.retrying", 24))]
+            elif tag == 4:
+                ready = r.one(_L5, "queue_partition.ready")
             else:
                 r.skip_value()
         return cls(
@@ -325,6 +334,7 @@ class QueuePartition(Structure):
             hold,
             key_waiting,
             retrying,
+            ready,
         )
 
     def write(self, b: bytearray) -> None:
@@ -366,6 +376,10 @@ class QueuePartition(Structure):
             for a_retrying in self.retrying:
                 a_retrying.write(value)
             tags.add(3, value)
+        if self.ready:
+            value = bytearray()
+            value += _L5.pack(self.ready)
+            tags.add(4, value)
         tags.end(b)
 
 

@@ -175,11 +175,10 @@ pub struct QueuePartition {
     /// Records that failed permanently (out of attempts, or rejected) while the topic had no
     /// dead-letter topic.
     pub dead: u64,
-    /// Number of records in the window, which runs from the oldest unsettled record to
-    /// high_offset. Dead records do not hold the window back.
+    /// Number of records that are in flight or about to be. Below feature level 9, all records
+    /// from the oldest unsettled one to high_offset.
     pub window_records: u64,
-    /// The limit on window_records. At the limit, no new record is leased until the oldest is
-    /// settled.
+    /// The limit on window_records. At the limit, no new record is leased.
     pub window_records_max: u64,
     /// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
     /// records that are not dead.
@@ -195,6 +194,9 @@ pub struct QueuePartition {
     /// Records that are waiting for a retry delay or snooze to end, in offset order. The list is
     /// limited by retrying_max and by the size of the response.
     pub retrying: Vec<QueueBlocker>,
+    /// All records that are waiting for a worker or for their key, excluding the offset gaps that
+    /// the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+    pub ready: u64,
 }
 
 impl Structure for QueuePartition {
@@ -222,6 +224,7 @@ impl Structure for QueuePartition {
                 1 => m.hold = QueueHold(r.u8("queue_partition.hold")?),
                 2 => m.key_waiting = r.u64("queue_partition.key_waiting")?,
                 3 => m.retrying = r.list("queue_partition.retrying", 24, QueueBlocker::read)?,
+                4 => m.ready = r.u64("queue_partition.ready")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -256,6 +259,9 @@ impl Structure for QueuePartition {
         }
         if !self.retrying.is_empty() {
             tags.add(3, |b| b.put_list(&self.retrying, |b, x| x.write(b)));
+        }
+        if self.ready != u64::default() {
+            tags.add(4, |b| b.put_number(self.ready));
         }
         b.put_tags(&tags);
     }

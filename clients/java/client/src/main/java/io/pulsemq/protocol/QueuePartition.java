@@ -25,10 +25,10 @@ import java.util.UUID;
  * @param dying Records that are being dead-lettered.
  * @param dead Records that failed permanently (out of attempts, or rejected) while the topic
  *     had no dead-letter topic.
- * @param windowRecords Number of records in the window, which runs from the oldest unsettled
- *     record to high_offset. Dead records do not hold the window back.
- * @param windowRecordsMax The limit on window_records. At the limit, no new record is leased
- *     until the oldest is settled.
+ * @param windowRecords Number of records that are in flight or about to be. Below feature
+ *     level 9, all records from the oldest unsettled one to high_offset.
+ * @param windowRecordsMax The limit on window_records. At the limit, no new record is
+ *     leased.
  * @param blockers Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
  *     reserved for records that are not dead.
  * @param deadPlaces Ranges of dead records that the group has moved past, oldest first. The
@@ -38,6 +38,9 @@ import java.util.UUID;
  *     same key, or for the key's rate limit.
  * @param retrying Records that are waiting for a retry delay or snooze to end, in offset
  *     order. The list is limited by retrying_max and by the size of the response.
+ * @param ready All records that are waiting for a worker or for their key, excluding the
+ *     offset gaps that the broker has found. With priorities, it is an upper bound. Absent
+ *     before release 0.4.
  */
 public record QueuePartition(
     UUID topicId,
@@ -57,7 +60,8 @@ public record QueuePartition(
     List<QueuePlace> deadPlaces,
     int hold,
     long keyWaiting,
-    List<QueueBlocker> retrying) {
+    List<QueueBlocker> retrying,
+    long ready) {
   /** Omits the tagged fields. */
   public QueuePartition(
       UUID topicId,
@@ -74,7 +78,7 @@ public record QueuePartition(
       long windowRecords,
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of());
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of(), 0);
   }
 
   /** Omits the tagged fields after {@code deadPlaces}. */
@@ -94,7 +98,7 @@ public record QueuePartition(
       long windowRecordsMax,
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of());
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of(), 0);
   }
 
   /** Omits the tagged fields after {@code hold}. */
@@ -115,7 +119,7 @@ public record QueuePartition(
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces,
       int hold) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of());
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of(), 0);
   }
 
   /** Omits the tagged fields after {@code keyWaiting}. */
@@ -137,27 +141,55 @@ public record QueuePartition(
       List<QueuePlace> deadPlaces,
       int hold,
       long keyWaiting) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of());
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of(), 0);
+  }
+
+  /** Omits the tagged fields after {@code retrying}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces,
+      int hold,
+      long keyWaiting,
+      List<QueueBlocker> retrying) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withHold(int hold) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withKeyWaiting(long keyWaiting) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withRetrying(List<QueueBlocker> retrying) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public QueuePartition withReady(long ready) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -180,16 +212,18 @@ public record QueuePartition(
     int hold = 0;
     long keyWaiting = 0;
     List<QueueBlocker> retrying = List.of();
+    long ready = 0;
     for (Reader.TaggedFields tags = r.tags("queue_partition"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> deadPlaces = r.list("queue_partition.dead_places", 22, () -> QueuePlace.read(r));
         case 1 -> hold = r.u8("queue_partition.hold");
         case 2 -> keyWaiting = r.u64("queue_partition.key_waiting");
         case 3 -> retrying = r.list("queue_partition.retrying", 24, () -> QueueBlocker.read(r));
+        case 4 -> ready = r.u64("queue_partition.ready");
         default -> tags.skip();
       }
     }
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
   }
 
   /** Writes the structure. */
@@ -220,6 +254,9 @@ public record QueuePartition(
     }
     if (!retrying.isEmpty()) {
       tags.add(3, t -> t.list(retrying, x -> x.write(t)));
+    }
+    if (ready != 0) {
+      tags.add(4, t -> t.u64(ready));
     }
     w.tags(tags);
   }

@@ -1,0 +1,79 @@
+package queue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// crashWith has a worker crash while it holds the first jobs.
+func crashWith(t *testing.T, w *shardtest.Worker, jobs int64) {
+	w.Lease(0)
+	shardtest.WantRecords(t, "before the crash", w.Credit(uint32(jobs)), shardtest.Records(1, 0, jobs))
+	w.Disconnect()
+}
+
+func TestLastAttemptAfterACrashRunsAlone(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id := shardtest.NewQueue(t, 5, append(settings, "queue.max.deliveries", "2")...)
+		crashWith(t, n.Worker(id, 1), 3)
+		w := n.Worker(id, 2)
+		w.Lease(-1)
+		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+		w.Ack(2, 0, 1)
+		wantOffsets(t, "the second suspect", w.Wait(time.Second), 1)
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 1, 2))
+		wantOffsets(t, "the third suspect", w.Wait(time.Second), 2)
+		other := n.Worker(id, 3)
+		other.Lease(-1)
+		wantOffsets(t, "another worker continues", other.Credit(10), 3, 4)
+	})
+}
+
+func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
+	n := shardtest.New(t, 1)
+	partitions := n.Create("jobs", 2, "queue.max.deliveries", "2").Partitions
+	for _, p := range partitions {
+		shardtest.ProduceN(n, p.ID, 1, 1, 10)
+		crashWith(t, n.Worker(p.ID, 1), 1)
+	}
+	w := n.Worker(partitions[1].ID, 2)
+	w.Lease(-1)
+	w.ID = partitions[0].ID
+	w.Lease(-1)
+	wantOffsets(t, "one of the two", append(w.Credit(10), w.Wait(time.Second)...), 0)
+	for _, p := range partitions {
+		if w.ID = p.ID; w.Describe().Leased == 1 {
+			break
+		}
+	}
+	w.Ack(2, 0, 1)
+	wantOffsets(t, "the other", w.Wait(time.Second), 0)
+}
+
+// A busy worker is drained for a last attempt, but a slow job delays that only by one lease timeout.
+func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
+	for _, slow := range []bool{false, true} {
+		n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.ack.timeout.ms", "10s")
+		crashed, w := n.Worker(id, 1), n.Worker(id, 2)
+		crashed.Lease(0)
+		crashed.Credit(1)
+		w.Lease(-1)
+		wantOffsets(t, "the busy worker", w.Credit(1), 1)
+		crashed.Disconnect()
+		extend := shardtest.Outcome(proto.SettlementExtend, 1, 1, 2)
+		extend.DelayMs = 3600_000
+		w.MustSettle(extend)
+		wantOffsets(t, "while it drains", append(w.Credit(10), w.Wait(9*time.Second)...))
+		wait := 2 * time.Second
+		if !slow {
+			w.Ack(1, 1, 2)
+			wait = 100 * time.Millisecond
+		}
+		wantOffsets(t, "the last attempt", w.Wait(wait), 0)
+		w.Ack(2, 0, 1)
+		wantOffsets(t, "the rest", w.Wait(time.Second), 2, 3, 4)
+	}
+}
