@@ -44,6 +44,9 @@ func GroupTopics(topics ...string) GroupOption {
 
 // GroupPattern consumes every current and future topic whose entire name matches a regular
 // expression.
+//
+// The pattern skips the dead-letter topic of each topic that it matches. To consume one anyway, name it
+// in [GroupTopics].
 func GroupPattern(pattern string) GroupOption {
 	return func(c *groupConfig) { c.pattern = pattern }
 }

@@ -38,6 +38,9 @@ func QueueTopics(topics ...string) QueueOption {
 
 // QueuePattern consumes every current and future topic whose entire name matches a regular
 // expression.
+//
+// The pattern skips the dead-letter topic of each topic that it matches. To consume one anyway, name it
+// in [QueueTopics].
 func QueuePattern(pattern string) QueueOption {
 	return func(c *queueConfig) { c.pattern = pattern }
 }

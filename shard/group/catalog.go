@@ -1,6 +1,7 @@
 package group
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,7 +36,7 @@ func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
 func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	g.catalogEpoch, g.catalogAt, g.unresolved = catalog.Epoch(), now, false
 	found := make(map[string]*core.Topic)
-	patterns := make(map[string]*Member)
+	patterns := make(map[string]*regexp.Regexp)
 	for _, m := range g.Members {
 		for _, name := range m.Names {
 			if t := catalog.TopicByName(name); t != nil && !core.TopicReserved(name) {
@@ -43,22 +44,11 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 			}
 		}
 		if m.pattern != nil {
-			patterns[m.Pattern] = m
+			patterns[m.Pattern] = m.pattern
 		}
 	}
-	if len(patterns) > 0 {
-		catalog.TopicsAfter("", func(t *core.Topic) bool {
-			g.scanned++
-			if found[t.Name] == nil && !core.TopicReserved(t.Name) {
-				for _, m := range patterns {
-					if m.pattern.MatchString(t.Name) {
-						found[t.Name] = t
-						break
-					}
-				}
-			}
-			return true
-		})
+	for _, pattern := range patterns { // the result does not depend on their order
+		g.addMatches(found, catalog, pattern)
 	}
 	names := make([]string, 0, len(found))
 	for name := range found {
@@ -134,6 +124,26 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		g.Dirty = true
 	}
 	return changed
+}
+
+// addMatches adds the topics that a pattern matches, except for their own dead-letter topics. A group
+// that reads those would process other groups' failed jobs as new ones.
+func (g *Group) addMatches(found map[string]*core.Topic, catalog Catalog, pattern *regexp.Regexp) {
+	var matches []*core.Topic
+	deadLetterTopics := make(map[string]bool)
+	catalog.TopicsAfter("", func(t *core.Topic) bool {
+		g.scanned++
+		if !core.TopicReserved(t.Name) && pattern.MatchString(t.Name) {
+			matches = append(matches, t)
+			deadLetterTopics[t.Config.Queue.DeadLetterTopic] = true
+		}
+		return true
+	})
+	for _, t := range matches {
+		if !deadLetterTopics[t.Name] {
+			found[t.Name] = t
+		}
+	}
 }
 
 // subscribesTo reports whether a member subscribes to a topic.

@@ -2,7 +2,9 @@ package group
 
 import (
 	"errors"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -19,5 +21,31 @@ func TestAnOversizedPatternIsNeverCompiled(t *testing.T) {
 	}
 	if m := g.Members[0]; m.Pattern != pattern || m.pattern != nil {
 		t.Errorf("want the pattern kept but not compiled, got %+v", m)
+	}
+}
+
+func TestAPatternSkipsTheDeadLetterTopicsOfItsMatches(t *testing.T) {
+	topics := &catalog{order: []string{"events.failed", "events.paid", "events.paid.dead", "events.sent"}}
+	for i, name := range topics.order {
+		topics.set(name, byte(i+1), 1)
+	}
+	topics.topics["events.paid"].Config.Queue.DeadLetterTopic = "events.paid.dead"
+	topics.topics["events.sent"].Config.Queue.DeadLetterTopic = "events.failed"
+	for _, c := range []struct{ pattern, named, want string }{
+		{`events\..*`, "", "events.paid events.sent"},
+		{`events\..*`, "events.failed", "events.failed events.paid events.sent"},
+		{`.*\.dead`, "", "events.paid.dead"},
+		{`events\.(paid|failed)`, "", "events.failed events.paid"},
+	} {
+		g := New("g", Queue, 0, 1)
+		_, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
+			RebalanceTimeout: int64(time.Minute), Pattern: c.pattern, Names: strings.Fields(c.named)}, topics, 1)
+		var got []string
+		for _, topic := range g.Topics {
+			got = append(got, topic.Name)
+		}
+		if err != nil || strings.Join(got, " ") != c.want {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
 	}
 }
