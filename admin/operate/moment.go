@@ -33,7 +33,10 @@ func unixMoment(number int64) time.Time {
 }
 
 var (
-	momentLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", time.DateOnly}
+	momentLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", time.DateOnly,
+		// the zones that strftime, PostgreSQL and Git write
+		"2006-01-02T15:04:05Z0700", "2006-01-02T15:04Z0700", "2006-01-02T15:04:05Z07",
+		"2006-01-02T15:04:05 Z0700"}
 	// with or without a fraction
 	zonelessLayouts = []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
 )

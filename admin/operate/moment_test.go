@@ -13,25 +13,29 @@ func TestMoment(t *testing.T) {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 	second := time.Unix(1_700_000_000, 0)
 	for text, want := range map[string]time.Time{
-		"2026-01-30T12:00:00Z":      now.Add(-24 * time.Hour),
-		"2026-01-31T13:00:00+02:00": now.Add(-time.Hour),
-		"2026-01-31 13:00:00+02:00": now.Add(-time.Hour), // as date --rfc-3339 prints it
-		"2026-01-31T12:00Z":         now,
-		"2026-01-31":                now.Add(-12 * time.Hour),
-		"-1h":                       now.Add(-time.Hour),
-		"@-1h":                      now.Add(-time.Hour),
-		"-1h30m":                    now.Add(-90 * time.Minute),
-		"now":                       now,
-		"0001-01-01":                time.UnixMilli(0),
-		"-7d":                       now.Add(-7 * 24 * time.Hour),
-		"0":                         time.UnixMilli(0),
-		"1500":                      time.UnixMilli(1500),
-		"1700000000":                second,
-		"@1700000000":               second,
-		"1700000000.25":             second.Add(250 * time.Millisecond),
-		"1700000000123":             second.Add(123 * time.Millisecond),
-		"1700000000123456":          second.Add(123456 * time.Microsecond),
-		"1700000000123456789":       second.Add(123456789),
+		"2026-01-30T12:00:00Z":       now.Add(-24 * time.Hour),
+		"2026-01-31T13:00:00+02:00":  now.Add(-time.Hour),
+		"2026-01-31 13:00:00+02:00":  now.Add(-time.Hour), // as date --rfc-3339 prints it
+		"2026-01-31T12:00:00+0000":   now,
+		"2026-01-31T06:30:00.0-0530": now,
+		"2026-01-31 14:00:00+02":     now,
+		"2026-01-31 14:00:00 +0200":  now,
+		"2026-01-31T12:00Z":          now,
+		"2026-01-31":                 now.Add(-12 * time.Hour),
+		"-1h":                        now.Add(-time.Hour),
+		"@-1h":                       now.Add(-time.Hour),
+		"-1h30m":                     now.Add(-90 * time.Minute),
+		"now":                        now,
+		"0001-01-01":                 time.UnixMilli(0),
+		"-7d":                        now.Add(-7 * 24 * time.Hour),
+		"0":                          time.UnixMilli(0),
+		"1500":                       time.UnixMilli(1500),
+		"1700000000":                 second,
+		"@1700000000":                second,
+		"1700000000.25":              second.Add(250 * time.Millisecond),
+		"1700000000123":              second.Add(123 * time.Millisecond),
+		"1700000000123456":           second.Add(123456 * time.Microsecond),
+		"1700000000123456789":        second.Add(123456789),
 	} {
 		got, err := ParseMoment("--at", text, now)
 		if err != nil || !got.Equal(want) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"golang.org/x/text/encoding"
 
@@ -73,6 +74,7 @@ func newCSVSource(f *produceFlags, in io.Reader) (*csvSource, error) {
 	}
 	s.rows = csv.NewReader(buffer)
 	s.rows.Comma, s.rows.ReuseRecord = delimiter, true
+	s.rows.TrimLeadingSpace = csvSpaced(head, delimiter)
 	names, err := s.row()
 	if errors.Is(err, io.EOF) {
 		return nil, errors.New("the input is empty; the first row must contain the column names")
@@ -101,6 +103,22 @@ func csvDelimiter(head string) (rune, error) {
 	}
 	return 0, fmt.Errorf("the header row contains several possible delimiters (%q); choose one with --delimiter",
 		found)
+}
+
+// csvSpaced reports whether the header row has a space after each delimiter. In such a file, those
+// spaces are not part of the cells. In any other, they are.
+func csvSpaced(head string, delimiter rune) bool {
+	spaced, quoted := false, false
+	head = strings.TrimSpace(head)
+	for i, c := range head {
+		quoted = quoted != (c == '"')
+		if rest, is := strings.CutPrefix(head[i:], string(delimiter)); is && !quoted && rest != "" {
+			if spaced = rest[0] == ' '; !spaced {
+				return false
+			}
+		}
+	}
+	return spaced && !unicode.IsSpace(delimiter) // trimming would swallow empty cells
 }
 
 // row returns the next row, which is valid until the next call.
