@@ -37,6 +37,7 @@ const (
 	CommandLeased               Command = 31
 	CommandSettle               Command = 32
 	CommandDescribeQueue        Command = 33
+	CommandFindJob              Command = 38
 	CommandDescribeCluster      Command = 40
 	CommandDescribeReplicas     Command = 41
 	CommandAlterCluster         Command = 42
@@ -93,6 +94,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandLeased, Name: "LEASED", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 	{Command: CommandSettle, Name: "SETTLE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueue, Name: "DESCRIBE_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandFindJob, Name: "FIND_JOB", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeCluster, Name: "DESCRIBE_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeReplicas, Name: "DESCRIBE_REPLICAS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterCluster, Name: "ALTER_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -182,6 +184,8 @@ func commandName(c Command) string {
 		return "SETTLE"
 	case CommandDescribeQueue:
 		return "DESCRIBE_QUEUE"
+	case CommandFindJob:
+		return "FIND_JOB"
 	case CommandDescribeCluster:
 		return "DESCRIBE_CLUSTER"
 	case CommandDescribeReplicas:
@@ -289,6 +293,8 @@ func NewRequest(c Command) Message {
 		return new(SettleRequest)
 	case CommandDescribeQueue:
 		return new(DescribeQueueRequest)
+	case CommandFindJob:
+		return new(FindJobRequest)
 	case CommandDescribeCluster:
 		return new(DescribeClusterRequest)
 	case CommandDescribeReplicas:
@@ -392,6 +398,8 @@ func NewResponse(c Command) Message {
 		return new(SettleResponse)
 	case CommandDescribeQueue:
 		return new(DescribeQueueResponse)
+	case CommandFindJob:
+		return new(FindJobResponse)
 	case CommandDescribeCluster:
 		return new(DescribeClusterResponse)
 	case CommandDescribeReplicas:

@@ -60,7 +60,8 @@ type JoinGroupRequest struct {
 	// Up to 100 topics to read. A topic that does not exist yet is picked up when it is created.
 	Topics []string
 	// An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes. Matching topics
-	// that are created later are picked up.
+	// that are created later are picked up. The dead-letter topic of a matching topic is skipped unless it is in
+	// `topics`.
 	Pattern string
 }
 

@@ -37,6 +37,7 @@ var needs = [128]Need{
 	CommandDescribeQueue:        {Listed: true, Topic: RightSee, Group: RightSee},
 	CommandDescribeDeadLetters:  {Listed: true, Topic: RightSee},
 	CommandMarkDeadLetters:      {Listed: true, Topic: RightManage},
+	CommandFindJob:              {Listed: true, Topic: RightSee, Group: RightSee},
 	CommandDescribeQueueConfig:  {Listed: true, Group: RightSee},
 	CommandAlterQueue:           {Listed: true, Group: RightManage},
 	CommandFenceGroup:           {Listed: true, Group: RightManage},

@@ -233,7 +233,8 @@ type SettledRange struct {
 	// INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous
 	// duration. Other values return INVALID_TIMEOUT.
 	DelayMs uint32
-	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.
+	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. To attach a stack
+	// trace, append a newline, `Stack trace:`, another newline and the trace.
 	Reason string
 }
 

@@ -15,7 +15,8 @@ const (
 	// A partition's oldest segments are deleted while its records exceed this size, or while its records and group
 	// state together exceed twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
-	// What happens to records that are older than retention.ms if a queue group has not settled them yet.
+	// Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes
+	// does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.
 	TopicConfigRetentionUnfinished = "retention.unfinished"
 	// The size at which a new segment is started.
 	TopicConfigSegmentBytes = "segment.bytes"

@@ -218,6 +218,13 @@ func frameCases() []frameCase {
 		{"cancel_scheduled.json", "cancel scheduled response", 80, &CancelScheduledResponse{}},
 		{"describe_scheduled.json", "describe scheduled request", 81,
 			&DescribeScheduledRequest{TopicID: vectorTopic, MessagesMax: 1, Cursor: []byte{1, 2}}},
+		{"find_job.json", "find job request", 38, &FindJobRequest{Group: "mailer", TopicID: vectorTopic,
+			Partition: 2, Offset: 17, ID: []byte("invoice-17"), Cursor: []byte{1, 2}, LeaseOnly: true}},
+		{"find_job.json", "find job response", 38, &FindJobResponse{NextTopic: "emails.dead",
+			NextPartition: 1, Cursor: []byte{3, 4}, Job: JobStatus{State: JobStateDead, Partition: 2,
+				Offset: 17, Attempts: 3, MemberID: "m", UntilMs: -1, Reason: "nacked: no address",
+				Stack: "main.send", DeadLetterTopic: "emails.dead", DeadLetterPartition: 1,
+				DeadLetterOffset: 5}}},
 		{"describe_scheduled.json", "describe scheduled response", 81, &DescribeScheduledResponse{
 			Waiting: 2, WaitingBytes: 130, CancelsPending: 1, NextDueMs: 1_800_000_000_000,
 			Messages: []ScheduledMessage{vectorSchedule.Message}, Cursor: []byte{3, 4},

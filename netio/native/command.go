@@ -74,6 +74,8 @@ func (s *session) handle(p []byte) {
 		s.describeDeadLetters(h.RequestID, p)
 	case proto.CommandMarkDeadLetters:
 		s.markDeadLetters(h.RequestID, p)
+	case proto.CommandFindJob:
+		s.findJob(h.RequestID, p)
 	case proto.CommandDescribeQueueConfig:
 		s.describeQueueConfig(h.RequestID, p)
 	case proto.CommandCreateTopic, proto.CommandDeleteTopic, proto.CommandAlterTopic,

@@ -43,6 +43,7 @@ var worstCases = []proto.Message{
 	&proto.FetchOffsetsRequest{Group: "g"},
 	&proto.LeaseRequest{Group: "g", MemberID: "m"},
 	&proto.SettleRequest{Group: "g", MemberID: "m", TopicID: topicA},
+	&proto.FindJobRequest{Group: "g", TopicID: topicA},
 	&proto.ListGroupsRequest{},
 	&proto.DescribeGroupRequest{Group: "g"},
 	&proto.DescribeQueueRequest{Group: "g"},

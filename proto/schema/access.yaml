@@ -37,6 +37,7 @@ access:
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
   - {command: DESCRIBE_DEAD_LETTERS, topic: see}
   - {command: MARK_DEAD_LETTERS, topic: manage, doc: '`consume` on the topic is enough with `manage` on the groups `dlq-replay.TOPIC.*`.'}
+  - {command: FIND_JOB, group: see, topic: see, doc: 'Looking up a finished job also needs `see` on the dead-letter topic.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}

@@ -43,7 +43,7 @@ errors:
   - {name: OUT_OF_ORDER_SEQUENCE, number: 75, retriable: false, text: 'the batch''s sequence number is out of order', doc: 'An earlier batch was lost or rejected. Nothing was stored.'}
   - {name: UNKNOWN_PRODUCER, number: 76, retriable: false, text: 'the partition does not know this producer, and its sequence does not start at 0', doc: 'The producer''s state expired while it was idle. Get a new producer ID. Earlier attempts of the batch may or may not have been stored.'}
   - {name: DUPLICATE_SEQUENCE, number: 77, retriable: false, text: 'the batch is a duplicate, and its original offset is no longer known', doc: 'It was not stored again.'}
-  - {name: STORAGE_FULL, number: 90, retriable: true, text: 'the disk is full', doc: 'Nothing was stored. Reads, trims and deletes still work.'}
+  - {name: STORAGE_FULL, number: 90, retriable: true, text: 'the disk is full', doc: 'Also returned when a queue''s unfinished jobs reach retention.bytes. Nothing was stored. Reads, trims and deletes still work.'}
   - {name: STORAGE_ERROR, number: 91, retriable: true, text: 'the disk failed', doc: 'Nothing was acknowledged.'}
   - {name: UNKNOWN_GROUP, number: 110, retriable: false, text: 'the group does not exist', doc: 'It was never created, was deleted, or had no members or commits for offsets.retention.'}
   - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. To rejoin, it must use a new member ID, so that the broker can distinguish its new requests from delayed ones.'}

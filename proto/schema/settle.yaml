@@ -55,7 +55,7 @@ structs:
       - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard and retry.'}
       - {name: outcome, type: settlement, doc: 'The outcome.'}
       - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic''s backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
-      - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.'}
+      - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the trace.'}
   - name: settled_result
     doc: The result for one range.
     fields:

@@ -35,6 +35,8 @@ const (
 	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
 	// of a schedule topic. It is answered by AnswerAdmin.
 	RequestSchedule
+	// RequestFindJob carries a *proto.FindJobRequest in Body. It is answered by AnswerAdmin.
+	RequestFindJob
 	// RequestAdmin carries a decoded proto command for the metadata shard: to create, delete or
 	// alter a topic, or to allocate a producer ID. A *proto.MetadataRequest in Body creates the
 	// named topics that do not exist (topics.auto-create). Its response has no Body, and the result

@@ -54,6 +54,7 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 		&proto.MarkDeadLettersRequest{TopicID: id},
 		&proto.DescribeGroupRequest{Group: name},
 		&proto.DescribeQueueRequest{Group: name, Items: []proto.TopicPartition{{TopicID: id}}},
+		&proto.FindJobRequest{Group: name, TopicID: id},
 		&proto.DescribeQueueConfigRequest{Group: name},
 		&proto.AlterQueueRequest{Group: name},
 		&proto.FenceGroupRequest{Group: name},

@@ -47,7 +47,8 @@ export interface JoinGroupRequest {
   topics: string[];
   /**
    * An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes.
-   * Matching topics that are created later are picked up.
+   * Matching topics that are created later are picked up. The dead-letter topic of a matching
+   * topic is skipped unless it is in `topics`.
    */
   pattern: string;
 }

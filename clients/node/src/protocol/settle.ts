@@ -124,7 +124,10 @@ export interface SettledRange {
    * 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
    */
   delayMs: number;
-  /** For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. */
+  /**
+   * For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.
+   * To attach a stack trace, append a newline, `Stack trace:`, another newline and the trace.
+   */
   reason: string;
 }
 

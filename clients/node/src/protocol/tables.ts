@@ -32,6 +32,7 @@ import { readEndTransactionRequest, readEndTransactionResponse, writeEndTransact
 import { readFenceGroupRequest, readFenceGroupResponse, writeFenceGroupRequest, writeFenceGroupResponse } from './fence-group.js';
 import { readFetchRequest, readFetchResponse, writeFetchRequest, writeFetchResponse } from './fetch.js';
 import { readFetchOffsetsRequest, readFetchOffsetsResponse, writeFetchOffsetsRequest, writeFetchOffsetsResponse } from './fetch-offsets.js';
+import { readFindJobRequest, readFindJobResponse, writeFindJobRequest, writeFindJobResponse } from './find-job.js';
 import { readHeartbeatRequest, readHeartbeatResponse, writeHeartbeatRequest, writeHeartbeatResponse } from './heartbeat.js';
 import { readHelloRequest, readHelloResponse, writeHelloRequest, writeHelloResponse } from './hello.js';
 import { readInitProducerRequest, readInitProducerResponse, writeInitProducerRequest, writeInitProducerResponse } from './init-producer.js';
@@ -87,6 +88,7 @@ export const commands = {
   LEASED: { number: 31, versionMin: 1, versionMax: 1, served: true },
   SETTLE: { number: 32, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_QUEUE: { number: 33, versionMin: 1, versionMax: 1, served: true },
+  FIND_JOB: { number: 38, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_CLUSTER: { number: 40, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_REPLICAS: { number: 41, versionMin: 1, versionMax: 1, served: true },
   ALTER_CLUSTER: { number: 42, versionMin: 1, versionMax: 1, served: true },
@@ -218,7 +220,10 @@ export const codes = {
   UNKNOWN_PRODUCER: { number: 76, retriable: false, text: "the partition does not know this producer, and its sequence does not start at 0" },
   /** It was not stored again. */
   DUPLICATE_SEQUENCE: { number: 77, retriable: false, text: "the batch is a duplicate, and its original offset is no longer known" },
-  /** Nothing was stored. Reads, trims and deletes still work. */
+  /**
+   * Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
+   * Reads, trims and deletes still work.
+   */
   STORAGE_FULL: { number: 90, retriable: true, text: "the disk is full" },
   /** Nothing was acknowledged. */
   STORAGE_ERROR: { number: 91, retriable: true, text: "the disk failed" },
@@ -334,6 +339,8 @@ export const messages = {
   settle_response: { read: readSettleResponse, write: writeSettleResponse },
   describe_queue_request: { read: readDescribeQueueRequest, write: writeDescribeQueueRequest },
   describe_queue_response: { read: readDescribeQueueResponse, write: writeDescribeQueueResponse },
+  find_job_request: { read: readFindJobRequest, write: writeFindJobRequest },
+  find_job_response: { read: readFindJobResponse, write: writeFindJobResponse },
   describe_cluster_request: { read: readDescribeClusterRequest, write: writeDescribeClusterRequest },
   describe_cluster_response: { read: readDescribeClusterResponse, write: writeDescribeClusterResponse },
   describe_replicas_request: { read: readDescribeReplicasRequest, write: writeDescribeReplicasRequest },
@@ -405,6 +412,7 @@ export const calls = {
   lease: { command: 30, version: 1, write: writeLeaseRequest, read: readLeaseResponse },
   settle: { command: 32, version: 1, write: writeSettleRequest, read: readSettleResponse },
   describeQueue: { command: 33, version: 1, write: writeDescribeQueueRequest, read: readDescribeQueueResponse },
+  findJob: { command: 38, version: 1, write: writeFindJobRequest, read: readFindJobResponse },
   describeCluster: { command: 40, version: 1, write: writeDescribeClusterRequest, read: readDescribeClusterResponse },
   describeReplicas: { command: 41, version: 1, write: writeDescribeReplicasRequest, read: readDescribeReplicasResponse },
   alterCluster: { command: 42, version: 1, write: writeAlterClusterRequest, read: readAlterClusterResponse },

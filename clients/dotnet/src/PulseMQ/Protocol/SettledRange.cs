@@ -29,7 +29,8 @@ public sealed record SettledRange : IStructure<SettledRange>
 
     /// <summary>
     /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
-    /// bytes.
+    /// bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the
+    /// trace.
     /// </summary>
     public required string Reason { get; init; }
 

@@ -228,7 +228,8 @@ public enum Code : ushort
     DuplicateSequence = 77,
 
     /// <summary>
-    /// The disk is full. Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
+    /// Nothing was stored. Reads, trims and deletes still work.
     /// </summary>
     StorageFull = 90,
 
@@ -351,6 +352,7 @@ public static class Tables
         new("LEASED", 31, 1, 1, true),
         new("SETTLE", 32, 1, 1, true),
         new("DESCRIBE_QUEUE", 33, 1, 1, true),
+        new("FIND_JOB", 38, 1, 1, true),
         new("DESCRIBE_CLUSTER", 40, 1, 1, true),
         new("DESCRIBE_REPLICAS", 41, 1, 1, true),
         new("ALTER_CLUSTER", 42, 1, 1, true),
@@ -456,6 +458,8 @@ public static class Tables
         "settle_response" => Reader.Recode<SettleResponse>(payload),
         "describe_queue_request" => Reader.Recode<DescribeQueueRequest>(payload),
         "describe_queue_response" => Reader.Recode<DescribeQueueResponse>(payload),
+        "find_job_request" => Reader.Recode<FindJobRequest>(payload),
+        "find_job_response" => Reader.Recode<FindJobResponse>(payload),
         "describe_cluster_request" => Reader.Recode<DescribeClusterRequest>(payload),
         "describe_cluster_response" => Reader.Recode<DescribeClusterResponse>(payload),
         "describe_replicas_request" => Reader.Recode<DescribeReplicasRequest>(payload),

@@ -34,6 +34,7 @@ from pulsemq._protocol.end_transaction import EndTransactionRequest, EndTransact
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
+from pulsemq._protocol.find_job import FindJobRequest, FindJobResponse
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.hello import HelloRequest, HelloResponse
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
@@ -92,6 +93,7 @@ class Command:
     LEASED = 31
     SETTLE = 32
     DESCRIBE_QUEUE = 33
+    FIND_JOB = 38
     DESCRIBE_CLUSTER = 40
     DESCRIBE_REPLICAS = 41
     ALTER_CLUSTER = 42
@@ -199,8 +201,8 @@ class Code:
         ID. Earlier attempts of the batch may or may not have been stored.
     DUPLICATE_SEQUENCE: The batch is a duplicate, and its original offset is no longer
         known. It was not stored again.
-    STORAGE_FULL: The disk is full. Nothing was stored. Reads, trims and deletes still
-        work.
+    STORAGE_FULL: The disk is full. Also returned when a queue's unfinished jobs reach
+        retention.bytes. Nothing was stored. Reads, trims and deletes still work.
     STORAGE_ERROR: The disk failed. Nothing was acknowledged.
     UNKNOWN_GROUP: The group does not exist. It was never created, was deleted, or had
         no members or commits for offsets.retention.
@@ -386,6 +388,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (31, 1, 1),
     (32, 1, 1),
     (33, 1, 1),
+    (38, 1, 1),
     (40, 1, 1),
     (41, 1, 1),
     (42, 1, 1),
@@ -473,6 +476,8 @@ MESSAGES: dict[str, type[Message]] = {
     "settle_response": SettleResponse,
     "describe_queue_request": DescribeQueueRequest,
     "describe_queue_response": DescribeQueueResponse,
+    "find_job_request": FindJobRequest,
+    "find_job_response": FindJobResponse,
     "describe_cluster_request": DescribeClusterRequest,
     "describe_cluster_response": DescribeClusterResponse,
     "describe_replicas_request": DescribeReplicasRequest,

@@ -137,7 +137,8 @@ pub struct SettledRange {
     /// 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
     pub delay_ms: u32,
     /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
-    /// bytes.
+    /// bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the
+    /// trace.
     pub reason: String,
 }
 

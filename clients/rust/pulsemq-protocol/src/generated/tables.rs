@@ -52,6 +52,7 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "LEASED", number: 31, version_min: 1, version_max: 1, served: true },
     Command { name: "SETTLE", number: 32, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_QUEUE", number: 33, version_min: 1, version_max: 1, served: true },
+    Command { name: "FIND_JOB", number: 38, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_CLUSTER", number: 40, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_REPLICAS", number: 41, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_CLUSTER", number: 42, version_min: 1, version_max: 1, served: true },
@@ -188,7 +189,8 @@ impl Code {
     /// The batch is a duplicate, and its original offset is no longer known. It was not stored
     /// again.
     pub const DUPLICATE_SEQUENCE: Self = Self(77);
-    /// The disk is full. Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
+    /// Nothing was stored. Reads, trims and deletes still work.
     pub const STORAGE_FULL: Self = Self(90);
     /// The disk failed. Nothing was acknowledged.
     pub const STORAGE_ERROR: Self = Self(91);
@@ -364,6 +366,8 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "settle_response" => recode_as::<SettleResponse>(payload),
         "describe_queue_request" => recode_as::<DescribeQueueRequest>(payload),
         "describe_queue_response" => recode_as::<DescribeQueueResponse>(payload),
+        "find_job_request" => recode_as::<FindJobRequest>(payload),
+        "find_job_response" => recode_as::<FindJobResponse>(payload),
         "describe_cluster_request" => recode_as::<DescribeClusterRequest>(payload),
         "describe_cluster_response" => recode_as::<DescribeClusterResponse>(payload),
         "describe_replicas_request" => recode_as::<DescribeReplicasRequest>(payload),

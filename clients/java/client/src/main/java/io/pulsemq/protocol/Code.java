@@ -155,7 +155,10 @@ public enum Code {
   /** It was not stored again. */
   DUPLICATE_SEQUENCE(77, false, "the batch is a duplicate, and its original offset is no longer known"),
 
-  /** Nothing was stored. Reads, trims and deletes still work. */
+  /**
+   * Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
+   * Reads, trims and deletes still work.
+   */
   STORAGE_FULL(90, true, "the disk is full"),
 
   /** Nothing was acknowledged. */

@@ -36,6 +36,7 @@ public enum Command {
   LEASED(31, 1, 1, true),
   SETTLE(32, 1, 1, true),
   DESCRIBE_QUEUE(33, 1, 1, true),
+  FIND_JOB(38, 1, 1, true),
   DESCRIBE_CLUSTER(40, 1, 1, true),
   DESCRIBE_REPLICAS(41, 1, 1, true),
   ALTER_CLUSTER(42, 1, 1, true),

@@ -86,6 +86,8 @@ public final class Messages {
           Map.entry("settle_response", new Codec<>(SettleResponse::read, SettleResponse::write)),
           Map.entry("describe_queue_request", new Codec<>(DescribeQueueRequest::read, DescribeQueueRequest::write)),
           Map.entry("describe_queue_response", new Codec<>(DescribeQueueResponse::read, DescribeQueueResponse::write)),
+          Map.entry("find_job_request", new Codec<>(FindJobRequest::read, FindJobRequest::write)),
+          Map.entry("find_job_response", new Codec<>(FindJobResponse::read, FindJobResponse::write)),
           Map.entry("describe_cluster_request", new Codec<>(DescribeClusterRequest::read, DescribeClusterRequest::write)),
           Map.entry("describe_cluster_response", new Codec<>(DescribeClusterResponse::read, DescribeClusterResponse::write)),
           Map.entry("describe_replicas_request", new Codec<>(DescribeReplicasRequest::read, DescribeReplicasRequest::write)),

@@ -17,7 +17,8 @@ import io.pulsemq.wire.Writer;
  *     duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values
  *     return INVALID_TIMEOUT.
  * @param reason For nack and reject, the reason to store with the dead-lettered record. At
- *     most 1024 bytes.
+ *     most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another
+ *     newline and the trace.
  */
 public record SettledRange(
     long baseOffset,
