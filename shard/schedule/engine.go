@@ -33,8 +33,9 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	e.merger = merger{writer: w, flusher: &e.flusher, lastAt: now, cancelsSince: now}
 	e.recurring = recurring{w, map[*state.Recurring]*cron.Expression{}}
 	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring,
-		stage: stage{writer: w}, next: state.End.Due}
-	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]bool{}}
+		stage: stage{writer: w, outbox: &e.outbox}, next: state.End.Due}
+	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]*delivery{},
+		yielded: map[core.PartitionNumber]int64{}}
 	e.lister = lister{writer: w, in: &e.intake, flusher: &e.flusher, stage: &e.releaser.stage}
 	w.step = e.run
 	w.wake()
@@ -59,6 +60,7 @@ func (e *engine) run() {
 		return
 	}
 	if written {
+		e.outbox.spill(target)
 		e.releaser.run(target)
 		written = e.write()
 	}

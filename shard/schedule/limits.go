@@ -51,6 +51,7 @@ const (
 )
 
 // This is a compile-time check that the table fits in a state file. The table takes 40 bytes for
-// each 128 KiB block, and each producer takes 200 bytes.
+// each 128 KiB block and for each entry of the outbox, and each producer takes 200 bytes.
 const _ = uint(core.StateOwnerBytesMax - 40*(waitingBytesMax>>17) - cancelBytesMax -
+	40*(entriesPerPartition*core.PartitionsPerTopicMax+outboxExtra+stageBatchesMax+indexEntriesMax) -
 	schedulesBytesMax - 200*core.ProducersPerPartitionMax - 1<<20)

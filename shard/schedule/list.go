@@ -33,10 +33,11 @@ type page struct {
 	// The page keeps its own copy of the memtable. Otherwise a flush could move messages into a
 	// part of a run that the cursors have already passed, and the page would miss them.
 	memtable *memtable
+	search   *search // nil for a listing
 }
 
 func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest) *proto.Error {
-	p := &page{messagesMax: int(min(body.MessagesMax, pageMessagesMax)), seen: l.HighWatermark(),
+	p := &page{messagesMax: int(min(body.MessagesMax, pageMessagesMax)),
 		runs: cursors{writer: l.writer, after: state.Start}}
 	if len(body.Cursor) > 0 {
 		if n, _ := binary.Decode(body.Cursor, binary.BigEndian,
@@ -44,10 +45,14 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 			return proto.CodeInvalidRequest.Errorf("invalid cursor: use one from a previous response")
 		}
 	}
+	return l.push(r, p)
+}
+
+func (l *lister) push(r *mail.Request, p *page) *proto.Error {
 	if l.pages.Len() >= requestsMax {
 		return errRequests
 	}
-	p.NextDueMs, p.response = -1, &p.DescribeScheduledResponse
+	p.seen, p.NextDueMs, p.response = l.HighWatermark(), -1, &p.DescribeScheduledResponse
 	l.Shard.StartTimeout(&p.RequestTimeout, r)
 	l.pages.Push(p)
 	l.wake()
@@ -69,7 +74,9 @@ func (l *lister) run(stalled bool) {
 		l.begin(p)
 	}
 	if p.Expired() || l.fill(p) {
-		p.InTransit = l.stage.inTransit()
+		if p.InTransit = l.stage.inTransit(); p.search != nil {
+			p.response = p.search.respond(p.search.Found)
+		}
 		l.pages.Pop().answer(nil)
 		l.wake()
 	}
@@ -131,6 +138,10 @@ func (l *lister) fill(p *page) bool {
 
 // add appends a message to the page, and reports whether there was room.
 func (p *page) add(m message) bool {
+	if p.search != nil {
+		p.runs.after = m.Position
+		return p.search.check(m, &p.runs.content)
+	}
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due
 	}

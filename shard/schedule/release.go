@@ -8,8 +8,6 @@ import (
 )
 
 const (
-	// outboxMax bounds the staged batches. At this limit, a stuck partition blocks the others.
-	outboxMax = 4_096
 	// When a destination partition lags, the next round of delivery waits for a quarter of the lag,
 	// clamped to these bounds in milliseconds. A partition that is slow but not stuck then gets
 	// batches no faster than it accepts them.
@@ -35,12 +33,12 @@ type releaser struct {
 // mayStage reports whether a new round of delivery may start. One round can be committed while the
 // previous one is delivered. Messages that become due meanwhile make the next round larger, so the
 // pace adapts to the disks.
-func (r *releaser) mayStage() bool {
+func (r *releaser) mayStage(target *core.Topic) bool {
 	outbox := r.table.Outbox
 	switch n := len(outbox); {
 	case n == 0:
 		return true
-	case n >= outboxMax || outbox[n-1].Offset >= r.committedEnd:
+	case r.extraEntries(target) >= outboxExtra || outbox[n-1].Offset >= r.committedEnd:
 		return false
 	}
 	pause := int64(stageWaitMin)
@@ -56,11 +54,12 @@ func (r *releaser) mayStage() bool {
 }
 
 func (r *releaser) run(target *core.Topic) {
-	if !r.mayStage() {
+	if !r.mayStage(target) {
 		return
 	}
 	now := r.Shard.WallMillis()
 	r.stage.partitions = uint32(len(target.Partitions))
+	r.stage.skipStalled()
 	nextRecurring := r.recurring.fire(&r.stage, now)
 	r.refresh(r.table.Runs)
 	if last := r.take(min(now, r.in.horizon())); last != state.Start {

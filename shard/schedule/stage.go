@@ -43,6 +43,7 @@ func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequenc
 // stage is one round of delivery. It gathers due messages into a batch for each partition.
 type stage struct {
 	*writer
+	outbox     *outbox
 	partitions uint32 // the topic's partition count
 	batches    []stagedBatch
 	bytes      int
@@ -69,6 +70,13 @@ func (s *stage) partitionOf(c *content) uint32 {
 		return proto.PartitionForKey(c.id(), s.partitions)
 	}
 	return s.round % s.partitions
+}
+
+// skipStalled steers the messages that may go to any partition past the stalled ones.
+func (s *stage) skipStalled() {
+	for n := s.partitions; n > 0 && s.outbox.stalled(core.PartitionNumber(s.round%s.partitions)); n-- {
+		s.round++
+	}
 }
 
 func (s *stage) add(c *content) {
@@ -136,6 +144,7 @@ func (s *stage) inTransit() *proto.ScheduledTransit {
 	}
 	for _, staged := range outbox {
 		widen(&due, staged.Due)
+		widen(&due, max(staged.Due, staged.LastDue))
 	}
 	return &due
 }

@@ -18,4 +18,5 @@
 //	9 forget       count
 //	10 set                                                           an ALTER_SCHEDULE request
 //	11 recur       due, next due                                     the schedule's name
+//	12 index       offset, partition, count, due, index, last due
 package state

@@ -21,18 +21,23 @@ const (
 	opForget
 	opSet
 	opRecur
+	opStageIndex // it needs core.LevelJobs
 )
 
 // opNumbers is the count of numeric fields in each kind of op.
 var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
-	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2}
+	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6}
 
-// Staged is a batch of due messages stored in the log, ready to send to a partition of the topic.
+// Staged is a batch of due messages stored in the log, ready to send to a partition of the topic. If
+// Index is set, it stands for several consecutive batches of that partition, the first at Offset.
 type Staged struct {
 	Offset    core.Offset
 	Partition core.PartitionNumber
 	Count     int64
 	Due       int64 // of its first message
+
+	Index   core.Offset // of a record with the Stage ops of those batches, or 0
+	LastDue int64       // the latest Due among those batches
 }
 
 // Ops are encoded changes to a Table. The ops of one frame are applied atomically.
@@ -56,7 +61,11 @@ func (o *Ops) Released(m Mark) { o.mark(opReleased, m) }
 
 // Stage puts a batch into the outbox.
 func (o *Ops) Stage(s Staged) {
-	o.add(opStage, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due)
+	if s.Index == 0 {
+		o.add(opStage, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due)
+	} else {
+		o.add(opStageIndex, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due, int64(s.Index), s.LastDue)
+	}
 }
 
 // Delivered removes a batch from the outbox.

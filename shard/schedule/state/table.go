@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,7 +17,7 @@ import (
 type Table struct {
 	Runs             []*Run
 	Sorted, Released Frontier
-	Outbox           []Staged // oldest first
+	Outbox           []Staged // sorted by offset
 	Sequence         int64
 	Cancels          Cancels
 	Schedules        []*Recurring // sorted by name
@@ -61,10 +62,17 @@ func (t *Table) apply(x *op) error {
 		t.Sorted.add(Mark{offset(0), Position{n[1], offset(2)}})
 	case opReleased:
 		t.Released.add(Mark{offset(0), Position{n[1], offset(2)}})
-	case opStage:
-		t.Outbox = append(t.Outbox, Staged{offset(0), core.PartitionNumber(n[1]), n[2], n[3]})
+	case opStage, opStageIndex:
+		s := Staged{Offset: offset(0), Partition: core.PartitionNumber(n[1]), Count: n[2], Due: n[3]}
+		if x.kind == opStageIndex {
+			s.Index, s.LastDue = offset(4), n[5]
+		}
+		i, _ := t.searchOutbox(s.Offset)
+		t.Outbox = slices.Insert(t.Outbox, i, s)
 	case opDelivered:
-		t.Outbox = slices.DeleteFunc(t.Outbox, func(s Staged) bool { return s.Offset == offset(0) })
+		if i, found := t.searchOutbox(offset(0)); found {
+			t.Outbox = slices.Delete(t.Outbox, i, i+1)
+		}
 	case opSequence:
 		t.Sequence = n[0]
 	case opCancel:
@@ -82,6 +90,12 @@ func (t *Table) apply(x *op) error {
 		}
 	}
 	return nil
+}
+
+func (t *Table) searchOutbox(offset core.Offset) (int, bool) {
+	return slices.BinarySearchFunc(t.Outbox, offset, func(s Staged, offset core.Offset) int {
+		return cmp.Compare(s.Offset, offset)
+	})
 }
 
 func (t *Table) set(encoded []byte) error {

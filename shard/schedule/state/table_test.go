@@ -14,8 +14,8 @@ func everyOp() (o Ops) {
 	o.Consume(1, Location{11, 1})
 	o.Sorted(Mark{20, End})
 	o.Released(Mark{20, Position{6, 3}})
-	o.Stage(Staged{7, 1, 2, 5})
-	o.Stage(Staged{8, 0, 2, 6})
+	o.Stage(Staged{Offset: 7, Partition: 1, Count: 2, Due: 5})
+	o.Stage(Staged{Offset: 8, Count: 2, Due: 6})
 	o.Delivered(7)
 	o.Sequence(4)
 	o.Cancel(proto.ScheduledMatch{Value: []byte("k")}, 21)
@@ -32,6 +32,19 @@ const stored = "010214063c0a0400010216085012020002021602000328feffffffffffffffff
 	"050e02040a00051000040c00060e00070800082a00026b082c0202690902000a6400000000000000" +
 	"00000000000000000000017306406461696c79000000000000000000000000000000000000000000" +
 	"0000000b00780273"
+
+func TestAnIndexIsStoredInTheOutboxsOrder(t *testing.T) {
+	index, later := Staged{Offset: 7, Partition: 1, Count: 2, Due: 5, Index: 9, LastDue: 6}, Staged{Offset: 8}
+	var o Ops
+	if o.Stage(index); hex.EncodeToString(o) != "0c0e02040a120c00" {
+		t.Fatalf("an index is written as %x", o)
+	}
+	table, restored := Table{Outbox: []Staged{later}}, Table{}
+	if table.Apply(o) != nil || restored.Apply(table.Snapshot(nil)) != nil || len(restored.Outbox) != 2 ||
+		restored.Outbox[0] != index || restored.Outbox[1] != later {
+		t.Errorf("got %+v, want the index and then the later batch", restored.Outbox)
+	}
+}
 
 func TestStoredOpsAndTheirSnapshot(t *testing.T) {
 	if got := hex.EncodeToString(everyOp()); got != stored {
