@@ -106,3 +106,16 @@ func TestOnlyNewTopicsKeepUnfinishedJobs(t *testing.T) {
 		check(when, m, "new", true)
 	}
 }
+
+func TestRejectingProducersNeedsItsLevel(t *testing.T) {
+	m := newTestMetadata(t)
+	for _, level := range []core.Level{core.LevelJobs - 1, core.LevelJobs} {
+		if _, err := m.Apply(&FeatureFinalize{level}); err != nil {
+			t.Fatal(err)
+		}
+		err := m.configAllowed("t", map[string]string{"retention.unfinished": "reject-producers"}, m.Defaults(), nil)
+		if allowed := err == nil; allowed != (level == core.LevelJobs) {
+			t.Errorf("at %v: got %v", level, err)
+		}
+	}
+}

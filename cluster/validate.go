@@ -299,6 +299,7 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	after, more := core.ParseTopicConfig(given, m.Defaults())
 	if errs = append(errs, more...); len(more) == 0 {
 		errs = append(errs, after.SizeErrors(m.Defaults(), m.FeatureLevel())...)
+		errs = append(errs, after.LevelErrors(m.FeatureLevel())...)
 		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
 			errs = append(errs, *configErr)
 		}

@@ -59,6 +59,7 @@ func (c *TopicConfig) RemovesOnlyExpired() bool {
 const (
 	UnfinishedKeep = iota
 	UnfinishedDelete
+	UnfinishedReject // it needs LevelJobs
 )
 
 // AgesOutOnlyDroppedJobs reports whether every job that is removed for its age has expired first,
@@ -69,7 +70,14 @@ func (c *TopicConfig) AgesOutOnlyDroppedJobs() bool {
 
 // KeepsUnfinished reports whether retention by age waits for the unfinished jobs of queue groups.
 func (c *TopicConfig) KeepsUnfinished() bool {
-	return c.RetentionUnfinished == UnfinishedKeep && !c.AgesOutOnlyDroppedJobs()
+	return c.RetentionUnfinished != UnfinishedDelete && !c.AgesOutOnlyDroppedJobs()
+}
+
+// RejectsProducers reports whether a partition rejects producers at retention.bytes, instead of
+// deleting unfinished jobs.
+func (c *TopicConfig) RejectsProducers() bool {
+	return c.RetentionUnfinished == UnfinishedReject && c.RetentionBytes != SizeUnlimited &&
+		c.Cleanup != CleanupCompact
 }
 
 // HonorsAttributes reports whether message attributes take effect in the topic. They don't in the

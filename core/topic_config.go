@@ -16,7 +16,7 @@ type TopicConfig struct {
 	FlushBytes          Size
 	RetentionTime       time.Duration
 	RetentionBytes      Size // per partition
-	RetentionUnfinished int  // UnfinishedKeep or UnfinishedDelete
+	RetentionUnfinished int  // UnfinishedKeep, UnfinishedDelete or UnfinishedReject
 	SegmentBytes        Size
 	SegmentTime         time.Duration
 	Cleanup             CleanupPolicy
@@ -126,8 +126,8 @@ var topicKeys = []TopicKey{
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
 		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted. A segment is at most half this size. Committed offsets have a separate limit of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
-	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete"}},
-		"What happens to an unfinished job that is older than retention.ms: `keep` retains it until the queue groups have finished it, and `delete` removes it. Either way, retention.bytes can delete unfinished jobs. Topics created before feature level 5 use `delete`.",
+	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete", "reject-producers"}},
+		"Whether retention deletes jobs that a queue group has not finished. With `delete`, retention.ms and retention.bytes both do. With `keep`, only retention.bytes does. With `reject-producers`, neither does, and a partition rejects new messages while its unfinished jobs fill retention.bytes. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
 		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
 	{"segment.bytes", "storage.segment-size", segmentBytesDomain,
 		"Size at which a partition starts a new segment file.",

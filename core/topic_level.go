@@ -33,6 +33,15 @@ func TopicKeyLevel(name string) Level {
 	return max(LevelFirst, topicKeyLevels[name])
 }
 
+// LevelErrors reports the values that are newer than their keys, if the level is too low for them.
+func (c TopicConfig) LevelErrors(level Level) ConfigErrors {
+	if c.RetentionUnfinished != UnfinishedReject || level >= LevelJobs {
+		return nil
+	}
+	return ConfigErrors{{Key: "retention.unfinished", Value: "reject-producers",
+		Problem: fmt.Sprintf("this value needs feature %v: run pulsectl upgrade finalize", LevelJobs)}}
+}
+
 // SizeErrors reports the sizes that release 0.2 would not honor, if the level still allows that
 // release to run.
 func (c TopicConfig) SizeErrors(defaults TopicConfig, level Level) ConfigErrors {

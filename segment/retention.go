@@ -24,7 +24,7 @@ type retention struct {
 //
 // Retention by age moves the log start to the first unexpired frame, even within a segment, but
 // never past the owner's RetentionHold. Retention by size moves it by whole segments, or into a
-// segment that exceeds the limit on its own.
+// segment that exceeds the limit on its own, but never past the owner's SizeHold.
 
 // targetStart returns the offset at which the log should start. The size limit counts only records,
 // so that frequent offset commits do not push out the records that a group is reading. Once the log
@@ -40,7 +40,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		size += g.bytes()
 	}
 	cursors, counted, known := int64(0), false, false
-	first := 0
+	first, sizeHold := 0, l.sizeHold()
 	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
 		next := l.segments[i+1].header.BaseOffset
 		if next <= l.start { // about to be removed, or waiting for a state file
@@ -48,7 +48,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 			continue
 		}
 		tooLarge := false
-		if left := size - g.bytes(); limit >= 0 && left >= limit {
+		if left := size - g.bytes(); limit >= 0 && left >= limit && next <= sizeHold {
 			if !counted {
 				cursors, known = s.cursorBytes(l.segments[i:])
 				counted = true
@@ -63,7 +63,8 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		start, first = next, i+1
 		size, cursors = size-g.bytes(), cursors-g.cursorSize()
 	}
-	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit {
+	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit &&
+		l.segments[first].next <= sizeHold {
 		// The segment is far larger than the limit, because it was written before the limit was
 		// set.
 		return s.startWithinSegment(l, start, first, format.FileHeaderBytes+size-limit)

@@ -17,7 +17,7 @@ func (s *retention) remoteStart(l *Log) core.Offset {
 		l.retention.pages = nil
 		return l.start
 	}
-	m, start, hold := l.manifest(), l.start, l.retentionHold()
+	m, start, hold, sizeHold := l.manifest(), l.start, l.retentionHold(), l.sizeHold()
 	entries := m.Entries.From(start)
 	size := entries.RecordBytes() // from the first of entries to the end of the log
 	if o.RetentionBytes >= 0 {
@@ -26,13 +26,13 @@ func (s *retention) remoteStart(l *Log) core.Offset {
 	for len(entries) > 0 {
 		e := &entries[0]
 		after := size - e.RecordBytes
-		tooLarge := o.RetentionBytes >= 0 && after >= o.RetentionBytes
+		tooLarge := o.RetentionBytes >= 0 && after >= o.RetentionBytes && e.Next <= sizeHold
 		tooOld := o.RetentionNanos >= 0 && e.Next <= hold && s.age(e.LastAppendTime) > o.RetentionNanos
 		if tooLarge || tooOld {
 			start, size, entries = e.Next, after, entries[1:]
 			continue
 		}
-		partlyTooLarge := o.RetentionBytes >= 0 && size > o.RetentionBytes
+		partlyTooLarge := o.RetentionBytes >= 0 && size > o.RetentionBytes && start < sizeHold
 		partlyTooOld := o.RetentionNanos >= 0 && start < hold && s.age(e.FirstAppendTime) > o.RetentionNanos
 		if !e.IsPage() || !partlyTooLarge && !partlyTooOld {
 			break

@@ -77,10 +77,18 @@ func (l *Log) TotalBytes() int64 {
 	if l.firstStored() <= l.start || l.offloadLimit() <= l.start {
 		return l.SizeBytes()
 	}
+	return l.TotalBytesFrom(l.start)
+}
+
+// TotalBytesFrom estimates how much of TotalBytes is at or after an offset.
+func (l *Log) TotalBytesFrom(offset core.Offset) int64 {
+	if l.firstStored() <= offset || l.offloadLimit() <= offset {
+		return l.BytesFrom(offset)
+	}
 	m := l.manifest()
 	n := l.BytesFrom(m.Next)
-	for _, e := range m.Entries.From(l.start) {
-		n += bytesFrom(l.start, e.Base, e.Next, e.RecordBytes)
+	for _, e := range m.Entries.From(offset) {
+		n += bytesFrom(offset, e.Base, e.Next, e.RecordBytes)
 	}
 	return n
 }

@@ -19,6 +19,7 @@ type appender struct {
 	*partitionState
 	acker *acker
 	owner interface{ Advanced(*segment.Log) } // notified when a batch may be acked immediately
+	room  queueRoom
 }
 
 func requestBatch(r *mail.Request) proto.Batch {
@@ -108,8 +109,11 @@ func (p *appender) checkMirrored(r *mail.Request, batch proto.Batch, b *port.Bat
 	return nil
 }
 
-// admit returns an error if there is no memory for a batch, or a part rejects it.
+// admit returns an error if there is no room or memory for a batch, or a part rejects it.
 func (p *appender) admit(batch proto.Batch, b *port.Batch) *proto.Error {
+	if err := p.checkRoom(b); err != nil {
+		return err
+	}
 	err := p.Shard.Admit(p.PendingBytes, b.Bytes)
 	for i := 0; err == nil && i < len(p.parts); i++ {
 		if gate, ok := p.parts[i].Part.(port.BatchGate); ok {

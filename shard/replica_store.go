@@ -21,6 +21,9 @@ func (r *localReplica) Transactions() (recent *aborted.Table, stable core.Offset
 // state, because every future leader starts from that.
 func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }
 
+// SizeHold implements segment.SizeHolder.
+func (r *localReplica) SizeHold() core.Offset { return r.applied.SizeHold() }
+
 // Manifest returns the manifest of the committed state, or nil.
 func (r *localReplica) Manifest() *object.Manifest { return r.applied.Manifest }
 

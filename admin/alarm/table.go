@@ -123,17 +123,17 @@ var Table = []*Alarm{down, {
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
-	Summary: "Retention will soon delete unfinished jobs of queue group %s",
-	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and will be deleted at 100%",
+	Summary: "The unfinished jobs of queue group %s are close to a retention limit",
+	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
-	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs past the age limit (retention.ms), set retention.unfinished=keep.",
+	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, {
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Unfinished jobs of queue group %s were deleted",
 	Meaning: "in the last hour, retention or a trim deleted jobs that the group had not finished",
 	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
-	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep.",
+	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers.",
 	when:    []condition{{increase, "pulsemq_group_queue_trimmed_total", 60, ">", 0}},
 	detail:  counted("%s deleted by retention or a trim in the last hour"),
 }, {

@@ -31,7 +31,10 @@ func jobLimitsOf(settings map[string]string) jobLimits {
 		core.TopicConfig{RetentionTime: math.MaxInt64, RetentionBytes: math.MaxInt64})
 	l := jobLimits{math.MaxInt64, math.MaxInt64, c.Cleanup.Compacts()}
 	if c.Cleanup != core.CleanupCompact {
-		if l.bytes = int64(c.RetentionBytes); !c.KeepsUnfinished() {
+		if !c.RejectsProducers() {
+			l.bytes = int64(c.RetentionBytes)
+		}
+		if !c.KeepsUnfinished() {
 			l.age = c.RetentionTime
 		}
 	}
@@ -62,7 +65,8 @@ func tightenedLimits(d *pulsemq.TopicDescription, change pulsemq.TopicChange) (_
 	before, after := jobLimitsOf(old), jobLimitsOf(next)
 	for _, key := range reset {
 		// Only the broker knows its defaults for these two.
-		if key == "retention.bytes" || key == "retention.ms" && next["retention.unfinished"] == "delete" {
+		if unfinished := next["retention.unfinished"]; key == "retention.bytes" && unfinished != "reject-producers" ||
+			key == "retention.ms" && unfinished == "delete" {
 			uncounted = fmt.Errorf("the broker's default for %s may be lower than the current value, %s", key, old[key])
 		}
 	}

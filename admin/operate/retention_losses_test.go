@@ -18,6 +18,7 @@ func TestWhichChangesDeleteUnfinishedJobs(t *testing.T) {
 		uncounted   bool
 	}{
 		{"", "retention.ms=1h", none, none, false},
+		{"retention.unfinished=reject-producers", "retention.bytes=1MiB", none, none, false},
 		{"retention.unfinished=delete", "retention.ms=1h", time.Hour, none, false},
 		{"retention.unfinished=delete", "retention.ms=30d", none, none, false},
 		{"retention.unfinished=delete", "retention.ms=1h retention.unfinished", none, none, false},

@@ -1,0 +1,74 @@
+package queue_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// fillQueue sends jobs of 50 kB until one is rejected, and returns how many were stored.
+func fillQueue(n *shardtest.Node, id core.PartitionID) (stored int64) {
+	n.T.Helper()
+	for ; stored < 100; stored++ {
+		err := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 50_000, Producer: -1})).Err
+		if err != nil && (err.Code != proto.CodeStorageFull || !strings.Contains(err.Text, "the queue is full")) {
+			n.T.Fatal(err)
+		} else if err != nil {
+			break
+		}
+	}
+	return stored
+}
+
+func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
+	for _, ttl := range []string{"unlimited", "2h"} { // with a TTL, retention by age doesn't wait for jobs
+		n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers",
+			"message.ttl.ms", ttl)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Disconnect()
+		for round, next := 0, int64(0); round < 4; round++ {
+			stored := fillQueue(n, id)
+			if stored < 18 || stored > 22 {
+				t.Fatalf("round %d stored %d jobs, want about 1 MiB", round, stored)
+			}
+			pass(n, 2*time.Minute)
+			w = n.Worker(id, uint32(round+2))
+			w.Lease(-1)
+			shardtest.WantRecords(t, "the jobs", w.Credit(uint32(stored)), shardtest.Records(1, next, next+stored))
+			w.Ack(1, next, next+stored)
+			w.Disconnect()
+			next += stored
+		}
+		pass(n, 2*time.Minute)
+		if start := n.Owner(id).Parts(id).Replica.LogStartOffset(); start < 40 {
+			t.Errorf("the log starts at %d, want the finished jobs beyond the limit deleted", start)
+		}
+	}
+}
+
+func TestAQueueThatIsOverItsLimitKeepsItsJobs(t *testing.T) {
+	n, id := sevenOfTwentyAcked(t, "retention.unfinished", "reject-producers")
+	shardtest.ProduceN(n, id, 80, 1, 50_000)
+	if a := n.One(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "jobs",
+		Set: []proto.TopicConfig{{Key: "retention.bytes", Value: "1MiB"}}}}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	shardtest.PowerLoss(n)
+	pass(n, 10*time.Minute)
+	if g, stored := queueMetrics(n, id), fillQueue(n, id); g.Trimmed != 0 || g.Ready != 93 || stored != 0 {
+		t.Errorf("got %+v and stored %d more, want 93 ready jobs and no more", g, stored)
+	}
+}
+
+func TestATopicWithoutQueueGroupsRejectsNobody(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
+	if stored := fillQueue(n, id); stored != 100 {
+		t.Errorf("stored %d messages, want all 100", stored)
+	}
+}

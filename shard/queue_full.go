@@ -1,0 +1,50 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+)
+
+// This file implements retention.unfinished=reject-producers (ADR 91).
+
+// SizeHold returns the first offset that retention by size must keep.
+func (s *partitionState) SizeHold() core.Offset {
+	if s.kind != kindData || !s.Topic.Config.RejectsProducers() {
+		return segment.NoHold
+	}
+	hold := s.RetentionHold() // this is NoHold if a TTL ends the jobs before retention.ms does
+	if log := existing[*progress.Log](s); log != nil {
+		hold = min(hold, core.Offset(log.Table.OldestUnfinished()))
+	}
+	return hold
+}
+
+// queueRoom is the result of the last measurement of a partition's unfinished jobs. A measurement
+// visits every segment, so it is repeated only when the room is used up or may be out of date.
+type queueRoom struct {
+	appendedMax int64 // the value of AppendedBytes at which the room is used up
+	expires     int64 // monotonic
+}
+
+// checkRoom rejects a batch if the log, from its oldest unfinished job on, has reached retention.bytes.
+func (p *appender) checkRoom(b *port.Batch) *proto.Error {
+	config := &p.Topic.Config
+	if !config.RejectsProducers() || b.Source == port.FromMirror ||
+		p.AppendedBytes < p.room.appendedMax && p.Shard.Now < p.room.expires {
+		return nil
+	}
+	oldest, room := max(p.SizeHold(), p.Replica.LogStartOffset()), int64(config.RetentionBytes)
+	if oldest < p.Replica.LogEndOffset() {
+		room -= p.Log.TotalBytesFrom(oldest)
+	}
+	if p.room = (queueRoom{p.AppendedBytes + room, p.Shard.Now + int64(time.Second)}); room > 0 {
+		return nil
+	}
+	return proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; wait for the workers to catch up, or raise retention.bytes",
+		p.Number, p.Topic.Name, config.RetentionBytes, oldest)
+}
