@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/job"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
@@ -77,6 +78,7 @@ type services struct {
 	groups       group.Shard
 	queues       queue.Shard
 	schedules    schedule.Shard
+	jobs         job.Shard
 	intents      intent.Shard
 	coordinators coordinator.Shard // of transactions
 	remote       remote.Shard
@@ -148,6 +150,9 @@ func (m *Machine) partTypes() []partType {
 		requests: []mail.RequestKind{mail.RequestSchedule},
 		service:  port.Service{Turn: port.Turn{port.Sends: m.schedules.Run}, Busy: m.schedules.Busy},
 	}, {
+		handlers: handlers{mail.RequestFindJob: findJob},
+		service:  port.Service{Idle: m.jobs.Idle},
+	}, {
 		service: m.metadataService(),
 	}, {
 		section: sectionCursors, kinds: kindData, frame: format.FrameState, point: pointEditable,
@@ -206,6 +211,19 @@ func (m *Machine) partTypes() []partType {
 func describeProducers(p *partition, r mail.Request) *proto.Error {
 	p.Shard.Reply(&r, p.producers.Describe())
 	return nil
+}
+
+func findJob(p *partition, r mail.Request) *proto.Error {
+	parts := job.Partition{Partition: &p.Partition, IDs: &p.ids}
+	switch p.kind {
+	case kindData:
+		parts.Queue = p.partBySection(sectionQueues).(*queue.Partition)
+	case kindSchedule:
+		parts.Scheduler = existing[*schedule.Scheduler](&p.partitionState)
+	default:
+		return p.unsupported(&r)
+	}
+	return p.machine.jobs.Find(parts, r)
 }
 
 func describeRemote(p *partition, r mail.Request) *proto.Error {

@@ -42,6 +42,12 @@ type Table struct {
 // Len is the number of IDs.
 func (t *Table) Len() int { return t.entries.Len() }
 
+// Find returns the offset of the message with an ID.
+func (t *Table) Find(id []byte) (offset int64, known bool) {
+	offset, known = t.offsets[keyOf(id)]
+	return offset, known
+}
+
 // add adds an entry, and evicts the oldest if the table is full. That can happen only while the log
 // is being replayed. It is safe, because the broker that wrote the log had already forgotten the
 // evicted ID.

@@ -52,6 +52,12 @@ func DedupWindow(t *core.Topic) time.Duration {
 // Len returns the number of IDs.
 func (d *IDs) Len() int { return d.table.Len() }
 
+// Find returns the offset of the message with an ID, if that is still within the window.
+func (d *IDs) Find(id []byte) (offset int64, known bool) {
+	d.evictExpired()
+	return d.table.Find(id)
+}
+
 // evictExpired drops the IDs that have left the window, and returns how many remain.
 func (d *IDs) evictExpired() int {
 	if d.table.Len() > 0 {

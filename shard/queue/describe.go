@@ -96,7 +96,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
 		d.DeadPlaces = append(d.DeadPlaces,
 			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
-				Attempt: uint32(dead.Attempts), Reason: cmp.Or(dead.Text, dead.Reason.String())})
+				Attempt: uint32(dead.Attempts), Reason: cmp.Or(errorText(dead.Text), dead.Reason.String())})
 	}
 	return d
 }
@@ -137,7 +137,7 @@ func (q *queueGroup) oldest(which func(window.RecordInfo) bool, start int64,
 func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 	m := q.shard()
 	b := proto.QueueBlocker{Offset: info.Offset, Attempt: uint32(info.Attempts), UntilMs: -1,
-		Reason: cmp.Or(info.Text, info.Reason.String())}
+		Reason: cmp.Or(errorText(info.Text), info.Reason.String())}
 	switch info.State {
 	case window.Dying:
 		b.State = proto.QueueRecordStateDying

@@ -42,6 +42,7 @@ type Provenance struct {
 	Attempts  uint32
 	Reason    string // one word
 	Text      string // the worker's error text, if any
+	Stack     string // the error's stack trace, if any
 }
 
 // AppendHeaders appends a record's own headers, its ID and priority, and then the provenance.
@@ -51,7 +52,9 @@ func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
 	kept := proto.Attributes{ID: all.ID, Priority: all.Priority}
 	dst = kept.AppendHeaders(dst, nil)
 	reason := p.Reason
-	if p.Text != "" {
+	if p.Stack != "" {
+		reason += textSeparator + p.Text + proto.StackTraceSeparator + p.Stack
+	} else if p.Text != "" {
 		reason += textSeparator + p.Text
 	}
 	for i, value := range [len(headerNames)]string{
@@ -109,6 +112,7 @@ func ParseProvenance(headers []proto.Header) (Provenance, error) {
 		Group:     string(values[4]), Attempts: uint32(number(5, 32)),
 	}
 	p.Reason, p.Text, _ = strings.Cut(string(values[6]), textSeparator)
+	p.Text, p.Stack = proto.SplitReason(p.Text)
 	if err != nil {
 		return Provenance{}, err
 	}

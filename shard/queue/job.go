@@ -1,0 +1,52 @@
+package queue
+
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+var jobStates = [...]proto.JobState{
+	proto.QueueRecordStateAvailable: proto.JobStateReady,
+	proto.QueueRecordStateLeased:    proto.JobStateInFlight,
+	proto.QueueRecordStateDelayed:   proto.JobStateRetrying,
+	proto.QueueRecordStateDying:     proto.JobStateDead,
+	proto.QueueRecordStateDead:      proto.JobStateDead,
+}
+
+// Job returns what a group's windows know about the job at an offset. A job that has left them is
+// reported as done, even if it was dead-lettered. The job's priority is needed only to tell a done job
+// from a ready one that has no attempts.
+func (p *Partition) Job(group string, offset int64, priority uint8) (proto.JobStatus, *proto.Error) {
+	job := proto.JobStatus{State: proto.JobStateDone, Partition: uint32(p.Number), Offset: offset,
+		UntilMs: -1}
+	q, err := p.existing(group)
+	if err != nil {
+		return job, err
+	}
+	for _, v := range q.levels {
+		info, ok := v.window.Find(offset, nil)
+		ok = ok && info.Offset == offset
+		if ok && (info.Attempts > 0 || info.Leased || info.State != window.Available) {
+			b := q.blocker(&info)
+			job.State, job.Attempts, job.MemberID = jobStates[b.State], b.Attempt, b.MemberID
+			job.UntilMs, job.Reason = b.UntilMs, b.Reason
+			if text, stack := proto.SplitReason(info.Text); text == b.Reason {
+				job.Stack = stack
+			}
+			return job, nil
+		}
+		// The job belongs to the last level that matches, as in classifier.levelOf.
+		if v.number == 0 || v.number <= priority && offset >= v.window.Since {
+			if job.State = proto.JobStateDone; ok || offset >= v.window.High() {
+				job.State = proto.JobStateReady
+			}
+		}
+	}
+	return job, nil
+}
+
+// errorText returns a worker's reason without its stack trace.
+func errorText(reason string) string {
+	text, _ := proto.SplitReason(reason)
+	return text
+}
