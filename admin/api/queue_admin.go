@@ -10,7 +10,8 @@ import (
 // NewQueue describes a work queue to create.
 type NewQueue struct {
 	NewTopic
-	Group string `json:"group,omitempty" doc:"The name of the queue group. The default is the topic's name."`
+	Group  string `json:"group,omitempty" doc:"The name of the queue group. The default is the topic's name."`
+	Update bool   `json:"update,omitempty" doc:"Apply the settings even if the topic already exists."`
 }
 
 // CreatedQueue describes a queue that was created, or that already existed.
@@ -21,7 +22,9 @@ type CreatedQueue struct {
 	DeadLetterTopic string `json:"dead_letter_topic"`
 	Attempts        string `json:"attempts"`
 	Backoff         string `json:"backoff"`
-	TopicExisted    bool   `json:"topic_existed" doc:"If true, the topic's settings were left as they were."`
+	TopicExisted    bool   `json:"topic_existed" doc:"If true, the topic's settings were left as they were, unless updated is true."`
+	Updated         bool   `json:"updated,omitempty" doc:"True if update has changed the topic's settings."`
+	Differences     string `json:"differences,omitempty" doc:"Describes how an existing topic differs from the request."`
 }
 
 // RetrySelection selects retrying jobs by exactly one of job and all.
@@ -76,7 +79,7 @@ func listQueues(ctx context.Context, c *caller, in *Paging) (List[operate.QueueS
 func createQueue(ctx context.Context, c *caller, in *struct{ Body NewQueue }) (CreatedQueue, error) {
 	b := &in.Body
 	q, err := c.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: b.Name, Group: b.Group,
-		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings})
+		Partitions: b.Partitions, Replicas: b.Replicas, Config: b.Settings, Update: b.Update})
 	return CreatedQueue(q), err
 }
 

@@ -37,6 +37,7 @@ type QueueConsumer struct {
 	joinID string
 
 	closed   bool
+	handsOff bool  // watchHandedOff is running
 	fatal    error // why the member cannot continue
 	told     []*PartitionError
 	memberID string

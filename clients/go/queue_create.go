@@ -18,6 +18,7 @@ const (
 	QueueDefaultBackoff             = "1s,10s,1m,5m,15m,1h"
 	QueueDefaultJitterPercent       = "20"
 	QueueDefaultDeadLetterRetention = "30d"
+	QueueDefaultRetentionUnfinished = "reject-producers"
 )
 
 // queueStartPoll is how often CreateQueue checks whether its group has started.
@@ -30,6 +31,10 @@ type QueueSpec struct {
 	Partitions uint32            // 0 uses the broker's default
 	Replicas   uint16            // 0 uses the broker's default
 	Config     map[string]string // topic settings that override the queue's defaults
+
+	// Update applies Config to a topic that already exists. This needs the manage permission if a
+	// setting differs. Other settings, the partition count and the replication factor stay as they are.
+	Update bool
 }
 
 // CreatedQueue describes a queue after [Admin.CreateQueue].
@@ -40,11 +45,14 @@ type CreatedQueue struct {
 	DeadLetterTopic string // empty if there is none
 	Attempts        string // queue.max.deliveries
 	Backoff         string // queue.backoff.ms
-	TopicExisted    bool   // if so, its settings were left as they were
+	TopicExisted    bool   // if so, its settings were left as they were, unless Updated is set
+	Updated         bool   // Update has changed the topic's settings
+	Differences     string // describes how the topic differs from the spec; empty if it doesn't
 }
 
-// CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. It
-// leaves existing topics unchanged, so an application can call it at every startup.
+// CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. An
+// application can call it at every startup. If the topic exists and differs from the spec, CreateQueue
+// logs a warning and leaves it unchanged, unless you set [QueueSpec.Update].
 func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, error) {
 	group := cmp.Or(spec.Group, spec.Name)
 	switch g, err := a.DescribeGroup(ctx, group); {
@@ -64,6 +72,13 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 			d, err = a.DescribeTopic(ctx, spec.Name)
 		}
 	}
+	changed := spec.changedSettings(settingsOf(&d))
+	update := err == nil && existed && spec.Update && len(changed) > 0
+	if update {
+		if _, err = a.AlterTopic(ctx, spec.Name, TopicChange{Set: changed}); err == nil {
+			d, err = a.DescribeTopic(ctx, spec.Name)
+		}
+	}
 	if err != nil {
 		return CreatedQueue{}, err
 	}
@@ -71,14 +86,17 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 		return CreatedQueue{}, fmt.Errorf("start queue group %q: %w; create the queue again to finish setting it up",
 			group, err)
 	}
-	settings := map[string]string{}
-	for _, c := range d.Config {
-		settings[c.Key] = c.Value
-	}
-	return CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
+	settings := settingsOf(&d)
+	q := CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
 		DeadLetterTopic: settings[proto.TopicConfigDeadLetterTopic],
 		Attempts:        settings[proto.TopicConfigQueueMaxDeliveries],
-		Backoff:         settings[proto.TopicConfigQueueBackoffMs], TopicExisted: existed}, nil
+		Backoff:         settings[proto.TopicConfigQueueBackoffMs], TopicExisted: existed, Updated: update}
+	if differences := spec.differences(&d); existed && differences != "" {
+		q.Differences = differences
+		a.client.config.warn("the queue already exists and differs from its QueueSpec; to apply the settings, set Update",
+			"topic", d.Name, "differences", differences)
+	}
+	return q, nil
 }
 
 // createQueueTopics returns ErrTopicExists if the queue's own topic exists.
@@ -99,11 +117,15 @@ func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
 	if _, err := a.CreateTopic(ctx, spec); err != nil {
 		return err
 	}
-	const jitter = proto.TopicConfigQueueBackoffJitterPercent
-	if config[jitter] == "" {
-		config[jitter] = QueueDefaultJitterPercent
-		if _, err := a.CreateTopic(ctx, spec); errors.Is(err, ErrInvalidConfig) {
-			delete(config, jitter) // the cluster's feature level is too low
+	for key, value := range map[string]string{
+		proto.TopicConfigQueueBackoffJitterPercent: QueueDefaultJitterPercent,
+		proto.TopicConfigRetentionUnfinished:       QueueDefaultRetentionUnfinished,
+	} {
+		if config[key] == "" {
+			config[key] = value
+			if _, err := a.CreateTopic(ctx, spec); errors.Is(err, ErrInvalidConfig) {
+				delete(config, key) // the cluster's feature level is too low
+			}
 		}
 	}
 	createdDead := false

@@ -19,7 +19,8 @@ import (
 // lost, the handler's context is canceled, and context.Cause returns the reason.
 //
 // Handle returns nil if the consumer was closed. Otherwise it returns the error of ctx or a
-// permanent failure to join the group. A panic in the handler is logged and fails the job.
+// permanent failure to join the group. A panic in the handler is logged, and fails the job
+// with a reason that includes the stack trace.
 func (q *QueueConsumer) Handle(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) error {
 	q.mu.Lock()
@@ -124,7 +125,7 @@ func (m *QueueMessage) handle(ctx context.Context,
 	case errors.As(err, &later):
 		m.settleBy(proto.SettlementNack, min(max(later.after, 0), nackDelayMax), err.Error())
 	default:
-		m.settleBy(proto.SettlementNack, 0, err.Error())
+		m.settleBy(proto.SettlementNack, 0, failureReason(err))
 	}
 }
 

@@ -205,7 +205,7 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 	for l := range q.all {
 		for m := range l.held {
 			switch {
-			case now.Before(m.extendAt) || m.lost != nil || m.settled:
+			case now.Before(m.extendAt) || m.lost != nil || m.settled || m.handedOff:
 			case m.abandoned:
 				l.drop(m)
 			case m.begun.IsZero():

@@ -30,6 +30,7 @@ type QueueMessage struct {
 	until     time.Time    // when its lease is over, unless it is extended
 	extended  bool         // an extension has been queued
 	abandoned bool         // its lease is no longer extended
+	handedOff bool         // its lease is only watched; extendAt is the time of the next check
 	adrift    bool         // its connection ended; see the consumer's adrift
 	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given

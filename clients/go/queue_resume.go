@@ -58,7 +58,8 @@ func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 		m.adrift = true
 		q.setAdrift(proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition},
 			&QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
-				attempt: uint32(m.Attempt), outcome: proto.SettlementExtend, resumes: true})
+				attempt: uint32(m.Attempt), outcome: proto.SettlementExtend, delay: m.resumeDelay(),
+				resumes: true})
 	}
 	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool { return m.adrift })
 }
@@ -124,6 +125,8 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 	case err != nil:
 		m.settled = m.begun.IsZero() // the application never saw it
 		m.lose(err)
+	case m.handedOff:
+		l.held[m] = struct{}{}
 	default:
 		l.held[m] = struct{}{}
 		m.extendAt, m.until = time.Now().Add(q.timeout/2), time.Now().Add(m.AckTimeout)

@@ -23,11 +23,14 @@ func newQueue(s *session) *cobra.Command {
 		Long: `A queue group turns a topic into a work queue. Each message goes to one worker, which acks
 or nacks it. To join one, run pulsectl consume TOPIC -g GROUP --queue.
 
+By default, a queue's topic and group have the same name. If they don't, describe and retries
+accept either name. Commands that change a queue need the group's name.
+
 The commands group lag, group seek and group delete also work on queue groups.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueueRetries(s),
+	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueueJob(s), newQueueRetries(s),
 		newQueueRetry(s), newQueueCancel(s), newQueuePurge(s), newQueueDiscard(s), newQueueAlter(s),
 		newQueueConfig(s), newQueuePause(s), newQueueResume(s))
 	return cmd
@@ -120,6 +123,17 @@ func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 	return nil
 }
 
+// queueGroupNamed is like wantQueueGroup, but also accepts the name of a topic that has exactly one queue
+// group. It returns the group's name.
+func queueGroupNamed(ctx context.Context, a *pulsemq.Admin, name string) (string, error) {
+	if _, err := a.DescribeGroup(ctx, name); errors.Is(err, pulsemq.ErrUnknownGroup) {
+		if groups, err := operate.QueueGroupsOf(ctx, a, name); err == nil && len(groups) == 1 {
+			return groups[0], nil
+		}
+	}
+	return name, wantQueueGroup(ctx, a, name)
+}
+
 // topicInsteadOfGroup returns a hint if an unknown group's name is that of a topic.
 func topicInsteadOfGroup(ctx context.Context, a *pulsemq.Admin, name string) string {
 	if _, err := a.DescribeTopic(ctx, name); err != nil {
@@ -150,16 +164,19 @@ func newQueueDescribe(s *session) *cobra.Command {
 
 It also lists the oldest unacked messages. Unless they are dead, they hold back the
 group's committed offset. With -o json, the output includes the offsets of all dead
-messages.`,
+messages.
+
+You can also name a topic that has only one queue group.`,
 		Example:           "  pulsectl queue describe mailer\n  pulsectl queue describe mailer -o json",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				if err := wantQueueGroup(ctx, a, args[0]); err != nil {
+				group, err := queueGroupNamed(ctx, a, args[0])
+				if err != nil {
 					return err
 				}
-				list, err := queueOf(ctx, a, args[0])
+				list, err := queueOf(ctx, a, group)
 				if err != nil {
 					return err
 				}

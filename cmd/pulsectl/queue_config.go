@@ -117,7 +117,8 @@ func (s *session) changeQueue(ctx context.Context, group, result string,
 			return printJSON(s, changedQueue{group, result, exists})
 		}
 		if !exists {
-			result += "; the group does not exist yet, so this applies when its first worker joins"
+			result += "; the group does not exist yet, so this applies when its first worker joins" +
+				topicInsteadOfGroup(ctx, a, group)
 		}
 		_, err = fmt.Fprintf(s.out, "group %s %s\n", group, result)
 		return err

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -19,6 +21,8 @@ type createdQueue struct {
 	Attempts        string `json:"attempts"`
 	Backoff         string `json:"backoff"`
 	TopicExisted    bool   `json:"topic_existed"`
+	Updated         bool   `json:"updated,omitempty"`
+	Differences     string `json:"differences,omitempty"`
 }
 
 func newQueueCreate(s *session) *cobra.Command {
@@ -33,11 +37,13 @@ overrides:
   queue.max.deliveries           ` + pulsemq.QueueDefaultAttempts + `
   queue.backoff.ms               ` + pulsemq.QueueDefaultBackoff + `
   queue.backoff.jitter.percent   ` + pulsemq.QueueDefaultJitterPercent + ` (from feature level 5)
+  retention.unfinished           ` + pulsemq.QueueDefaultRetentionUnfinished + ` (from feature level 9)
 
-If the topic already exists, the command leaves it unchanged and adds only the group.
+If the topic already exists, the command leaves it unchanged, and warns if it differs from your
+flags. Add --update to apply --config. To add a group to a topic that has one, use --group.
 
 The command needs these permissions:
-  on the topic               consume, and manage to create it
+  on the topic               consume, and manage to create or update it
   on the dead-letter topic   manage and produce, if the command creates the queue's topic
   on the group               join`,
 		Example: `  pulsectl queue create emails
@@ -58,11 +64,12 @@ The command needs these permissions:
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&spec.Group, "group", "g", "", "name of the queue group (default: NAME)")
+	flags.StringVarP(&spec.Group, "group", "g", "", "name of the queue group (default: the topic's queue group, or else NAME)")
 	flags.Uint32Var(&spec.Partitions, "partitions", 0,
 		"number of partitions (default: set by the broker)")
 	flags.Uint16Var(&spec.Replicas, "replicas", 0, "replication factor (default: set by the broker)")
 	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
+	flags.BoolVar(&spec.Update, "update", false, "apply --config even if the topic already exists")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	return cmd
 }
@@ -75,15 +82,26 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
+	if spec.Group == "" {
+		if spec.Group, err = defaultQueueGroup(ctx, client.Admin(), spec.Name); err != nil {
+			return err
+		}
+	}
 	q, err := client.Admin().CreateQueue(ctx, spec)
 	if err != nil {
 		return err
+	}
+	if q.Differences != "" {
+		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply --config, add --update. For other changes, see pulsectl topic alter.\n",
+			q.Topic, printable(q.Differences))
 	}
 	if s.output == outputJSON {
 		return printJSON(s, createdQueue(q))
 	}
 	state := "created"
-	if q.TopicExisted {
+	if q.Updated {
+		state = "updated"
+	} else if q.TopicExisted {
 		state = "already exists and was not changed"
 	}
 	_, err = fmt.Fprintf(s.out,
@@ -91,4 +109,20 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		q.Topic, state, counted(q.Partitions, "partition"), printable(q.Group), q.Attempts,
 		q.Backoff, cmp.Or(q.DeadLetterTopic, "none"))
 	return err
+}
+
+// defaultQueueGroup returns a group that the topic already has, or else the topic's name. A second group
+// would run every job again.
+func defaultQueueGroup(ctx context.Context, a *pulsemq.Admin, topic string) (string, error) {
+	if _, err := a.DescribeTopic(ctx, topic); err != nil {
+		return topic, nil // it is new, or CreateQueue reports the error
+	}
+	switch groups, err := operate.QueueGroupsOf(ctx, a, topic); {
+	case slices.Contains(groups, topic):
+	case err != nil:
+		return "", fmt.Errorf("find the queue groups of topic %s: %w; name the group with --group", topic, err)
+	case len(groups) > 0:
+		return groups[0], nil
+	}
+	return topic, nil
 }

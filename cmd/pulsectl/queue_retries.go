@@ -39,7 +39,8 @@ and offset. To end the wait, pass a JOB to pulsectl queue retry or pulsectl queu
 
 func (s *session) printRetries(ctx context.Context, a *pulsemq.Admin, group string,
 	count int) error {
-	if err := wantQueueGroup(ctx, a, group); err != nil {
+	group, err := queueGroupNamed(ctx, a, group)
+	if err != nil {
 		return err
 	}
 	list, err := operate.ListRetries(ctx, a, group, count)

@@ -1,0 +1,53 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// ErrNoJob means that a lookup found nothing.
+var ErrNoJob = errors.New("job not found")
+
+// JobStatus is the state of a job in a queue group.
+type JobStatus struct {
+	Group      string     `json:"group"`
+	State      string     `json:"state" enum:"scheduled,ready,in_flight,retrying,done,dead,deleted" doc:"A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it."`
+	Job        *JobRef    `json:"job,omitempty" doc:"Absent while the job is scheduled."`
+	Attempts   int        `json:"attempts" doc:"The number of attempts so far. The broker does not keep it for a job that is done."`
+	Worker     string     `json:"worker,omitempty" doc:"The member ID of the worker that has the job."`
+	Until      *time.Time `json:"until,omitempty" doc:"When the job is due, or when its lease ends."`
+	Error      string     `json:"error,omitempty" doc:"The last error."`
+	Stack      string     `json:"stack,omitempty" doc:"The stack trace of the last error."`
+	DeadLetter *JobRef    `json:"dead_letter,omitempty" doc:"The position of the dead-lettered message."`
+}
+
+// FindJob looks up a job in the group that q names.
+func FindJob(ctx context.Context, a *pulsemq.Admin, q pulsemq.JobQuery) (JobStatus, error) {
+	found, err := a.FindJob(ctx, q)
+	switch {
+	case err != nil:
+		return JobStatus{}, err
+	case found.State == pulsemq.JobUnknown && q.ID != "":
+		return JobStatus{}, fmt.Errorf("%w: topic %s has no message with ID %q that is scheduled or was stored within dedup.window.ms; look up an older job by its partition and offset",
+			ErrNoJob, q.Topic, q.ID)
+	case found.State == pulsemq.JobUnknown:
+		return JobStatus{}, fmt.Errorf("%w: partition %d of topic %s has no message at offset %d", ErrNoJob,
+			q.Partition, q.Topic, q.Offset)
+	}
+	s := JobStatus{Group: q.Group, State: found.State.String(), Attempts: found.Attempts,
+		Worker: found.MemberID, Error: found.Error, Stack: found.Stack}
+	if found.Offset != pulsemq.OffsetUnknown {
+		s.Job = &JobRef{q.Topic, found.Partition, found.Offset}
+	}
+	if until := found.Until.UTC(); !until.IsZero() {
+		s.Until = &until
+	}
+	if found.DeadLetterTopic != "" {
+		s.DeadLetter = &JobRef{found.DeadLetterTopic, found.DeadLetterPartition, found.DeadLetterOffset}
+	}
+	return s, nil
+}

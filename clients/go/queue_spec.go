@@ -1,0 +1,83 @@
+package pulsemq
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// This file compares a QueueSpec with a topic that already exists.
+
+// changedSettings returns the settings that the topic has another value for, or doesn't have.
+func (s *QueueSpec) changedSettings(current map[string]string) map[string]string {
+	changed := maps.Clone(s.Config)
+	maps.DeleteFunc(changed, func(key, value string) bool {
+		have, known := current[key]
+		return known && normalSetting(key, value) == normalSetting(key, have)
+	})
+	return changed
+}
+
+// differences describes how the topic differs from the spec, or returns "".
+func (s *QueueSpec) differences(d *TopicDescription) string {
+	var list []string
+	current := settingsOf(d)
+	for _, key := range slices.Sorted(maps.Keys(s.changedSettings(current))) {
+		if have, known := current[key]; known {
+			list = append(list, fmt.Sprintf("%s is %q, not %q", key, have, s.Config[key]))
+		} else {
+			list = append(list, fmt.Sprintf("%q is not one of its settings", key))
+		}
+	}
+	if s.Partitions != 0 && int(s.Partitions) != len(d.Partitions) {
+		list = append(list, fmt.Sprintf("the partition count is %d, not %d", len(d.Partitions), s.Partitions))
+	}
+	if s.Replicas != 0 && s.Replicas != d.Replicas {
+		list = append(list, fmt.Sprintf("the replication factor is %d, not %d", d.Replicas, s.Replicas))
+	}
+	return strings.Join(list, "; ")
+}
+
+func settingsOf(d *TopicDescription) map[string]string {
+	settings := map[string]string{}
+	for _, c := range d.Config {
+		settings[c.Key] = c.Value
+	}
+	return settings
+}
+
+var (
+	quantity = regexp.MustCompile(`(\d+) *([a-z]*)`)
+
+	durationUnits = map[string]int64{"": 1, "ms": 1, "s": 1e3, "m": 60e3, "h": 3600e3, "d": 86400e3}
+	sizeUnits     = map[string]int64{"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40}
+)
+
+// normalSetting converts durations to milliseconds and sizes to bytes, because the broker reports
+// "60000" as "1m".
+func normalSetting(key, value string) string {
+	units := durationUnits
+	if strings.HasSuffix(key, ".bytes") {
+		units = sizeUnits
+		value = strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(value), "b"), "i")
+	} else if !strings.HasSuffix(key, ".ms") {
+		return value
+	}
+	items := strings.Split(value, ",")
+	for i, item := range items {
+		sum := int64(0)
+		rest := quantity.ReplaceAllStringFunc(strings.TrimSpace(item), func(text string) string {
+			parts := quantity.FindStringSubmatch(text)
+			n, err := strconv.ParseInt(parts[1], 10, 64)
+			if sum += n * units[parts[2]]; err != nil || units[parts[2]] == 0 {
+				return text
+			}
+			return ""
+		})
+		items[i] = fmt.Sprint(rest, sum)
+	}
+	return strings.Join(items, ",")
+}

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newQueueJob(s *session) *cobra.Command {
+	var q pulsemq.JobQuery
+	cmd := &cobra.Command{
+		Use:   "job (TOPIC/PARTITION@OFFSET | TOPIC --id ID)",
+		Short: "Show what happened to a job",
+		Long: `Shows a job's state, attempts and last error in each of its topic's queue groups:
+  scheduled   not due yet
+  ready       waiting for a worker
+  in flight   leased to a worker
+  retrying    waiting for a retry delay or a snooze to end
+  done        acked, skipped or expired
+  dead        failed permanently
+  deleted     removed by retention or a trim
+
+The broker knows a job's ID while the job is scheduled, and for the topic's dedup.window.ms
+after that.`,
+		Example: "  pulsectl queue job emails/0@17\n  pulsectl queue job emails --id welcome-ada --group senders",
+		Args:    oneArgument("JOB"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			job, err := parseJob(args[0])
+			switch {
+			case q.ID != "" && !strings.Contains(args[0], "/"):
+				q.Topic = args[0]
+			case q.ID == "" && err == nil:
+				q.Topic, q.Partition, q.Offset = job.Topic, job.Partition, job.Offset
+			default:
+				return usagef("%q: name the job either as TOPIC/PARTITION@OFFSET, such as emails/0@17, or as TOPIC --id ID",
+					args[0])
+			}
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				return s.printJob(ctx, a, q)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&q.ID, "id", "", "the job's message ID")
+	cmd.Flags().StringVarP(&q.Group, "group", "g", "", "show only this queue group (default: all)")
+	return cmd
+}
+
+func (s *session) printJob(ctx context.Context, a *pulsemq.Admin, q pulsemq.JobQuery) error {
+	groups := []string{q.Group}
+	if _, err := a.DescribeTopic(ctx, q.Topic); err != nil {
+		return err
+	} else if q.Group != "" {
+		if err := wantQueueGroup(ctx, a, q.Group); err != nil {
+			return err
+		}
+	} else if groups, err = operate.QueueGroupsOf(ctx, a, q.Topic); err != nil {
+		return err
+	} else if len(groups) == 0 {
+		return pulsemq.ErrUnknownGroup.Errorf("no queue group consumes topic %s yet (see pulsectl queue create)",
+			q.Topic)
+	}
+	var jobs []operate.JobStatus
+	for _, q.Group = range groups {
+		job, err := operate.FindJob(ctx, a, q)
+		if err != nil {
+			return err
+		}
+		jobs = append(jobs, job)
+	}
+	if s.output == outputJSON {
+		return printJSON(s, jobs...)
+	}
+	texts := make([]string, len(jobs))
+	for i := range jobs {
+		texts[i] = jobText(&jobs[i])
+	}
+	_, err := fmt.Fprint(s.out, strings.Join(texts, "\n"))
+	return err
+}
+
+func jobText(job *operate.JobStatus) string {
+	var b strings.Builder
+	line := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(&b, "%s: %s\n", name, printable(value))
+		}
+	}
+	if job.Job != nil {
+		line("job", job.Job.String())
+	}
+	line("group", job.Group)
+	line("state", strings.ReplaceAll(job.State, "_", " "))
+	if job.Attempts > 0 {
+		line("attempts", strconv.Itoa(job.Attempts))
+	}
+	line("worker", job.Worker)
+	if job.Until != nil && job.Worker != "" {
+		line("lease ends", job.Until.Format(time.RFC3339))
+	} else if job.Until != nil {
+		line("due", job.Until.Format(time.RFC3339))
+	}
+	if job.DeadLetter != nil {
+		line("dead letter", job.DeadLetter.String())
+	}
+	line("last error", job.Error)
+	for frame := range strings.Lines(job.Stack) {
+		fmt.Fprintf(&b, "  %s\n", printable(strings.TrimRight(strings.ReplaceAll(frame, "\t", "  "), "\r\n")))
+	}
+	return b.String()
+}
