@@ -292,14 +292,6 @@ func (p *callers) remove(c *caller) bool {
 	return i >= 0
 }
 
-// siblings returns the other callers of the same principal.
-func (c *caller) siblings() []*caller {
-	c.pool.mu.Lock()
-	defer c.pool.mu.Unlock()
-	return slices.DeleteFunc(c.pool.filter(c.principal),
-		func(other *caller) bool { return other == c })
-}
-
 // confirm asks the broker whether the caller's credentials are still valid. A request needs this
 // only if it doesn't go through the caller's own client.
 func (c *caller) confirm(ctx context.Context) error {

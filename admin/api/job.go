@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -22,7 +21,7 @@ type Lease struct {
 
 // Job is a message that is leased to one worker.
 type Job struct {
-	Receipt string `json:"receipt" doc:"Identifies the job in a settle request. It is valid only on this node and for the same principal."`
+	Receipt string `json:"receipt" doc:"Identifies the job in a settle request. It is valid on any node, for the same principal."`
 	Attempt int    `json:"attempt"`
 	Last    bool   `json:"last" doc:"True if this is the final attempt. If it fails, the job is not retried."`
 	operate.Message
@@ -32,7 +31,7 @@ type Job struct {
 type Outcome struct {
 	Receipt string `json:"receipt"`
 	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"604800" doc:"For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). Ignored for ack, and not allowed for reject."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"604800" doc:"For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."`
 	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
 }
 
@@ -51,6 +50,24 @@ func (o *Outcome) fault() error {
 	return nil
 }
 
+// of returns the outcome for a receipt whose first lease had the given duration.
+func (o *Outcome) of(receipt pulsemq.Receipt, lease time.Duration) pulsemq.ReceiptOutcome {
+	to, seconds := pulsemq.ReceiptOutcome{Receipt: receipt}, time.Duration(o.Seconds)*time.Second
+	switch o.Outcome {
+	case "ack":
+		to.Outcome = proto.SettlementAck
+	case "nack":
+		to.Outcome, to.Delay, to.Reason = proto.SettlementNack, seconds, o.Reason
+	case "reject":
+		to.Outcome, to.Reason = proto.SettlementReject, o.Reason
+	case "release":
+		to.Outcome, to.Delay = proto.SettlementRelease, seconds
+	default:
+		to.Outcome, to.Delay = proto.SettlementExtend, cmp.Or(seconds, lease)
+	}
+	return to
+}
+
 // Outcomes settle jobs.
 type Outcomes struct {
 	Jobs []Outcome `json:"jobs" minItems:"1" maxItems:"1000"`
@@ -61,6 +78,7 @@ func (a *API) jobRoutes() {
 		"Lease jobs from a queue group"), leaseJobs)
 	register(a, all, operation("POST /groups/{group}/settle", "settleJobs",
 		"Ack, nack, reject, release or extend leased jobs"), settleJobs)
+	a.findJobRoutes()
 }
 
 func leaseJobs(ctx context.Context, c *caller, in *struct {
@@ -86,17 +104,22 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 	if messages = affordable(ctx, messages); len(messages) == 0 && leased > 0 {
 		return jobs, errNoMemory
 	}
+	var handOffs []*pulsemq.QueueOutcome
 	for _, message := range messages {
 		if ctx.Err() != nil { // the worker has disconnected, and will never see the job
 			message.Release()
 			continue
 		}
-		receipt := m.hold(message,
-			cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout))
+		lease := cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout)
+		receipt := m.hold(message, lease)
+		handOffs = append(handOffs, message.HandOff(lease))
 		jobs.Items = append(jobs.Items, Job{receipt, message.Attempt, message.Last,
 			operate.NewMessage(&message.Record, math.MaxInt)})
 		// The message is retained for its lease, which may last hours, so drop its contents.
 		message.Key, message.Value, message.Headers = nil, nil, nil
+	}
+	for _, handOff := range handOffs { // otherwise it could undo an extension through another node
+		_ = handOff.Wait(wait) // if the lease is lost, the worker's outcome reports that
 	}
 	return jobs, err
 }
@@ -107,32 +130,24 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 }) (*struct{}, error) {
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
 	errs := make([]error, len(sent))
+	var others []pulsemq.ReceiptOutcome // for jobs that this caller doesn't hold
+	var positions []int
 	for i, o := range in.Body.Jobs {
-		if errs[i] = o.fault(); errs[i] == nil { // an invalid outcome must not block other acks
-			sent[i] = c.queues.settle(in.Group, o)
+		if errs[i] = o.fault(); errs[i] != nil { // an invalid outcome must not block other acks
+			continue
+		}
+		if receipt, lease, ok := parseReceipt(c.principal, in.Group, o.Receipt); !ok {
+			errs[i] = pulsemq.ErrLeaseLost.Errorf("the receipt is invalid, or belongs to another group or user")
+		} else if sent[i] = c.queues.settle(o); sent[i] == nil {
+			others, positions = append(others, o.of(receipt, lease)), append(positions, i)
 		}
 	}
-	// The principal may have leased the remaining jobs from another address, or with other
-	// credentials.
-	if siblings := c.siblings(); len(siblings) > 0 && slices.Contains(sent, nil) {
-		if err := c.confirm(ctx); err != nil {
-			return nil, err
-		}
-		for _, other := range siblings {
-			for i, o := range in.Body.Jobs {
-				if sent[i] == nil && errs[i] == nil {
-					sent[i] = other.queues.settle(in.Group, o)
-				}
-			}
-		}
+	for n, err := range c.Admin().Settle(ctx, others) {
+		errs[positions[n]] = err
 	}
 	for i, outcome := range sent {
 		if outcome != nil {
 			errs[i] = outcome.Wait(ctx)
-		} else if errs[i] == nil {
-			errs[i] = pulsemq.ErrLeaseLost.Errorf(
-				"the lease has expired, the job is already settled, " +
-					"or the receipt belongs to another group, user or node")
 		}
 	}
 	return nil, partly("jobs", errs)

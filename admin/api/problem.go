@@ -117,7 +117,8 @@ func problemOf(err error) *Problem {
 		status = http.StatusServiceUnavailable
 	case coded, errors.As(err, &operate.InputError{}):
 		status = http.StatusUnprocessableEntity
-	case errors.Is(err, operate.ErrNoConnection), errors.Is(err, operate.ErrNoDeadLetters):
+	case errors.Is(err, operate.ErrNoConnection), errors.Is(err, operate.ErrNoDeadLetters),
+		errors.Is(err, operate.ErrNoJob):
 		status = http.StatusNotFound
 	case errors.Is(err, context.DeadlineExceeded):
 		status = http.StatusGatewayTimeout

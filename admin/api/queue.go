@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"maps"
 	"sync"
 	"time"
@@ -19,15 +18,11 @@ const (
 
 	// memberIdleTime is how long a member without jobs and requests stays in its group.
 	memberIdleTime = 30 * time.Second
-
-	// lateSettleTime is how long a receipt stays valid after its lease has expired. As for an SDK
-	// worker, a late outcome counts unless another worker has received the job.
-	lateSettleTime = time.Minute
 )
 
 // queues joins queue groups on behalf of HTTP workers, which have no connection of their own. It
-// leases jobs only while a request is waiting, and renews each lease for as long as the worker
-// asked.
+// leases jobs only while a request is waiting. It holds each job until its lease ends, because a
+// lease lasts only as long as its member, and must be restored after a failover.
 type queues struct {
 	mu      sync.Mutex
 	members map[queueKey]*queueMember
@@ -42,14 +37,14 @@ type queueMember struct {
 	consumer *pulsemq.QueueConsumer
 	users    int // requests and held jobs; -1 once it has left
 	idle     *time.Timer
+	receipts map[*pulsemq.QueueMessage]string // of its held jobs
 }
 
 type heldJob struct {
 	member  *queueMember
 	message *pulsemq.QueueMessage
 	lease   time.Duration
-	expiry  *time.Timer
-	expired bool
+	until   time.Time // when the lease ends, unless it was extended through another node
 }
 
 // joinQueue returns the caller's member of a group. The member must be released.
@@ -75,15 +70,15 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 	case q.members == nil:
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
 	}
+	m = &queueMember{queueKey: key, caller: c, users: 1, receipts: map[*pulsemq.QueueMessage]string{}}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
-		pulsemq.QueueOnDemand(), pulsemq.QueueHandleTimeout(7*24*time.Hour),
-		pulsemq.QueueOnError(func(*pulsemq.QueueMessage, error) {})) // reported when settling
+		pulsemq.QueueOnDemand(),
+		pulsemq.QueueOnError(func(message *pulsemq.QueueMessage, _ error) { m.dropIfLost(message) }))
 	if err != nil {
 		return nil, operate.Inputf("%w", err)
 	}
 	c.retain()
-	m = &queueMember{queueKey: key, caller: c, consumer: consumer, users: 1}
-	m.idle = time.AfterFunc(memberIdleTime, m.leave)
+	m.consumer, m.idle = consumer, time.AfterFunc(memberIdleTime, m.leave)
 	q.members[key] = m
 	return m, nil
 }
@@ -129,55 +124,51 @@ func (m *queueMember) leave() {
 
 // hold keeps a message until it is settled or its lease is over, and returns its receipt.
 func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) string {
-	q, receipt := &m.caller.queues, rand.Text()
+	q, receipt := &m.caller.queues, formatReceipt(m.caller.principal, message.Receipt(), lease)
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	m.users++
-	q.held[receipt] = &heldJob{member: m, message: message, lease: lease,
-		expiry: time.AfterFunc(lease, func() { q.expire(receipt) })}
+	q.held[receipt], m.receipts[message] = &heldJob{m, message, lease, time.Now().Add(lease)}, receipt
+	q.mu.Unlock()
+	m.dropIfLost(message) // the loss may have been reported already
 	return receipt
 }
 
-// expire ends a job's lease, and forgets its receipt lateSettleTime later.
-func (q *queues) expire(receipt string) {
-	q.mu.Lock()
-	job := q.held[receipt]
-	forget := job != nil && job.expired
-	if forget {
-		delete(q.held, receipt)
-	} else if job != nil {
-		job.expired = true
-		job.expiry.Reset(lateSettleTime)
-		job.message.Abandon()
-	}
-	q.mu.Unlock()
-	if forget {
-		job.member.release()
+func (m *queueMember) dropIfLost(message *pulsemq.QueueMessage) {
+	if message != nil && message.Lost() != nil {
+		m.drop(message)
 	}
 }
 
-// settle starts sending an outcome. It returns nil if the receipt does not match a held job.
-func (q *queues) settle(group string, o Outcome) *pulsemq.QueueOutcome {
+// drop stops holding a message.
+func (m *queueMember) drop(message *pulsemq.QueueMessage) {
+	q := &m.caller.queues
+	q.mu.Lock()
+	receipt, held := m.receipts[message]
+	delete(m.receipts, message)
+	delete(q.held, receipt)
+	q.mu.Unlock()
+	if held {
+		m.release()
+	}
+}
+
+// settle starts sending an outcome. It returns nil if the job is not held, or its lease may have ended.
+func (q *queues) settle(o Outcome) *pulsemq.QueueOutcome {
 	seconds := time.Duration(o.Seconds) * time.Second
 	q.mu.Lock()
 	job := q.held[o.Receipt]
-	if job == nil || job.member.group != group {
+	if job == nil || job.message.Lost() != nil || time.Now().After(job.until) {
 		q.mu.Unlock()
 		return nil
 	}
 	if o.Outcome == "extend" {
 		defer q.mu.Unlock()
-		if job.expired || !job.expiry.Stop() {
-			return nil
-		}
 		job.lease = cmp.Or(seconds, job.lease)
-		job.expiry.Reset(job.lease)
-		return job.message.Extend(0)
+		job.until = time.Now().Add(job.lease)
+		return job.message.HandOff(job.lease)
 	}
-	job.expiry.Stop()
-	delete(q.held, o.Receipt)
 	q.mu.Unlock()
-	defer job.member.release()
+	defer job.member.drop(job.message)
 	switch o.Outcome {
 	case "ack":
 		return job.message.Ack()

@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "pulsemq.labels" . | nindent 4 }}
 spec:
   selector: {{- include "pulsemq.labels" . | nindent 4 }}
-  # HTTP API receipts and console sessions are valid only on the broker that issued them.
+  # Console sessions are valid only on the broker that issued them.
   sessionAffinity: ClientIP
   ports:
     - {name: clients, port: 9090}

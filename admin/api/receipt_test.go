@@ -1,0 +1,44 @@
+package api
+
+import (
+	"fmt"
+	"testing"
+)
+
+// Two APIs share nothing but their broker, like those of two nodes.
+func TestAReceiptWorksOnAnyNode(t *testing.T) {
+	u := newUser(t)
+	other := newUserWith(t, u.brokers)
+	u.expect(`POST /queues {"name":"t","group":"g","settings":{"queue.backoff.ms":"1h"}}`, "201")
+	u.produce("t", "acked", "nacked", "rejected", "released", "extended")
+	jobs := u.lease("g", "t", 4)
+	other.expect(settling("other", jobs[0], "ack"), `409 .*another group`)
+	mangled := jobs[0]
+	mangled.Receipt = mangled.Receipt[:len(mangled.Receipt)-4]
+	other.expect(settling("g", mangled, "ack"), `409 .*receipt is invalid`)
+
+	short := decode[List[Job]](u, `POST /groups/g/lease {"topic":"t","lease_seconds":3}`).Items[0]
+	other.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"extend","seconds":600}]}`,
+		short.Receipt), "204")
+	for i, outcome := range []string{"ack", "nack", "reject", "release"} {
+		other.expect(settling("g", jobs[i], outcome), "204")
+	}
+	other.expect(settling("g", jobs[0], "ack"), `409 .*LEASE_LOST`)
+	other.expect(settling("g", jobs[1], "extend"), `409 .*LEASE_LOST`)
+	const job = "GET /groups/g/jobs/t/0/"
+	u.expect(job+"0", `200 .*"state":"done"`)
+	u.expect(job+"1", `200 .*"state":"retrying".*"attempts":1,"until":.*"error":"nacked"`)
+	u.await(job+"2", `200 .*"error":"rejected","dead_letter":{"topic":"t.dead"`, `200 "state":"dead"`)
+	u.expect(job+"3", `200 .*"state":"ready"`)
+	u.expect(job+"5", `404 .*no message at offset 5`)
+
+	// This lease ends after the first lease of the extended job would have.
+	u.expect(`POST /groups/g/lease {"topic":"t","lease_seconds":3}`, `200 .*"value":"released"`)
+	u.await(job+"3", `200 "state":"ready"|"state":"retrying"`, `200 "state":"in_flight"`)
+	u.expect(job+"4", `200 .*"state":"in_flight".*"attempts":1,"worker":`)
+	u.expect(settling("g", short, "ack"), "204")
+
+	u.expect(`POST /topics/t/messages {"messages":[{"id":"cart/7","delay_seconds":3600}]}`, "20")
+	u.expect("GET /groups/g/jobs/t/id/cart%2F7", `200 {"group":"g","state":"scheduled","attempts":0,"until"`)
+	u.expect("GET /groups/g/jobs/t/id/cart", `404 .*dedup.window.ms`)
+}
