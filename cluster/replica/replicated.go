@@ -14,6 +14,7 @@ import (
 type StateMachine interface {
 	segment.LogOwner
 	segment.RetentionHolder
+	segment.SizeHolder
 	segment.TransactionOwner
 	segment.TieredOwner
 }
