@@ -9,6 +9,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func renderDeeply(depth int) {
@@ -20,7 +21,7 @@ func renderDeeply(depth int) {
 
 func TestRealBrokerFindsAPanickedJobWithItsStackTrace(t *testing.T) {
 	t.Parallel()
-	client := connect(t, realBroker(t))
+	client := connect(t, processtest.Start(t))
 	a := client.Admin()
 	spec := pulsemq.QueueSpec{Name: "t", Group: "q", Partitions: 3}
 	if _, err := a.CreateQueue(within(t), spec); err != nil {
@@ -49,7 +50,7 @@ func TestRealBrokerFindsAPanickedJobWithItsStackTrace(t *testing.T) {
 		return nil
 	})()
 	var job pulsemq.JobStatus
-	eventually(t, func() bool {
+	processtest.Eventually(t, func() bool {
 		if job, err = a.FindJob(within(t), pulsemq.JobQuery{Topic: "t", Group: "q", ID: "welcome"}); err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +65,7 @@ func TestRealBrokerFindsAPanickedJobWithItsStackTrace(t *testing.T) {
 
 func TestRealBrokerReportsAJobThatWasSettledElsewhere(t *testing.T) {
 	t.Parallel()
-	broker := realBroker(t)
+	broker := processtest.Start(t)
 	client, other := connect(t, broker), connect(t, broker)
 	queueTopic(t, client, 1, nil)
 	produceMany(t, client, 0, 1, 1)

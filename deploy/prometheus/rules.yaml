@@ -113,8 +113,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Retention will soon delete unfinished jobs of queue group {{ $labels.group }}"
-          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and will be deleted at 100%. Start or add workers, or raise the topic's retention. To keep unfinished jobs past the age limit (retention.ms), set retention.unfinished=keep."
+          summary: "The unfinished jobs of queue group {{ $labels.group }} are close to a retention limit"
+          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
@@ -122,7 +122,7 @@ groups:
           severity: critical
         annotations:
           summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
-          description: "In the last hour, retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep."
+          description: "In the last hour, retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0

@@ -579,6 +579,9 @@ components:
           type: string
         dead_letter_topic:
           type: string
+        differences:
+          description: Describes how an existing topic differs from the request.
+          type: string
         group:
           type: string
         partitions:
@@ -587,7 +590,10 @@ components:
         topic:
           type: string
         topic_existed:
-          description: If true, the topic's settings were left as they were.
+          description: If true, the topic's settings were left as they were, unless updated is true.
+          type: boolean
+        updated:
+          description: True if update has changed the topic's settings.
           type: boolean
       required:
         - topic
@@ -1047,7 +1053,7 @@ components:
           minimum: 0
           type: integer
         receipt:
-          description: Identifies the job in a settle request. It is valid only on this node and for the same principal.
+          description: Identifies the job in a settle request. It is valid on any node, for the same principal.
           type: string
         time:
           format: date-time
@@ -1088,6 +1094,50 @@ components:
         - topic
         - partition
         - offset
+      type: object
+    JobStatus:
+      additionalProperties: false
+      properties:
+        attempts:
+          description: The number of attempts so far. The broker does not keep it for a job that is done.
+          format: int64
+          type: integer
+        dead_letter:
+          $ref: "#/components/schemas/JobRef"
+          description: The position of the dead-lettered message.
+        error:
+          description: The last error.
+          type: string
+        group:
+          type: string
+        job:
+          $ref: "#/components/schemas/JobRef"
+          description: Absent while the job is scheduled.
+        stack:
+          description: The stack trace of the last error.
+          type: string
+        state:
+          description: A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it.
+          enum:
+            - scheduled
+            - ready
+            - in_flight
+            - retrying
+            - done
+            - dead
+            - deleted
+          type: string
+        until:
+          description: When the job is due, or when its lease ends.
+          format: date-time
+          type: string
+        worker:
+          description: The member ID of the worker that has the job.
+          type: string
+      required:
+        - group
+        - state
+        - attempts
       type: object
     Jobs:
       additionalProperties: false
@@ -1708,6 +1758,9 @@ components:
           additionalProperties:
             type: string
           type: object
+        update:
+          description: Apply the settings even if the topic already exists.
+          type: boolean
       required:
         - name
       type: object
@@ -1865,7 +1918,7 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). Ignored for ack, and not allowed for reject."
+          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."
           format: int64
           maximum: 604800
           minimum: 0
@@ -4313,6 +4366,85 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Discard a queue group's permanently failed jobs
+      tags:
+        - groups
+  /api/v1/groups/{group}/jobs/{topic}/id/{id}:
+    get:
+      operationId: findJobById
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/JobStatus"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Look up a job by its message ID
+      tags:
+        - groups
+  /api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}:
+    get:
+      operationId: findJob
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: partition
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+        - in: path
+          name: offset
+          required: true
+          schema:
+            format: int64
+            minimum: 0
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/JobStatus"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Look up a job's state, attempts and last error
       tags:
         - groups
   /api/v1/groups/{group}/lease:

@@ -177,10 +177,12 @@ export interface CreatedQueue {
   attempts: string;
   backoff: string;
   dead_letter_topic: string;
+  differences?: string;
   group: string;
   partitions: number;
   topic: string;
   topic_existed: boolean;
+  updated?: boolean;
 }
 
 export interface Damage {
@@ -342,6 +344,18 @@ export interface JobRef {
   offset: number;
   partition: number;
   topic: string;
+}
+
+export interface JobStatus {
+  attempts: number;
+  dead_letter?: JobRef;
+  error?: string;
+  group: string;
+  job?: JobRef;
+  stack?: string;
+  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted";
+  until?: string;
+  worker?: string;
 }
 
 export interface Jobs {
@@ -552,6 +566,7 @@ export interface NewQueue {
   partitions?: number;
   replicas?: number;
   settings?: Record<string, string>;
+  update?: boolean;
 }
 
 export interface NewReplay {
@@ -1189,6 +1204,14 @@ export interface Operations {
     input: { body: Confirmation; group: string };
     output: Effect;
   };
+  findJobById: {
+    input: { group: string; id: string; topic: string };
+    output: JobStatus;
+  };
+  findJob: {
+    input: { group: string; offset: number; partition: number; topic: string };
+    output: JobStatus;
+  };
   leaseJobs: {
     input: { body: Lease; group: string };
     output: ListJob;
@@ -1453,6 +1476,8 @@ export const routes = {
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
   cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
+  findJobById: ["GET", "/api/v1/groups/{group}/jobs/{topic}/id/{id}"],
+  findJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
   resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],
