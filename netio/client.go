@@ -29,10 +29,16 @@ func (c *Client) Produced(topic string) {
 	}
 }
 
-// Failed records an error sent to the client.
+// Failed records an error sent to the client. It ignores those that healthy programs get when they
+// follow a new leader, or make sure that a topic or group exists.
 func (c *Client) Failed(code proto.Code) {
-	c.Failures++
-	c.LastFailure = code
+	switch code {
+	case proto.CodeNotLeader, proto.CodeFencedLeaderEpoch, proto.CodeUnknownLeaderEpoch,
+		proto.CodeTopicExists, proto.CodeUnknownGroup:
+	default:
+		c.Failures++
+		c.LastFailure = code
+	}
 }
 
 // ConnID identifies a connection uniquely for the lifetime of a server.

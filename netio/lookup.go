@@ -93,8 +93,9 @@ func UnknownTopicID(id core.TopicID) *proto.Error {
 
 // UnknownTopicName returns the error for a topic name that does not exist.
 func UnknownTopicName(name string) *proto.Error {
-	if problem := core.TopicNameProblem(name); problem != "" && !core.IsCoordinatorTopic(name) {
-		// A coordinator topic is exempt because it is created on first use.
+	// Coordinator topics and schedule topics have reserved names, and are created on first use.
+	target, _ := proto.ScheduledFor(name)
+	if problem := core.TopicNameProblem(target); problem != "" && !core.IsCoordinatorTopic(name) {
 		return &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	}
 	return proto.CodeUnknownTopic.Errorf("there is no topic %s", core.Quote(name))

@@ -179,7 +179,17 @@ func TestAClientIsFoundAndCutOff(t *testing.T) {
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	client := processtest.Connect(t, u.brokers, pulsemq.ClientName("shop"))
 	must(must(client.NewProducer()).Send(t.Context(), &pulsemq.Message{Topic: "t"}))
-	_, _ = client.Admin().DescribeTopic(t.Context(), "nothing")
+	for range 2 { // a program that creates its queue at every startup
+		must(client.Admin().CreateQueue(t.Context(), pulsemq.QueueSpec{Name: "q"}))
+	}
+	must(client.Admin().DescribeScheduled(t.Context(), "q", 0, nil))
+	u.expect("GET /queues", "200")
+	for _, c := range decode[report.Connections](u, "GET /connections").Items {
+		if c.Failures > 0 {
+			t.Errorf("the healthy client %s has %d errors, the latest %s", c.Name, c.Failures, c.LastFailure)
+		}
+	}
+	_, _ = client.Admin().DeleteTopic(t.Context(), "nothing")
 	u.expect("GET /connections?match=shop", `200 .*"last_failure":"UNKNOWN_TOPIC"`)
 	writer := decode[report.Connections](u, "GET /connections?topic=t").Items[0]
 	u.expect("DELETE /connections/"+writer.ID, `200 .*"name":"shop".*"executed":false`)

@@ -22,7 +22,7 @@ func newConnections(s *session) *cobra.Command {
 
 IN/S and OUT/S are bytes per second since the list was last requested, or since the client
 connected. BLOCKED is how long the client has left pending data unread. ERRORS counts the
-errors returned to the client.`,
+errors returned to the client, except for leader changes and checks whether a topic or group exists.`,
 		Example: "  pulsectl connections\n  pulsectl connections --match billing -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

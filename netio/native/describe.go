@@ -17,6 +17,13 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		return
 	}
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
+	if e != nil && e.Code == proto.CodeUnknownTopic {
+		// Programs ask this to learn whether a topic exists, so it is not one of the client's errors.
+		s.endPending(id)
+		s.reactor.Stats.Fail(e.Code)
+		s.push(id, e)
+		return
+	}
 	if e != nil {
 		s.refuse(id, e)
 		return
