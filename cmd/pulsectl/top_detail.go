@@ -17,6 +17,9 @@ import (
 // keepsUpSeconds is the lag below which a group counts as keeping up, as in the console.
 const keepsUpSeconds = 15
 
+// failingShare is the share of failed attempts from which a queue group counts as failing.
+const failingShare = 0.1
+
 // topSubject identifies the subject of a row in top. At most one field is set.
 type topSubject struct{ topic, group, connection string }
 
@@ -110,6 +113,9 @@ func outlookTable(g report.GroupActivity) topTable {
 	switch {
 	case g.Backlog == 0 || g.LagSeconds < keepsUpSeconds:
 		outlook = "keeping up"
+		if j := g.Jobs; j != nil && j.Failures > 0 && j.Failures >= failingShare*(j.Acks+j.Failures) {
+			outlook = fmt.Sprintf("failing %.0f%% of attempts", 100*j.Failures/(j.Acks+j.Failures))
+		}
 	case g.Growth < 0:
 		outlook = "will catch up in " + words.Seconds(float64(g.Backlog)/-g.Growth)
 	case g.Limited:
