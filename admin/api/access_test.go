@@ -29,7 +29,7 @@ func everyRequest() map[string]string {
 		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`,
 		"cancelScheduled": `{"id":"i","execute":true}`, "alterQueue": `{"set":{"max.rate":"1"}}`,
 		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
-		"retryNow": `{"all":true}`, "cancelRetries": `{"all":true}`}
+		"retryNow": `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
 		"{schedule}", "s", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
@@ -168,7 +168,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
 			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
-			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue",
+			"listScheduled", "getSchedule", "cancelScheduled", "runScheduled", "setSchedule", "alterQueue",
 			"countKeys", "createQueue", "flushRemote", "flushTopicRemote", "verifyTopicRemote":
 			viewer.expect(request, "403")
 		default:

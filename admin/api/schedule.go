@@ -87,6 +87,8 @@ func (a *API) scheduleRoutes() {
 		"List scheduled messages, earliest first"), a.listScheduled)
 	route(a, all, operation("POST /topics/{topic}/scheduled/cancel", "cancelScheduled",
 		"Cancel scheduled messages by key or ID, or all of them"), a.cancelScheduled)
+	route(a, all, operation("POST /topics/{topic}/scheduled/run", "runScheduled",
+		"Deliver a scheduled message now"), a.runScheduled)
 	route(a, view, operation("GET /topics/{topic}/schedules", "listSchedules",
 		"List cron schedules and count scheduled messages"), listSchedules)
 	route(a, all, operation("POST /topics/{topic}/schedules", "setSchedule",
@@ -151,25 +153,32 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	case b.Execute:
 		return Cancelled{Executed: true}, c.Admin().CancelByID(ctx, in.Topic, b.ID)
 	}
+	count, _, err := a.findScheduled(ctx, c, in.Topic, key, b.ID, countTime)
+	return Cancelled{Count: &count}, err
+}
+
+// findScheduled counts the scheduled messages that have a key or, if that is empty, an ID. It also
+// returns the last of them.
+func (a *API) findScheduled(ctx context.Context, c *caller, topic, key, id string,
+	limit time.Duration) (count CancelCount, last pulsemq.Message, _ error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
-		return Cancelled{}, err
+		return count, last, err
 	}
 	defer a.reads.leave(c.principal)
-	var count CancelCount
 	var cursor []byte
-	for end := time.Now().Add(countTime); !count.Complete && time.Now().Before(end); {
-		page, err := c.Admin().DescribeScheduled(ctx, in.Topic, math.MaxInt32, cursor)
+	for end := time.Now().Add(limit); !count.Complete && time.Now().Before(end); {
+		page, err := c.Admin().DescribeScheduled(ctx, topic, math.MaxInt32, cursor)
 		if err != nil {
-			return Cancelled{}, err
+			return count, last, err
 		}
 		for _, m := range page.Messages {
-			if count.Looked++; key != "" && string(m.Key) == key || key == "" && m.ID == b.ID {
-				count.Matches++
+			if count.Looked++; key != "" && string(m.Key) == key || key == "" && m.ID == id {
+				count.Matches, last = count.Matches+1, m
 			}
 		}
 		cursor, count.Complete = page.Cursor, len(page.Cursor) == 0
 	}
-	return Cancelled{Count: &count}, nil
+	return count, last, nil
 }
 
 func scheduleOf(s *pulsemq.Schedule) Schedule {

@@ -52,3 +52,24 @@ func TestWhatIsScheduledIsListedAndCancelled(t *testing.T) {
 	u.expect("DELETE /topics/t/schedules/s?execute=true", "200")
 	u.expect("GET /topics/t/schedules/s", "404")
 }
+
+func TestAScheduledMessageRunsNowAndOthersStayScheduled(t *testing.T) {
+	u := newUser(t)
+	const run = "POST /topics/t/scheduled/run "
+	u.expect(`POST /topics {"name":"t","partitions":1}`, "201")
+	u.expect(`POST /topics/t/messages {"messages":[{"id":"sent","value":"now"},
+		{"id":"sent","delay_seconds":3000},{"key":"shared","value":"stays","delay_seconds":4000},
+		{"key":"shared","id":"i","value":"a","priority":2,"delay_seconds":5000},
+		{"key":"k","value":"b","delay_seconds":6000}]}`, "200")
+	u.expect(run+`{"key":"k","id":"i"}`, "422 .*exactly one")
+	u.expect(run+`{"key":"shared","execute":true}`, "409 .*2 scheduled messages")
+	u.expect(run+`{"id":"sent","execute":true}`, "409 .*stays scheduled")
+	u.expect(run+`{"id":"i"}`, `200 .*"executed":false`)
+	for _, which := range []string{`"id":"i"`, `"key":"k"`} {
+		u.expect(run+`{"execute":true,`+which+`}`, `200 .*"executed":true`)
+		u.expect(run+`{"execute":true,`+which+`}`, "404")
+	}
+	u.expect("GET /topics/t/messages?from=start",
+		`200 .*"now".*"key":"shared","value":"a".*"mq-priority","value":"2".*"value":"b".*"looked":3,`)
+	u.expect("GET /topics/t/scheduled", `200 {"items":\[{[^}]*"id":"sent"[^}]*},{[^}]*"stays"[^}]*}\]}`)
+}
