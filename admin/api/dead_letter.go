@@ -26,7 +26,7 @@ type DeadLetterTopic struct {
 // NewReplay selects the dead-lettered messages to replay.
 type NewReplay struct {
 	To      string            `json:"to,omitempty" doc:"The destination topic. By default each message returns to its original topic."`
-	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id, state and header.NAME."`
+	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, shape, attempts, key, id, state and header.NAME."`
 	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"The maximum number of messages per second."`
 	Execute bool              `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 
@@ -97,12 +97,15 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 	return listOf(all), nil
 }
 
-func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (operate.Reasons, error) {
+func (a *API) countReasons(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	By string `query:"by" enum:"text,shape" default:"text" doc:"Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs."`
+}) (operate.Reasons, error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return operate.Reasons{}, err
 	}
 	defer a.reads.leave(c.principal)
-	return operate.CountReasons(ctx, c.Client, in.Topic)
+	return operate.CountReasons(ctx, c.Client, in.Topic, in.By == "shape")
 }
 
 func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {

@@ -21,7 +21,8 @@ type Reason struct {
 	Topic   string    `json:"topic" doc:"The topic in which the messages failed."`
 	Group   string    `json:"group"`
 	Reason  string    `json:"reason"`
-	Text    string    `json:"text" doc:"The error text that the worker reported."`
+	Text    string    `json:"text" doc:"The error text that the worker reported. With by=shape, this is one example."`
+	Shape   string    `json:"shape,omitempty" doc:"With by=shape, the text with * for each address, number and ID. Use it as the shape filter."`
 	Letters int64     `json:"letters"`
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
@@ -39,7 +40,7 @@ type Reasons struct {
 }
 
 // CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
-func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons, error) {
+func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape bool) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
 	partitions, err := ReadLetterStates(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
@@ -52,10 +53,13 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 		if l.Foreign == nil {
 			p, at := &l.Provenance, jsonTime(l.Timestamp)
 			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
+			if byShape {
+				key.Text, key.Shape = "", l.field("shape")
+			}
 			if _, known := places[key]; !known {
 				places[key] = len(all.Items)
 				all.Items = append(all.Items, key)
-				all.Items[places[key]].Replayed = new(int64)
+				all.Items[places[key]].Text, all.Items[places[key]].Replayed = p.Text, new(int64)
 			}
 			all.Items[places[key]].add(at, l.State)
 		}

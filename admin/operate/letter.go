@@ -46,7 +46,7 @@ type LetterFilter struct{ name, value string }
 
 // letterFields lists the fields that a filter can use, in addition to header.NAME.
 var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
-	"id", "text", "state", messageFilter}
+	"id", "text", "shape", "state", messageFilter}
 
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
@@ -118,6 +118,8 @@ func (l *Letter) field(name string) string {
 		return p.Group
 	case "text":
 		return p.Text
+	case "shape":
+		return errorShape(fmt.Sprintf("%.1024s", p.Text)) // only a forged text is longer
 	case "reason":
 		return p.Reason
 	default:

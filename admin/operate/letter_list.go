@@ -22,6 +22,7 @@ type ListedLetter struct {
 	Attempts uint32  `json:"attempts,omitempty"`
 	Reason   string  `json:"reason,omitempty"`
 	Text     string  `json:"text,omitempty" doc:"The error text that the worker reported."`
+	Stack    string  `json:"stack,omitempty" doc:"The error's stack trace, if the worker reported one."`
 	Message  Message `json:"message" doc:"The message, truncated to 4 KiB."`
 }
 
@@ -60,6 +61,7 @@ func listed(l *Letter, position string) ListedLetter {
 		cut := func(text string) string { return fmt.Sprintf("%.*s", listedLetterBytes, text) } // it may be forged
 		one.Origin, one.Attempts = &JobRef{cut(p.Topic), p.Partition, p.Offset}, p.Attempts
 		one.Group, one.ID, one.Reason, one.Text = cut(p.Group), cut(l.ID()), cut(p.Reason), cut(p.Text)
+		one.Stack = cut(p.Stack)
 	}
 	return one
 }

@@ -42,17 +42,17 @@ func addReplaysToTopics(ctx context.Context, a *pulsemq.Admin, topic string, all
 }
 
 // sentByFilteredReplay reports whether a replay with filters has sent a message. A group's name has only a
-// hash of the filters, so this tries each single filter, and the combination that the console uses.
+// hash of the filters, so this tries each single filter, and the combinations that the console uses.
 func (s *LetterStates) sentByFilteredReplay(l *Letter) bool {
 	if len(s.groups) == 0 || l.Foreign != nil {
 		return false
 	}
 	var filters []LetterFilter
-	for _, name := range []string{"topic", "group", "reason", "text", "partition", "offset", "attempts", "id"} {
+	for _, name := range []string{"shape", "topic", "group", "reason", "text", "partition", "offset", "attempts", "id"} {
 		filters = append(filters, LetterFilter{name, l.field(name)})
 	}
 	sent := func(filters ...LetterFilter) bool { return l.Offset < s.groups[replayGroup(l.Topic, "", filters)] }
-	return sent(filters[:4]...) || l.Key != nil && sent(LetterFilter{"key", string(l.Key)}) ||
+	return sent(filters[:4]...) || sent(filters[1:5]...) || l.Key != nil && sent(LetterFilter{"key", string(l.Key)}) ||
 		slices.ContainsFunc(filters, func(f LetterFilter) bool { return sent(f) })
 }
 

@@ -22,7 +22,7 @@ export const sections: [key: string, title: string, path: string][] = [
 
 export function help(): void {
   const keys = [
-    ["/", "Find a topic, group or client"],
+    ["/", "Find a topic, group, client or job"],
     ["j k", "Next row, previous row"],
     ["Enter", "Open the selected row"],
     ["c", "Copy the selected message's value"],
@@ -50,6 +50,8 @@ async function matches(match: string): Promise<Match[]> {
     ...topics.items.map(({ name }) => ({ name, kind: "topic", to: href(["topics", name]) })),
     ...groups.items.map(({ name }) => ({ name, kind: "group", to: href(["groups", name]) })),
     ...names.map((name) => ({ name, kind: "client", to: href(["clients"], { match: name }) })),
+    // Looking a job up is expensive, so that waits until the user opens this match.
+    ...(match ? [{ name: match, kind: "look up job", to: href(["queues"], { job: match }) }] : []),
   ];
 }
 
@@ -63,17 +65,17 @@ export function find(): void {
   const typed = async (event: Event): Promise<void> => {
     const input = event.target as HTMLInputElement;
     const text = input.value;
-    const found = await matches(text).then(list, reason);
+    const found = await matches(text.trim()).then(list, reason);
     if (input.value === text) render(found, results);
   };
   show({
-    title: "Find a topic, group or client",
-    body: html`<label class="field">Name
-      <input name="name" autocomplete="off" @input=${typed}></label>${results}`,
+    title: "Find a topic, group, client or job",
+    body: html`<label class="field">Name, job ID or job position
+      <input name="name" autocomplete="off" placeholder="emails, invoice-17, emails/0@17" @input=${typed}></label>${results}`,
     submit: [
       "Open first match",
       async (fields) => {
-        const [first] = await matches(fields("name"));
+        const [first] = await matches(fields("name").trim());
         if (!first) throw new Error("No matches.");
         location.hash = first.to;
       },

@@ -10,6 +10,7 @@ import { deadLettersPage } from "./pages/dead-letters";
 import { eventsPage } from "./pages/events";
 import { groupPage } from "./pages/group";
 import { groupsPage } from "./pages/groups";
+import { jobPage } from "./pages/job";
 import { latencyPage } from "./pages/latency";
 import { loginView, resumeSignOn } from "./pages/login";
 import { nodesPage } from "./pages/nodes";
@@ -29,7 +30,7 @@ function pageOf(route: Route): Page {
     ["", overviewPage],
     ["topics", route.name ? topicPage : topicsPage],
     ["groups", route.name ? groupPage : groupsPage],
-    ["queues", route.name ? groupPage : queuesPage],
+    ["queues", route.query.has("job") ? jobPage : route.name ? groupPage : queuesPage],
     ["dead-letters", deadLettersPage],
     ["transactions", transactionsPage],
     ["latency", latencyPage],
@@ -56,6 +57,7 @@ function sectionTitle(): string {
 }
 
 function pageTitle(): string {
+  if (route.query.has("job")) return `Job ${route.query.get("job")}`;
   if (!route.name) return sectionTitle();
   return route.section === "nodes" ? `Node ${route.name}` : route.name;
 }

@@ -56,7 +56,7 @@ export function traffic(t: Traffic): Figure[] {
 export type Column<T> = [
   title: string,
   cell: (row: T, i: number) => unknown,
-  kind?: "number" | "prose" | "clipped",
+  kind?: "number" | "prose" | "clipped" | "error",
 ];
 
 export const rowsMax = 200;

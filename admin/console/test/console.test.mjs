@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { after, test } from "node:test";
 import { identityProviderTests } from "./identity.mjs";
+import { failedJobTests } from "./jobs.mjs";
 import { openTransaction } from "./kafka.mjs";
 import { firstLine, open, start, startBroker, startCluster, stop } from "./site.mjs";
 
@@ -201,17 +202,13 @@ test("replay and seek show their dry run first, also through pulsectl console", 
   assert.equal((await fetch(new URL("/api/v1/topics", url))).status, 404); // without the key
   const { page, go, see, press, fill } = await open(t, url);
   await go("dead-letters");
-  await see(/\d waiting, 0 replayed/);
+  await see(/\d waiting, 0 replayed, 0 discarded/);
   await press("Replay these");
   await see("Destination topic");
   assert.doesNotMatch(shop.ctl("group list"), /dlq-replay/);
   await press("Replay");
   await see(/Replayed [1-9]\d* messages?\./);
-  await see(/up to \d+ waiting, 0 to [1-9]\d* replayed/);
-  await page
-    .locator("td:nth-child(5)", { hasText: /^[1-9]\d*$/ })
-    .first()
-    .waitFor();
+  await see(/\d waiting, [1-9]\d* replayed, 0 discarded/);
 
   await go("groups/fraud-check");
   await press("Reset offsets");
@@ -440,15 +437,17 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   await see("No queues yet.");
   await press("Create queue");
   await fill("Name", "hooks");
+  await fill("Partitions", "1");
   await press("Create");
   await see("No jobs are waiting for a retry.");
   const lease = async (max) =>
     (await broker.post("groups/hooks/lease", { topic: "hooks", max, lease_seconds: 600 })).items;
-  await broker.post("topics/hooks/messages", { messages: [{ value: "a" }, { value: "b" }] });
+  await broker.post("topics/hooks/messages", { messages: [{ value: "a" }, { value: "b", id: "hook-b" }] });
   const failure = { outcome: "nack", seconds: 3600, reason: "<b id=injected>503" };
   const jobs = (await lease(2)).map(({ receipt }) => ({ receipt, ...failure }));
   await broker.post("groups/hooks/settle", { jobs });
-  await page.getByRole("row", { name: /offset 1 1 .*<b id=injected>503 Retry now/ }).waitFor();
+  await page.getByRole("row", { name: /@1 hook-b 1 .*<b id=injected>503 b Retry now/ }).waitFor();
+  assert.equal(await page.getByRole("row", { name: /^hooks\/0@1 / }).count(), 1);
   assert.equal(await page.locator("#injected").count(), 0);
   await accessible();
   await press("Retry now");
@@ -458,7 +457,7 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
     (await lease(1)).map((job) => [job.value, job.attempt]),
     [["b", 2]],
   );
-  await page.getByRole("row", { name: /offset 1 .*Retry now/ }).waitFor({ state: "hidden" });
+  await page.getByRole("row", { name: /@1 .*Retry now/ }).waitFor({ state: "hidden" });
   await press("Cancel");
   await see("The job fails permanently.");
   await press("Cancel retry");
@@ -466,7 +465,7 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   await go("queues");
   await page.getByRole("row", { name: /^hooks on hooks 1 0 1 0 0 1 / }).waitFor();
   await page.getByRole("link", { name: "1", exact: true }).click();
-  await press("Replay this");
+  await press("Replay");
   await see("Destination topic");
   await press("Replay");
   await see("0 waiting, 1 replayed");
@@ -483,6 +482,8 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   await press("Save anyway");
   await see("1ms custom");
 });
+
+failedJobTests();
 
 test("a transaction is aborted after a confirmation, but not a later one with its ID", async (t) => {
   const broker = await startBroker("kafka.port=0");

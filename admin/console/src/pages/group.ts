@@ -10,8 +10,7 @@ import { cached, href, type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
 import { groupActions } from "./group-actions";
 import { statusLabel, statusOf } from "./groups";
-import { position } from "./message";
-import { messageHref } from "./messages";
+import { jobLink, jobName } from "./message";
 import { retriesSection } from "./retries";
 import { settingTable } from "./topic-settings";
 
@@ -90,18 +89,16 @@ function jobCounts(q: Queue, summary?: QueueSummary): (Figure | false | undefine
 /** Links to the dead-letter topic of each topic that a queue group consumes. */
 async function deadLetterLinks(g: Group): Promise<TemplateResult[]> {
   // The group's page must still load if a topic is deleted, unavailable or not permitted.
-  const describe = (topic: string) => call("getTopic", { topic }).catch(() => undefined);
   const one = async (source: string): Promise<TemplateResult> => {
-    const t = await describe(source);
+    const t = await call("getTopic", { topic: source }).catch(() => undefined);
     if (!t) return html``;
     const name = t.settings.find((s) => s.key === "dead.letter.topic")?.value;
     if (!name) {
       return html`<p class="quiet">${source} has no dead-letter topic, so failed jobs stay in this
         group. <a href=${href(["topics", source, "settings"])}>Set dead.letter.topic</a></p>`;
     }
-    const target = await describe(name);
     return html`<p>Failed jobs from ${source} go to the dead-letter topic
-      <a href=${href(["dead-letters", name])}>${name}</a>${target && `, which has ${counted(target.records, "message")}`}.</p>`;
+      <a href=${href(["dead-letters", name])}>${name}</a>.</p>`;
   };
   return Promise.all([...new Set(g.partitions.map((p) => p.topic))].map(one));
 }
@@ -127,17 +124,14 @@ function consumers(g: Group): TemplateResult {
   ]);
 }
 
+/** Retrying jobs have a section of their own. */
 function unfinished(g: Group, q: Queue): TemplateResult {
-  const rows = descending(q.blockers, (b) => b.attempt);
+  const rows = descending(q.blockers, (b) => b.attempt).filter((b) => b.state !== "delayed");
   return section(
-    "Oldest unfinished jobs",
-    "",
-    table(rows, (b) => `${b.topic} ${b.partition} ${b.offset}`, "No unfinished jobs.", [
-      [
-        "Job",
-        (b) =>
-          html`<a href=${messageHref(b.topic, b.partition, b.offset)}>${b.topic}, ${position(b)}</a>`,
-      ],
+    "Other unfinished jobs",
+    "The oldest in each partition",
+    table(rows, jobName, "No other unfinished jobs.", [
+      ["Job", (b) => jobLink(g.name, b)],
       ["Status", (b) => jobStates[b.state] ?? b.state],
       ["Attempt", (b) => b.attempt, "number"],
       ["Worker", (b) => g.members.find((m) => m.id === b.member)?.client],
@@ -174,6 +168,7 @@ function missingHistory(): TemplateResult[] {
 
 export function groupPage({ name }: Route): Page {
   let latest: Group;
+  const retrying = retriesSection(name);
   const deadLetters = cached(10, () => deadLetterLinks(latest));
   const summary = cached(10, async () => {
     const list = await call("listQueues", { match: name, limit: 20 }).catch(() => undefined);
@@ -188,7 +183,7 @@ export function groupPage({ name }: Route): Page {
     const a = state.overview?.groups.find((one) => one.name === name);
     const q = g.queue;
     const [links, totals, retries] = q
-      ? await Promise.all([deadLetters(), summary(), retriesSection(name)])
+      ? await Promise.all([deadLetters(), summary(), retrying()])
       : [];
     const rates = q && a && (await queueCharts(name));
     const settings = q && (await call("listQueueSettings", { group: name })).items;
@@ -212,7 +207,7 @@ export function groupPage({ name }: Route): Page {
       ${alerts(alertsOf("group", name))}
       ${figures([...depth, ...(a ? outlook(g, a) : [])])}
       ${links}
-      ${retries} ${rates} ${a && [charts(), missingHistory()]}
+      ${retries?.()} ${rates} ${a && [charts(), missingHistory()]}
       ${columns(section("Partitions", "", partitions(g)), section(q ? "Workers" : "Consumers", "", consumers(g)))}
       ${q && unfinished(g, q)} ${limits && section("Settings", "", limits)}`;
   };

@@ -5,13 +5,21 @@ import { spark } from "../chart";
 import { type Column, flagged, heading, link, searchBox, table } from "../parts";
 import type { GroupActivity } from "../schema";
 import { type Page, state } from "../state";
-import { count, counted, descending, seconds } from "../words";
+import { count, counted, descending, percent, seconds } from "../words";
 import { sparksMax } from "./topics";
 
 /** Consumers commit every few seconds, so even a healthy group can lag by this much. */
 const keepsUpSeconds = 15;
 
+/** A queue group is failing from this share of failed attempts, even if it has no backlog. */
+const failingShare = 0.1;
+
+function failedShare({ jobs }: GroupActivity): number {
+  return jobs?.failures ? jobs.failures / (jobs.acks + jobs.failures) : 0;
+}
+
 type Status =
+  | "Failing"
   | "Keeping up"
   | "Catching up"
   | "Falling behind"
@@ -29,8 +37,10 @@ export function statusOf(g: GroupActivity): Status {
   if (g.breaker_open) return "Circuit breaker open";
   if (g.members === 0 && g.lag === 0) return "Idle";
   if (g.members === 0) return g.queue ? "No workers" : "No consumers";
-  if (g.lag_seconds < keepsUpSeconds) return "Keeping up";
-  if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds) return "Has old jobs";
+  const failing = failedShare(g) >= failingShare;
+  if (g.lag_seconds < keepsUpSeconds) return failing ? "Failing" : "Keeping up";
+  if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds)
+    return failing ? "Failing" : "Has old jobs";
   if (g.limited && g.growth >= 0) return "Throttled";
   if (g.growth === 0) return "Not catching up";
   return g.growth > 0 ? "Falling behind" : "Catching up";
@@ -39,6 +49,8 @@ export function statusOf(g: GroupActivity): Status {
 /** The status, in the color of the group's most severe alert. */
 export function statusLabel(g: GroupActivity): unknown {
   const [alert] = alertsOf("group", g.name);
+  if (statusOf(g) === "Failing")
+    return flagged(alert?.severity ?? "watch", `Failing ${percent(failedShare(g))} of attempts`);
   return alert ? flagged(alert.severity, statusOf(g)) : statusOf(g);
 }
 

@@ -1,16 +1,35 @@
-// The details of the selected message.
+// How messages and jobs are shown.
 
 import { html, nothing, type TemplateResult } from "lit-html";
-import { url } from "../api";
+import { call, url } from "../api";
 import { code } from "../code";
-import type { Message } from "../schema";
-import { redraw, state } from "../state";
+import type { JobRef, Message } from "../schema";
+import { href, redraw, state } from "../state";
 import { bytes } from "../words";
 
 let form = "JSON";
 
 export function position(m: Record<"partition" | "offset", number | string>): string {
   return `partition ${m.partition}, offset ${m.offset}`;
+}
+
+export function jobName(job: JobRef): string {
+  return `${job.topic}/${job.partition}@${job.offset}`;
+}
+
+export function jobLink(group: string, job: JobRef): TemplateResult {
+  return html`<a href=${href(["queues", group], { job: jobName(job) })}>${jobName(job)}</a>`;
+}
+
+/** Returns undefined if the message is no longer stored. */
+export async function readMessage(job: JobRef): Promise<Message | undefined> {
+  const query = { topic: job.topic, partition: job.partition, from: `${job.offset}`, limit: 1 };
+  return (await call("searchMessages", query)).items.find((m) => m.offset === job.offset);
+}
+
+export function errorWithStack(error?: string, stack?: string): unknown {
+  if (!stack) return error;
+  return html`${error}<details><summary>Stack trace</summary><pre>${stack}</pre></details>`;
 }
 
 /** Shows a key or value on one line, distinguishing null, empty and binary. */
@@ -54,7 +73,7 @@ function traceLink(m: Message): unknown {
   return to ? html` · <a href=${to} target="_blank" rel="noreferrer">View trace</a>` : nothing;
 }
 
-export function messageDetail(topic: string, m: Message): TemplateResult {
+export function messageDetail(topic: string, m: Message, label = "Selected message"): TemplateResult {
   const forms = Object.entries({
     JSON: indented(m.value ?? ""),
     Text: m.value,
@@ -70,7 +89,7 @@ export function messageDetail(topic: string, m: Message): TemplateResult {
   };
   const copy = (): Promise<void> => navigator.clipboard.writeText(m.value ?? text);
   const whole = url("getValue", { topic, partition: m.partition, offset: m.offset });
-  return html`<section class="detail" aria-label="Selected message">
+  return html`<section class="detail" aria-label=${label}>
     <div class="row"><h2>Partition ${m.partition}, offset ${m.offset}</h2>
       <span class="right quiet">${forms.map(([name]) => button(name))}
         <button id="copy" class="plain" ?hidden=${!navigator.clipboard || m.cut} @click=${copy}>

@@ -7,7 +7,7 @@ import { code } from "../code";
 import { type Fields, field, preview, select, show } from "../dialog";
 import { action, figures, section, table } from "../parts";
 import { may } from "../permissions";
-import type { Cancel, NewMessage, Schedule, Topic } from "../schema";
+import type { Cancel, EarlyDelivery, NewMessage, Schedule, Topic } from "../schema";
 import { href, type Route, type View } from "../state";
 import { bytes, clock, counted, exact, reason } from "../words";
 import { brief } from "./message";
@@ -25,6 +25,15 @@ function cancel(topic: string, which: Cancel): Promise<void> {
       count &&
       html`<p>This cancels all scheduled messages with the ${named}.</p>
       <p>Found ${counted(count.matches, "matching message")}${count.complete ? "" : ` among the next ${exact(count.looked)}. There may be more`}.</p>`,
+  );
+}
+
+export function runNow(topic: string, which: EarlyDelivery): Promise<void> {
+  return preview(
+    "Run now",
+    "Run now",
+    (execute) => call("runScheduled", { topic, body: { ...which, execute } }),
+    ({ due }) => html`<p>This delivers the message now instead of at ${clock(due)}.</p>`,
   );
 }
 
@@ -47,15 +56,13 @@ function askCancel(topic: string): void {
 }
 
 function messageTable(topic: string, messages: NewMessage[]): TemplateResult {
-  const button = ({ id, key, key_base64 }: NewMessage): unknown =>
-    id || key || key_base64
-      ? action(
-          "Cancel",
-          () => cancel(topic, id ? { id } : { key, key_base64 }),
-          may("produce", "topic", topic),
-          "danger",
-        )
-      : html`<small>No key or ID</small>`;
+  const mayProduce = may("produce", "topic", topic);
+  const buttons = ({ id, key, key_base64 }: NewMessage): TemplateResult => {
+    if (!(id || key || key_base64)) return html`<small>No key or ID</small>`;
+    const which = id ? { id } : { key, key_base64 };
+    return html`${action("Run now", () => runNow(topic, which), mayProduce)}
+      ${action("Cancel", () => cancel(topic, which), mayProduce, "danger")}`;
+  };
   return table(messages, (m) => messages.indexOf(m), "No scheduled messages.", [
     ["Due", (m) => m.deliver_at && clock(m.deliver_at)],
     ["Key", (m) => brief(m.key, m.key_base64, 24)],
@@ -63,7 +70,7 @@ function messageTable(topic: string, messages: NewMessage[]): TemplateResult {
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
     ["Priority", (m) => m.priority, "number"],
     ["Expires", (m) => m.expires_at && clock(m.expires_at)],
-    ["(Cancel)", button, "number"],
+    ["(Actions)", buttons, "number"],
   ]);
 }
 

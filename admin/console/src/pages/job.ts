@@ -1,0 +1,129 @@
+// What happened to a job, which is named by its ID or by its position, TOPIC/PARTITION@OFFSET.
+import { html, nothing, type TemplateResult } from "lit-html";
+import { call, ifAllowed, Refusal } from "../api";
+import { action, figures, heading, link, section } from "../parts";
+import { may } from "../permissions";
+import type { JobRef, JobStatus, Message } from "../schema";
+import { cached, href, type Page, type Route } from "../state";
+import { clock } from "../words";
+import { jobName, messageDetail, readMessage } from "./message";
+import { retryButtons } from "./retries";
+import { runNow } from "./scheduled";
+
+const states: Record<JobStatus["state"], string> = {
+  scheduled: "Scheduled",
+  ready: "Ready",
+  in_flight: "In flight",
+  retrying: "Retrying",
+  done: "Done",
+  dead: "Failed",
+  deleted: "Deleted",
+};
+
+interface Source {
+  group: string;
+  topic: string;
+}
+
+type Found = JobStatus & Source & { message?: Message };
+
+function ifFound<T>(response: Promise<T>): Promise<T | undefined> {
+  return ifAllowed(response).catch((error) => {
+    if (error instanceof Refusal && error.status === 404) return undefined;
+    throw error;
+  });
+}
+
+async function allSources(): Promise<Source[]> {
+  const sources: Source[] = [];
+  let after: string | undefined;
+  do {
+    const page = await call("listQueues", { after, limit: 100 });
+    for (const { group, topics } of page.items)
+      sources.push(...topics.map((topic) => ({ group, topic })));
+    after = page.next;
+  } while (after);
+  return sources;
+}
+
+/** The broker knows an ID only for dedup.window.ms, so this searches a topic's newest messages. */
+async function searchForId(topic: string, id: string): Promise<JobRef | undefined> {
+  if (id.includes('"')) return undefined; // a filter can't contain one
+  const filter = `header:"mq-id=${id}"`;
+  const [m] = (await ifFound(call("searchMessages", { topic, filter, limit: 1 })))?.items ?? [];
+  return m && { topic, partition: m.partition, offset: m.offset };
+}
+
+async function lookUp(sources: Source[], name: string, left: AbortSignal): Promise<Found[]> {
+  const [, topic, partition, offset] = name.match(/^([\w.-]+)\/(\d+)@(\d+)$/) ?? [];
+  const at = (group: string, job?: JobRef) => job && call("findJob", { group, ...job });
+  const ways: ((s: Source) => Promise<JobStatus | undefined>)[] = [
+    async (s) =>
+      s.topic === topic
+        ? at(s.group, { topic, partition: Number(partition), offset: Number(offset) })
+        : undefined,
+    (s) => call("findJobById", { ...s, id: name }),
+    async (s) => at(s.group, await searchForId(s.topic, name)),
+  ];
+  const found: Found[] = [];
+  for (const way of ways) {
+    for (const source of sources) {
+      const status = left.aborted ? undefined : await ifFound(way(source));
+      const message = status?.job && (await ifFound(readMessage(status.job)));
+      if (status) found.push({ ...status, ...source, message });
+    }
+    if (found.length > 0) break;
+  }
+  return found;
+}
+
+function deadLetterLink({ topic, partition, offset }: JobRef): TemplateResult {
+  const after = offset > 0 ? `${partition}@${offset - 1}` : "";
+  const query = { message: `${partition}@${offset}`, state: "all", after };
+  return html`<a href=${href(["dead-letters", topic], query)}>Open its dead letter</a>`;
+}
+
+function details(j: Found, id: string): TemplateResult {
+  const mayRun = may("produce", "topic", j.topic) && may("consume", "topic", j.topic);
+  const actions = [
+    action("Run now", () => runNow(j.topic, { id }), j.state === "scheduled" && mayRun),
+    j.state === "retrying" && j.job ? retryButtons(j.group, j.job) : nothing,
+    j.dead_letter && deadLetterLink(j.dead_letter),
+  ];
+  const error = html`<pre>${j.error}${j.stack && `\n\n${j.stack}`}</pre>`;
+  return html`<section class="job">
+    <div class="row"><h2>${link("queues", j.group, j.job ? jobName(j.job) : j.topic)}</h2>
+      <span class="right">${actions}</span></div>
+    ${figures([
+      ["State", states[j.state]],
+      j.attempts > 0 && ["Attempts", String(j.attempts)],
+      j.until ? [j.state === "in_flight" ? "Lease ends" : "Due", clock(j.until)] : undefined,
+    ])}
+    ${j.error || j.stack ? section("Last error", "", error) : nothing}
+    ${j.message && messageDetail(j.topic, j.message, `Payload in ${j.group}`)}
+  </section>`;
+}
+
+export function jobPage(route: Route): Page {
+  const name = route.query.get("job") ?? "";
+  const sources = cached(600, async () => {
+    if (!route.name) return allSources();
+    const { partitions } = await call("getGroup", { group: route.name });
+    const topics = new Set(partitions.map((p) => p.topic));
+    return [...topics].map((topic) => ({ group: route.name, topic }));
+  });
+  const load = cached(4, async () => lookUp(await sources(), name, route.left));
+  let found: Found[] | undefined;
+  return async () => {
+    // A lookup can read a whole topic, so only an unfinished job is looked up again.
+    if (!found || found.some((j) => !["done", "dead", "deleted"].includes(j.state))) {
+      const latest = await load();
+      if (!found || latest.length > 0) found = latest; // an ID is unknown while its job comes due
+    }
+    const jobs = found;
+    const none = html`<p>No job was found at this position, or with this ID among the scheduled and
+      recent messages. To find an older job, enter its position as TOPIC/PARTITION@OFFSET.</p>`;
+    return () =>
+      html`${heading(`Job ${name}`)} ${jobs.length > 0 ? jobs.map((j) => details(j, name)) : none}`;
+  };
+}
