@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestSilentConnectionsGiveWayAndServedOnesDoNot(t *testing.T) {
+func TestSilentConnectionsAreEvictedBeforeActiveOnes(t *testing.T) {
 	port := New(Options{Config: core.AdminConfig{Host: "127.0.0.1"}, Connections: 2,
 		Log: slog.New(slog.DiscardHandler)})
 	port.server.ReadHeaderTimeout = time.Hour // only the bound closes a connection

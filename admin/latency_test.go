@@ -11,7 +11,7 @@ import (
 )
 
 // A bucket counts the bars of the histogram that begin at or below its bound.
-func TestBucketsAreTheHistogramsBars(t *testing.T) {
+func TestLatencyBucketsMatchTheHistogram(t *testing.T) {
 	h, random := netio.NewLatency(), rand.New(rand.NewPCG(1, 2))
 	for _, bound := range bucketBounds[:len(bucketBounds)-1] {
 		for range 1000 { // close around each bound, where a count more or less shows

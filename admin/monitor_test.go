@@ -12,7 +12,7 @@ import (
 )
 
 // The alarm looks further back than most series of topics are kept.
-func TestADeadLetterIsAFindingForTenMinutes(t *testing.T) {
+func TestDeadLetterRaisesAnAlertForTenMinutes(t *testing.T) {
 	h := history.New(keep)
 	for now := 10 * time.Second; now < 15*time.Minute; now += 10 * time.Second {
 		h.Add(now, map[history.Key]float64{seriesKey("topic_dead_letters_total", "t"): 1})
@@ -23,7 +23,7 @@ func TestADeadLetterIsAFindingForTenMinutes(t *testing.T) {
 	}
 }
 
-func TestDeadLettersOfTopicsWithoutSeriesLeadToTheList(t *testing.T) {
+func TestDeadLetterAlertWithoutTopicSeriesPointsToTheList(t *testing.T) {
 	h := history.New(keep)
 	h.Add(time.Second, map[history.Key]float64{
 		seriesKey("topic_dead_letters_total", topicOthers): 1})
@@ -34,7 +34,7 @@ func TestDeadLettersOfTopicsWithoutSeriesLeadToTheList(t *testing.T) {
 	}
 }
 
-func TestDiskForecastComesOrSaysWhyNot(t *testing.T) {
+func TestDiskForecastIsShownOrItsAbsenceExplained(t *testing.T) {
 	for _, c := range []struct {
 		seconds     int
 		first, step float64 // free bytes, and their change a second

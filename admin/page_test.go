@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/history"
 )
 
-func TestSamplesKeepTheirNamesWhileThoseLast(t *testing.T) {
+func TestSamplesReuseSeriesNames(t *testing.T) {
 	const series = 500
 	p := newPage()
 	topics := make([]string, series)

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestAppointments(t *testing.T) {
+func TestLeaderAssignments(t *testing.T) {
 	m := newTestCluster(t, 4)
 	p := createPlaced(t, m, "t", 1, 1, 3).Partitions[0].ID
 	all := []core.NodeID{1, 2, 3}
@@ -65,7 +65,7 @@ func TestAppointments(t *testing.T) {
 }
 
 // A single broker leads its own partitions, in an epoch that is recorded only in their logs.
-func TestFirstAppointmentOfAnOldPartition(t *testing.T) {
+func TestFirstLeaderAssignmentOfAnOldPartition(t *testing.T) {
 	m := newTestMetadata(t)
 	p := create(t, m, "t", topicID(1), 1).Topic.Partitions[0].ID
 	for _, c := range []Command{&FeatureFinalize{core.LevelCluster},
@@ -89,7 +89,7 @@ func TestFirstAppointmentOfAnOldPartition(t *testing.T) {
 }
 
 // All partitions of a dead node change in one command, which copies each topic once.
-func TestDeadNodeIsOneCommand(t *testing.T) {
+func TestDeadNodeIsHandledInOneCommand(t *testing.T) {
 	m := newTestCluster(t, 3)
 	topic := createPlaced(t, m, "t", 1, core.PartitionsPerTopicMax, 3)
 	before := m.View()

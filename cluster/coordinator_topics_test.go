@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestGroupsSurviveAsMuchAsTheirTopics(t *testing.T) {
+func TestGroupsTopicIsAsReplicatedAsUserTopics(t *testing.T) {
 	m := newTestCluster(t, 7)
 	groups, err := m.PlanGroups(topicID(9), testRules)
 	if err != nil {

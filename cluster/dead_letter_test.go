@@ -46,7 +46,7 @@ func refused(t *testing.T, what string, err *proto.Error, code proto.Code, says 
 	}
 }
 
-func TestDeadLetterTopicMustBeThere(t *testing.T) {
+func TestDeadLetterTopicMustExist(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "compacted", topicID(1), 1, compacted)
 	for what, c := range map[string]struct {
@@ -86,7 +86,7 @@ func TestDeadLetterTopicMustBeThere(t *testing.T) {
 	}
 }
 
-func TestDeadLettersDoNotGoInCircles(t *testing.T) {
+func TestDeadLetterTopicCyclesAreRejected(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "c", topicID(3), 1)
 	create(t, m, "b", topicID(2), 1, deadLetter("c"))
@@ -109,7 +109,7 @@ func TestDeadLettersDoNotGoInCircles(t *testing.T) {
 }
 
 // A dead-letter topic cannot be deleted while a topic refers to it: records may be in flight to it.
-func TestDeadLetterTopicIsNotDeletedWhileItIsNamed(t *testing.T) {
+func TestDeadLetterTopicCannotBeDeletedWhileInUse(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "dead", topicID(1), 1)
 	create(t, m, "a", topicID(2), 1, deadLetter("dead"))
@@ -138,7 +138,7 @@ func TestDeadLetterTopicIsNotDeletedWhileItIsNamed(t *testing.T) {
 }
 
 // Two changes planned from the same state break a rule together, so Apply rejects the second.
-func TestDeadLetterRulesHoldWhenApplied(t *testing.T) {
+func TestDeadLetterRulesAreCheckedOnApply(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "dead", topicID(1), 1)
 	plan := func() (*TopicCreate, *TopicDelete, *TopicAlter) {

@@ -10,7 +10,7 @@ import (
 
 // The encoding must match the first release's, because a node may be rolled back to that release
 // until LevelCluster is finalized. That release generated the expected bytes.
-func TestLevelFirstKeepsItsEncoding(t *testing.T) {
+func TestFirstFeatureLevelKeepsItsEncoding(t *testing.T) {
 	m := newTestMetadata(t)
 	for _, v := range []struct {
 		command Command
@@ -69,7 +69,7 @@ func TestClusterCommandsWaitForTheirLevel(t *testing.T) {
 	}
 }
 
-func TestFinalizeLeavesNobodyBehind(t *testing.T) {
+func TestFinalizeRequiresEveryNodeToBeUpgraded(t *testing.T) {
 	m := newTestCluster(t, 2)
 	m.nodes[1].Level = 2
 	if _, err := m.Apply(&FeatureFinalize{3}); err == nil || !strings.Contains(err.Text, "node 2") {

@@ -48,7 +48,7 @@ func create(t *testing.T, m *Metadata, name string, id core.TopicID, partitions 
 	return change
 }
 
-func TestTopicLife(t *testing.T) {
+func TestTopicLifecycle(t *testing.T) {
 	m := newTestMetadata(t)
 	change := create(t, m, "orders", topicID(1), 3,
 		proto.TopicConfig{Key: "durability", Value: "batch"})
@@ -116,7 +116,7 @@ func TestTopicLife(t *testing.T) {
 }
 
 // Two conflicting commands are planned from the same state. Apply rejects the second.
-func TestApplyRefusesWhatNoLongerHolds(t *testing.T) {
+func TestApplyRejectsAConflictingCommand(t *testing.T) {
 	m := newTestMetadata(t)
 	first, _ := m.PlanCreate(&proto.CreateTopicRequest{Name: "t"}, topicID(1), testRules)
 	second, _ := m.PlanCreate(&proto.CreateTopicRequest{Name: "t"}, topicID(2), testRules)
@@ -143,7 +143,7 @@ func TestApplyRefusesWhatNoLongerHolds(t *testing.T) {
 
 // The default replication factor may exceed the node count, since the cluster may still grow. An
 // explicitly requested factor may not.
-func TestDefaultReplicasAreAWish(t *testing.T) {
+func TestDefaultReplicationFactorIsBestEffort(t *testing.T) {
 	m := newTestMetadata(t)
 	rules := testRules
 	rules.ReplicasDefault = 3
@@ -160,7 +160,7 @@ func TestDefaultReplicasAreAWish(t *testing.T) {
 	}
 }
 
-func TestPlanRefuses(t *testing.T) {
+func TestPlanRejectsInvalidChanges(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "taken", topicID(1), 3)
 	settings := func(pairs ...string) (s []proto.TopicConfig) {
@@ -347,7 +347,7 @@ func TestViewPages(t *testing.T) {
 }
 
 // A change must copy only a small part of the metadata, however many topics there are.
-func TestChangeCopiesLittle(t *testing.T) {
+func TestChangeCopiesLittleMetadata(t *testing.T) {
 	m := newTestMetadata(t)
 	for i := range 5_000 {
 		if _, err := m.Apply(&TopicCreate{Topic: core.TopicID{0: byte(i), 1: byte(i >> 8)},
@@ -505,7 +505,7 @@ func TestSnapshotAndReplayEqualReplay(t *testing.T) {
 	})
 }
 
-func TestCommandOfANewerBuildStops(t *testing.T) {
+func TestCommandFromANewerBuildStopsReplay(t *testing.T) {
 	good := AppendCommand(nil, &TopicDelete{topicID(1)})
 	newer, kind := slices.Clone(good), slices.Clone(good)
 	newer[0], kind[1] = commandVersion+1, 99

@@ -161,7 +161,7 @@ func TestOperationsOfACluster(t *testing.T) {
 	}
 }
 
-func TestFolderThatWasGivenUpStaysOut(t *testing.T) {
+func TestAbandonedDirectoryCannotRejoin(t *testing.T) {
 	m := newTestCluster(t, 3)
 	applyAll(t, m, &NodeRemove{3}, &NodeReplace{2, NextDirectory, false},
 		&NodeReplace{2, NextDirectory, true})

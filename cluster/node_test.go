@@ -41,7 +41,7 @@ func createPlaced(t interface{ Fatal(...any) }, m *Metadata, name string, id byt
 	return change.Topic
 }
 
-func TestOlderCopyOfAFolderIsRefused(t *testing.T) {
+func TestOlderCopyOfADirectoryIsRejected(t *testing.T) {
 	m := newTestCluster(t, 3)
 	start := NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 7, Level: 2, Rack: "b",
 		Listeners: []core.Listener{{Name: "clients", Address: "b:9090"}}}
@@ -59,7 +59,7 @@ func TestOlderCopyOfAFolderIsRefused(t *testing.T) {
 	}
 }
 
-func TestCopiesAreRefusedByTheirHistory(t *testing.T) {
+func TestDirectoryCopiesAreRejectedByTheirHistory(t *testing.T) {
 	m := NewMetadata(Options{})
 	if _, err := m.Apply(&FeatureFinalize{Level: core.LevelSafeguards}); err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestCopiesAreRefusedByTheirHistory(t *testing.T) {
 	}
 }
 
-func TestRemoveWantsAnEmptyNode(t *testing.T) {
+func TestRemoveRequiresAnEmptyNode(t *testing.T) {
 	m := newTestCluster(t, 3)
 	createPlaced(t, m, "t", 1, 4, 2)
 	if _, err := m.Apply(&NodeRemove{3}); err == nil || !strings.Contains(err.Text, "drain 3") {
@@ -161,7 +161,7 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 }
 
 // Each node uses its own topic defaults until cluster-wide defaults are set.
-func TestDefaultsAreTheClusters(t *testing.T) {
+func TestDefaultsAreClusterWide(t *testing.T) {
 	ours, theirs := builtInDefaults(), builtInDefaults()
 	ours.Durability, theirs.Durability = core.DurabilityBatch, core.DurabilityNone
 	ours.MessageBytesMax, theirs.MessageBytesMax = 8*core.MiB, 64*core.KiB

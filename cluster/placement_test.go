@@ -119,7 +119,7 @@ func TestPlacementSpreads(t *testing.T) {
 }
 
 // Per-node replica limits are checked again on Apply, as the state may have changed since planning.
-func TestPlacementMeetsAnotherState(t *testing.T) {
+func TestPlacementIsAppliedToAChangedCluster(t *testing.T) {
 	m := newTestCluster(t, 2)
 	for i := range m.nodes {
 		m.nodes[i].ReplicasMax = 5

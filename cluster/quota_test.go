@@ -25,7 +25,7 @@ func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestManySettingsMakeOneFault(t *testing.T) {
+func TestManyInvalidSettingsProduceOneError(t *testing.T) {
 	if _, errs := parseTopicSettings(nil, make([]string, settingsMax+1)); len(errs) != 1 {
 		t.Errorf("got %d faults, want 1", len(errs))
 	}

@@ -36,7 +36,7 @@ func TestKeysBindEveryField(t *testing.T) {
 	check("Config", reflect.ValueOf(&c).Elem())
 }
 
-func TestKeysAreDeclaredWell(t *testing.T) {
+func TestKeyDeclarationsAreValid(t *testing.T) {
 	names, envs := make(map[string]bool), make(map[string]bool)
 	for _, key := range keys {
 		if names[key.Name] || envs[key.Env()] {
@@ -145,7 +145,7 @@ func TestParseConfigLaterSettingsWin(t *testing.T) {
 	}
 }
 
-func TestParseConfigReportsEveryFaultAtOnce(t *testing.T) {
+func TestParseConfigReportsEveryErrorAtOnce(t *testing.T) {
 	_, errs := ParseConfig([]Setting{
 		{"network.prot", "1", "a.yaml:1"},
 		{"network.port", "70000", "a.yaml:2"},

@@ -23,7 +23,7 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"tls.cert-file=c tls.key-file=k",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
 
-func TestBudgetsFitTheLimitOrNameOneThatTheyFit(t *testing.T) {
+func TestBudgetsFitTheLimitOrSuggestALargerOne(t *testing.T) {
 	checked := 0
 	for limit := memoryLimitMin; limit <= 16<<10*GiB; limit += limit / 4 / MiB * MiB {
 		for _, threads := range [][2]int{{1, 1}, {2, 1}, {1, 8}, {4, 4}, {16, 16}, {64, 64}} {

@@ -49,7 +49,7 @@ func TestQueue(t *testing.T) {
 }
 
 // A queue that rests gives up what a burst needed, and only that.
-func TestQueueRests(t *testing.T) {
+func TestIdleQueueShrinks(t *testing.T) {
 	var q Queue[int]
 	for i := range 10 * queueKeepMax {
 		q.Push(i)

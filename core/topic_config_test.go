@@ -106,7 +106,7 @@ func TestParseTopicConfig(t *testing.T) {
 	}
 }
 
-func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
+func TestParseTopicConfigReportsEveryErrorAtOnce(t *testing.T) {
 	_, errs := ParseTopicConfig(map[string]string{
 		"retention.msec": "1", "retention.ms": "0", "segment.bytes": "12",
 		"cleanup.policy": "shrink", "durability": "\n",

@@ -18,7 +18,7 @@ var programs = []struct{ file, page, setup string }{
 		pulsectl topic create prices.replies --config message.ttl.ms=10m`},
 }
 
-func TestProgramsPrintWhatTheirPagesShow(t *testing.T) {
+func TestProgramOutputMatchesTheDocs(t *testing.T) {
 	bin := processtest.Programs(t)
 	for _, p := range programs {
 		t.Run(filepath.Dir(p.file), func(t *testing.T) {

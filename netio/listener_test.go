@@ -12,7 +12,7 @@ import (
 
 // A host name may resolve to addresses that this machine does not have. One usable address is
 // enough.
-func TestListenOnWhatThereIs(t *testing.T) {
+func TestListenNeedsOnlyOneUsableAddress(t *testing.T) {
 	const absent = "192.0.2.1" // for documentation only
 	listen := func(port int, hosts ...string) error {
 		l := Listener{Port: port, Settings: "(network.host, network.port)",

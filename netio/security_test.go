@@ -143,7 +143,7 @@ func TestFailedLoginIsRetriableOnAStaleNode(t *testing.T) {
 	}
 }
 
-func TestSessionThatChecksNoRightsHearsNothing(t *testing.T) {
+func TestSessionWithoutAPermissionCheckGetsNoResponse(t *testing.T) {
 	g, socket := newGuardedRig(proto.AccessQuota{}), new(testSocket)
 	c := g.Open(socket, echo(""), Address{})
 	c.Receive([]byte("hello"))
@@ -152,7 +152,7 @@ func TestSessionThatChecksNoRightsHearsNothing(t *testing.T) {
 	}
 }
 
-func TestStrangersAreBounded(t *testing.T) {
+func TestUnauthenticatedConnectionsAreBounded(t *testing.T) {
 	g := newGuardedRig(proto.AccessQuota{})
 	known, _, _ := g.connect(true)
 	_, oldest, _ := g.connect(false)
@@ -167,7 +167,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	}
 }
 
-func TestHandshakesGiveWayByAddress(t *testing.T) {
+func TestHandshakesAreEvictedByAddress(t *testing.T) {
 	h := newHandshakes(&Security{Timeout: time.Hour}, handshakesMax, nil)
 	defer h.stop()
 	crowd := netip.MustParsePrefix("192.0.2.1/32")
@@ -216,7 +216,7 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-func TestCheckOfRightsAllocatesNothing(t *testing.T) {
+func TestPermissionCheckAllocatesNothing(t *testing.T) {
 	g := newGuardedRig(proto.AccessQuota{}, proto.RightProduce)
 	c, _, _ := g.connect(true)
 	n := testing.AllocsPerRun(100, func() { c.AllowTopic(testTopic, proto.RightProduce) })

@@ -13,7 +13,7 @@ import (
 )
 
 // Each listener has its own session factory, and its own encoding of a refusal.
-func TestListenersMakeTheirSessions(t *testing.T) {
+func TestListenersCreateTheirOwnSessions(t *testing.T) {
 	_, clock, links := testReactor(1)
 	views := &mail.Views{}
 	views.Publish(testView{})

@@ -49,7 +49,7 @@ func TestSeveralKindsOfSessions(t *testing.T) {
 }
 
 // A client that does not read gets an error and is disconnected, whatever its session does.
-func TestSlowClientsEnd(t *testing.T) {
+func TestSlowClientsAreDisconnected(t *testing.T) {
 	r, clock, links := testReactor(1)
 	s := &testSocket{stuck: true}
 	s.conn = r.Open(s, echo("a"), Address{})
@@ -99,7 +99,7 @@ func TestCongestedSessionResumesIfOneWriteSendsEverything(t *testing.T) {
 
 // A client is not treated as slow for the time that the broker process was suspended. That is true
 // even if a socket event is handled before the tick that detects the suspension.
-func TestPausesEndNoSlowClient(t *testing.T) {
+func TestBrokerPausesDoNotDisconnectSlowClients(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	s := &testSocket{stuck: true}
 	s.conn = r.Open(s, echo("a"), Address{})
@@ -120,7 +120,7 @@ func TestPausesEndNoSlowClient(t *testing.T) {
 }
 
 // Withdrawing a response does not affect other responses, or pushes with the same ID.
-func TestWithdraw(t *testing.T) {
+func TestWithdrawnResponseDoesNotAffectOthers(t *testing.T) {
 	r, _, links := testReactor(1)
 	s := &testSocket{buffered: 1} // nothing with records is written now
 	s.conn = r.Open(s, echo("a"), Address{})
@@ -150,7 +150,7 @@ func TestWithdraw(t *testing.T) {
 
 // A frame's head (the bytes before its record batches) is written immediately before those batches,
 // however queuing and flushing are interleaved.
-func TestHeadsStayWithTheirRecords(t *testing.T) {
+func TestFrameHeadsStayWithTheirRecords(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{}
 	s.conn = r.Open(s, echo("a"), Address{})
@@ -181,7 +181,7 @@ func TestHeadsStayWithTheirRecords(t *testing.T) {
 
 // The memory for frame heads (the bytes before the record batches) is freed once they are sent,
 // even if the connection's output queue is never empty.
-func TestHeadsOfABusyConnection(t *testing.T) {
+func TestFrameHeadsAreFreedOnABusyConnection(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{forgets: true}
 	s.conn = r.Open(s, echo("a"), Address{})

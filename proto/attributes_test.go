@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAttributesComeBackFromHeaders(t *testing.T) {
+func TestAttributesRoundTripThroughHeaders(t *testing.T) {
 	want := Attributes{ID: []byte("a"), Delay: 7, ExpiresAt: AttributeMsMax, Priority: PriorityMax}
 	headers, text := make([]Header, 0, 4), make([]byte, 0, AttributeTextBytesMax)
 	var got Attributes
@@ -19,7 +19,7 @@ func TestAttributesComeBackFromHeaders(t *testing.T) {
 	}
 }
 
-func TestBadAttributesAreRefused(t *testing.T) {
+func TestBadAttributesAreRejected(t *testing.T) {
 	for _, line := range []string{"mq-delay=", "mq-delay=-1", "mq-delay=1s", "mq-priority=256",
 		"mq-expires-at=18446744073709551617", "mq-delay=1 mq-deliver-at=1",
 		"mq-id=" + strings.Repeat("x", IDBytesMax+1)} {

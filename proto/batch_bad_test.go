@@ -154,7 +154,7 @@ func badBatches(t testing.TB) []badBatch {
 }
 
 // What can be seen in the header is refused before the records have come.
-func TestBadHeadersAreRefusedAlone(t *testing.T) {
+func TestBadHeadersAreRejectedWithoutThePayload(t *testing.T) {
 	alone := map[string]bool{"codec 5": true, "append time from a producer": true,
 		"transactional": true, "control": true,
 		"unknown attribute": true, "last offset delta too large": true, "count of 0": true,
@@ -176,7 +176,7 @@ func TestBadHeadersAreRefusedAlone(t *testing.T) {
 	}
 }
 
-func TestBadBatchesAreRefused(t *testing.T) {
+func TestBadBatchesAreRejected(t *testing.T) {
 	for _, c := range badBatches(t) {
 		err := validateProduced(c.b)
 		if code, _ := CodeOf(err); code != c.want {

@@ -82,7 +82,7 @@ func TestBatchFilter(t *testing.T) {
 	})
 }
 
-func TestBatchFilterRefusesWhatItCannotRead(t *testing.T) {
+func TestBatchFilterRejectsUnreadableBatches(t *testing.T) {
 	var f BatchFilter
 	var builder BatchBuilder
 	builder.Reset(CodecGzip)

@@ -145,7 +145,7 @@ func TestDecompressionBombs(t *testing.T) {
 }
 
 // A block that claims the whole limit but cannot become so long costs nothing near it.
-func TestSnappyClaimCostsNothing(t *testing.T) {
+func TestFalseSnappyLengthAllocatesLittle(t *testing.T) {
 	n := allocated(func() {
 		if _, err := Decompress(nil, CodecSnappy, []byte{0xff, 0xff, 0x3f, 0, 0},
 			1<<20); !errors.Is(err, ErrCorruptBatch) {
@@ -408,7 +408,7 @@ func TestZstdWindow(t *testing.T) {
 }
 
 // Clients of Kafka's protocol leave epoch and sequence at 0 when they have no producer id.
-func TestWithoutProducerIDTheRestMeansNothing(t *testing.T) {
+func TestEpochAndSequenceAreIgnoredWithoutAProducerID(t *testing.T) {
 	var build BatchBuilder
 	build.Reset(CodecNone)
 	if err := build.Append(&Record{Timestamp: 1, Value: []byte("v")}); err != nil {

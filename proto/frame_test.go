@@ -41,7 +41,7 @@ func TestFrameHeaderBytes(t *testing.T) {
 }
 
 // Broken framing is known from the first four bytes.
-func TestFrameHeaderRefuses(t *testing.T) {
+func TestInvalidFrameHeadersAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		b    []byte
 		want error
@@ -66,7 +66,7 @@ func TestFrameHeaderRefuses(t *testing.T) {
 }
 
 // A frame gathered piece by piece, its bulk bytes never copied, is the same as one made at once.
-func TestFrameInPieces(t *testing.T) {
+func TestFragmentedFrame(t *testing.T) {
 	m := FetchResponse{HighWatermark: 5, Batches: []byte("batches")}
 	want := AppendFrame(nil, 9, &m)
 	b, start := BeginFrame([]byte("before"),

@@ -170,8 +170,8 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzAnswer walks over the batches of an answer.
-func FuzzAnswer(f *testing.F) {
+// FuzzResponseBatches walks over the batches of an answer.
+func FuzzResponseBatches(f *testing.F) {
 	var all []byte
 	seedBatches(f, func(b []byte) { all = append(all, b...); f.Add(b) })
 	f.Add(all)

@@ -125,7 +125,7 @@ func TestMessageRoundTrip(t *testing.T) {
 
 // A message cut off at any byte is refused as too short; with bytes after its end it is refused
 // too. Bulk bytes have no end of their own, so only their heads are cut.
-func TestMessageCutAndLong(t *testing.T) {
+func TestTruncatedAndOverlongMessages(t *testing.T) {
 	for _, m := range messages() {
 		t.Run(name(m), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -201,7 +201,7 @@ func checkDecode(t interface{ Fatalf(string, ...any) }, m Message, b []byte) boo
 }
 
 // What the rules for encoding refuse, each with a text that says why.
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalidMessages(t *testing.T) {
 	u := binary.AppendUvarint
 	subscribe := func(list []byte) []byte {
 		b := binary.BigEndian.AppendUint64(nil, 0) // subscription
@@ -256,7 +256,7 @@ func TestDecodeSkipsUnknownTags(t *testing.T) {
 }
 
 // A list costs memory only as far as the bytes can hold it.
-func TestDecodeCountCostsNothing(t *testing.T) {
+func TestFalseElementCountAllocatesNothing(t *testing.T) {
 	// An item takes 41 bytes at least: 25 would need more than there are.
 	for _, count := range []uint64{1 << 27, 1000, 25} {
 		b := binary.AppendUvarint(make([]byte, 8), count)
@@ -321,7 +321,7 @@ func TestHotMessagesAllocateNothing(t *testing.T) {
 }
 
 // Lists that a value has are used again.
-func TestDecodeUsesListsAgain(t *testing.T) {
+func TestDecodeReusesLists(t *testing.T) {
 	m := SubscribeRequest{Add: make([]SubscribePartition, 100), Remove: make([]TopicPartition, 50)}
 	b := m.AppendTo(nil)
 	var into SubscribeRequest

@@ -87,7 +87,7 @@ func (b *diskBench) turn() {
 // Options.StateBytes, allocates nothing. Rolling a segment and removing the oldest, once per
 // LogOptions.SegmentBytes (by default about 4,000 requests of 256 KB), allocates ten objects, or
 // eleven with the race detector.
-func TestStatesAndRollsAllocate(t *testing.T) {
+func TestStateFileAndSegmentRollAllocations(t *testing.T) {
 	long(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("names are resolved by os.Root here")

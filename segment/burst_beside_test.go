@@ -28,7 +28,7 @@ func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead,
 
 // A log that has buffered as much unwritten data as the burst limit allows does not keep other logs
 // out of the cache or the journal.
-func TestSyncBatchPassesBurst(t *testing.T) {
+func TestSyncBatchIsNotBlockedByABurst(t *testing.T) {
 	r, _, other := burstRig(t, 10<<10, nil)
 	for range 4 {
 		if err := other.tryAppend(1, 30<<10, core.DurabilitySync); err != nil {
@@ -40,7 +40,7 @@ func TestSyncBatchPassesBurst(t *testing.T) {
 	}
 }
 
-func TestEvictionLooksBehindBurst(t *testing.T) {
+func TestEvictionSkipsUnwrittenBurstData(t *testing.T) {
 	r, ahead, other := burstRig(t, 250<<10, nil)
 	ahead.log.writing.retryAt = r.clock.mono + 1 // simulate slow writes
 	for i := range 40 {
@@ -53,7 +53,7 @@ func TestEvictionLooksBehindBurst(t *testing.T) {
 
 // Shutdown completes even when the journal is full and can free space only after a slow disk has
 // written the journaled data to the segment.
-func TestStopWritesBurstToSlowDisk(t *testing.T) {
+func TestShutdownWritesABurstToASlowDisk(t *testing.T) {
 	r, ahead, _ := burstRig(t, 10<<10, func(o *rigOptions) {
 		o.driver.LatencyMin, o.driver.LatencyMax = 2, 2
 	})

@@ -141,7 +141,7 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 }
 
 // A producer that pauses does not accumulate credit for everything it could have sent meanwhile.
-func TestBurstSavesLittleCredit(t *testing.T) {
+func TestPausedProducerAccumulatesLittleCredit(t *testing.T) {
 	s := &environment{mono: 1e9, options: Options{BurstNanos: 5e9}}
 	s.stats.SegmentBytes = 1 << 30
 	b := burst{bytes: 3 << 30}
@@ -175,7 +175,7 @@ func TestOnlyNoneTopicsLinger(t *testing.T) {
 	}
 }
 
-func TestIdleNoneLogIsSyncedAndRests(t *testing.T) {
+func TestIdleNoneLogIsSyncedAndThenQuiet(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
 	o := r.serve(1)[0]
 	for range 3 {

@@ -10,7 +10,7 @@ import (
 // Each quiet partition has an open tail, a partly filled append buffer. These buffers cannot be
 // evicted, and they are older than a busy partition's data. The cache stays within its budget no
 // matter how many quiet partitions there are.
-func TestCacheSeesPastQuietPartitions(t *testing.T) {
+func TestEvictionSkipsTailsOfQuietPartitions(t *testing.T) {
 	const quiet, budget = 3 * evictScanMax, 16 << 20
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
 	ids := make([]core.PartitionID, quiet+1)
@@ -67,7 +67,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 }
 
 // Batches that are waiting for a segment write do not prevent the eviction of other logs' batches.
-func TestCacheIsShedBehindWhatWaits(t *testing.T) {
+func TestPendingWritesDoNotBlockCacheEviction(t *testing.T) {
 	long(t)
 	const batch = 250 << 10
 	r := newRig(t, nil)

@@ -65,7 +65,7 @@ func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 
 // A rollback starts a new generation, and records in the journal the index where it begins.
 // Recovery discards all older entries from that index on, even those whose index was never reused.
-func TestGenerationRecordDiscardsWhatNoFrameReplaces(t *testing.T) {
+func TestGenerationRecordDiscardsOlderEntries(t *testing.T) {
 	r, o, _ := staleRig(t)
 	staysDiscarded(t, r, o)
 }

@@ -74,7 +74,7 @@ func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
 
 // Installing a copy is atomic: after a power failure at any point, the replica has either the old
 // log or the copy. It also remembers the epoch that it promised to follow.
-func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
+func TestCopyReplacesALogAtomically(t *testing.T) {
 	leader, r := behindTheStart(t)
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
 	powerCut := func() {
@@ -113,7 +113,7 @@ func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 	r.verify()
 }
 
-func TestFailedCopyLeavesTheLog(t *testing.T) {
+func TestFailedCopyLeavesTheLogUnchanged(t *testing.T) {
 	leader, r := behindTheStart(t)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "copies*.state.new"})
 	err := r.copyFrom(leader, func() {})
@@ -197,7 +197,7 @@ func TestNothingIsAppendedToACompactedCopy(t *testing.T) {
 
 // Only the leader evaluates time-based retention. A follower frees the same space, including its
 // last segment.
-func TestFollowerRemovesWhatItsLeaderHasTrimmed(t *testing.T) {
+func TestFollowerRemovesRecordsThatItsLeaderTrimmed(t *testing.T) {
 	aging := func(o *rigOptions) { smallSegments(o); o.log.RetentionNanos = 10e9 }
 	leader, r := newReplica(t, aging), newReplica(t, aging)
 	leader.lead(1)
@@ -236,7 +236,7 @@ func (r *rigReplica) corrupt(offset core.Offset) {
 }
 
 // A copy contains every record that was intact in either log, and marks the rest as corrupt.
-func TestCopyRepairsDamage(t *testing.T) {
+func TestCopyRepairsCorruption(t *testing.T) {
 	leader, r := newReplica(t, smallSegments), newReplica(t, smallSegments)
 	leader.lead(1)
 	leader.write(12, 70<<10)

@@ -10,7 +10,7 @@ import (
 // A log's corrupt ranges stay sorted and disjoint, and each is counted once, regardless of the
 // order of discovery. Readers skip the first range reported to them, so a range that is out of
 // order would be hit repeatedly.
-func TestDamageIsKeptInOrder(t *testing.T) {
+func TestCorruptRangesStaySortedAndDisjoint(t *testing.T) {
 	r := newRig(t, nil)
 	l := r.serve(16)[0].log
 	gap := func(start, next core.Offset) { _ = r.store.recordMissing(l, start, next, errNoFrame) }

@@ -62,7 +62,7 @@ func TestDumpEachKindOfFile(t *testing.T) {
 	}
 }
 
-func TestDumpReportsDamageInPlace(t *testing.T) {
+func TestDumpReportsCorruptionInPlace(t *testing.T) {
 	d := newDataFolder(t)
 	name := d.stem(1) + format.LogExtension
 	good, _ := dumpText(t, d.files, name)

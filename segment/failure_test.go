@@ -102,7 +102,7 @@ func TestFailingLogAcceptsNothing(t *testing.T) {
 }
 
 // A failed journal write or fsync is fatal, so no write with an unknown outcome is acked.
-func TestFailedJournalEnds(t *testing.T) {
+func TestJournalFailureIsFatal(t *testing.T) {
 	for _, kind := range []core.DiskOpKind{core.DiskWrite, core.DiskSync} {
 		r := newRig(t, nil)
 		o := r.serve(16)[0]
@@ -185,7 +185,7 @@ func TestFullDiskRecovers(t *testing.T) {
 }
 
 // A read error affects only its own offset range, and only while it persists.
-func TestReadErrorIsItsRange(t *testing.T) {
+func TestReadErrorAffectsOnlyItsRange(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	for range 4 {
@@ -208,7 +208,7 @@ func TestReadErrorIsItsRange(t *testing.T) {
 
 // A failed segment write also discards the pending state snapshot that depends on it. A new
 // snapshot is taken later, and a clean shutdown does not wait for the discarded one.
-func TestFailureTakesTheStateWithIt(t *testing.T) {
+func TestFailedWriteDiscardsThePendingStateFile(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 1 << 10 })
 	o := r.serve(1)[0]
 	o.append(1, 4000)
@@ -233,7 +233,7 @@ func TestFailureTakesTheStateWithIt(t *testing.T) {
 
 // A failed state write is retried but logged only once. It is logged again if it recurs after a
 // successful write.
-func TestStateFailureIsToldOnce(t *testing.T) {
+func TestStateFileFailureIsReportedOnce(t *testing.T) {
 	var out bytes.Buffer
 	r := newRig(t, func(o *rigOptions) {
 		o.store.StateBytes = 1 << 10

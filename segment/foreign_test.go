@@ -82,7 +82,7 @@ func refusesByName(t *testing.T, r *rig, what, name, reason string) {
 
 // A file that belongs elsewhere makes its partition fail to open, with an error that names the
 // file. The file is never merged or removed, and other partitions keep working.
-func TestForeignFilesAreRefusedByName(t *testing.T) {
+func TestForeignFilesAreRejectedByName(t *testing.T) {
 	r := foreignRig(t)
 	second := segmentPath(16, 1, 2)
 	if r.owners[16].log.segments[1].path != second {
@@ -132,7 +132,7 @@ func (r *rig) branchAfter(do func(*rig)) *rig {
 
 // Two segments that claim the same frames are refused with both their names,
 // whichever way they overlap.
-func TestOverlappingSegmentsAreRefusedByName(t *testing.T) {
+func TestOverlappingSegmentsAreRejectedByName(t *testing.T) {
 	r := foreignRig(t)
 	third := r.owners[16].log.segments[2].path
 	index := r.owners[16].log.segments[1].header.BaseIndex
@@ -157,7 +157,7 @@ func TestOverlappingSegmentsAreRefusedByName(t *testing.T) {
 
 // Startup fails on a journal file that belongs elsewhere, because there is no way to know whose
 // votes and records it contains. The error names the file.
-func TestForeignJournalIsRefusedByName(t *testing.T) {
+func TestForeignJournalIsRejectedByName(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()

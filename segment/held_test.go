@@ -94,7 +94,7 @@ func (r *rig) checkHeld(want []rigBatch) {
 
 // If a partition fails to open for any reason, the others are served and the journal is recycled
 // without losing its acked records. The first startup that can open it recovers all of them.
-func TestRefusedPartitionLosesNothing(t *testing.T) {
+func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 	long(t)
 	own := rigIdentity(17).dir()
 	for name, c := range map[string]struct {
@@ -184,7 +184,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 
 // Startup fails if it cannot set aside an unopened partition's frames, and a power failure at any
 // step loses nothing.
-func TestSettingAsideFailsAtEveryStep(t *testing.T) {
+func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
 	r, want := heldRig(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
 	for step := 0; ; step++ {
@@ -224,7 +224,7 @@ func TestSettingAsideFailsAtEveryStep(t *testing.T) {
 
 // A corrupt held file is not ignored. Its partition fails to open with an error that names the
 // file, the other partitions are served, and the file is kept.
-func TestHurtHeldFileIsRefusedByName(t *testing.T) {
+func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 	long(t)
 	r, want := heldRig(t)
 	r.fs = r.fs.Kill(1)
@@ -260,7 +260,7 @@ func TestHurtHeldFileIsRefusedByName(t *testing.T) {
 }
 
 // A partition's held files are deleted with its topic.
-func TestHeldFilesOfDeletedPartitionsGo(t *testing.T) {
+func TestQuarantinedFilesOfDeletedPartitionsAreRemoved(t *testing.T) {
 	r, _ := heldRig(t)
 	r.fs = r.fs.Kill(1)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: rigIdentity(17).dir() + "/*.log", Count: -1})
@@ -284,7 +284,7 @@ func TestHeldFilesOfDeletedPartitionsGo(t *testing.T) {
 }
 
 // A transient disk error does not keep a partition from opening.
-func TestOpeningIsTriedAgainWhenTheDiskFails(t *testing.T) {
+func TestOpenIsRetriedWhenTheDiskFails(t *testing.T) {
 	r, want := heldRig(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
 	for _, kind := range []core.DiskOpKind{core.DiskOpen, core.DiskRead, core.DiskSync,
@@ -300,7 +300,7 @@ func TestOpeningIsTriedAgainWhenTheDiskFails(t *testing.T) {
 
 // An unreadable segment tail looks like one that was never written. It may hold acked records, so
 // it is not truncated.
-func TestUnreadableEndIsNotCut(t *testing.T) {
+func TestUnreadableTailIsNotTruncated(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)
 	o := r.serve(16)[0]

@@ -66,7 +66,7 @@ func TestJournalGetsItsOwnBlocks(t *testing.T) {
 	}
 }
 
-func TestMovingFileSystemIsTold(t *testing.T) {
+func TestFileSystemThatRelocatesBlocksIsReported(t *testing.T) {
 	var said bytes.Buffer
 	r := newRig(t, func(o *rigOptions) {
 		o.files = func(files core.FS) core.FS {

@@ -8,7 +8,7 @@ import (
 
 // Two groups were in flight when power was lost: the first is gone, and only the second's header is
 // intact. Recovery truncates both, and later recoveries do not report the remains as corruption.
-func TestCutGroupIsNoDamageLater(t *testing.T) {
+func TestTruncatedJournalWriteIsNotReportedAsCorruptLater(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
 	o := r.serve(16)[0]
 	o.append(1, 10)

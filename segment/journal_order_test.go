@@ -54,7 +54,7 @@ func TestSyncGroupsWaitForUnsyncedOnes(t *testing.T) {
 // While an fsync is in flight, the next group keeps accumulating frames and is not written, even if
 // it needs no fsync itself. If it were written, it could be recorded as synced although that fsync
 // did not cover it.
-func TestNothingIsIssuedBesideASync(t *testing.T) {
+func TestNoWriteIsIssuedDuringAnFsync(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	o, j := owners[0], r.store.journal
 	slow := r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay,

@@ -11,7 +11,7 @@ import (
 
 // A transient read error in the journal at startup is not a torn write. Nothing is truncated or
 // overwritten, and the next startup recovers every acked record.
-func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
+func TestStartupRejectsAnUnreadableJournal(t *testing.T) {
 	long(t)
 	refused := 0
 	for n := range 36 {

@@ -27,7 +27,7 @@ func TestRecyclingWithASlowDisk(t *testing.T) {
 // Recycling plans to copy some frames to the newest journal file, but by the time it writes there,
 // they are already being written to their segment. The old journal file must not be freed until the
 // segment has those frames.
-func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
+func TestRecyclingWaitsForSegmentWritesInFlight(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 20,
 		Count: -1})

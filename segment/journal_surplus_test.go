@@ -9,7 +9,7 @@ import (
 
 // Each change of the shard count copies the live data to journals of twice that size. They must
 // shrink back afterward, or each change would find more live data and grow them further.
-func TestJournalComesBackToItsSize(t *testing.T) {
+func TestJournalShrinksBackToItsSize(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)
 	r.serve(16)

@@ -12,7 +12,7 @@ import (
 
 // Intact groups may follow a torn one. Recovery ends the journal at the torn group and discards
 // them. They stay in the file, and the next recovery must not treat them as evidence of lost data.
-func TestVoidGroupsAreNoDamage(t *testing.T) {
+func TestDiscardedJournalWritesAreNotCorruption(t *testing.T) {
 	beyond := 0
 	for seed := range uint64(40) {
 		r := newRig(t, func(o *rigOptions) {

@@ -43,7 +43,7 @@ func (s *sizedSlabs) Get(n int) *core.Slab {
 }
 
 // A disk read allocates memory for the actual frame size, not for the maximum.
-func TestReadTakesWhatTheFrameNeeds(t *testing.T) {
+func TestReadAllocatesOnlyTheFrameSize(t *testing.T) {
 	slabs := &sizedSlabs{}
 	r := newRig(t, func(o *rigOptions) { o.slabs = slabs })
 	o := r.serve(16)[0]

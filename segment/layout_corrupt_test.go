@@ -13,7 +13,7 @@ import (
 // acked records after it keep their offsets, and startup succeeds. The change writes a new journal
 // that is well formed even if frames were lost, so recovery must not conclude from it that nothing
 // is missing.
-func TestShardChangeKeepsDamage(t *testing.T) {
+func TestShardChangeKeepsCorruption(t *testing.T) {
 	// Corrupt a frame's payload and its header, by too many bits for the checksum to repair.
 	for _, at := range []int64{format.FrameHeaderBytes + 200, 40} {
 		for _, starts := range [][]int{{2, 1, 2}, {1, 2, 2, 1}} {

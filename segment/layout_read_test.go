@@ -11,7 +11,7 @@ import (
 
 // A transient read error during a shard count change must not cause a partial copy of the journal,
 // because the old journal is deleted afterward.
-func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
+func TestShardChangeKeepsUnreadableData(t *testing.T) {
 	refused := 0
 	for skip := range 24 {
 		r := newRig(t, nil)

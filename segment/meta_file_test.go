@@ -15,7 +15,7 @@ import (
 // before the primary file is. Startup uses the primary if it is intact, and first rewrites the copy
 // to match. The two therefore never diverge, and the copy can replace a primary that is corrupted
 // later.
-func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
+func TestMetaFileCopyIsNeverStale(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
@@ -57,7 +57,7 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 
 // If both the file and its copy are corrupt, startup fails and names the file. A directory without
 // a readable journal list must not be treated as new.
-func TestMetaWithoutAWholeCopyRefuses(t *testing.T) {
+func TestStartupFailsWithoutAnIntactMetaFile(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
@@ -75,7 +75,7 @@ func TestMetaWithoutAWholeCopyRefuses(t *testing.T) {
 
 // On a full disk, startup logs a missing or corrupt copy and continues; the next startup with free
 // space rewrites it. An intact copy that differs from the primary must be removed first.
-func TestMetaCopyNeedsNoRoom(t *testing.T) {
+func TestMetaFileCopyNeedsNoFreeSpace(t *testing.T) {
 	r := newRig(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()

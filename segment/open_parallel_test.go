@@ -12,7 +12,7 @@ import (
 
 // Logs opened in one call match logs opened one by one, even if their files are read in a different
 // order, the disk fails once, or little memory is available for the journal.
-func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
+func TestLogsOpenedTogetherMatchLogsOpenedSeparately(t *testing.T) {
 	long(t)
 	for name, c := range map[string]struct {
 		cache  int64
@@ -87,7 +87,7 @@ func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 }
 
 // Startup keeps the newest journal data in memory, up to the cache limit, and rereads the rest.
-func TestStartKeepsThisMuchOfTheJournal(t *testing.T) {
+func TestStartupCachesTheJournalUpToTheLimit(t *testing.T) {
 	for _, most := range []int64{1, 100 << 10, 1 << 30} {
 		t.Run(fmt.Sprint(most), func(t *testing.T) {
 			r := newRig(t, nil)

@@ -37,7 +37,7 @@ func positionRig(t *testing.T) (*rig, *rigOwner) {
 
 // Reading a log sequentially from the start needs no index, whatever the read size. The index may
 // be neither in memory nor on disk, and rebuilding it scans the whole segment.
-func TestReadingOnNeedsNoIndex(t *testing.T) {
+func TestSequentialReadNeedsNoIndex(t *testing.T) {
 	for _, step := range []int{1, 3000, 100 << 10, 1 << 20} {
 		r, o := positionRig(t)
 		r.workers.full = true // no worker is free to load an index
@@ -55,7 +55,7 @@ func TestReadingOnNeedsNoIndex(t *testing.T) {
 
 // A read reports the same corrupt range whether or not it starts from the index, so the records
 // after that range stay readable.
-func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
+func TestCorruptionFoundWithoutAnIndexHasItsRange(t *testing.T) {
 	for _, header := range []bool{true, false} {
 		ranges := make([]CorruptError, 0, 2)
 		for _, on := range []bool{false, true} {
@@ -119,7 +119,7 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 }
 
 // A read never resumes from a cached position that a failed write rolled back.
-func TestTrailEndsWithItsSegment(t *testing.T) {
+func TestCachedPositionIsDroppedAfterARollback(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	for range 3 {
@@ -148,7 +148,7 @@ func TestTrailEndsWithItsSegment(t *testing.T) {
 }
 
 // Many readers scan many segments concurrently, and each keeps its cached position.
-func TestReadersKeepTheirTrails(t *testing.T) {
+func TestReadersKeepTheirCachedPositions(t *testing.T) {
 	const readers, steps = 64, 50
 	var at positionCache
 	var segments [readers]*segment

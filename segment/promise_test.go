@@ -8,7 +8,7 @@ import (
 )
 
 // Store.Promise calls its callback only once the promise is durable.
-func TestPromiseIsDurableWhenTold(t *testing.T) {
+func TestPromiseIsDurableBeforeItsCallback(t *testing.T) {
 	r := newReplica(t, nil)
 	r.settle()
 	r.promise(7)

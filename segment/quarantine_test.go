@@ -11,7 +11,7 @@ import (
 
 // A directory whose name parses as a known partition's but is not in canonical form would never be
 // opened. It is quarantined and reported instead of going unnoticed.
-func TestQuarantineOfNamesThatReadAlike(t *testing.T) {
+func TestNonCanonicalDirectoryNamesAreQuarantined(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16)
 	owners[0].append(1, 100)

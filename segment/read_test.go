@@ -35,7 +35,7 @@ func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 // A read returns the append time of its first batch, whether it is served from memory or from disk.
 // ReadCost predicts which of the two it will be. The broker's internal reads are not counted as
 // consumer reads.
-func TestReadSaysWhenItWasStored(t *testing.T) {
+func TestReadReturnsTheAppendTime(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
 	var stored []int64
@@ -88,7 +88,7 @@ func TestReadSaysWhenItWasStored(t *testing.T) {
 // Segments deleted externally are treated as corruption, in whatever order readers find them. Each
 // missing range is reported once, with the time when it was found, and the list of ranges stays
 // sorted and disjoint.
-func TestRemovedSegmentsAreToldOnce(t *testing.T) {
+func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 	var out bytes.Buffer
 	r, o := stateRig(t)
 	r.tick(2e9)

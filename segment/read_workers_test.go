@@ -9,7 +9,7 @@ import (
 // A read that needs an index loaded waits when all workers are busy, and has priority over the jobs
 // that producers generate. Otherwise those jobs would take every free slot and starve the read for
 // as long as producers keep sending.
-func TestReaderIsBeforeTheJobsOfProducers(t *testing.T) {
+func TestReadsHavePriorityOverProducerJobs(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	for range 8 {

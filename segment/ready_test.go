@@ -64,7 +64,7 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 // While a partition's segment cannot be created, its large batches stay out of the journal that all
 // partitions share. Otherwise they would block the recycling of the journal until they reached a
 // segment.
-func TestFileThatCannotBeMadePinsNoJournal(t *testing.T) {
+func TestFailedFileCreationDoesNotPinTheJournal(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	r.fs.Inject(&mem.Fault{Kind: core.DiskCreate, Path: "topics/*.log", Count: -1})

@@ -95,7 +95,7 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 
 // If the segment rejects a write while recovery flushes journal-only frames to it, the segment is
 // closed, the remaining frames go to a new one, and the partition is served.
-func TestStartEndsASegmentThatTakesNoMore(t *testing.T) {
+func TestStartupClosesASegmentThatRejectsWrites(t *testing.T) {
 	segment := rigIdentity(16).dir() + "/*.log"
 	for name, f := range map[string]*mem.Fault{
 		"a write fails":               {Kind: core.DiskWrite},
@@ -179,7 +179,7 @@ func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 }
 
 // If the first write to a new segment fails, the error is reported and no empty file is left.
-func TestStartTellsOfASegmentThatTakesNothing(t *testing.T) {
+func TestStartupReportsAnUnwritableNewSegment(t *testing.T) {
 	r, want := tailRig(t)
 	own := rigIdentity(16).dir()
 	before, err := r.fs.List(own)

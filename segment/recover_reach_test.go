@@ -47,7 +47,7 @@ func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 // Startup reads only the frames after the newest state file. Of earlier segments, it reads just the
 // headers. In the segment where the state was taken, it skips from the header to the state's
 // position. This holds even if an index file is bad: that one index is rebuilt later, on demand.
-func TestStartReadsWhatLiesBehindTheState(t *testing.T) {
+func TestStartupReadsOnlyFramesAfterTheStateFile(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.SegmentBytes = 4 << 20
 		o.store.StateBytes = 1 << 20

@@ -9,7 +9,7 @@ import (
 
 // Startup after a kill logs one line that summarizes what was recovered, even if nothing was
 // truncated. Startup after a clean shutdown, or in a new directory, does not.
-func TestRecoverySaysWhatCameBack(t *testing.T) {
+func TestRecoveryLogsASummary(t *testing.T) {
 	const line = "recovered after an end that was not clean"
 	var out bytes.Buffer
 	r := newRig(t, func(o *rigOptions) { o.said = slog.New(slog.NewTextHandler(&out, nil)) })

@@ -619,7 +619,7 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 
 // Writes contents that no broker would write, but with valid checksums. A partition may fail to
 // open, but startup must not panic.
-func TestRecoveryOfSealedNonsense(t *testing.T) {
+func TestRecoveryOfAnInvalidSealedSegment(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}
 	ones := bytes.Repeat([]byte{0xff}, 8)

@@ -127,7 +127,7 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 
 // Bad bytes in data that is known to be durable are corruption, not a torn write. They are never
 // truncated, their offsets are never reused, and the records around them stay readable.
-func TestDurablePointDamageIsNeverCut(t *testing.T) {
+func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 10)
@@ -211,7 +211,7 @@ func TestDurablePointDamageIsNeverCut(t *testing.T) {
 
 // A bit flip in a synced journal group is corruption, not the end of the journal, so later groups
 // are kept.
-func TestDurablePointJournalDamage(t *testing.T) {
+func TestDurablePointJournalCorruption(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
 	owners[0].append(1, 100)
@@ -528,7 +528,7 @@ func TestDropLog(t *testing.T) {
 }
 
 // Idle partitions hold no open file and no memory, and can still be read and written.
-func TestIdleHoldsNothing(t *testing.T) {
+func TestIdleLogHoldsNoResources(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	owners := r.serve(16, 17, 18)
 	for _, o := range owners {
@@ -557,7 +557,7 @@ func TestIdleHoldsNothing(t *testing.T) {
 
 // An idle log with unlimited retention gets no periodic checks. A read schedules one, so that the
 // indexes and files that it opened are released.
-func TestIndexOfALogAtRest(t *testing.T) {
+func TestIndexOfAnIdleLog(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.IdleNanos = 1e9
 		o.log.SegmentBytes, o.log.RetentionNanos, o.log.RetentionBytes = 512<<10, -1, -1

@@ -11,7 +11,7 @@ import (
 // When part of a write is rolled back, a stale but intact frame can remain in the same disk block
 // as the last valid frame. That block is durable and is never rewritten. A segment scan must stop
 // before the stale frame, because a newer frame has reused its index and offset.
-func TestFrameThatWasGivenUpIsNotRead(t *testing.T) {
+func TestRolledBackFrameIsNotRead(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	o.append(1, 130<<10)

@@ -93,7 +93,7 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 // If a journal group is so corrupt that its frames cannot be identified, it may have held the last
 // entries of any log, and their offsets may be reused. Recovery therefore raises the term, even
 // after a clean shutdown.
-func TestJournalDamageRaisesTheTerm(t *testing.T) {
+func TestJournalCorruptionRaisesTheTerm(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100)

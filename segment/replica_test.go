@@ -150,7 +150,7 @@ func TestLogOfASingleBrokerIsCommitted(t *testing.T) {
 	}
 }
 
-func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
+func TestFollowerAcceptsAnySizeAndControlFramesOnAFullDisk(t *testing.T) {
 	leader, r := newReplica(t, nil), newReplica(t, nil)
 	leader.lead(1)
 	leader.write(1, 3<<20)
@@ -194,7 +194,7 @@ func TestFollowerFsyncsAMarkerAtEveryDurability(t *testing.T) {
 	}
 }
 
-func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
+func TestFollowerAcceptsControlFramesWhileAFullDiskBlocksTheCache(t *testing.T) {
 	r := newReplica(t, nil)
 	h := format.FrameHeader{Kind: format.FrameState, Partition: replicaID, Index: 1, Term: 1}
 	r.store.tails.cache.bytes += 3 * r.store.options.CacheBytes // chunks that cannot be flushed
@@ -208,7 +208,7 @@ func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
 }
 
 // A large frame stays valid for a peer connection that is still sending it after truncation.
-func TestRetainedFrameOutlivesACut(t *testing.T) {
+func TestRetainedFrameSurvivesTruncation(t *testing.T) {
 	r := newReplica(t, nil)
 	r.log.tail.size = tailBytesMax
 	r.lead(1)
@@ -222,7 +222,7 @@ func TestRetainedFrameOutlivesACut(t *testing.T) {
 	}
 }
 
-func TestNothingOfADroppedReplicaComesBack(t *testing.T) {
+func TestDroppedReplicaNeverReappears(t *testing.T) {
 	without := func(r *rigReplica) {
 		r.crash(1, dropAll)
 		r.filler = r.open(fillerID)
@@ -282,7 +282,7 @@ func TestLostDurableEndIsSuspectAndComesBack(t *testing.T) {
 	}
 }
 
-func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
+func TestSoleReplicaReportsItsLostTailAsCorrupt(t *testing.T) {
 	r := newReplica(t, smallSegments)
 	r.options.log.OnlyReplica = true
 	r.lead(1)
@@ -319,7 +319,7 @@ func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
 }
 
 // Deleting the directory is how an operator rebuilds a replica that cannot be opened.
-func TestReplicaWithoutItsFolderIsEmptyAndSuspect(t *testing.T) {
+func TestReplicaWithoutItsDirectoryIsEmptyAndSuspect(t *testing.T) {
 	leader, r := newReplica(t, nil), newReplica(t, smallSegments)
 	leader.lead(1)
 	leader.write(4, 70<<10)

@@ -41,7 +41,7 @@ func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.Group
 // Recovery discards the groups (journal writes) that it cannot read. The first group that it writes
 // afterward records the last group that it kept. If the discarded groups become readable at a later
 // startup, they are still ignored, because newer entries have reused their indexes.
-func TestRestartVoidsWhatWasCut(t *testing.T) {
+func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 	fs := mem.New()
 	if _, err := datafolder.Open(fs, smallFolder(1)); err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestDurablePointMissingEnd(t *testing.T) {
 
 // Changing the shard count preserves whether the last shutdown was clean. After an unclean
 // shutdown, each log still reopens with a higher term.
-func TestShardCountChangeKeepsUncleanness(t *testing.T) {
+func TestShardCountChangeRemembersAnUncleanShutdown(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		r := newRig(t, nil)
 		o := r.serve(16)[0]

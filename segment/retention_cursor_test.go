@@ -44,7 +44,7 @@ func (o *rigOwner) commits(bytes int) {
 
 // Groups' offset commits do not count toward the retention size. This also applies after a restart,
 // when only the indexes record how many cursor bytes the sealed segments contain.
-func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
+func TestOffsetCommitsDoNotCountTowardRetentionSize(t *testing.T) {
 	r, o := cursorRig(t)
 	o.commits(180 << 10)
 	if o.log.StartOffset() != 0 {
@@ -87,7 +87,7 @@ func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
 
 // Endless offset commits cannot fill the disk: cursor bytes in excess of the retention size do
 // count toward it.
-func TestCursorsHaveABound(t *testing.T) {
+func TestOffsetCommitsCannotFillTheDisk(t *testing.T) {
 	_, o := cursorRig(t)
 	o.commits(600 << 10)
 	if o.log.StartOffset() == 0 {

@@ -48,7 +48,7 @@ func (o *rigOwner) startsAt(want core.Offset) {
 
 // Expired records are removed from a log that gets one record per second, and their disk space is
 // freed, even though no segment fills up and the records start out only in the journal.
-func TestOldRecordsLeaveAQuietLog(t *testing.T) {
+func TestRetentionDeletesOldRecordsOfAnIdleLog(t *testing.T) {
 	r, o := agedRig(t, nil)
 	for range 40 {
 		o.append(1, 100)
@@ -94,7 +94,7 @@ func TestOldRecordsLeaveAQuietLog(t *testing.T) {
 }
 
 // The log start also advances within a single large segment that startup did not read.
-func TestOldRecordsLeaveALargeSegment(t *testing.T) {
+func TestRetentionDeletesOldRecordsOfALargeSegment(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos = 300 * second
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
@@ -128,7 +128,7 @@ func TestOldRecordsLeaveALargeSegment(t *testing.T) {
 
 // Unexpired records are kept in every segment that startup did not read, including while the active
 // segment's age is still being determined.
-func TestYoungSegmentsStayAfterAStart(t *testing.T) {
+func TestRecentSegmentsSurviveARestart(t *testing.T) {
 	r, _ := stateRig(t)
 	r.stop()
 	r.options.log.RetentionNanos = 3600 * second
@@ -151,7 +151,7 @@ func TestYoungSegmentsStayAfterAStart(t *testing.T) {
 
 // Unsynced data, which a topic with weaker durability may have, does not keep earlier records from
 // expiring.
-func TestOldRecordsLeaveAnUnsyncedSegment(t *testing.T) {
+func TestRetentionDeletesOldRecordsOfAnUnsyncedSegment(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.Durability, o.log.FlushNanos, o.log.FlushBytes = core.DurabilityNone, 1e18, 1<<40
 	})
@@ -212,7 +212,7 @@ func TestUnreadableAgeKeepsRecords(t *testing.T) {
 
 // Frames that are temporarily unreadable may not have expired, so they are kept wherever the read
 // fails.
-func TestFramesThatCannotBeReadStay(t *testing.T) {
+func TestRetentionKeepsUnreadableFrames(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos = 60 * second
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
@@ -257,7 +257,7 @@ func TestFramesThatCannotBeReadStay(t *testing.T) {
 
 // Records stored while the wall clock was behind or ahead expire at their true age, even across a
 // restart, and retention keeps working.
-func TestRetentionWhateverTheClockWas(t *testing.T) {
+func TestRetentionIsIndependentOfClockChanges(t *testing.T) {
 	for _, jump := range []int64{-30 * 24 * 3600 * second, 2 * 24 * 3600 * second,
 		-1_700_000_000 * second, 20 * 365 * 24 * 3600 * second} {
 		for _, restart := range []string{"no", "clean", "kill", "clock set meanwhile"} {
@@ -375,7 +375,7 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 
 // On a full disk, lowering retention or trimming frees space, even if all the data is in one large
 // segment.
-func TestFullDiskGivesSpaceBack(t *testing.T) {
+func TestRetentionFreesSpaceOnAFullDisk(t *testing.T) {
 	for _, way := range []string{"retention.bytes", "trim", "trim of all", "retention.ms"} {
 		t.Run(way, func(t *testing.T) {
 			r := newRig(t, func(o *rigOptions) {
@@ -445,7 +445,7 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 // The age of a corrupt entry is unknown, wherever in the segment it is. Retention keeps the entry
 // until it has certainly expired, because other replicas have an intact copy. After that, the entry
 // does not block retention.
-func TestDamagedFramesStayForTheirTime(t *testing.T) {
+func TestCorruptFramesStayUntilTheyHaveExpired(t *testing.T) {
 	r, o := agedRig(t, func(o *rigOptions) {
 		o.log.RetentionNanos, o.log.SegmentBytes = 60*second, 32<<10
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10

@@ -10,7 +10,7 @@ import (
 // An fsync fails and the process exits. The next startup reads the unsynced data from the page
 // cache, and its own fsync succeeds without writing it to disk. Anything that it serves or acks
 // again must still survive a power failure.
-func TestFailedSyncIsNotTrustedByTheNextStart(t *testing.T) {
+func TestFailedSyncIsNotTrustedAfterARestart(t *testing.T) {
 	for name, c := range map[string]struct {
 		size int
 		path string

@@ -312,7 +312,7 @@ func TestUnsyncedGroupsInFlight(t *testing.T) {
 }
 
 // A segment's file and directory are durable before any frame in it is acked.
-func TestSegmentFolderIsSyncedBeforeAck(t *testing.T) {
+func TestSegmentDirectoryIsSyncedBeforeAck(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
@@ -507,7 +507,7 @@ func TestMissingJournalFileIsLoss(t *testing.T) {
 }
 
 // A data directory without meta/ is not mistaken for a new one.
-func TestLostMetaIsNoFreshStart(t *testing.T) {
+func TestLostMetaFileIsNotTreatedAsANewDirectory(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
@@ -526,7 +526,7 @@ func TestLostMetaIsNoFreshStart(t *testing.T) {
 }
 
 // Creating a data directory survives a crash at any step.
-func TestFolderCreationCrashes(t *testing.T) {
+func TestDirectoryCreationCrashes(t *testing.T) {
 	long(t)
 	for step := 0; ; step++ {
 		fs := mem.New()
@@ -674,7 +674,7 @@ func TestQuarantine(t *testing.T) {
 }
 
 // A foreign segment file is rejected with an error that names it, and is never merged.
-func TestForeignSegmentIsRefused(t *testing.T) {
+func TestForeignSegmentIsRejected(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
 	for _, o := range owners {

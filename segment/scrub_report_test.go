@@ -89,7 +89,7 @@ func count(text, part string) int { return strings.Count(text, part) }
 
 // Each corruption is counted under its own kind and reported once, with its location, however many
 // passes find it.
-func TestScrubTellsEachDamageOnce(t *testing.T) {
+func TestScrubReportsEachCorruptionOnce(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[1]
 	l := o.log
@@ -139,7 +139,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 }
 
 // A corrupt header is rewritten, and the frames after it stay readable.
-func TestScrubMendsAHeader(t *testing.T) {
+func TestScrubRepairsAHeader(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[0]
 	for i, g := range []*segment{o.log.segments[1], o.log.active()} {
@@ -165,7 +165,7 @@ func TestScrubMendsAHeader(t *testing.T) {
 }
 
 // If both the header and the first write are corrupt, the header is restored from the index.
-func TestStartMendsAHeaderFromTheIndex(t *testing.T) {
+func TestStartupRepairsAHeaderFromTheIndex(t *testing.T) {
 	r, owners, _ := scrubRig(t, nil)
 	g := owners[0].log.segments[1]
 	path, header, want := g.path, g.header, owners[0].log.EndOffset()
@@ -232,7 +232,7 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 
 // The scrubber reads nothing between passes. A requested scrub still runs, and updates the time of
 // the last verification.
-func TestScrubRests(t *testing.T) {
+func TestScrubPausesBetweenPasses(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubNanos = 3600e9 })
 	for range 100 {
 		r.tick(1e8)
@@ -265,7 +265,7 @@ func TestScrubRests(t *testing.T) {
 }
 
 // A scrub pass resumes where it left off after a restart, and a restart does not start one early.
-func TestScrubGoesOnAfterARestart(t *testing.T) {
+func TestScrubResumesAfterARestart(t *testing.T) {
 	r, _, _ := scrubRig(t, func(o *rigOptions) {
 		o.store.ScrubNanos = 3600e9
 		o.store.ScrubBytesPerSecond = 1 // one range at a time
@@ -316,7 +316,7 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 }
 
 // Deleting a topic does not wait for the scrubber to finish its segment.
-func TestScrubLetsGoOfADroppedLog(t *testing.T) {
+func TestScrubReleasesADroppedLog(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubBytesPerSecond = 1 })
 	l := owners[0].log
 	r.store.Verify(l)
@@ -338,7 +338,7 @@ func TestScrubLetsGoOfADroppedLog(t *testing.T) {
 }
 
 // Tighter retention settings take effect on an idle log.
-func TestSettingsWakeALogAtRest(t *testing.T) {
+func TestSettingsChangeWakesAnIdleLog(t *testing.T) {
 	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := owners[0]
 	for range 10 {
@@ -363,7 +363,7 @@ func TestSettingsWakeALogAtRest(t *testing.T) {
 // A bit flip in an entry's header loses only the data up to the next known entry boundary. The
 // scrubber reports no more data as corrupt than a reader would, even if writes are large and the
 // marks at their starts are therefore far apart.
-func TestScrubLosesNoMoreThanReads(t *testing.T) {
+func TestScrubReportsNoMoreCorruptionThanReadsDo(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 1 << 20}
 		o.store.ScrubNanos = -1
@@ -406,7 +406,7 @@ func TestScrubLosesNoMoreThanReads(t *testing.T) {
 
 // A transient read error is reported, but does not block readers once the device recovers. The next
 // pass clears it.
-func TestScrubReadErrorPasses(t *testing.T) {
+func TestScrubClearsATransientReadError(t *testing.T) {
 	r, owners, lines := scrubRig(t, nil)
 	o := owners[1]
 	l := o.log

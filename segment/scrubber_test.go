@@ -85,7 +85,7 @@ func TestStoreScrubs(t *testing.T) {
 	}
 }
 
-func TestStoreScrubCanBeOff(t *testing.T) {
+func TestStoreScrubCanBeDisabled(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
 		o.store.ScrubNanos = -1

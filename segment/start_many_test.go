@@ -11,7 +11,7 @@ import (
 // Kills a store with 2,000 non-empty partitions and restarts it on a full disk, interrupting
 // startup at several points with kills and power failures. Every startup recovers all acked records
 // and reads no more than the first did. Once space is freed, every partition accepts batches.
-func TestStartOfManyPartitionsIsKilledAgain(t *testing.T) {
+func TestSecondKillDuringStartupOfManyPartitions(t *testing.T) {
 	const partitions = 2000
 	r := newRig(t, func(o *rigOptions) {
 		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 4<<20, 16<<20

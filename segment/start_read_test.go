@@ -50,7 +50,7 @@ func (r *rig) countReads(ids []core.PartitionID, end func()) (perPartition int64
 
 // The amount that startup reads from a partition depends on how much was written since its last
 // state file, not on its preallocated space. Thousands of idle partitions therefore start quickly.
-func TestStartReadsNoReservedExtents(t *testing.T) {
+func TestStartupSkipsPreallocatedExtents(t *testing.T) {
 	const partitions = 60
 	for _, c := range []struct {
 		name string
@@ -103,7 +103,7 @@ func TestStartReadsNoReservedExtents(t *testing.T) {
 
 // A worker releases an idle log's preallocated space by truncating the file. Data that is appended
 // at the same time is not lost, and the log's next preallocation is small.
-func TestExtentReturnedUnderAppends(t *testing.T) {
+func TestPreallocatedSpaceIsReleasedDuringAppends(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 80<<10) // creates the segment

@@ -10,7 +10,7 @@ import (
 // A log backs off after a segment failure. A shutdown during the backoff either persists or rolls
 // back the pending appends. It never drops them silently under a clean shutdown mark, which would
 // let their offsets be reused in the same epoch.
-func TestStopDuringTheRestAfterAFailure(t *testing.T) {
+func TestShutdownDuringTheBackoffAfterAFailure(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilitySync, core.DurabilityBatch,
 		core.DurabilityNone} {
 		for _, failing := range []bool{false, true} {

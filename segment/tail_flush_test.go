@@ -9,7 +9,7 @@ import (
 // Small batches go through the journal, and the tail is flushed to the segment whenever enough has
 // accumulated, long before the journal is full. Otherwise the partition would hit its limit and
 // reject batches until something else flushed it.
-func TestTailGoesToItsSegmentByItself(t *testing.T) {
+func TestTailIsFlushedToItsSegmentAutomatically(t *testing.T) {
 	long(t)
 	r := newRig(t, func(o *rigOptions) {
 		o.dataDir.JournalBytes, o.dataDir.JournalFileBytes = 256<<20, 64<<20

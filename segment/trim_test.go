@@ -70,7 +70,7 @@ func TestTrimOfUnsyncedLog(t *testing.T) {
 
 // The fsync that a trim requests covers unsynced large batches, both those in flight to the segment
 // and those still waiting for the writer.
-func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
+func TestRaisedDurabilityCoversQueuedWrites(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability = core.DurabilityNone
 		o.log.FlushNanos = 3600e9
@@ -92,7 +92,7 @@ func TestRaisedDurabilityCoversWhatWaitsForTheWriter(t *testing.T) {
 
 // A state file that covers a trim's log entry must include the new log start, because a restart
 // does not replay the entries that the state file covers.
-func TestStateKnowsTheTrimInItsChunk(t *testing.T) {
+func TestStateFileIncludesATrimInItsChunk(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(1)[0]
 	o.append(1, 100)

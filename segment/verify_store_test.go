@@ -15,7 +15,7 @@ import (
 
 // Runs a store, stops or crashes it in every way, and verifies the directory before and after the
 // next startup. A crash may leave torn tails, but never corruption.
-func TestVerifyWhatCrashesLeave(t *testing.T) {
+func TestVerifyAfterCrashes(t *testing.T) {
 	long(t)
 	rapid.Check(t, func(t *rapid.T) {
 		level := rapid.SampledFrom([]core.Durability{core.DurabilitySync, core.DurabilityBatch,
@@ -84,7 +84,7 @@ func TestVerifyWhatCrashesLeave(t *testing.T) {
 
 // Verify counts records that exist only in the journal, and reports the partitions and offsets lost
 // to a hole in the journal.
-func TestVerifyTellsWhatTheJournalLost(t *testing.T) {
+func TestVerifyReportsJournalLosses(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
 	for range 3 {

@@ -23,7 +23,7 @@ func verify(t testing.TB, files core.FS) (inspect.VerifySummary, string) {
 	return sum, out.String()
 }
 
-func TestVerifySoundFolder(t *testing.T) {
+func TestVerifyHealthyDirectory(t *testing.T) {
 	d := newDataFolder(t)
 	sum, text := verify(t, d.files)
 	want := inspect.VerifySummary{Line: "summary", Partitions: 1, Segments: 2, Indexes: 2,
@@ -38,7 +38,7 @@ func TestVerifySoundFolder(t *testing.T) {
 }
 
 // Verify performs no mutating operation.
-func TestVerifyReadsOnly(t *testing.T) {
+func TestVerifyIsReadOnly(t *testing.T) {
 	d := newDataFolder(t)
 	d.files.FailAt = 1
 	verify(t, d.files)
@@ -245,7 +245,7 @@ func TestReportJSONLines(t *testing.T) {
 }
 
 // Verify recognizes every file that a broker creates.
-func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
+func TestVerifyRecognizesEveryBrokerFile(t *testing.T) {
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(3, 100<<10)

@@ -51,7 +51,7 @@ func (ignored) Complete(*core.DiskOp) {}
 // Segment writes are blocked while the term's first entry is being written to the journal. They
 // resume as soon as that write completes. They must not wait for another append to wake them,
 // because a partition at its memory limit accepts no appends.
-func TestWriterGoesOnBehindTheOpening(t *testing.T) {
+func TestSegmentWritesResumeAfterTheFirstEntryOfATerm(t *testing.T) {
 	r := newRig(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 50})
 	o := r.serve(1)[0]

@@ -142,7 +142,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 // The log is rolled back between two chunks of a response, and then grows past the reader's offset
 // again. The reader must get LOG_TRUNCATED. It must neither skip records nor get an out-of-range
 // error.
-func TestRollbackBetweenChunksIsTold(t *testing.T) {
+func TestRollbackBetweenChunksIsReported(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, again := range []int{0, 1, 6} {
 		n := shardtest.New(t, 1)
@@ -227,7 +227,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-func TestDamageNamesTheRange(t *testing.T) {
+func TestCorruptionErrorNamesTheRange(t *testing.T) {
 	p := &port.Partition{Number: 7, Shard: &port.Shard{},
 		Topic: &core.Topic{Name: "orders", Partitions: make([]core.TopicPartition, 8)}}
 	err := p.ReadError(&segment.Read{Err: &segment.CorruptError{Start: 5, Next: 9,

@@ -31,7 +31,7 @@ func delayNode(t *testing.T, policy string) (*shardtest.Node, func() mail.Reques
 	}
 }
 
-func TestRejectAnswersAtOnce(t *testing.T) {
+func TestRejectPolicyRespondsImmediately(t *testing.T) {
 	n, produce := delayNode(t, "reject")
 	produce()
 	produce()

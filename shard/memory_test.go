@@ -133,7 +133,7 @@ func TestStuckSubscriptionsDoNotStarveOthers(t *testing.T) {
 
 // Readers that wait for the shard's memory resume whenever any is released, and a machine without
 // free memory does not spin.
-func TestMemoryThatReturnsIsUsedByAll(t *testing.T) {
+func TestReleasedMemoryIsSharedByAll(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 900<<10)

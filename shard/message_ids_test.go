@@ -85,7 +85,7 @@ func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 	}
 }
 
-func TestATopicThatDeduplicatesGrowsOnlyWithConsent(t *testing.T) {
+func TestDeduplicatingTopicGrowsOnlyWithConfirmation(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Defaults.Message.DedupWindow = time.Minute
 	shardtest.PowerLoss(n) // defaults are read at startup
@@ -109,7 +109,7 @@ func TestATopicThatDeduplicatesGrowsOnlyWithConsent(t *testing.T) {
 	}
 }
 
-func TestBadAttributesAreRefused(t *testing.T) {
+func TestBadAttributesAreRejected(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	for _, bad := range []proto.Attributes{{Priority: proto.PriorityMax + 1}, {ExpiresAt: -1},

@@ -83,7 +83,7 @@ func TestAckNamesTheDurability(t *testing.T) {
 	}
 }
 
-func TestAcksNoneHasNoAnswerButARefusal(t *testing.T) {
+func TestAcksNoneRespondsOnlyToErrors(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: -1})
@@ -101,7 +101,7 @@ func TestAcksNoneHasNoAnswerButARefusal(t *testing.T) {
 	}
 }
 
-func TestProduceRefuses(t *testing.T) {
+func TestInvalidProducesAreRejected(t *testing.T) {
 	unknown := proto.CodeUnknownTopic
 	if shardtest.Clustered() { // newer metadata may have the partition
 		unknown = proto.CodeNotLeader
@@ -195,7 +195,7 @@ func TestTimestampBounds(t *testing.T) {
 	}
 }
 
-func TestAppendTimeIsTheBrokers(t *testing.T) {
+func TestAppendTimeIsSetByTheBroker(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "message.timestamp.type", "append").Partitions[0].ID
 	now := n.Clock.Wall / int64(time.Millisecond)
@@ -216,7 +216,7 @@ func TestAppendTimeIsTheBrokers(t *testing.T) {
 
 // A duplicate must not be acked before its original is durable, and must not wait for later
 // batches.
-func TestDuplicateJoinsTheOriginal(t *testing.T) {
+func TestDuplicateWaitsForTheOriginal(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	p := n.Machines[0].Partitions()[id]
@@ -245,7 +245,7 @@ func TestDuplicateJoinsTheOriginal(t *testing.T) {
 	}
 }
 
-func TestOneShareOfMemory(t *testing.T) {
+func TestOnePartitionCannotUseAllMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })
 	topic := n.Create("t", 2)
 	n.Held = true
@@ -283,7 +283,7 @@ func TestOneShareOfMemory(t *testing.T) {
 
 // While a worker goroutine checks the compressed records of a compacted topic, later produce
 // requests must not overtake them.
-func TestProducesKeepTheirOrderBehindACheck(t *testing.T) {
+func TestProducesKeepTheirOrderDuringValidation(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "cleanup.policy", "compact").Partitions[0].ID
 	n.Workers[0].Full = true
@@ -315,7 +315,7 @@ func TestProducesKeepTheirOrderBehindACheck(t *testing.T) {
 	}
 }
 
-func TestProduceTimesOutAndKeepsItsPlace(t *testing.T) {
+func TestProduceTimesOutAndKeepsItsPosition(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	n.Held = true
@@ -346,7 +346,7 @@ func TestProduceTimesOutAndKeepsItsPlace(t *testing.T) {
 
 // A partition's produces share one timer, but each times out at its own deadline, in any order.
 // Those that want no response get none.
-func TestProducesOfAPartitionTimeOutEachByItself(t *testing.T) {
+func TestProducesTimeOutIndependently(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	n.Held = true
@@ -389,7 +389,7 @@ func TestProducesOfAPartitionTimeOutEachByItself(t *testing.T) {
 	}
 }
 
-func TestAnswersWaitForRoomInTheRing(t *testing.T) {
+func TestResponsesWaitForRoomInTheRing(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	n.Outs[0].AnswersFull = true
@@ -493,7 +493,7 @@ func TestUnavailablePartition(t *testing.T) {
 
 // If the second of five batches in flight is rejected, the later ones fail too. When they are
 // resent in order, each is stored once.
-func TestTheTailFailsBehindARefusedBatch(t *testing.T) {
+func TestBatchesAfterARejectedBatchAlsoFail(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 }) // the quota is 2 MiB
 	id := n.Create("t", 1).Partitions[0].ID
 	var batches []proto.Batch

@@ -49,7 +49,7 @@ func everyRequest() map[string]string {
 var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons", "listScheduled",
 	"getSchedule", "countKeys"}
 
-func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
+func TestReadOnlyPortHidesRecordsAndRejectsChanges(t *testing.T) {
 	t.Parallel()
 	u := userOf(t, processtest.Start(t, "admin.anonymous=view"))
 	for id, request := range everyRequest() {
@@ -66,7 +66,7 @@ func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	u.expect(`POST /session {"user":"a","secret":"b"}`, `401 .*"detail":"[^W]`) // not "Wrong user"
 }
 
-func TestPagesOfOtherSitesAreKeptOut(t *testing.T) {
+func TestCrossSiteRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	u := userOf(t, processtest.Start(t, "admin.allowed-hosts=a.test, mq.test"))
 	u.with("Sec-Fetch-Site", "cross-site").expect(`POST /topics {"name":"n"}`, "403")
@@ -95,7 +95,7 @@ func (u *user) as(name, secret string) *user {
 		"Basic "+base64.StdEncoding.EncodeToString([]byte(name+":"+secret)))
 }
 
-func TestAUserFromItsCreationToItsDeletion(t *testing.T) {
+func TestUserLifecycle(t *testing.T) {
 	t.Parallel()
 	ops := withLogins(t).as("ops", secret)
 	const send, change = `POST /topics/t/messages {"messages":[{}]}`, "PATCH /principals/user:shop "
@@ -133,7 +133,7 @@ func TestAUserFromItsCreationToItsDeletion(t *testing.T) {
 	ops.as("ops", own.Secret).expect("GET /topics", "200")
 }
 
-func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
+func TestAuthenticatedCallersUseTheirOwnPermissions(t *testing.T) {
 	t.Parallel()
 	u := withLogins(t)
 	as := u.as

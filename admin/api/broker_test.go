@@ -146,7 +146,7 @@ var described = sync.OnceValue(func() description {
 	return d
 })
 
-func TestFiguresOfABroker(t *testing.T) {
+func TestBrokerMetrics(t *testing.T) {
 	u := newUser(t)
 	u.expect("GET /overview", `200 .*"topics":\[\],"groups":\[\]`)
 	u.expect(`POST /topics {"name":"t"}`, "201")
@@ -174,7 +174,7 @@ func TestFiguresOfABroker(t *testing.T) {
 	u.expect("GET /openapi.json", `200 .*"leaseJobs"`)
 }
 
-func TestAClientIsFoundAndCutOff(t *testing.T) {
+func TestClientsAreListedAndDisconnected(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	client := processtest.Connect(t, u.brokers, pulsemq.ClientName("shop"))
@@ -199,7 +199,7 @@ func TestAClientIsFoundAndCutOff(t *testing.T) {
 		`"closed_client":"shop","closed_remote":"`+writer.Address+`","closed_user":"anonymous"`)
 }
 
-func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {
+func TestLosingTheLastConsumerRaisesAnEvent(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	client := processtest.Connect(t, u.brokers)
@@ -210,7 +210,7 @@ func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {
 	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }
 
-func TestAMemberThatNoSampleHasSeenIsAnEventToo(t *testing.T) {
+func TestConsumerThatLeavesBetweenSamplesRaisesAnEvent(t *testing.T) {
 	t.Parallel()
 	u := userOf(t, processtest.Start(t, "admin.sample-interval=1h"))
 	u.expect(`POST /topics {"name":"t"}`, "201")

@@ -51,7 +51,7 @@ func TestAReceiptOutlivesItsToken(t *testing.T) {
 	ops.bearing(issuer.Token("app", time.Hour)).expect(`POST /groups/g/lease {"topic":"t"}`, "403")
 }
 
-func TestTokensThatCannotBeAccepted(t *testing.T) {
+func TestInvalidTokensAreRejected(t *testing.T) {
 	ops, issuer := withIssuer(t)
 	ops.bearing(strings.Repeat("x", 17_000)).expect("GET /session", "401 .*the limit is 16 KiB")
 	issuer.Close()

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
+func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.T) {
 	t.Parallel()
 	c := processtest.StartCluster(t, 3)
 	u := userOf(t, c.Nodes[0])

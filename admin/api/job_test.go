@@ -55,7 +55,7 @@ func TestJobsAreLeasedAndSettled(t *testing.T) {
 	u.expect("DELETE /groups/g", `409 .*GROUP_NOT_EMPTY`)
 }
 
-func TestARequestThatWaitedInVainKeepsNoJobFromOthers(t *testing.T) {
+func TestTimedOutLeaseRequestDoesNotWithholdJobs(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"1h"}}`, "201")
 	u.expect(`POST /groups/g/lease {"topic":"t","max":5,"wait_seconds":1}`, `200 {"items":\[\]}`)
@@ -102,7 +102,7 @@ func (u *user) replay(request, sent string) string {
 	return started.ID
 }
 
-func TestReplayedLettersAreCounted(t *testing.T) {
+func TestReplayedDeadLettersAreCounted(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"dead"}`, "201")
 	u.expect(`POST /topics {"name":"t","settings":{"dead.letter.topic":"dead"}}`, "201")
@@ -157,7 +157,7 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u.expect("GET /dead-letters/dead", `200 {"items":\[\]`)
 }
 
-func TestALeaseLastsAsLongAsTheTopicSays(t *testing.T) {
+func TestLeaseDurationFollowsTheTopicSetting(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"300ms"}}`, "201")
 	u.produce("t", "a")

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-func TestKeysAreCountedAndTheirOddOnesToldApart(t *testing.T) {
+func TestKeysAreCountedAndSpecialKeysAreDistinguished(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","partitions":2}`, "201")
 	u.expect("GET /topics/t/keys", `200 {"topic":"t","items":\[\],"looked":0,`)
@@ -28,7 +28,7 @@ func TestKeysAreCountedAndTheirOddOnesToldApart(t *testing.T) {
 }
 
 // What is stored says nothing of how much there is to read.
-func TestKeysOfCompressedMessagesAreThoseOfTheNewest(t *testing.T) {
+func TestKeySampleOfCompressedBatchesUsesTheNewestMessages(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","partitions":1}`, "201")
 	client := processtest.Connect(t, u.brokers)
@@ -49,7 +49,7 @@ func TestKeysOfCompressedMessagesAreThoseOfTheNewest(t *testing.T) {
 }
 
 // The sample is called directly, since only so its bounds can be made small, and its time long.
-func TestSharesOfKeysAreOfTheSameTimeInEveryPartition(t *testing.T) {
+func TestKeySampleCoversTheSamePeriodInEveryPartition(t *testing.T) {
 	u := newUser(t)
 	client := processtest.Connect(t, u.brokers)
 	producer := must(client.NewProducer())

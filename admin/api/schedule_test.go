@@ -24,7 +24,7 @@ func TestMessagesHaveIDsExpiryPrioritiesAndDelays(t *testing.T) {
 	}
 }
 
-func TestWhatIsScheduledIsListedAndCancelled(t *testing.T) {
+func TestScheduledMessagesAreListedAndCanceled(t *testing.T) {
 	u := newUser(t)
 	const cancel = "POST /topics/t/scheduled/cancel "
 	u.expect(`POST /topics {"name":"t"}`, "201")

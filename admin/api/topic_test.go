@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-func TestTheLifeOfATopic(t *testing.T) {
+func TestTopicLifecycle(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"a","partitions":1,"settings":{"retention.ms":"1h"}}`, "201")
 	u.expect(`POST /topics {"name":"b"}`, "201")
@@ -41,7 +41,7 @@ func TestTheLifeOfATopic(t *testing.T) {
 	u.expect("GET /topics/a", `404 .*"code":"UNKNOWN_TOPIC"`)
 }
 
-func TestMessagesComeBackAsTheyWereSent(t *testing.T) {
+func TestMessagesRoundTripUnchanged(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	for _, content := range []string{`"key":"","value":"é"`, `"value":""`, `"key_base64":"/w=="`,
@@ -64,7 +64,7 @@ func TestMessagesComeBackAsTheyWereSent(t *testing.T) {
 	u.expect(`POST /topics/nothing/messages {"messages":[{}]}`, "404")
 }
 
-func TestASearchMeetsEveryRecordOnceAndSaysHowFarItIs(t *testing.T) {
+func TestSearchScansEveryRecordOnceAndReportsProgress(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t","partitions":3}`, "201")
 	const records = 300
@@ -99,7 +99,7 @@ func TestASearchMeetsEveryRecordOnceAndSaysHowFarItIs(t *testing.T) {
 	}
 }
 
-func TestATailShowsWhatArrivesAndDoesNotHoldUpAStop(t *testing.T) {
+func TestTailStreamsNewMessagesAndDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
 	broker := processtest.Start(t)
 	u := userOf(t, broker)

@@ -20,7 +20,7 @@ func record(c core.AuditConfig, events ...core.AuditEvent) *Log {
 	return l
 }
 
-func TestDenialsAreCountedBehindATornLine(t *testing.T) {
+func TestDenialsAreCountedAfterAPartialLine(t *testing.T) {
 	f := files{audit: core.AuditConfig{Dir: t.TempDir(), FileSize: core.MiB, Files: 2}}
 	if err := os.WriteFile(f.path(1), []byte(`{"ti`), 0o600); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestDenialsAreCountedBehindATornLine(t *testing.T) {
 	}
 }
 
-func TestOldFilesGo(t *testing.T) {
+func TestOldAuditFilesAreDeleted(t *testing.T) {
 	f := files{audit: core.AuditConfig{Dir: t.TempDir(), FileSize: 1, Files: 2}}
 	record(f.audit, make([]core.AuditEvent, 5)...)
 	if numbers, _ := f.numbers(); !slices.Equal(numbers, []int{4, 5}) {

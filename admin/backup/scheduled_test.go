@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-func TestABackupWaitsForWhatIsOnItsWay(t *testing.T) {
+func TestBackupWaitsForScheduledMessagesInTransit(t *testing.T) {
 	due, later := time.UnixMilli(1000), time.UnixMilli(1001)
 	pages := []pulsemq.Scheduled{
 		{TransitFrom: due, Next: later},

@@ -88,7 +88,7 @@ func TestEveryVerifierAndQuotaIsRestored(t *testing.T) {
 	}
 }
 
-func TestARestoreIsRefusedIfTheClusterWouldDropVerifiers(t *testing.T) {
+func TestARestoreIsRejectedIfTheClusterWouldDropVerifiers(t *testing.T) {
 	secret, err := sasl.Verifier("the password of this user", []byte("sixteen bytes..."))
 	if err != nil {
 		t.Fatal(err)

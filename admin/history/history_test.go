@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestCountersBecomeRatesHoweverSamplesFall(t *testing.T) {
+func TestCounterRatesDoNotDependOnSampleTiming(t *testing.T) {
 	s, key := New(func(Key) []Resolution { return Day }), Key{Metric: "a_total"}
 	for _, ms := range []int{700, 2000, 2100, 13_000, 23_500, 9_000_000, 9_000_900} {
 		s.Add(time.Duration(ms)*time.Millisecond, map[Key]float64{key: float64(ms)})
@@ -24,7 +24,7 @@ func TestCountersBecomeRatesHoweverSamplesFall(t *testing.T) {
 	}
 }
 
-func TestAGaugeHasNoValuesFromBeforeItWasThere(t *testing.T) {
+func TestGaugeHasNoValuesBeforeItsFirstSample(t *testing.T) {
 	s, key := New(func(Key) []Resolution { return Hour }), Key{"lag", "billing"}
 	s.Add(time.Minute, nil)
 	s.Add(70*time.Second, map[Key]float64{key: 50})
@@ -62,7 +62,7 @@ func TestMemoryIsBoundedWhileSeriesComeAndGo(t *testing.T) {
 }
 
 // A topic's present rate is of the same seconds as its node's, however long each is kept.
-func TestPresentRatesAgree(t *testing.T) {
+func TestCurrentRatesAreConsistent(t *testing.T) {
 	kept := map[string][]Resolution{"day": Day, "hour": Hour, "minutes": Minutes}
 	s := New(func(key Key) []Resolution { return kept[key.Subject] })
 	for second := 1; second < 60; second++ {
@@ -80,7 +80,7 @@ func TestPresentRatesAgree(t *testing.T) {
 	}
 }
 
-func TestAChartKeepsItsPastWhenItsPartitionsLeave(t *testing.T) {
+func TestChartKeepsItsHistoryWhenPartitionsMove(t *testing.T) {
 	s, key := New(func(Key) []Resolution { return Hour }), Key{"lag", "billing"}
 	s.Add(10*time.Second, map[Key]float64{key: 400})
 	s.Add(20*time.Second, map[Key]float64{key: 400})

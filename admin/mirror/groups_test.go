@@ -32,7 +32,7 @@ func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
 	}
 }
 
-func TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup(t *testing.T) {
+func TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b", "c", "d", "e")

@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-func TestMoment(t *testing.T) {
+func TestParseTime(t *testing.T) {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 	second := time.Unix(1_700_000_000, 0)
 	for text, want := range map[string]time.Time{
@@ -57,7 +57,7 @@ func TestMoment(t *testing.T) {
 	}
 }
 
-func TestPlace(t *testing.T) {
+func TestParsePosition(t *testing.T) {
 	now := time.Now()
 	for text, want := range map[string]pulsemq.Start{
 		"start":                pulsemq.StartEarliest(),

@@ -168,7 +168,7 @@ func TestVerificationAsksAgainAfterARestartInTheSameEpoch(t *testing.T) {
 	}
 }
 
-func TestResumeDoesNotCallTheUnknownUnfenced(t *testing.T) {
+func TestResumeDoesNotReportUnknownStateAsUnfenced(t *testing.T) {
 	s := remoteStatusOf([]report.Remote{{Mode: report.RemoteActive}}, tiered(noLeader, healthy), true)
 	for topic, want := range map[string]string{"t": "topic t partition 0", "": "no controller"} {
 		if _, err := s.resumePlan(topic); err == nil || !strings.Contains(err.Error(), want) {

@@ -27,7 +27,7 @@ func answers(t *testing.T, b []byte) (ids []uint64) {
 }
 
 // Each request gets one response as soon as it is complete, however the network splits it.
-func TestEchoAnswersHoweverBytesArrive(t *testing.T) {
+func TestEchoRespondsToFragmentedRequests(t *testing.T) {
 	var stream []byte
 	var ends []int
 	for i, m := range []proto.Message{
@@ -119,7 +119,7 @@ func TestEchoAllocatesNothingForBatches(t *testing.T) {
 }
 
 // The server's log is valid: every offset appears once and in order, with correct checksums.
-func TestEchoShowsALogToReaders(t *testing.T) {
+func TestEchoServesALogToConsumers(t *testing.T) {
 	// five batches each
 	e, err := StartEcho(EchoSpec{Address: "127.0.0.1:0", Loops: 1, Partitions: 3, Records: 4500})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestUsageOfAProcess(t *testing.T) {
+func TestProcessResourceUsage(t *testing.T) {
 	u, err := parseStat([]byte("42 (a) b) c) S 1 2 3 4 5 6 7 8 9 10 250 50 0 0 20 0 9 0 100 123456 1000 18446744073709551615 1\n"))
 	if err != nil || u.CPU != 3*time.Second || u.Resident != 1000*int64(os.Getpagesize()) {
 		t.Errorf("%+v, %v", u, err)
@@ -27,7 +27,7 @@ func TestUsageOfAProcess(t *testing.T) {
 	}
 }
 
-func TestSettingsOfABroker(t *testing.T) {
+func TestReadBrokerSettings(t *testing.T) {
 	answers := map[string]string{"/config": `{"broker.shards":"2"}`}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if answers[r.URL.Path] == "" {
@@ -48,7 +48,7 @@ func TestSettingsOfABroker(t *testing.T) {
 	}
 }
 
-func TestPageIsSummedByName(t *testing.T) {
+func TestMetricsAreSummedByName(t *testing.T) {
 	page, err := ParsePage(strings.NewReader("# HELP a text\n# TYPE a counter\na{shard=\"0\"} 1.5\na{shard=\"1 2\"} 2\nprocess_cpu_seconds_total 1.25\nprocess_resident_memory_bytes 4096\n"))
 	if err != nil || page["a"] != 3.5 ||
 		page.Usage() != (Usage{CPU: 1250 * time.Millisecond, Resident: 4096}) {
@@ -59,7 +59,7 @@ func TestPageIsSummedByName(t *testing.T) {
 	}
 }
 
-func TestRoomOfAFolder(t *testing.T) {
+func TestFreeSpaceOfADirectory(t *testing.T) {
 	if n, err := FreeBytes(t.TempDir()); err != nil || n == 0 {
 		t.Errorf("%d bytes, %v", n, err)
 	}
@@ -68,7 +68,7 @@ func TestRoomOfAFolder(t *testing.T) {
 	}
 }
 
-func TestStolenIsTheEighth(t *testing.T) {
+func TestStealTimeIsTheEighthField(t *testing.T) {
 	if d, err := parseStolen([]byte("cpu  1 2 3 4 5 6 7 250 9 10\ncpu0 1 1 1 1 1 1 1 1 1 1\n")); err != nil ||
 		d != 2500*time.Millisecond {
 		t.Errorf("%v, %v", d, err)

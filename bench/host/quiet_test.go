@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestQuietEnds(t *testing.T) {
+func TestWaitForIdleDiskEnds(t *testing.T) {
 	if err := Quiet(t.Context(), t.TempDir()); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/payload"
 )
 
-func TestWhatWasNotDeliveredIsFound(t *testing.T) {
+func TestUndeliveredRecordsAreDetected(t *testing.T) {
 	d := NewDeliveries([]int64{10, 0, 0})
 	for _, at := range []Place{{0, 14}, {0, 10}, {0, 11}, {1, 3}, {2, 0}} {
 		if !d.Knows(at) || !d.Deliver(at) {
@@ -29,7 +29,7 @@ func TestWhatWasNotDeliveredIsFound(t *testing.T) {
 	}
 }
 
-func TestOrderIsLeftToThoseThatHaveOne(t *testing.T) {
+func TestOrderIsCheckedOnlyWhereItIsGuaranteed(t *testing.T) {
 	for _, unordered := range []bool{false, true} {
 		l, survey := New(Shape{Run: 1, Producers: 1, Partitions: 1, RecordsPerMark: 1,
 			Unordered: unordered}), NewSurvey()

@@ -114,7 +114,7 @@ func TestEveryFaultIsFound(t *testing.T) {
 }
 
 // A rejected batch may or may not be in the log. A batch sent without an acknowledgment must be.
-func TestUnacknowledgedMayBeThereOrNot(t *testing.T) {
+func TestUnacknowledgedRecordsMayBePresentOrAbsent(t *testing.T) {
 	l := newLog(1)
 	s := l.ledger.Stream(0)
 	for range 4 {
@@ -136,7 +136,7 @@ func TestUnacknowledgedMayBeThereOrNot(t *testing.T) {
 }
 
 // The result is the same whether a batch is read before or after its acknowledgment.
-func TestOrderOfAckAndFindDoesNotMatter(t *testing.T) {
+func TestAckAndReadMayArriveInEitherOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLog(2)
 		type event struct {

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/payload"
 )
 
-func TestSurveyFindsWhatCanBeFound(t *testing.T) {
+func TestSurveyDetectsLossAndCorruption(t *testing.T) {
 	v := NewSurvey()
 	find := func(run payload.Run, counter uint64, partition uint32) {
 		v.Find(payload.Mark{Run: run, Records: 10, Counter: counter}, Place{Partition: partition})

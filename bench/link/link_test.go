@@ -65,7 +65,7 @@ func (p *peer) hello(magic uint32, commands []proto.CommandInfo) {
 	p.send(h.RequestID, answer)
 }
 
-func TestWhatIsNoBrokerIsRefused(t *testing.T) {
+func TestServerThatIsNotABrokerIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		magic    uint32
 		commands []proto.CommandInfo
@@ -82,7 +82,7 @@ func TestWhatIsNoBrokerIsRefused(t *testing.T) {
 	}
 }
 
-func TestSilenceEndsWithTheContext(t *testing.T) {
+func TestWaitForASilentServerEndsWithTheContext(t *testing.T) {
 	l, p := open(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
@@ -93,7 +93,7 @@ func TestSilenceEndsWithTheContext(t *testing.T) {
 	}
 }
 
-func TestRefusalIsTheBrokersOwn(t *testing.T) {
+func TestRejectionCarriesTheBrokersError(t *testing.T) {
 	l, p := open(t)
 	go func() {
 		h, _ := p.receive()
@@ -108,7 +108,7 @@ func TestRefusalIsTheBrokersOwn(t *testing.T) {
 
 // Frames come in pieces of any size, larger than the buffer or several at once, with PINGs and
 // windows between them.
-func TestFramesComeInPieces(t *testing.T) {
+func TestFragmentedFramesAreReassembled(t *testing.T) {
 	for _, piece := range []int{1, 7, 1000, 1 << 20} {
 		l, p := open(t)
 		large := bytes.Repeat([]byte("0123456789"), 30_000)
@@ -163,7 +163,7 @@ func TestFramesComeInPieces(t *testing.T) {
 	}
 }
 
-func TestErrorOfTheConnectionEndsIt(t *testing.T) {
+func TestConnectionErrorClosesTheLink(t *testing.T) {
 	l, p := open(t)
 	go p.send(0, &proto.Error{Code: proto.CodeShuttingDown})
 	if err := l.Fill(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAllowanceIsDueWhenItShouldHaveBeenRead(t *testing.T) {
+func TestReadAllowanceFollowsTheTargetRate(t *testing.T) {
 	tally := NewTally()
 	flat := NewAllowance(5, 0)
 	if due := flat.Due(77, tally, 3); due != 77 {

@@ -9,7 +9,7 @@ import (
 )
 
 // A retried FETCH keeps the due time of its first attempt.
-func TestRefusedFetchCountsFromTheFirstTry(t *testing.T) {
+func TestRejectedFetchLatencyCountsFromTheFirstAttempt(t *testing.T) {
 	b := newBench(t, 1, 0)
 	f := NewFetcher(FetcherSpec{Connection: b.spec.Connection, Cursors: []*Cursor{{End: 10}},
 		InFlight: 1})

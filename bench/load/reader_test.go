@@ -41,7 +41,7 @@ func newReaderRun(t *testing.T, codec proto.Codec) (*Reader, *ledger.Ledger, []p
 		l, 6)
 }
 
-func TestReaderFindsWhatIsWrong(t *testing.T) {
+func TestReaderDetectsIncorrectRecords(t *testing.T) {
 	flip := func(batch proto.Batch, at int) proto.Batch {
 		batch = bytes.Clone(batch)
 		batch[at] ^= 1
@@ -109,7 +109,7 @@ func TestReaderBeginsInsideABatch(t *testing.T) {
 }
 
 // Records with their own marks, as the Go SDK sends them, mixed with another client's records.
-func TestReaderKnowsRecordsOneByOne(t *testing.T) {
+func TestReaderVerifiesIndividualRecords(t *testing.T) {
 	l := ledger.New(ledger.Shape{Run: 3, Producers: 1, Partitions: 1, RecordsPerMark: 1})
 	value := payload.NewValue(80, 0)
 	r := &Reader{Account: l, Filler: bytes.Clone(value[payload.MarkBytes:])}

@@ -8,7 +8,7 @@ import (
 )
 
 // Together, the connections offer the requested rate evenly, and each request has a fixed due time.
-func TestSchedulesOfAllConnectionsMakeTheRate(t *testing.T) {
+func TestConnectionsTogetherOfferTheTargetRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		connections := rapid.IntRange(1, 20).Draw(t, "connections")
 		records := rapid.IntRange(1, 1000).Draw(t, "records")
@@ -39,7 +39,7 @@ func TestSchedulesOfAllConnectionsMakeTheRate(t *testing.T) {
 }
 
 // Sleeping until Wake misses no request, and causes no needless wakeup.
-func TestWakeIsWhenSomethingBecomesDue(t *testing.T) {
+func TestWakeTimeIsTheNextDueRequest(t *testing.T) {
 	s := NewPace(100, time.Second, 1000, 1, 4).Schedule(2) // every 4 ms from 2 ms on
 	now, due := int64(0), 0
 	for {

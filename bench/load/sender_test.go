@@ -149,7 +149,7 @@ func TestSenderThatStartsAfterTheEndSendsOneRequest(t *testing.T) {
 }
 
 // Requests that could not be sent before the end count as delayed too.
-func TestWhatWasNeverSentCounts(t *testing.T) {
+func TestUnsentRequestsCountAsDelayed(t *testing.T) {
 	b := newBench(t, 1, 1000)
 	b.sendDue(t)
 	b.now = int64(2 * time.Second) // the schedule ended after one
@@ -173,7 +173,7 @@ func TestWhatWasNeverSentCounts(t *testing.T) {
 	}
 }
 
-func TestFlatOutKeepsAsMuchInFlightAsAllowed(t *testing.T) {
+func TestFullSpeedKeepsTheMaximumInFlight(t *testing.T) {
 	b := newBench(t, 7, 0)
 	for range 3 {
 		b.sendDue(t)
@@ -194,7 +194,7 @@ func TestFlatOutKeepsAsMuchInFlightAsAllowed(t *testing.T) {
 }
 
 // A retriable error causes a pause. The batch's counter is never reused.
-func TestRefusedBatchIsReplaced(t *testing.T) {
+func TestRejectedBatchIsReplaced(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.spec.Budget = NewBudget(2)
 	b.sendDue(t)
@@ -250,7 +250,7 @@ func TestLatencyCountsFromTheFirstTry(t *testing.T) {
 }
 
 // A request that is rejected until the end counts as delayed too.
-func TestWhatWasRefusedToTheEndCounts(t *testing.T) {
+func TestRequestsRejectedUntilTheEndAreCounted(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.sendDue(t)
 	b.answerSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded})
@@ -264,7 +264,7 @@ func TestWhatWasRefusedToTheEndCounts(t *testing.T) {
 }
 
 // A run with a record limit must end even if the broker rejects everything.
-func TestNothingButRefusalsEndsTheRun(t *testing.T) {
+func TestRunEndsIfEveryRequestIsRejected(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.spec.Schedule = NewPace(0, 0, 0, 10, 1).Schedule(0)
 	for range 3 {
@@ -283,7 +283,7 @@ func TestNothingButRefusalsEndsTheRun(t *testing.T) {
 	}
 }
 
-func TestRefusalThatStaysEndsTheRun(t *testing.T) {
+func TestPersistentRejectionEndsTheRun(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.sendDue(t)
 	frame := proto.AppendFrame(nil, 1<<slotBits,
@@ -296,7 +296,7 @@ func TestRefusalThatStaysEndsTheRun(t *testing.T) {
 }
 
 // A request that does not fit in the broker's window waits for a response, or is sent alone.
-func TestWindowIsHonoured(t *testing.T) {
+func TestWindowIsHonored(t *testing.T) {
 	b := newBench(t, 100, 0)
 	b.push(t, proto.ServerIDBit|1, &proto.CreditPush{WindowBytes: uint64(3*b.payload + 1),
 		WindowRequests: 50})

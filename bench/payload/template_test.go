@@ -114,7 +114,7 @@ func TestIncompressibleStaysUncompressed(t *testing.T) {
 	}
 }
 
-func TestRecordsWithoutRoomForAMarkAreRefused(t *testing.T) {
+func TestRecordsWithoutRoomForAMarkAreRejected(t *testing.T) {
 	if _, err := NewTemplate(Spec{Records: 1, RecordBytes: MarkBytes - 1}); err == nil {
 		t.Error("a record that cannot carry a mark was taken")
 	}

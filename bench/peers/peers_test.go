@@ -110,7 +110,7 @@ func TestZeroBaselineHasNoRatio(t *testing.T) {
 	}
 }
 
-func TestLowDiskSpaceEndsATurn(t *testing.T) {
+func TestLowDiskSpaceEndsATrial(t *testing.T) {
 	addPeer(t, "endless", func(ctx context.Context, _ *turn) (outcome, error) {
 		<-ctx.Done()
 		return outcome{}, errors.New("killed")
@@ -143,7 +143,7 @@ func TestMessageMissingFromJetStreamIsFound(t *testing.T) {
 }
 
 // This is an end-to-end run like make bench-peers. Kafka takes part if KAFKA_CLIENTS names its directory.
-func TestEveryPeerTakesPart(t *testing.T) {
+func TestEveryPeerDriverRuns(t *testing.T) {
 	programs, out, clients := processtest.Programs(t), t.TempDir(), os.Getenv("KAFKA_CLIENTS")
 	chosen, rows := "batches,one-2:sync,burst:none,clients:batch,singles:echo+nats+nats-always", 8
 	if clients != "" {

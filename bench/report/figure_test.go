@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestFigureIsAMedianHeldAgainstAFloor(t *testing.T) {
+func TestMedianIsComparedWithTheTarget(t *testing.T) {
 	for _, c := range []struct {
 		values           []float64
 		floor            *Bound
@@ -29,7 +29,7 @@ func TestFigureIsAMedianHeldAgainstAFloor(t *testing.T) {
 	}
 }
 
-func TestComparisonIsWrittenThreeWays(t *testing.T) {
+func TestComparisonIsWrittenInThreeFormats(t *testing.T) {
 	c := NewComparison("A table", 3, 6*time.Second,
 		Environment{CPUModel: "a processor", Cores: 2, Kernel: "Linux 6", FileSystem: "ext4",
 			Command: "pulsebench table"})
@@ -79,7 +79,7 @@ func TestComparisonIsWrittenThreeWays(t *testing.T) {
 	}
 }
 
-func TestStepsAreJudged(t *testing.T) {
+func TestSweepStepsAreEvaluated(t *testing.T) {
 	result := func(records int64, seconds, p99 float64) *Result {
 		return &Result{Records: records, Seconds: seconds, Latency: &Latency{P99: p99}}
 	}

@@ -2,7 +2,7 @@ package report
 
 import "testing"
 
-func TestMountOfFolder(t *testing.T) {
+func TestMountPointOfADirectory(t *testing.T) {
 	mounts := []byte(`22 1 254:0 / / rw,relatime - ext4 /dev/vda rw
 30 22 0:26 / /tmp rw - tmpfs tmpfs rw
 31 22 254:16 / /mnt/my\040disk rw shared:1 - xfs /dev/vdb rw

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func TestPercentilesAreThoseOfTheValues(t *testing.T) {
+func TestPercentilesMatchTheSamples(t *testing.T) {
 	h := hdrhistogram.New(1, 600_000_000, 3)
 	for i := range int64(100_000) {
 		if err := h.RecordValue(i + 1); err != nil { // 1 µs to 100 ms, evenly
@@ -76,7 +76,7 @@ func TestJSONKeepsItsContract(t *testing.T) {
 	}
 }
 
-func TestTableNamesWhatFiguresDependOn(t *testing.T) {
+func TestTableListsTheBenchmarkConditions(t *testing.T) {
 	r := Result{
 		Latency: &Latency{P50: 1.2345, P9999: 123.456, Count: 1}, Errors: 7,
 		ErrorsByCode: map[string]int64{"OVERLOADED": 7}, Unsent: 3,
@@ -104,7 +104,7 @@ func TestTableNamesWhatFiguresDependOn(t *testing.T) {
 	}
 }
 
-func TestCommandIsOneThatAShellTakesBack(t *testing.T) {
+func TestPrintedCommandIsQuotedForTheShell(t *testing.T) {
 	got := CommandLine([]string{"bin/pulsebench", "produce", "--topic", "it's", "--json", "",
 		"--brokers", "a:1,b:2", "$HOME"})
 	if want := `bin/pulsebench produce --topic 'it'\''s' --json '' --brokers a:1,b:2 '$HOME'`; got != want {
@@ -112,7 +112,7 @@ func TestCommandIsOneThatAShellTakesBack(t *testing.T) {
 	}
 }
 
-func TestNumbersForPeople(t *testing.T) {
+func TestHumanReadableNumbers(t *testing.T) {
 	for n, want := range map[int64]string{0: "0", 999: "999", 1000: "1,000", -1234567: "-1,234,567",
 		-999: "-999"} {
 		if got := Grouped(n); got != want {

@@ -18,7 +18,7 @@ func records(offsets ...int64) (some []pulsemq.Record) {
 
 // When a partition moves, the new member must continue where the old one stopped. Skipped records
 // count as lost, and repeated ones as duplicates.
-func TestOffsetsLeftOutAndReadAgainAreCounted(t *testing.T) {
+func TestSkippedAndRereadOffsetsAreCounted(t *testing.T) {
 	survey := ledger.NewSurvey()
 	c := &Consumers{members: members{spec: ConsumersSpec{Account: survey}, records: 9}, places: make([]place, 1)}
 	one, other := &member{tally: load.NewTally()}, &member{tally: load.NewTally()}

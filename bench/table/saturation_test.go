@@ -55,7 +55,7 @@ func TestSearchEnds(t *testing.T) {
 	}
 }
 
-func TestShorterTriesAreConfirmed(t *testing.T) {
+func TestShortTrialsAreConfirmed(t *testing.T) {
 	var tried []float64
 	try := func(rate float64) (bool, error) { tried = append(tried, rate); return rate <= 900, nil }
 	if got, err := confirmRate(1000, 0.1, 5, try); err != nil || got > 900 || got < 900/1.1 ||

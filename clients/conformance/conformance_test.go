@@ -20,7 +20,7 @@ func TestGoClientConforms(t *testing.T) {
 	}
 }
 
-func TestPageIsFresh(t *testing.T) {
+func TestConformancePageIsUpToDate(t *testing.T) {
 	want, err := page()
 	if err != nil {
 		t.Fatal(err)

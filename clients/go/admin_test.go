@@ -19,7 +19,7 @@ func faultOnce(once *atomic.Bool) func(proto.Message) fakebroker.Fault {
 	}
 }
 
-func TestTopicLife(t *testing.T) {
+func TestTopicLifecycle(t *testing.T) {
 	c := fake(t, 3)
 	client := connect(t, c)
 	a := client.Admin()
@@ -116,7 +116,7 @@ func TestAddedPartitionIsKnown(t *testing.T) {
 	}
 }
 
-func TestTopicsComeInPages(t *testing.T) {
+func TestTopicListIsPaginated(t *testing.T) {
 	c := fake(t, 1)
 	for i := range 95 {
 		c.Create(fmt.Sprintf("t%02d", i), 1)

@@ -26,9 +26,9 @@ func (c *hurtConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// FuzzAnswers hurts one place of everything that a broker says to a client that produces and
+// FuzzResponses hurts one place of everything that a broker says to a client that produces and
 // consumes: nothing panics, every call ends in time, and what is delivered is what was sent.
-func FuzzAnswers(f *testing.F) {
+func FuzzResponses(f *testing.F) {
 	for at := uint32(0); at < 2000; at += 97 {
 		f.Add(at, []byte{0xff})
 		f.Add(at, []byte{0, 0, 0, 0})

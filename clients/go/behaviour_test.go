@@ -93,7 +93,7 @@ func refuse(c *fakebroker.Cluster, command proto.Command, refusals ...*proto.Err
 	})
 }
 
-func TestBehaviourProduce(t *testing.T) {
+func TestBehaviorProduce(t *testing.T) {
 	table := refusals(t, 0, "retry", "retry, maybe stored", "look up the topic", "retry 3 times",
 		"split the batch", "fail invalid records", "renumber", "renumber if not stored", "succeed",
 		"fail and get a new ID", "fail")
@@ -157,7 +157,7 @@ func TestBehaviourProduce(t *testing.T) {
 	}
 }
 
-func TestBehaviourRead(t *testing.T) {
+func TestBehaviorRead(t *testing.T) {
 	table := refusals(t, 1, "retry", "look up the topic", "reset", "rewind", "stop or skip",
 		"stop")
 	for mode, command := range map[ConsumerModeKind]proto.Command{
@@ -195,7 +195,7 @@ func TestBehaviourRead(t *testing.T) {
 	}
 }
 
-func TestBehaviourGroup(t *testing.T) {
+func TestBehaviorGroup(t *testing.T) {
 	for action, codes := range refusals(t, 2, "retry", "rejoin", "stop") {
 		for _, code := range codes {
 			is := "stop"
@@ -240,7 +240,7 @@ func TestBehaviourGroup(t *testing.T) {
 	}
 }
 
-func TestBehaviourQueue(t *testing.T) {
+func TestBehaviorQueue(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 100)
@@ -282,7 +282,7 @@ func TestBehaviourQueue(t *testing.T) {
 }
 
 // The page's defaults are this client's.
-func TestBehaviourDefaults(t *testing.T) {
+func TestBehaviorDefaults(t *testing.T) {
 	client, p, k := clientConfigDefault(), producerConfigDefault(), consumerConfigDefault()
 	g, q := groupConfigDefault(), queueConfigDefault()
 	is := map[string]any{

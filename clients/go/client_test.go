@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func TestConnectSaysWhyNot(t *testing.T) {
+func TestConnectExplainsFailures(t *testing.T) {
 	c := fake(t, 1)
 	c.Node(1).Stop()
 	ctx, begun := newExpiring(t), time.Now()
@@ -183,9 +183,9 @@ func TestVersionsDoNotOverlap(t *testing.T) {
 	}
 }
 
-// TestWindowIsKept gives room for two requests, then for less than a batch takes, which lets one at
+// TestFlowControlWindowIsRespected gives room for two requests, then for less than a batch takes, which lets one at
 // a time pass, then for none, then for all.
-func TestWindowIsKept(t *testing.T) {
+func TestFlowControlWindowIsRespected(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 8)
 	c.WindowRequests = 2
@@ -314,7 +314,7 @@ func TestOnConnection(t *testing.T) {
 	}
 }
 
-func TestLateAnswerEndsConnection(t *testing.T) {
+func TestLateResponseClosesTheConnection(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	client := connect(t, c, ClientRequestTimeout(50*time.Millisecond))

@@ -68,7 +68,7 @@ func read(t *testing.T, k *Consumer, n int) (got []string, told []error) {
 	return got, told
 }
 
-func TestConsumeExactly(t *testing.T) {
+func TestConsumeDeliversEveryRecordOnce(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		for _, codec := range []Compression{CompressionNone, CompressionGzip, CompressionSnappy,
 			CompressionLZ4, CompressionZstd} {
@@ -117,7 +117,7 @@ func TestConsumeExactly(t *testing.T) {
 	})
 }
 
-func TestStartsWhereTold(t *testing.T) {
+func TestConsumerStartsAtTheRequestedPosition(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		c := fake(t, 1)
 		c.Create("t", 1)
@@ -403,7 +403,7 @@ func TestCorruptRecord(t *testing.T) {
 
 // A leader epoch may begin inside a range that is skipped. The epoch of the last record that was
 // read is then not that of the record before the next offset, and the log was not truncated.
-func TestSkippedRangeHoldsTheStartOfAnEpoch(t *testing.T) {
+func TestEpochStartsInsideASkippedRange(t *testing.T) {
 	for name, damage := range map[string]func(*fakebroker.Log){
 		"found by the broker": func(l *fakebroker.Log) {
 			l.Damage = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
@@ -428,8 +428,8 @@ func TestSkippedRangeHoldsTheStartOfAnEpoch(t *testing.T) {
 	}
 }
 
-// TestBitFlipOnTheWay wants flipped bits asked for again, and reported when they stay.
-func TestBitFlipOnTheWay(t *testing.T) {
+// TestBitFlipInTransit wants flipped bits asked for again, and reported when they stay.
+func TestBitFlipInTransit(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		c := fake(t, 1)
 		c.Create("t", 1)
@@ -507,7 +507,7 @@ func TestStopAtEnd(t *testing.T) {
 }
 
 // A start behind the end is out of range, not an empty log.
-func TestStopAtEndFromBehindTheEnd(t *testing.T) {
+func TestStopAtEndFromBeyondTheEnd(t *testing.T) {
 	for policy, want := range map[ConsumerResetPolicy]int{ConsumerResetError: 0,
 		ConsumerResetEarliest: 2, ConsumerResetLatest: 0} {
 		eachMode(t, func(t *testing.T, mode ConsumerOption) {
@@ -705,9 +705,9 @@ func TestOldRecordsFirst(t *testing.T) {
 	}
 }
 
-// TestTurnsAreInOrder has a thousand partitions share a buffer that holds a few requests: each is
+// TestPartitionsAreFetchedRoundRobin has a thousand partitions share a buffer that holds a few requests: each is
 // asked before any is asked for the third time.
-func TestTurnsAreInOrder(t *testing.T) {
+func TestPartitionsAreFetchedRoundRobin(t *testing.T) {
 	const partitions = 1000
 	c := fake(t, 1)
 	c.Create("t", partitions)
@@ -774,7 +774,7 @@ func TestPollEndsWithCloseAndContext(t *testing.T) {
 	})
 }
 
-func TestAssignRefuses(t *testing.T) {
+func TestAssignRejectsInvalidInput(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 2)
 	k := consumer(t, connect(t, c))

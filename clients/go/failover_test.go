@@ -61,7 +61,7 @@ func TestCallsWaitForTheNextLeader(t *testing.T) {
 }
 
 // Neither keepalive nor request timeout would end the connection within the test's time.
-func TestSilentLeaderIsLeft(t *testing.T) {
+func TestClientAbandonsAnUnresponsiveLeader(t *testing.T) {
 	c := replicatedFake(t)
 	p := producer(t, connect(t, c, ClientKeepalive(8*time.Second)))
 	if err := sendToPartition(t, p, 0); err != nil {

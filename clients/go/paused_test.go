@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestPausedDoNotStarve pauses each partition with its first records, as a program does whose
+// TestPausedPartitionsDoNotStarveOthers pauses each partition with its first records, as a program does whose
 // workers are busy: what was read ahead of them fills the buffer several times over.
-func TestPausedDoNotStarve(t *testing.T) {
+func TestPausedPartitionsDoNotStarveOthers(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		const partitions, each = 20, 50
 		c := fake(t, 1)

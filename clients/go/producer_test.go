@@ -228,9 +228,9 @@ func testDeliveryTimeout(t *testing.T, slack time.Duration) {
 	}
 }
 
-// TestGoesOnAfterTimeout checks that a batch that was given up leaves nothing behind that keeps
+// TestProducerContinuesAfterATimeout checks that a batch that was given up leaves nothing behind that keeps
 // others from being stored once and in order, whatever becomes of a try that is still on its way.
-func TestGoesOnAfterTimeout(t *testing.T) {
+func TestProducerContinuesAfterATimeout(t *testing.T) {
 	refused := fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded}}
 	for name, test := range map[string]struct {
 		held  bool // until the producer has given up
@@ -322,8 +322,8 @@ func TestUnknownProducer(t *testing.T) {
 	}
 }
 
-// TestRefusedBatchFailsAlone has the second of five batches in flight refused for good.
-func TestRefusedBatchFailsAlone(t *testing.T) {
+// TestRejectedBatchFailsAlone has the second of five batches in flight refused for good.
+func TestRejectedBatchFailsAlone(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	var n atomic.Int32
@@ -589,8 +589,8 @@ func TestEveryCloseWaits(t *testing.T) {
 	}
 }
 
-// TestLargeMessageGetsRoom has small messages take whatever room comes back.
-func TestLargeMessageGetsRoom(t *testing.T) {
+// TestLargeMessageGetsBufferSpace has small messages take whatever room comes back.
+func TestLargeMessageGetsBufferSpace(t *testing.T) {
 	b := newBuffer(&producerConfig{bufferBytes: 100, bufferMessages: 100, bufferBlock: true})
 	take := func(bytes int64) chan error {
 		taken := make(chan error, 1)
@@ -658,8 +658,8 @@ func TestLargeMessageGetsRoom(t *testing.T) {
 	}
 }
 
-// TestSendAgainAsRead sends a dead letter as it was read: what the broker wrote stays behind.
-func TestSendAgainAsRead(t *testing.T) {
+// TestResentDeadLetterDropsBrokerHeaders sends a dead letter as it was read: what the broker wrote stays behind.
+func TestResentDeadLetterDropsBrokerHeaders(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	p := producer(t, connect(t, c))
@@ -681,7 +681,7 @@ func TestSendAgainAsRead(t *testing.T) {
 }
 
 // A message that Close gives up on says what kept it, as one does whose time is up.
-func TestCloseSaysWhatKeptTheMessage(t *testing.T) {
+func TestCloseReportsWhyAMessageWasNotSent(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	var refused atomic.Int32
@@ -768,7 +768,7 @@ func TestForgottenTopicIsFoundAgain(t *testing.T) {
 
 // The metadata may tell of a namesake before the broker's refusal of the old topic's id comes: the
 // topic is not unknown then.
-func TestNamesakeIsKnownBeforeTheRefusal(t *testing.T) {
+func TestRecreatedTopicIsKnownBeforeTheRejection(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	client := connect(t, c)
@@ -831,7 +831,7 @@ func TestLeaderMoves(t *testing.T) {
 	}
 }
 
-func TestRefusedBeforeSending(t *testing.T) {
+func TestRejectedBeforeSending(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 2)
 	p := producer(t, connect(t, c))
@@ -897,7 +897,7 @@ func TestFlushWaitsForCallbacks(t *testing.T) {
 	}
 }
 
-func TestProducerOptionFaultsAllAtOnce(t *testing.T) {
+func TestAllInvalidProducerOptionsAreReportedAtOnce(t *testing.T) {
 	c := fake(t, 1)
 	_, err := connect(t, c).NewProducer(ProducerInFlight(6), ProducerBatchBytes(0),
 		ProducerLinger(-1), ProducerCompression(9))
@@ -909,9 +909,9 @@ func TestProducerOptionFaultsAllAtOnce(t *testing.T) {
 	}
 }
 
-// TestRefusalsKeepTheProducerID has a batch refused whose followers are then out of step: they are
+// TestRejectionsKeepTheProducerID has a batch refused whose followers are then out of step: they are
 // sent again as they were, under the id they had.
-func TestRefusalsKeepTheProducerID(t *testing.T) {
+func TestRejectionsKeepTheProducerID(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	var n atomic.Int32
@@ -937,10 +937,10 @@ func TestRefusalsKeepTheProducerID(t *testing.T) {
 	}
 }
 
-// TestBrokerStillRemembers has a batch stored and answered with TIMED_OUT, and its retries refused
+// TestRetriedBatchStaysInTheBrokersDeduplicationWindow has a batch stored and answered with TIMED_OUT, and its retries refused
 // while others could be sent: were they, the broker would no longer remember where the first one
 // lies.
-func TestBrokerStillRemembers(t *testing.T) {
+func TestRetriedBatchStaysInTheBrokersDeduplicationWindow(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	var tries atomic.Int32

@@ -38,7 +38,7 @@ func next[T any](t *testing.T, from <-chan T) (v T) {
 
 // A time that the broker does not allow fails by itself: it neither settles its message nor reaches
 // those beside it.
-func TestQueueDelayOutsideFailsAlone(t *testing.T) {
+func TestQueueDelayOutOfRangeFailsAlone(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 3)
@@ -77,7 +77,7 @@ func TestQueueDelayOutsideFailsAlone(t *testing.T) {
 
 // A handler's back-off that grows beyond the limit is the limit, and a Nack that was not sent is no
 // acknowledgement.
-func TestQueueHandlerDelayOutside(t *testing.T) {
+func TestQueueHandlerDelayOutOfRange(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 3)
@@ -120,7 +120,7 @@ func TestQueueHandlerDelayOutside(t *testing.T) {
 
 // A broker that refuses a request because of one range gets the ranges one by one: what is good
 // takes effect.
-func TestQueueRefusedRangeFailsAlone(t *testing.T) {
+func TestQueueRejectedRangeFailsAlone(t *testing.T) {
 	for _, code := range []proto.Code{proto.CodeInvalidTimeout, proto.CodeInvalidRequest} {
 		t.Run(code.String(), func(t *testing.T) {
 			c := fake(t, 1)

@@ -56,7 +56,7 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 }
 
 // A partition that is taken off before the broker was asked for it leaves nothing to wait for.
-func TestQueueTakenOffBeforeItResumes(t *testing.T) {
+func TestQueuePartitionRemovedBeforeItResumes(t *testing.T) {
 	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
 	part := &queuePart{partitionBase: partitionBase{topic: "jobs", id: [16]byte{1}}}
 	q.setAdrift(part.topicPartition(), &QueueOutcome{consumer: q})

@@ -73,7 +73,7 @@ func (c *counts) total() (messages, deliveries int) {
 
 // Members share partitions, each message goes to one of them, and acknowledgements are sent
 // together.
-func TestQueueMembersShareMessages(t *testing.T) {
+func TestQueueWorkersShareMessages(t *testing.T) {
 	c := fake(t, 2)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 3, 300)
@@ -273,7 +273,7 @@ func TestQueueHoldsNoMoreThanItsCredit(t *testing.T) {
 }
 
 // A lease is kept up while its message is worked on, and what waits here for long is given back.
-func TestQueueExtends(t *testing.T) {
+func TestQueueExtendsLeases(t *testing.T) {
 	c := fake(t, 1)
 	c.LeaseGrace = time.Hour // TestQueueExtendsHalfwayThroughTheLease checks the timing
 	client := connect(t, c)
@@ -348,7 +348,7 @@ func TestQueueRenewalKeepsTheJobsAckTimeout(t *testing.T) {
 }
 
 // An extension that has not left yet is not sent any more once its message has an outcome.
-func TestQueueOutcomeOutdoesExtension(t *testing.T) {
+func TestQueueOutcomeCancelsAPendingExtension(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 2)
@@ -454,7 +454,7 @@ func TestQueueAtMostOnce(t *testing.T) {
 
 // At most once, and none is lost by a Close: what nobody was handed is not acknowledged, and goes
 // to others.
-func TestQueueAtMostOnceGivesBack(t *testing.T) {
+func TestQueueAtMostOnceReleasesUndeliveredJobs(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 10)
@@ -548,7 +548,7 @@ func TestQueueMemberRemoved(t *testing.T) {
 }
 
 // Another process under the same instance ends this one.
-func TestQueueInstanceTaken(t *testing.T) {
+func TestQueueWorkerIsFencedByADuplicateInstance(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 1)

@@ -119,7 +119,7 @@ func TestRealBrokerDeduplicates(t *testing.T) {
 	}
 }
 
-func TestRealBrokerDuplicatesMeetWhoeverSendsThem(t *testing.T) {
+func TestRealBrokerDeduplicatesAcrossProducers(t *testing.T) {
 	s := newAttributeSite(t, 1, map[string]string{"dedup.window.ms": "1h"})
 	const age = 20 * time.Millisecond
 	client, err := pulsemq.Connect(within(t), s.broker.Clients, pulsemq.ClientMetadataAge(age))

@@ -36,10 +36,10 @@ func upTo(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// TestSystemBrokerGone is an application that waits two seconds and no longer: a topic that does not
+// TestSystemBrokerIsUnreachable is an application that waits two seconds and no longer: a topic that does not
 // exist, a broker that hangs, one that is down. Each call comes back in time with an error, the
 // buffer stays bounded, and Close reports every send once.
-func TestSystemBrokerGone(t *testing.T) {
+func TestSystemBrokerIsUnreachable(t *testing.T) {
 	for name, c := range map[string]struct {
 		breakIt func(*processtest.Node)
 		topic   string

@@ -14,9 +14,9 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// TestRealBrokerGroupBeginsAsAssigned seeks and pauses partitions in the callback that tells of
+// TestRealBrokerGroupSeeksAndPausesInTheAssignCallback seeks and pauses partitions in the callback that tells of
 // them: it holds before the first record.
-func TestRealBrokerGroupBeginsAsAssigned(t *testing.T) {
+func TestRealBrokerGroupSeeksAndPausesInTheAssignCallback(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 2, 20)
@@ -60,10 +60,10 @@ func TestRealBrokerGroupBeginsAsAssigned(t *testing.T) {
 	}
 }
 
-// TestRealBrokerGroupLatestGrows has a group that begins at the latest record get partitions and
+// TestRealBrokerGroupAtLatestReadsAddedPartitions has a group that begins at the latest record get partitions and
 // topics while it reads: everything that is sent there comes, also what is sent before the group
 // has heard of them.
-func TestRealBrokerGroupLatestGrows(t *testing.T) {
+func TestRealBrokerGroupAtLatestReadsAddedPartitions(t *testing.T) {
 	t.Parallel()
 	b := processtest.Start(t)
 	client := connect(t, b)
@@ -121,9 +121,9 @@ func TestRealBrokerGroupStopAtEnd(t *testing.T) {
 	}
 }
 
-// TestRealBrokerGroupGoesOn has a program that ends at every error, and is started again. It was
+// TestRealBrokerGroupResumesAfterItsOffsetsExpire has a program that ends at every error, and is started again. It was
 // down for longer than records are kept, and is told so once.
-func TestRealBrokerGroupGoesOn(t *testing.T) {
+func TestRealBrokerGroupResumesAfterItsOffsetsExpire(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
 	for name, every := range map[string]pulsemq.GroupOption{"automatic": pulsemq.GroupReads(),

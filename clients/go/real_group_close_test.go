@@ -194,9 +194,9 @@ func TestRealBrokerCanceledCloseWaitsForASlowBroker(t *testing.T) {
 	leftAt(t, client, "q", 1)
 }
 
-// TestRealBrokerGroupCloseWhileGivingUp closes a member that is just giving a partition to another
+// TestRealBrokerGroupCloseDuringARevocation closes a member that is just giving a partition to another
 // one. What it has processed of it is committed: the other one gets nothing again.
-func TestRealBrokerGroupCloseWhileGivingUp(t *testing.T) {
+func TestRealBrokerGroupCloseDuringARevocation(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t", 2, 10)

@@ -59,9 +59,9 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	}
 }
 
-// TestRealBrokerGroupLoopLeft leaves a loop at a record. It was not processed: it comes again, to
+// TestRealBrokerGroupRedeliversAfterABreakFromTheLoop leaves a loop at a record. It was not processed: it comes again, to
 // the next loop or the next member, unless the program has committed it.
-func TestRealBrokerGroupLoopLeft(t *testing.T) {
+func TestRealBrokerGroupRedeliversAfterABreakFromTheLoop(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
 	loop := func(a *groupApp, at string, do func(*pulsemq.Record)) (seen []string) {

@@ -405,11 +405,11 @@ func TestRealBrokerManyGroups(t *testing.T) {
 	}
 }
 
-// TestRealBrokerGroupHoldsNothing has a member keep a record in hand while many times what a
+// TestRealBrokerGroupDoesNotBlockRetention has a member keep a record in hand while many times what a
 // partition may keep passes. The log does not grow for it: its offset goes, and when it comes back
 // it is told what it has missed. The commits of a group that goes along hold nothing either.
 // GROUP_MEGABYTES=1024 is the long form.
-func TestRealBrokerGroupHoldsNothing(t *testing.T) {
+func TestRealBrokerGroupDoesNotBlockRetention(t *testing.T) {
 	t.Parallel()
 	const kept, segment = 1 << 20, 2 << 20
 	client := connect(t, processtest.Start(t, "storage.retention-interval=200ms"))

@@ -138,9 +138,9 @@ func TestRealBrokerGroupReset(t *testing.T) {
 	}
 }
 
-// TestRealBrokerGroupTellsBetweenRecords has something to tell while a record is processed: the
+// TestRealBrokerGroupReportsErrorsBetweenRecords has something to tell while a record is processed: the
 // loop hears of it before the next record, and misses neither.
-func TestRealBrokerGroupTellsBetweenRecords(t *testing.T) {
+func TestRealBrokerGroupReportsErrorsBetweenRecords(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
 	groupTopic(t, client, "t-old", 1, 3)

@@ -329,7 +329,7 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 
 // A message that takes longer than it may goes to somebody else, and whoever was slow is told when
 // it settles.
-func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
+func TestRealBrokerQueueLeaseExpires(t *testing.T) {
 	t.Parallel()
 	b := processtest.Start(t)
 	client := connect(t, b)
@@ -474,7 +474,7 @@ func TestRealBrokerQueueInstance(t *testing.T) {
 
 // Connections are cut while a job runs: it goes on as the delivery that it was, and its
 // acknowledgement counts.
-func TestRealBrokerQueueGoesOnOverAnotherConnection(t *testing.T) {
+func TestRealBrokerQueueJobSurvivesAReconnect(t *testing.T) {
 	t.Parallel()
 	b := processtest.Start(t)
 	queueTopic(t, connect(t, b), 1, map[string]string{"queue.max.deliveries": "1"})

@@ -29,9 +29,9 @@ func connect(t *testing.T, b *processtest.Node) *pulsemq.Client {
 var modes = map[string]pulsemq.ConsumerModeKind{"pull": pulsemq.ConsumerPull,
 	"push": pulsemq.ConsumerPush}
 
-// TestRealBrokerExactly sends records of every shape with every codec and wants them back to the
+// TestRealBrokerDeliversEveryRecordOnce sends records of every shape with every codec and wants them back to the
 // byte.
-func TestRealBrokerExactly(t *testing.T) {
+func TestRealBrokerDeliversEveryRecordOnce(t *testing.T) {
 	b := processtest.Start(t)
 	client := connect(t, b)
 	if _, err := client.Admin().CreateTopic(within(t),
@@ -196,8 +196,8 @@ func TestRealBrokerKilled(t *testing.T) {
 	reading.Wait()
 }
 
-// TestRealBrokerRefuses looks at errors as a broker words them.
-func TestRealBrokerRefuses(t *testing.T) {
+// TestRealBrokerRejectsInvalidRequests looks at errors as a broker words them.
+func TestRealBrokerRejectsInvalidRequests(t *testing.T) {
 	b := processtest.Start(t)
 	client := connect(t, b)
 	a := client.Admin()

@@ -55,7 +55,7 @@ func checkPatterned(r *Record) error {
 // Records are what they were stored as until the next Poll, whatever is read ahead meanwhile, also
 // when they come in parts, when a loop is left early and puts some back, and when a partition is
 // sought.
-func TestMemoryThatIsUsedAgainHoldsUntilTheNextPoll(t *testing.T) {
+func TestReusedMemoryStaysValidUntilTheNextPoll(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {
 		const partitions, batches = 3, 60
 		c := fake(t, 1)
@@ -161,7 +161,7 @@ func TestRecordsMayBeKept(t *testing.T) {
 
 // What ConsumerReuse is for: memory for records and for what they come in is taken from what was
 // returned.
-func TestMemoryIsUsedAgain(t *testing.T) {
+func TestMemoryIsReused(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
 	const batches = 400
@@ -191,7 +191,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 }
 
 // Room that no answer fits any more goes, the oldest first, and never more is kept than may be.
-func TestRoomOfAnswersIsBounded(t *testing.T) {
+func TestResponseBufferPoolIsBounded(t *testing.T) {
 	r := &reuse{bytesMax: 1 << 20}
 	for n := reusePayloadBytesMin; n <= 2<<20; n += 10_000 {
 		r.give(make([]byte, n))

@@ -83,7 +83,7 @@ func TestTransactionGrantsNeedTheirFeatureLevel(t *testing.T) {
 	}
 }
 
-func TestKeepsReading(t *testing.T) {
+func TestReadAccessAfterAPolicyChange(t *testing.T) {
 	before := permissions("consume on topic:ab*", "produce on topic:c")
 	for after, keeps := range map[string]bool{"consume on topic:a*": true,
 		"consume on topic:ab": false, "consume on topic:abc*": false, "see on topic:*": false} {

@@ -99,7 +99,7 @@ func TestGroupHistories(t *testing.T) {
 	}
 }
 
-func TestSeedGivesItsHistoryAgain(t *testing.T) {
+func TestSameSeedReproducesTheHistory(t *testing.T) {
 	if a, b := history(t, 7).hash.Sum64(), history(t, 7).hash.Sum64(); a != b {
 		t.Errorf("two runs of one seed differ: %x, %x", a, b)
 	}
@@ -118,7 +118,7 @@ func (w *world) lead(id core.NodeID) *node {
 	return w.nodes[id-1]
 }
 
-func TestLeaderDiedElectsAtOnce(t *testing.T) {
+func TestLeaderDeathTriggersAnImmediateElection(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
 	w.until(100, "all know the leader", func() bool {
@@ -198,7 +198,7 @@ func TestSplitVoteIsRepeatedAtOnce(t *testing.T) {
 // One of two voters is removed. The remaining voter then crashes and forgets that the change was
 // committed. The removed voter knows of the change and has a longer log, but is no longer allowed
 // to lead. A leader must still be elected.
-func TestFormerVoterTellsOfTheChange(t *testing.T) {
+func TestRemovedVoterReportsTheMembershipChange(t *testing.T) {
 	w := newWorld(t, 1, 2, 2)
 	l := w.lead(2)
 	w.until(1000, "a former voter that knows of it", func() bool {
@@ -217,7 +217,7 @@ func TestFormerVoterTellsOfTheChange(t *testing.T) {
 	w.until(1000, "a leader", func() bool { return w.leader() != nil })
 }
 
-func TestOnlyVoterConfirmsWhatItHadCommitted(t *testing.T) {
+func TestSoleVoterConfirmsItsCommittedEntries(t *testing.T) {
 	w := newWorld(t, 1, 1, 1)
 	n := w.lead(1)
 	n.propose()
@@ -248,7 +248,7 @@ func TestSingleNodeBecomesAGroup(t *testing.T) {
 }
 
 // A follower that needs compacted entries gets a snapshot, even if the first one sent is lost.
-func TestFarBehindGetsASnapshot(t *testing.T) {
+func TestLaggingMemberGetsASnapshot(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
 	w.nodes[2].crash(1 << 30)
@@ -277,7 +277,7 @@ func TestFarBehindGetsASnapshot(t *testing.T) {
 }
 
 // The group is idle in most iterations of its shard's event loop, so those must cost nothing.
-func TestTurnWithoutNewsIsFree(t *testing.T) {
+func TestIdleTurnCostsNothing(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
 	if n := testing.AllocsPerRun(100, func() {
@@ -343,7 +343,7 @@ func TestLostTail(t *testing.T) {
 }
 
 // Replacing a node's data directory resets its start counter. Its messages must still be accepted.
-func TestReplacedFolderIsHeard(t *testing.T) {
+func TestNodeWithAReplacedDirectoryIsAccepted(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
 	n := w.nodes[2]
@@ -358,7 +358,7 @@ func TestReplacedFolderIsHeard(t *testing.T) {
 }
 
 // A wiped node is removed from the group before it rejoins, and then receives the whole state.
-func TestWipedNodeLearnsAnew(t *testing.T) {
+func TestWipedNodeCatchesUpFromScratch(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1).propose()
 	w.until(1000, "the same state everywhere", func() bool { return w.acked > 0 && w.same() })
@@ -378,7 +378,7 @@ func TestWipedNodeLearnsAnew(t *testing.T) {
 }
 
 // The caller may repeat a membership change until it takes effect. Repeats must not grow the log.
-func TestChangeOfMembersIsProposedOnce(t *testing.T) {
+func TestMembershipChangeIsProposedOnce(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
 	before := l.last
@@ -390,7 +390,7 @@ func TestChangeOfMembersIsProposedOnce(t *testing.T) {
 
 // A leader applies only entries that are durable on its own disk. If that disk is stuck, the others
 // commit without it and it must give up leadership.
-func TestLeaderWithAStuckDiskGivesWay(t *testing.T) {
+func TestLeaderWithAStuckDiskStepsDown(t *testing.T) {
 	for name, ask := range map[string]func(l *node){
 		"command": func(l *node) { l.propose() },
 		// The followers know that node 2 is no longer a voter, but the leader does not.

@@ -54,7 +54,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-func TestStepRefuses(t *testing.T) {
+func TestStepRejectsInvalidMessages(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
 	sent := w.wire

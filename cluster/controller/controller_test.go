@@ -92,7 +92,7 @@ func steady(t *testing.T, nodes int) *world {
 	return w
 }
 
-func TestLeadersOfAnEndedNodeMoveAtOnce(t *testing.T) {
+func TestLeadersOfAStoppedNodeMoveImmediately(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
 	w.c.NodeExited(3)
@@ -137,7 +137,7 @@ func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 		})
 }
 
-func TestSilentNodeIsWaitedFor(t *testing.T) {
+func TestControllerWaitsForASilentNode(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
 	led := w.m.Node(3).Leaders
@@ -192,7 +192,7 @@ func TestLeaderWithoutFollowersIsReplaced(t *testing.T) {
 	})
 }
 
-func TestLeadersComeBackSlowly(t *testing.T) {
+func TestLeadershipReturnsGradually(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
 	w.c.NodeExited(3)
@@ -215,7 +215,7 @@ func TestLeadersComeBackSlowly(t *testing.T) {
 
 // A node that restarted recently gets no leaderships yet, even while one that restarted earlier
 // does.
-func TestLeadersComeToThoseWhoLive(t *testing.T) {
+func TestRecentlyRestartedNodeGetsNoLeaders(t *testing.T) {
 	w := steady(t, 4)
 	restart := func(id core.NodeID) {
 		w.nodes[id].end()
@@ -253,7 +253,7 @@ func (w *world) leadBy(node core.NodeID) {
 }
 
 // A leader's report from another epoch is ignored, because it may refer to other replicas.
-func TestLateWordsAreNotTaken(t *testing.T) {
+func TestReportsFromAnotherEpochAreIgnored(t *testing.T) {
 	w := steady(t, 4)
 	var id core.PartitionID
 	w.m.Appointments(func(_ *core.Topic, at core.PartitionID, a *cluster.Appointment) bool {
@@ -304,7 +304,7 @@ func TestPlanDoesNotOverwriteAPendingMove(t *testing.T) {
 	})
 }
 
-func TestDrainedNodeEnds(t *testing.T) {
+func TestNodeDrainCompletes(t *testing.T) {
 	w := steady(t, 4)
 	w.apply(&cluster.NodeDrain{Node: 2, Drain: true})
 	w.until(2000, "node 2 has nothing",
@@ -346,7 +346,7 @@ func TestGroupsGetReplicasAsNodesJoin(t *testing.T) {
 	}
 }
 
-func TestReplacedNodeIsFilledAnew(t *testing.T) {
+func TestReplacedNodeIsRefilled(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[2].end()
 	fresh := [16]byte{77}
@@ -427,7 +427,7 @@ func TestVotersSpreadOverRacks(t *testing.T) {
 
 // A metadata voter whose disk is replaced loses its vote, even if no other node can take its place.
 // It rejoins as a learner.
-func TestReplacedVoterLearnsFirst(t *testing.T) {
+func TestReplacedVoterStartsAsALearner(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
 	w.apply(&cluster.NodeReplace{Node: 3, DirectoryID: [16]byte{77}})

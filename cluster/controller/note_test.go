@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func FuzzNotes(f *testing.F) {
+func FuzzReports(f *testing.F) {
 	whole := Note{Kind: NotePosition, Partition: 17, Epoch: 3, Node: 2, Term: 1, Index: 1 << 40,
 		Suspect: true, LeadsOrOpens: true}
 	if got, err := ParseNotes(whole.Append(nil)); err != nil || !slices.Equal(got, []Note{whole}) {
@@ -29,7 +29,7 @@ func FuzzNotes(f *testing.F) {
 }
 
 // A node that is shutting down or has a full disk gives up all of its leaderships at once.
-func TestUnfitNodeIsEvacuated(t *testing.T) {
+func TestIneligibleNodeIsEvacuated(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.topic("orders", 300, 3)
 	w.until(10, "every partition is led", w.served)

@@ -28,7 +28,7 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 	}
 }
 
-func TestFounderKeepsItsVoteUntilItHasRegistered(t *testing.T) {
+func TestBootstrapNodeKeepsItsVoteUntilItHasRegistered(t *testing.T) {
 	w := newWorld(t, 1, 0)
 	w.apply(&cluster.NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: core.LevelCluster})
 	w.c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, w.now)

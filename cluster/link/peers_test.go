@@ -87,7 +87,7 @@ func TestNewerConnectionReplacesTheOlder(t *testing.T) {
 // A heartbeat timeout closes all connections to that node, since they would otherwise wait for
 // TCP's retransmission backoff. Connections to other nodes stay open. If the heartbeat connection
 // breaks without timing out, no other connection is closed.
-func TestSilentPulseEndsAllConnections(t *testing.T) {
+func TestHeartbeatTimeoutClosesAllConnections(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		p := NewPeers(*testSelf(2), &testOwner{})
 		p.Tick(1e9, nil)
@@ -128,7 +128,7 @@ func TestRemovedLinks(t *testing.T) {
 	}
 }
 
-func TestAcceptedAreBounded(t *testing.T) {
+func TestAcceptedConnectionsAreBounded(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	for range AcceptedMax {
 		if p.Accept(&testConn{}) == nil {
@@ -209,7 +209,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 }
 
 // A flood of made-up node IDs does not evict live nodes from the liveness table.
-func TestHeardNodesAreBounded(t *testing.T) {
+func TestTrackedNodesAreBounded(t *testing.T) {
 	p := NewPeers(*testSelf(5000), &testOwner{})
 	p.Tick(1e9, nil)
 	call(p, 4000, Control)
@@ -225,7 +225,7 @@ func TestHeardNodesAreBounded(t *testing.T) {
 
 // A broken connection is redialed immediately. If that is refused, the node's exit is reported
 // once. When the node connects again, this one dials back without waiting for its backoff.
-func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
+func TestNodeLossAndReturnAreNoticedBetweenTicks(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	ends, dials := 0, 0
 	p.OnExit = func(core.NodeID) { ends++ }
@@ -255,7 +255,7 @@ func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 // Node 1's data directory was replaced, but node 2's metadata is stale and still has the old
 // directory ID. Node 2 must accept the new ID if node 1's metadata is newer than its own, and
 // refuse it otherwise.
-func TestLaterMetadataDecideAboutAReplacedNode(t *testing.T) {
+func TestNewerMetadataDecidesAboutAReplacedNode(t *testing.T) {
 	self := testSelf(2)
 	self.Registered = func(core.NodeID) (Registration, bool) {
 		return Registration{DirectoryID: DirectoryID{99}, Epoch: 10}, true

@@ -142,7 +142,7 @@ func TestHelloBothWays(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestHandshakeRejections(t *testing.T) {
 	withTokens := func(known core.StartToken, history ...core.StartToken) func(*pair) {
 		return func(p *pair) {
 			p.self[0].Hello.History = &core.History{Tokens: history}
@@ -245,7 +245,7 @@ func TestRefusals(t *testing.T) {
 }
 
 // A batch arrives intact and is acked, however its bytes are split across reads.
-func TestBatchInPieces(t *testing.T) {
+func TestFragmentedBatch(t *testing.T) {
 	for piece := 1; piece < 120; piece += 7 {
 		p := newPair(nil)
 		sequence, ok := p.session[0].SendBatch(1, testEntries,
@@ -279,7 +279,7 @@ func TestBatchInPieces(t *testing.T) {
 
 // A message that rejects an entry must arrive before the batch's ack, or the sender would count the
 // entry as stored.
-func TestMessageArrivesBeforeTheAckBehindIt(t *testing.T) {
+func TestMessageArrivesBeforeALaterAck(t *testing.T) {
 	p := newPair(nil)
 	sequence, _ := p.session[0].SendBatch(0, testEntries[1:], nil)
 	p.move()
@@ -301,7 +301,7 @@ func TestMessageArrivesBeforeTheAckBehindIt(t *testing.T) {
 
 // A node that returns no credit is sent only as many bytes as it granted. Messages still get
 // through for a while after batches are blocked.
-func TestCreditBoundsWhatIsSent(t *testing.T) {
+func TestCreditLimitsSending(t *testing.T) {
 	p := newPair(nil)
 	granted := int(p.self[1].Hello.Credit)
 	frame := make([]byte, 1000)
@@ -357,7 +357,7 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 
 // Shards that respond on a connection dialed by another node each get a part of its credit, and
 // credit is returned to the shard that used it.
-func TestShardsAnswerWithCreditsOfTheirOwn(t *testing.T) {
+func TestShardsRespondWithTheirOwnCredit(t *testing.T) {
 	p := newPair(func(p *pair) { p.self[1].Hello.Shards = 4 })
 	answer := make([]byte, 1000)
 	fill := func(from core.ShardID) (sent int) {
@@ -387,7 +387,7 @@ func TestShardsAnswerWithCreditsOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestCreditComesBackAsASum(t *testing.T) {
+func TestReturnedCreditIsCumulative(t *testing.T) {
 	c := NewCredit(100)
 	if !c.Take(60) || c.Take(60) || !c.Return(10) || !c.Take(50) || c.InFlight() != 100 {
 		t.Fatalf("%+v", c)
@@ -474,7 +474,7 @@ func TestBadAcks(t *testing.T) {
 }
 
 // Before the handshake, a peer cannot make the session buffer more than a HELLO frame.
-func TestStrangers(t *testing.T) {
+func TestUnknownPeers(t *testing.T) {
 	for _, b := range [][]byte{
 		AppendPing(nil, &Ping{}), AppendBatch(nil, 1, 0, testEntries, 5)[:HeaderBytes],
 		{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 60, 0, 0, 0, 0},
@@ -488,7 +488,7 @@ func TestStrangers(t *testing.T) {
 }
 
 // The owner is notified exactly once if the connection is lost during a write or a close.
-func TestLostInTheMiddle(t *testing.T) {
+func TestConnectionLossDuringAWriteIsReportedOnce(t *testing.T) {
 	for name, do := range map[string]func(p *pair) (told error){
 		"batch": func(p *pair) error {
 			if _, ok := p.session[0].SendBatch(0, testEntries[1:], nil); ok {
@@ -524,7 +524,7 @@ func TestLostInTheMiddle(t *testing.T) {
 	}
 }
 
-func TestNoMemoryEndsTheConnection(t *testing.T) {
+func TestOutOfMemoryClosesTheConnection(t *testing.T) {
 	p := newPair(nil)
 	p.owner[1].noMemory = true
 	p.session[0].SendMessage(0, 0, 1, []byte("x"))
@@ -589,7 +589,7 @@ func TestPingsAndSilence(t *testing.T) {
 }
 
 // Pings do not pile up while the peer is not reading, and resume when it reads again.
-func TestOnePingWaits(t *testing.T) {
+func TestPingsDoNotPileUp(t *testing.T) {
 	p := newPair(control)
 	now := int64(1e9)
 	pings := func(buffered int) int {

@@ -13,7 +13,7 @@ func (noSlabs) Get(int) *core.Slab { return nil }
 
 // Replication must work even if no buffer (slab) is free. The cache of recent log entries can
 // occupy all of a shard's buffers for as long as nothing is appended.
-func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
+func TestEntriesAreSentWithoutAStagingSlab(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]
 	leader.ports.Slabs = noSlabs{}
@@ -34,7 +34,7 @@ func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 // A learner normally gets its leader's address from the leader's promise request. If the learner is
 // removed and added back within an epoch, that request is not repeated. The learner must then take
 // the address from the leader's offer to copy the log.
-func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
+func TestOfferPointsANewReplicaToItsLeader(t *testing.T) {
 	r := newDirect(2, 1).replicators[1]
 	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),
 		Active: true})
@@ -50,7 +50,7 @@ type noCredit struct{ Links }
 
 func (noCredit) SendBatch(link.Address, []link.Entry, []byte, *core.Slab) bool { return false }
 
-func TestCommitIndexThatFoundNoCreditIsToldLater(t *testing.T) {
+func TestCommitIndexIsSentOnceCreditReturns(t *testing.T) {
 	d, _ := withLearner()
 	leader := d.replicators[0]
 	for want, links := range []Links{noCredit{leader.ports.Links}, leader.ports.Links} {

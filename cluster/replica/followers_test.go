@@ -60,7 +60,7 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 
 // A leader steps down as soon as the metadata appoints another, even if its successor cannot reach
 // it. Its shard is notified before the turn ends.
-func TestLaterAppointmentDeposesAtOnce(t *testing.T) {
+func TestNewerLeaderAssignmentDeposesImmediately(t *testing.T) {
 	d, a := withLearner()
 	a.Epoch, a.Leader, a.Active = 6, 2, false
 	d.replicators[0].Appointed(0, a)
@@ -94,7 +94,7 @@ func TestDiskStallsAndRecovers(t *testing.T) {
 	}
 }
 
-func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
+func TestIdleLeaderLearnsOfItsSuccessorFromAFollower(t *testing.T) {
 	d, _ := withLearner()
 	d.replicators[1].Appointed(0,
 		Appointment{Epoch: 6, Leader: 3, Voters: voters(2, 3), Base: voters(1, 2)})

@@ -88,7 +88,7 @@ func TestStuckFollowerFreesWhatItsLeaderTrimmed(t *testing.T) {
 	}
 }
 
-func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
+func TestFullFollowerIsDroppedOnlyIfOthersHaveCommittedMore(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader, follower := s.nodes[0], s.nodes[1]
 	s.produce(3)

@@ -3,7 +3,7 @@ package replica
 import "testing"
 
 // The periodic check skips an idle partition, and the idle time does not count as follower lag.
-func TestIdlePartitionIsNotLookedAt(t *testing.T) {
+func TestIdlePartitionIsNotPolled(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]
 	for range 6 * ticksPerCheck {

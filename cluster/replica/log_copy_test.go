@@ -243,7 +243,7 @@ func TestLearnerIsFilledByCopy(t *testing.T) {
 // A follower must finish repairing its log under load, without losing acked entries. With two
 // voters, no entry commits until the follower has it. The follower's log is therefore always ahead
 // of the entries that the leader has applied and can offer in a copy.
-func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
+func TestRepairUnderLoadLosesNoAckedEntries(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader, follower := s.nodes[0].Replica(), s.nodes[1]
 	s.produce(8)
@@ -256,7 +256,7 @@ func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
 	s.until("replication behind the repair", s.same)
 }
 
-func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
+func TestCorruptionOnEveryReplicaIsNotCopied(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	s.produce(8)
 	for _, n := range s.nodes {
@@ -301,7 +301,7 @@ func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
 // A follower has a record but does not know that it is committed, as happens after a restart. The
 // leader's copy of that record is corrupt. In the second test case, the leader's next record is
 // corrupt too. The follower must keep the record that it has.
-func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
+func TestFollowerKeepsEntriesThatItsLeaderHasLost(t *testing.T) {
 	for _, damaged := range [][]int{{2}, {2, 3}} {
 		s := newStored(t, Voters{1})
 		leader, follower := s.nodes[0], s.nodes[1]

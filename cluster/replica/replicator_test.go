@@ -143,7 +143,7 @@ func (d *direct) entry() {
 }
 
 // A follower that promises a later epoch rejects its unsynced entries before it acks their batch.
-func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
+func TestEntriesOfEarlierLeaderAreRejected(t *testing.T) {
 	d := newDirect(3, 1)
 	d.lead()
 	d.heard()
@@ -163,7 +163,7 @@ func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
 
 // A replica is removed before an entry is durable. The batch's ack must not commit that entry, even
 // if the link initially has no credit to send the rejection.
-func TestLostEntryIsRefusedBeforeItsAck(t *testing.T) {
+func TestLostEntryIsRejectedBeforeItsAck(t *testing.T) {
 	d := newPair(t)
 	d.lead()
 	d.entry()
@@ -179,7 +179,7 @@ func TestLostEntryIsRefusedBeforeItsAck(t *testing.T) {
 }
 
 // Acks that were lost when a link broke are sent again.
-func TestAcksThatWereLostComeAgain(t *testing.T) {
+func TestLostAcksAreResent(t *testing.T) {
 	d := newPair(t)
 	d.lead()
 	d.heard()
@@ -283,7 +283,7 @@ func TestLateConfirmationDoesNotCount(t *testing.T) {
 
 // All partitions in a turn share one leadership confirmation request. A caller that arrives during
 // a round waits for the next round.
-func TestNewestIsAskedOnceForAll(t *testing.T) {
+func TestPartitionsShareOneLeadershipConfirmation(t *testing.T) {
 	d := newDirect(3, 50)
 	d.lead()
 	d.heard()
@@ -404,7 +404,7 @@ func TestPart(t *testing.T) {
 }
 
 // If a log has too many terms to list, the promise response includes the newest ones.
-func TestAnswerTellsNewestTerms(t *testing.T) {
+func TestPromiseResponseListsTheNewestTerms(t *testing.T) {
 	l := &flatLog{}
 	for term := core.Term(1); term <= 3*startsMax; term++ {
 		l.append(term)
@@ -419,7 +419,7 @@ func TestAnswerTellsNewestTerms(t *testing.T) {
 	}
 }
 
-func TestEntryBehindTheEndIsRefused(t *testing.T) {
+func TestEntryBeyondTheLogEndIsRejected(t *testing.T) {
 	d := newPair(t)
 	d.lead()
 	follower, log := d.replicators[1].Replica(0), d.logs[1][0]
@@ -435,7 +435,7 @@ func TestEntryBehindTheEndIsRefused(t *testing.T) {
 }
 
 // A follower rejects a corrupt entry and reports the reason to the leader.
-func TestDamagedEntriesAreRefused(t *testing.T) {
+func TestCorruptEntriesAreRejected(t *testing.T) {
 	good := testFrame(17, Position{5, 2}, "data")
 	flipped := slices.Clone(good)
 	flipped[format.FrameHeaderBytes] ^= 1

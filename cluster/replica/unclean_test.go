@@ -89,7 +89,7 @@ func TestLoweringDurabilityReleasesSetAsideReplica(t *testing.T) {
 	}
 }
 
-func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
+func TestDivergedReplicaIsCopiedFromScratch(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilityBatch)
 	s.until("the copy", func() bool { return leader.InSync(1) })
 	appender := leader.Replica()
@@ -117,7 +117,7 @@ func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*s
 	return l
 }
 
-func TestSuspectAllMakesALogSuspect(t *testing.T) {
+func TestMarkAllSuspectAppliesToASyncedReplica(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	s.produce(1)
 	if s.restart(s.nodes[0], core.DurabilitySync, func(*segment.Store) {}).State().Suspect {

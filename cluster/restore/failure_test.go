@@ -131,7 +131,7 @@ func TestRepeatedRestoreLeavesAFinishedClusterAlone(t *testing.T) {
 	n.wantObjects(finished, want)
 }
 
-func TestRestoreRefusesBadInputAndChangesNothing(t *testing.T) {
+func TestRestoreRejectsBadInputAndChangesNothing(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	bucket, want := n.objects(""), n.ReadAll(id)
 	if err := n.tryRestore(n.Disks[0].Dir.FS, n.options()); !errors.Is(err, datafolder.ErrNotEmpty) {

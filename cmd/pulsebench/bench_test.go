@@ -76,7 +76,7 @@ func TestCeilingMeasuresTheMachine(t *testing.T) {
 	empty(t, dir)
 }
 
-func TestCompareIsAShareOfTheSameTurn(t *testing.T) {
+func TestCompareReportsRatiosWithinEachRun(t *testing.T) {
 	dir, b := t.TempDir(), startFake(t)
 	args := []string{"compare", "--brokers", b.address(), "--dir", dir, "--runs", "3", "--duration",
 		"200ms", "--warmup", "5ms",
@@ -114,7 +114,7 @@ func TestCompareIsAShareOfTheSameTurn(t *testing.T) {
 	empty(t, dir)
 }
 
-func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
+func TestSweepFindsAndPlotsTheSaturationPoint(t *testing.T) {
 	b := startFake(t)
 	picture := filepath.Join(t.TempDir(), "sweep.svg")
 	// Any throughput passes these limits, so every step passes even on a busy machine.
@@ -252,7 +252,7 @@ func measureRows(t *testing.T, rows []string, files ...string) *report.Compariso
 	return &c
 }
 
-func TestBenchRefusesWhatCannotBe(t *testing.T) {
+func TestBenchRejectsImpossibleSettings(t *testing.T) {
 	b := startFake(t)
 	for _, c := range []struct {
 		args []string

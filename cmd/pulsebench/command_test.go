@@ -117,7 +117,7 @@ func TestRunsThroughTheClientVerify(t *testing.T) {
 	}
 }
 
-func TestRecordLostBehindTheClientIsFound(t *testing.T) {
+func TestRecordLostAfterTheClientSentItIsDetected(t *testing.T) {
 	b := startFake(t)
 	b.lose = true
 	code, stdout, stderr := call(t, "produce", "--sdk", "--brokers", b.address(), "--record-size",
@@ -157,7 +157,7 @@ func TestRunAtARateAndWithoutAcks(t *testing.T) {
 	}
 }
 
-func TestBrokerThatIsWrongIsFoundOut(t *testing.T) {
+func TestFaultyBrokerIsDetected(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		wrong func(*fakeBroker)
@@ -186,7 +186,7 @@ func TestBrokerThatIsWrongIsFoundOut(t *testing.T) {
 }
 
 // At durability none a batch is acknowledged before it is written, and shown once it is.
-func TestWhatIsShownLateIsNotLost(t *testing.T) {
+func TestRecordsThatBecomeVisibleLateAreNotLost(t *testing.T) {
 	for _, durability := range []string{"none", "sync"} {
 		b := startFake(t)
 		b.late = 1000
@@ -202,7 +202,7 @@ func TestWhatIsShownLateIsNotLost(t *testing.T) {
 	}
 }
 
-func TestRefusedBatchesAreReplaced(t *testing.T) {
+func TestRejectedBatchesAreReplaced(t *testing.T) {
 	b := startFake(t)
 	b.refuse = 4
 	code, stdout, stderr := call(t, small(b, "produce", "--json", "-")...)
@@ -274,7 +274,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestTopicThatDiffersIsRefused(t *testing.T) {
+func TestTopicWithDifferentSettingsIsRejected(t *testing.T) {
 	b := startFake(t)
 	if code, _, stderr := call(t, small(b, "produce")...); code != exitOK {
 		t.Fatal(stderr)

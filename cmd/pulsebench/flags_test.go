@@ -6,7 +6,7 @@ import (
 )
 
 // Every flag that the runner is known by is there on each of its commands.
-func TestEveryNamedFlagIsThere(t *testing.T) {
+func TestEveryMentionedFlagExists(t *testing.T) {
 	named := strings.Fields("brokers topic partitions replicas durability acks record-size batch-records connections in-flight rate duration compression json hdr sdk")
 	root := newRoot(&session{})
 	for command, more := range map[string]string{"produce": "producers", "consume": "consumers",
@@ -27,7 +27,7 @@ func TestEveryNamedFlagIsThere(t *testing.T) {
 	}
 }
 
-func TestTableNamesTheCommandThatRepeatsIt(t *testing.T) {
+func TestTableShowsTheCommandThatReproducesIt(t *testing.T) {
 	for want, args := range map[string][]string{
 		"make bench": {"--dir", "/secret", "--out", "/secret/out", "--program",
 			"/secret/pulsemq"},

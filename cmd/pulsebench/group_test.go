@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-func TestMembersOfAGroupReadEverythingOnce(t *testing.T) {
+func TestGroupConsumersReadEverythingOnce(t *testing.T) {
 	broker := processtest.Start(t)
 	shared := []string{"--sdk", "--brokers", broker.Address, "--topic", "t", "--partitions", "5",
 		"--record-size", "64", "--group", "g", "--json", "-"}
@@ -31,7 +31,7 @@ func TestMembersOfAGroupReadEverythingOnce(t *testing.T) {
 	}
 }
 
-func TestMembersOfAQueueGroupAcknowledgeEverythingOnce(t *testing.T) {
+func TestQueueWorkersAcknowledgeEverythingOnce(t *testing.T) {
 	broker := processtest.Start(t)
 	shared := []string{"--sdk", "--brokers", broker.Address, "--topic", "t", "--partitions", "3",
 		"--record-size", "64", "--queue", "q", "--json", "-"}

@@ -7,7 +7,7 @@ import (
 )
 
 // A broker with little memory delays clients that respect their windows, but never rejects them.
-func TestFullSpeedIsNotRefused(t *testing.T) {
+func TestFullSpeedIsNotRejected(t *testing.T) {
 	broker := processtest.Start(t, "producer.partition-max=2MiB")
 	for _, level := range []string{"none", "batch", "sync"} {
 		code, stdout, stderr := call(t, "produce", "--brokers", broker.Address, "--topic", level,

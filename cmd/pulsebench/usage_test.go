@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-func TestRunReportsWhatTheBrokerUsed(t *testing.T) {
+func TestRunReportsBrokerResourceUsage(t *testing.T) {
 	names := []string{"process_resident_memory_bytes", "pulsemq_network_bytes_received_total",
 		"pulsemq_network_bytes_sent_total", "pulsemq_disk_written_bytes_total",
 		"pulsemq_disk_read_bytes_total", "pulsemq_at_risk_bytes", "pulsemq_replication_lag_bytes"}

@@ -26,7 +26,7 @@ func TestProgressOfAMove(t *testing.T) {
 }
 
 // A node that has not applied a move yet reports the old replicas, as if the move were canceled.
-func TestAnOrderThatBrieflyLooksFailedSucceeds(t *testing.T) {
+func TestCommandThatBrieflyLooksFailedSucceeds(t *testing.T) {
 	client := processtest.Start(t).Connect()
 	looks := 0
 	order := &clusterOrder{outcome: func(*operate.ClusterState) (string, error) {

@@ -55,7 +55,7 @@ func shownCommands(text string) []string {
 	return commands
 }
 
-func TestShownCommandsWork(t *testing.T) {
+func TestDocumentedCommandsWork(t *testing.T) {
 	programs := map[string]string{"pulsemq": processtest.Broker(t),
 		"pulsebench": filepath.Join(processtest.Programs(t), "pulsebench")}
 	documents := []string{"README.md"}

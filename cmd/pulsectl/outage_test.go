@@ -14,7 +14,7 @@ import (
 )
 
 // Whoever waits for messages hears at once that the broker has gone.
-func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
+func TestConsumeReportsAnUnreachableBroker(t *testing.T) {
 	for _, args := range [][]string{{"--follow"}, {"-g", "stream"}, {"-g", "queue", "--queue"}} {
 		b := processtest.Start(t)
 		brokers := []string{"--brokers", b.Address}

@@ -68,7 +68,7 @@ func TestQueueDiscard(t *testing.T) {
 		"-o", "json")
 }
 
-func TestQueueDescribeTellsOfAFullWindow(t *testing.T) {
+func TestQueueDescribeReportsAFullWindow(t *testing.T) {
 	for available, full := range map[uint64]bool{0: true, 1: true, 10: false} {
 		var out bytes.Buffer
 		(&session{out: &out}).queueHolds([]queuePartition{{High: 10, HighWatermark: 11, Window: 10,

@@ -84,7 +84,7 @@ func TestMissingLines(t *testing.T) {
 }
 
 // What the broker said last is the one reason of a message that was given up.
-func TestRefusal(t *testing.T) {
+func TestRejectionExtractsTheBrokersError(t *testing.T) {
 	full := pulsemq.ErrStorageFull.Errorf("the disk is full: nothing was stored")
 	for _, c := range []struct {
 		err     error
@@ -105,7 +105,7 @@ func TestRefusal(t *testing.T) {
 }
 
 // An interrupt ends produce while it waits for more input, and what was read is stored.
-func TestInterruptedProduceSaysHowFarItCame(t *testing.T) {
+func TestInterruptedProduceReportsItsProgress(t *testing.T) {
 	b := processtest.Start(t)
 	b.Ctl.Run("topic create t")
 	ctx, interrupt := context.WithCancel(t.Context())

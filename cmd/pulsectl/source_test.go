@@ -28,7 +28,7 @@ func readAll(s source) (all []string, err error) {
 }
 
 // However a program saves a text, its messages are the same.
-func TestFormsOfText(t *testing.T) {
+func TestTextEncodings(t *testing.T) {
 	sources := map[string]struct {
 		text string
 		open func(io.Reader) (source, error)

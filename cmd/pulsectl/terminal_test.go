@@ -10,7 +10,7 @@ import (
 )
 
 // The line of progress makes way for others, and is for terminals alone.
-func TestProgressMakesWay(t *testing.T) {
+func TestProgressLineYieldsToOtherOutput(t *testing.T) {
 	var out bytes.Buffer
 	c := &console{out: &out, terminal: true}
 	c.show("half")

@@ -55,7 +55,7 @@ func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
 	}
 }
 
-func TestTopSaysHowManyMembersWouldDo(t *testing.T) {
+func TestTopSuggestsHowManyConsumersAreNeeded(t *testing.T) {
 	for growth, want := range map[float64]string{
 		750: "needs about 8 consumers to keep up", 1000: "not catching up", 0: "not catching up",
 		-100: "will catch up in 60 s",

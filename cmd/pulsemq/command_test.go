@@ -103,7 +103,7 @@ func TestServeReportsFailure(t *testing.T) {
 	}
 }
 
-func TestServeReportsEveryConfigurationFault(t *testing.T) {
+func TestServeReportsEveryConfigurationError(t *testing.T) {
 	code, lines := serveWith(t, func(context.Context, core.Config, *slog.Logger) error {
 		t.Error("the broker was started with a wrong configuration")
 		return nil

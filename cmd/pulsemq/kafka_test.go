@@ -10,7 +10,7 @@ import (
 )
 
 // A port that is taken stops the start only when somebody has asked for it.
-func TestKafkaPortIsTaken(t *testing.T) {
+func TestKafkaPortInUse(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestLogForPeople(t *testing.T) {
+func TestHumanReadableLog(t *testing.T) {
 	var out strings.Builder
 	log := newLogger(&out, &core.Config{Log: core.LogConfig{Format: core.LogText}}).With("shard", 1)
 	log.Debug("below the level")

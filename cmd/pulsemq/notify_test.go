@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-func TestNotifiesSystemdOfStartLifeAndStop(t *testing.T) {
+func TestNotifiesSystemdOfStartupLivenessAndShutdown(t *testing.T) {
 	t.Chdir(t.TempDir()) // a socket's path is short
 	systemd, err := net.ListenPacket("unixgram", "notify")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-func TestOpenBrokerSaysSoUntilThatIsDeclined(t *testing.T) {
+func TestUnauthenticatedBrokerWarnsUntilSilenced(t *testing.T) {
 	const refused = -1
 	for settings, want := range map[string]int{
 		"":                     0,

@@ -7,7 +7,7 @@ import (
 )
 
 // A start that is long says where the time went: the stages take turns, and each has its own time.
-func TestStagesHaveTheirTimes(t *testing.T) {
+func TestStartupStagesAreTimed(t *testing.T) {
 	at := time.Unix(1000, 0)
 	times := stageTimes{took: map[string]time.Duration{}}
 	for _, enter := range []struct {

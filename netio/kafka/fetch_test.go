@@ -41,7 +41,7 @@ func fetchAtLeast(bytes int32, offsets ...int64) *kmsg.FetchRequest {
 }
 
 // A Fetch of several partitions waits until one of them has records, and no longer.
-func TestFetchWaitsForTheFirst(t *testing.T) {
+func TestFetchWaitsUntilAnyPartitionHasRecords(t *testing.T) {
 	b := newShardBench(t, 2, 4)
 	b.fetch(fetchFrom(12, 500, 0, 0, 0, 0))
 	b.expectWaiting()
@@ -262,7 +262,7 @@ func TestFetchThatListsAPartitionTwice(t *testing.T) {
 }
 
 // A connection that closes at any step of a Fetch leaves nothing in the shards.
-func TestFetchThatIsLost(t *testing.T) {
+func TestFetchOnALostConnection(t *testing.T) {
 	for turns := range 4 {
 		b := newShardBench(t, 2, 8)
 		b.produce(10, 0, 1, 2, 3)
@@ -462,7 +462,7 @@ func TestWatchesYieldToRequests(t *testing.T) {
 
 // Clients size their buffers by max_bytes, so only a response's first batch may exceed it. That
 // batch comes from the first partition, so that a client that rotates them starves none.
-func TestFetchKeepsToItsBytes(t *testing.T) {
+func TestFetchRespectsItsByteLimits(t *testing.T) {
 	for _, shards := range []int{1, 4} {
 		b := newShardBench(t, shards, 4)
 		b.produce(200<<10, 0, 1, 2, 3)

@@ -12,7 +12,7 @@ import (
 // heldBytesMax is the test reactors' limit on the bytes of pending requests.
 const heldBytesMax = 32 << 20
 
-func TestProducersThatAreAheadAreNotRead(t *testing.T) {
+func TestReadingPausesForProducersThatAreTooFarAhead(t *testing.T) {
 	for _, acks := range []int16{acksAll, acksNone} {
 		b := newBench(t)
 		batch := request(1, produce(9, acks, testBatch(t, string(make([]byte, 600<<10))), 0))

@@ -11,7 +11,7 @@ import (
 )
 
 // Every advertised version gets a response in that version's format.
-func TestVersionsThatAreOffered(t *testing.T) {
+func TestAdvertisedVersions(t *testing.T) {
 	b := newBench(t)
 	batch := testBatch(t, "value")
 	for _, a := range apis {
@@ -117,7 +117,7 @@ func TestVersionsThatAreOffered(t *testing.T) {
 }
 
 // An unknown version gets a response in the oldest format, with the supported versions.
-func TestVersionsOfTheFuture(t *testing.T) {
+func TestUnknownFutureVersions(t *testing.T) {
 	b := newBench(t)
 	m := kmsg.NewPtrApiVersionsRequest()
 	m.Version = 5
@@ -129,7 +129,7 @@ func TestVersionsOfTheFuture(t *testing.T) {
 }
 
 // Responses are sent in request order, however long each takes and however the input is split.
-func TestAnswersKeepTheOrder(t *testing.T) {
+func TestResponsesKeepRequestOrder(t *testing.T) {
 	batch := testBatch(t, "value")
 	versions := kmsg.NewPtrApiVersionsRequest()
 	versions.Version = 3
@@ -160,7 +160,7 @@ func TestAnswersKeepTheOrder(t *testing.T) {
 	}
 }
 
-func TestProduceThatIsRefused(t *testing.T) {
+func TestRejectedProduce(t *testing.T) {
 	batch := testBatch(t, "value")
 	bad := bytes.Clone(batch)
 	bad[len(bad)-1]++
@@ -251,7 +251,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 }
 
 // A producer whose state a partition has expired continues with its next sequence number.
-func TestProducersMayBeginAnywhere(t *testing.T) {
+func TestProducersMayStartAtAnySequence(t *testing.T) {
 	b := newBench(t)
 	ask(b, produce(9, -1, testBatch(t, "value"), 0), kmsg.NewPtrProduceResponse())
 	if q := b.seen[0]; q.Kind != mail.RequestProduce || !q.AnySequence {
@@ -414,7 +414,7 @@ func FuzzReceive(f *testing.F) {
 
 // The metadata shard accepts a limited number of concurrent changes, and Kafka clients do not retry
 // a rejected change. A request for many topics must therefore create only a few at a time.
-func TestManyTopicsAreCreatedInTurn(t *testing.T) {
+func TestManyTopicsAreCreatedSequentially(t *testing.T) {
 	b, m := newBench(t), &kmsg.CreateTopicsRequest{Version: 7}
 	for _, name := range "abcdefghij" {
 		m.Topics = append(m.Topics,

@@ -71,7 +71,7 @@ func TestTransactionalBatchIsStoredWithoutKafkasBit(t *testing.T) {
 }
 
 // After OUT_OF_ORDER_SEQUENCE, librdkafka would stop and Java would repeat the sequence forever.
-func TestUnknownTransactionalProducerIsToldToStartAgain(t *testing.T) {
+func TestUnknownTransactionalProducerMustReinitialize(t *testing.T) {
 	b := newTransactionBench(t)
 	b.failing = proto.CodeUnknownProducer.Errorf("the producer is new to this partition")
 	p := ask(b, produceIn("a", 9, transactionalBatch(t, "v", testProducer, true)),

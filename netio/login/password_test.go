@@ -50,7 +50,7 @@ func converse(x *Exchange, user, secret string) (said []string, err error) {
 	return said, err
 }
 
-func TestSecrets(t *testing.T) {
+func TestPasswords(t *testing.T) {
 	a := testAuthenticator(core.OIDCConfig{})
 	for _, c := range []struct {
 		user, secret string
@@ -80,7 +80,7 @@ func TestHTTPBasicWorksWherePlainIsNotOffered(t *testing.T) {
 	}
 }
 
-func TestGuessesTellNothing(t *testing.T) {
+func TestFailedLoginsLeakNothing(t *testing.T) {
 	a, hashes := testAuthenticator(core.OIDCConfig{}), 0
 	a.hash = func(string) func() hash.Hash {
 		return func() hash.Hash { hashes++; return sha256.New() }
@@ -98,7 +98,7 @@ func TestGuessesTellNothing(t *testing.T) {
 	}
 }
 
-func TestRecordedExchangeIsWorthless(t *testing.T) {
+func TestReplayedLoginExchangeFails(t *testing.T) {
 	a := testAuthenticator(core.OIDCConfig{})
 	said, err := converse(a.Begin(proto.MechanismSCRAM), "one", newer)
 	if err != nil {
@@ -117,7 +117,7 @@ func TestRecordedExchangeIsWorthless(t *testing.T) {
 	}
 }
 
-func TestNoPlainSecretsOnAnOpenNetwork(t *testing.T) {
+func TestNoPlaintextPasswordsOnAnOpenNetwork(t *testing.T) {
 	a := New(&core.Config{Network: core.NetworkConfig{Host: "0.0.0.0"}}, nil, nil)
 	if _, id, _ := a.Begin(proto.MechanismPlain).Step(testPolicy(),
 		[]byte("\x00one\x00"+newer)); id != nil {

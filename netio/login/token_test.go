@@ -82,7 +82,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-func TestKeysChangeAndOutliveTheIssuer(t *testing.T) {
+func TestKeysRotateAndSurviveAnIssuerOutage(t *testing.T) {
 	a, issuer := withIssuer(t)
 	now := time.Now()
 	a.now = func() time.Time { return now }
@@ -109,7 +109,7 @@ func TestKeysChangeAndOutliveTheIssuer(t *testing.T) {
 	}
 }
 
-func TestDiscoveryLeadsNowhereElse(t *testing.T) {
+func TestDiscoveryCannotPointToAnotherIssuer(t *testing.T) {
 	_, elsewhere := withIssuer(t)
 	for want, serve := range map[string]http.HandlerFunc{
 		"status 302": func(w http.ResponseWriter, r *http.Request) {

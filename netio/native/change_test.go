@@ -77,7 +77,7 @@ func TestChangesAreLogged(t *testing.T) {
 }
 
 // A member without a name gets its client's name. Subscribing to a missing topic logs a warning.
-func TestJoinTellsWho(t *testing.T) {
+func TestJoinIdentifiesTheConsumer(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.view.topics = append(b.view.topics, testTopic(core.TopicID{9}, core.GroupsTopic, 1, 200))
 	b.shards[0].keep, b.shards[0].mute = true, true

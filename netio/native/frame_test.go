@@ -156,7 +156,7 @@ func TestHello(t *testing.T) {
 }
 
 // An invalid request does not close the connection.
-func TestWrongRequestsKeepTheConnection(t *testing.T) {
+func TestInvalidRequestsKeepTheConnectionOpen(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	raw := func(h proto.FrameHeader, payload string) []byte {
@@ -304,7 +304,7 @@ func transcript(t tb, stream []byte, cuts func(left int) int) []byte {
 
 // Parsing does not depend on how the input is split. The input has valid and invalid frames of
 // several commands, and ends with a framing error.
-func TestSplitsDoNotMatter(t *testing.T) {
+func TestFragmentationDoesNotMatter(t *testing.T) {
 	var stream []byte
 	id := uint64(1)
 	add := func(m proto.Message) { stream = proto.AppendFrame(stream, id, m); id++ }

@@ -173,7 +173,7 @@ func TestLeaseErrors(t *testing.T) {
 }
 
 // Credit moves to the shard that has records, and the total is never exceeded.
-func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
+func TestLeaseCreditGoesToPartitionsWithRecords(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 4})
 	s, c := b.connect()
 	var add []proto.LeasePartition
@@ -216,7 +216,7 @@ func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
 
 // When a member removes a partition from its subscription, it still gets the records that were
 // already leased to it. An error from a partition's shard also removes that partition.
-func TestLeasePushesUnderWay(t *testing.T) {
+func TestLeasedRecordsArriveAfterAPartitionIsRemoved(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	b.ask(s, c, 50, &proto.LeaseRequest{Group: "mails", MemberID: "m",
@@ -512,7 +512,7 @@ func TestDescribeQueueFitsAFrame(t *testing.T) {
 
 // Clients validate leases and delays against the protocol's limits, so topic settings must have the
 // same limits.
-func TestLeaseLimitsAreThoseOfTopics(t *testing.T) {
+func TestLeaseLimitsMatchTopicLimits(t *testing.T) {
 	for name, same := range map[string]bool{
 		"nack":   core.QueueBackoffMax.Milliseconds() == proto.NackDelayMsMax,
 		"lowest": core.QueueAckTimeoutMin.Milliseconds() == proto.LeaseTimeoutMsMin,

@@ -41,7 +41,7 @@ func TestMetadata(t *testing.T) {
 		Cursor: []byte("xyz")}), 8, proto.CodeInvalidRequest)
 }
 
-func TestMetadataOfSome(t *testing.T) {
+func TestMetadataOfSelectedTopics(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	names := []string{"beta", "none", "../x", "alpha", ""}

@@ -60,7 +60,7 @@ func TestPendingsAllocatesNothing(t *testing.T) {
 }
 
 // An idle session frees the memory that a burst needed.
-func TestQuietSessionRests(t *testing.T) {
+func TestIdleSessionReleasesMemory(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
 	for id := range uint64(1000) {

@@ -30,7 +30,7 @@ func TestProduceIsStored(t *testing.T) {
 }
 
 // A rejected batch is discarded without leaking memory.
-func TestProduceRefused(t *testing.T) {
+func TestProduceRejected(t *testing.T) {
 	good := testBatch(t, 3, 200)
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)-3] ^= 4
@@ -222,7 +222,7 @@ func TestProduceReadDirectly(t *testing.T) {
 }
 
 // A corrupt header is detected before the rest of the batch arrives, even with direct reads.
-func TestProduceDirectlyRefused(t *testing.T) {
+func TestDirectlyReadProduceIsRejected(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	batch := testBatch(t, 1, 100<<10)

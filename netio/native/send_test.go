@@ -216,7 +216,7 @@ func TestSlowReaderRecovers(t *testing.T) {
 }
 
 // The connection is closed when its unread responses reach twice SendBufferMax.
-func TestAnswersPileUp(t *testing.T) {
+func TestResponsesPileUp(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.SendBufferMax = 100 << 10 }})
 	s, c := b.connect()
 	c.room = 0
@@ -274,7 +274,7 @@ func TestSlotReuse(t *testing.T) {
 	}
 }
 
-func TestDisconnectTellsTheShards(t *testing.T) {
+func TestDisconnectNotifiesTheShards(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 4})
 	s, c := b.connect()
 	for _, f := range b.shards {
@@ -330,7 +330,7 @@ func TestKeepalive(t *testing.T) {
 
 // A request that stops arriving midway holds on to a buffer (slab), so its connection is closed
 // sooner than an idle one.
-func TestStandstillInsideAFrame(t *testing.T) {
+func TestClientStallsInsideAFrame(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	b.receive(s, proto.AppendFrame(nil, 10, produce(0, testBatch(t, 1, 100<<10)))[:5000])
@@ -346,7 +346,7 @@ func TestStandstillInsideAFrame(t *testing.T) {
 }
 
 // A request that trickles in is never idle, so it has an overall timeout that depends on its size.
-func TestDripInsideAFrame(t *testing.T) {
+func TestClientTricklesBytesInsideAFrame(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	frame := proto.AppendFrame(nil, 10, produce(0, testBatch(t, 1, 100<<10)))
@@ -383,7 +383,7 @@ func TestDripInsideAFrame(t *testing.T) {
 }
 
 // A suspended process does not read its sockets, so its clients must not count as idle.
-func TestPauseIsNobodysSilence(t *testing.T) {
+func TestBrokerPauseDoesNotCountAsClientIdleTime(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	frame := proto.AppendFrame(nil, 10, produce(0, testBatch(t, 1, 100)))
 	half, _ := b.connect()

@@ -62,7 +62,7 @@ func TestServerProducesAndFetches(t *testing.T) {
 }
 
 // A client gets the error even if the broker has not read all of its input.
-func TestServerSaysWhyItCloses(t *testing.T) {
+func TestServerReportsWhyItClosesAConnection(t *testing.T) {
 	c := newCluster(t, testConfig(t), 1, 1)
 	cl := c.dial(t)
 	go cl.conn.Write(bytes.Repeat([]byte("GET / HTTP/1.1\r\n"), 50_000))

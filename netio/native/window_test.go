@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func TestWindowOfBytes(t *testing.T) {
+func TestInFlightByteLimit(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowBytes = 64 << 10 }})
 	s, c := b.connect()
 	b.shards[0].mute = true
@@ -31,7 +31,7 @@ func TestWindowOfBytes(t *testing.T) {
 
 // A single request may exceed the window. Otherwise, a client with a small window could never send
 // a large batch.
-func TestWindowTakesOneLargeRequest(t *testing.T) {
+func TestWindowAdmitsOneLargeRequest(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowBytes = 64 << 10 }})
 	s, c := b.connect()
 	decode(t, b.ask(s, c, 5, produce(0, testBatch(t, 1, 500<<10))), &proto.ProduceResponse{})
@@ -41,7 +41,7 @@ func TestWindowTakesOneLargeRequest(t *testing.T) {
 	}
 }
 
-func TestWindowOfRequests(t *testing.T) {
+func TestInFlightRequestLimit(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowRequests = 3 }})
 	s, c := b.connect()
 	b.shards[0].mute = true
@@ -52,7 +52,7 @@ func TestWindowOfRequests(t *testing.T) {
 	b.wantEnd(s, c, 13, proto.CodeWindowExceeded)
 }
 
-func TestRequestIDTwice(t *testing.T) {
+func TestDuplicateRequestID(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
 	b.receive(s, proto.AppendFrame(nil, 5, produce(0, testBatch(t, 1, 10))))
@@ -240,7 +240,7 @@ func (b *bench) scarce() *windowUser {
 	return first
 }
 
-func TestShrunkWindowBindsAfterItIsRead(t *testing.T) {
+func TestShrunkWindowAppliesOnceTheClientHasReadIt(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
 			s.WindowBudgetBytes = 8<<20, 1<<20
@@ -267,7 +267,7 @@ func TestShrunkWindowBindsAfterItIsRead(t *testing.T) {
 }
 
 // A client that ignores the PING keeps its larger window only for the handshake timeout.
-func TestShrunkWindowBindsInTime(t *testing.T) {
+func TestShrunkWindowAppliesAfterATimeout(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
 			s.WindowBudgetBytes = 8<<20, 1<<20
@@ -325,7 +325,7 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 
 // A group member always has a heartbeat in flight. Its batches must therefore fit in its window,
 // because a request may exceed the window only if nothing else is in flight.
-func TestLargestBatchFitsBesideAHeartbeat(t *testing.T) {
+func TestLargestBatchFitsAlongsideAHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes, s.WindowBudgetBytes, s.BatchBytesMax = 8<<20, 16<<20, 1<<20
 	}})

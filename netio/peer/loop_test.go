@@ -211,7 +211,7 @@ func TestThreeNodes(t *testing.T) {
 }
 
 // Invalid input from an unknown client closes only that client's connection.
-func TestStranger(t *testing.T) {
+func TestInvalidInputClosesOnlyItsOwnConnection(t *testing.T) {
 	n := newNode(t, 1, nil)
 	socket, err := net.Dial("tcp", *n.address.Load())
 	if err != nil {

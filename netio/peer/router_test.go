@@ -149,7 +149,7 @@ func TestMembersAreFoundAtTheSeeds(t *testing.T) {
 	}
 }
 
-func TestStrangerDoesNotStopAMember(t *testing.T) {
+func TestUnknownNodeDoesNotStopAMember(t *testing.T) {
 	for _, id := range []core.NodeID{1, 2, 7} {
 		var w routerNet
 		member := w.start(1, "a", viewOf("1", "a", "b"))

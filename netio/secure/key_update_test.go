@@ -31,7 +31,7 @@ func firstRecord(secret []byte, content string) []byte {
 }
 
 // Unlike other libraries, crypto/tls never requests a key update, so the test builds the request.
-func TestKeyUpdateIsAnsweredAndBothDirectionsGoOn(t *testing.T) {
+func TestKeyUpdateIsAcknowledgedAndTrafficContinues(t *testing.T) {
 	const updateRequested, handshake, data = "\x18\x00\x00\x01\x01", "\x16", "\x17"
 	p := newPipe(t, tls.VersionTLS13)
 	server, client := p.from, p.to

@@ -54,7 +54,7 @@ func newPipe(t *testing.T, version uint16) *pipe {
 }
 
 // This also verifies that each new Go release still lets a crypto/tls read be retried.
-func TestRecordsMayBeCutAnywhere(t *testing.T) {
+func TestRecordsMayBeSplitAnywhere(t *testing.T) {
 	text := make([]byte, 300_000)
 	rand.Read(text)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
@@ -85,7 +85,7 @@ func TestWritesFitBuffersOf256KiB(t *testing.T) {
 	}
 }
 
-func TestChangedRecordIsNotPassedOn(t *testing.T) {
+func TestTamperedRecordIsRejected(t *testing.T) {
 	p := newPipe(t, 0)
 	_ = p.from.Encrypt([]byte("text"))
 	if p.sealed[6] ^= 1; p.to.Decrypt(p.sealed, p) == nil || len(p.got) > 0 {

@@ -33,7 +33,7 @@ func newLocal(t testing.TB, budget int64) *Local {
 
 func address(s *core.Slab) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(s.Bytes))) }
 
-func TestBudgetBelowOneBlockIsRefused(t *testing.T) {
+func TestBudgetBelowOneBlockIsRejected(t *testing.T) {
 	_, err := New(blockBytes - 1)
 	if err == nil || !strings.Contains(err.Error(), "2097151") {
 		t.Fatalf("error = %v, want one that says what was given", err)
@@ -323,7 +323,7 @@ func BenchmarkArenaGetRelease(b *testing.B) {
 
 // The collector lets as much garbage gather as the heap holds, so what is sized by the budget has
 // to be small there.
-func TestUnusedArenaTakesLittleOfTheHeap(t *testing.T) {
+func TestUnusedArenaUsesLittleHeap(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	a, err := New(8 << 30)

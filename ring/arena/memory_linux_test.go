@@ -54,7 +54,7 @@ func TestSystemTrimFreesResidentMemory(t *testing.T) {
 }
 
 // Slabs lie on huge pages where the kernel has them.
-func TestSlabsLieOnHugePages(t *testing.T) {
+func TestSlabsUseHugePages(t *testing.T) {
 	enabled, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if err != nil || strings.Contains(string(enabled), "[never]") {
 		t.Skip("this kernel has no transparent huge pages")

@@ -7,7 +7,7 @@ import (
 )
 
 // A large arena wastes little of any size, loses no block to prefaulting, and gives all back.
-func TestRoomyArena(t *testing.T) {
+func TestLargeArenaWastesLittleMemory(t *testing.T) {
 	a, err := New(largeArenaBlocks * blockBytes)
 	if err != nil {
 		t.Fatal(err)

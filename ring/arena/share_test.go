@@ -94,7 +94,7 @@ func TestScatteredSlabsLeaveBlocksForOthers(t *testing.T) {
 }
 
 // Shares keep every slab, as a cache does, and release their oldest ones only if they have an excess.
-func TestSharesThatReleaseTheirExcessAreNeverRefused(t *testing.T) {
+func TestSharesThatReleaseTheirExcessAreNeverRejected(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		count := rapid.SampledFrom([]int{1, 2, 5, 16}).Draw(t, "shares")
 		a, err := New(256 << 20)
@@ -177,7 +177,7 @@ func TestShareAllocatesNothing(t *testing.T) {
 }
 
 // Appends wait when a share is scarce. That slows the producers down before a batch is refused.
-func TestSharesThatGrowTogetherAreScarceBeforeOneIsRefused(t *testing.T) {
+func TestSharesThatGrowTogetherAreScarceBeforeOneIsRejected(t *testing.T) {
 	const each, slab = 16 << 20, 256 << 10
 	for _, count := range []int{2, 4, 8, 15} {
 		shares := divided(t, count, each)

@@ -10,7 +10,7 @@ import (
 var received [1]byte
 
 // The only processor runs other goroutines and a collection while the call sleeps.
-func TestOthersRunMeanwhile(t *testing.T) {
+func TestOtherGoroutinesRunDuringABlockingCall(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var pipe [2]int
 	if err := syscall.Pipe(pipe[:]); err != nil {

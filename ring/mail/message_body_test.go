@@ -79,7 +79,7 @@ func TestMessageBodies(t *testing.T) {
 	}
 }
 
-func TestMessageBodiesAreRefused(t *testing.T) {
+func TestInvalidMessageBodiesAreRejected(t *testing.T) {
 	name := func(kind MessageKind, name string) []byte {
 		return (&Message{Kind: kind, Group: name}).AppendBody(nil)
 	}

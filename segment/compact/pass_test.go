@@ -447,7 +447,7 @@ func TestCompactionOneFrameLargerThanTheMap(t *testing.T) {
 }
 
 // A corrupt segment is not rewritten, and no tombstone is dropped while it exists.
-func TestCompactionLeavesDamageAlone(t *testing.T) {
+func TestCompactionLeavesCorruptDataAlone(t *testing.T) {
 	l := newKeyedLog(t)
 	one := func(key, value string) {
 		l.segment(func(w *formattest.SegmentWriter) {

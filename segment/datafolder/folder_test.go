@@ -46,7 +46,7 @@ func TestJournalFitsTheDisk(t *testing.T) {
 
 // A data directory that a newer release has irreversibly upgraded is rejected before anything is
 // read or changed.
-func TestFolderOfANewerRelease(t *testing.T) {
+func TestDirectoryFromANewerRelease(t *testing.T) {
 	o := Options{Shards: 1, JournalBytes: 4 << 20, JournalFileBytes: 1 << 20}
 	for level := core.LevelFirst; level <= core.LevelNewest+1; level++ {
 		refused := level > core.LevelNewest

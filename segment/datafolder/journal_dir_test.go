@@ -149,7 +149,7 @@ func TestInterruptedJournalMoves(t *testing.T) {
 	}
 }
 
-func TestWrongJournalDirIsRefused(t *testing.T) {
+func TestWrongJournalDirIsRejected(t *testing.T) {
 	m, d := newMachine(t, "/a")
 	whileRunning := m.snapshot()
 	if err := d.RenewJournalToken(true); err != nil {

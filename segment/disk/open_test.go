@@ -16,7 +16,7 @@ import (
 )
 
 // Whatever Open chooses passes the suite.
-func TestConformanceOfTheChoice(t *testing.T) {
+func TestConformanceOfTheSelectedDriver(t *testing.T) {
 	for _, kind := range []core.DiskChoice{core.DiskAuto, core.DiskPosix} {
 		t.Run(kind.String(), func(t *testing.T) {
 			disktest.Run(t, func(t testing.TB) disktest.Disk {
@@ -51,7 +51,7 @@ func TestConformanceOfTheChoice(t *testing.T) {
 	}
 }
 
-func TestSecondBrokerIsRefused(t *testing.T) {
+func TestSecondBrokerIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	first, err := Open(dir, core.DiskPosix)
 	if err != nil {

@@ -19,15 +19,15 @@ const refusedEnv = "PULSEMQ_TEST_IOURING_REFUSED"
 
 // When a seccomp filter blocks io_uring, as in containers, "auto" falls back to working worker
 // threads and reports why, and "uring" returns an error.
-func TestFallsBackWhenRefused(t *testing.T) {
+func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 	if os.Getenv(refusedEnv) == "" {
-		test := exec.Command(os.Args[0], "-test.run=^TestFallsBackWhenRefused$", "-test.v")
+		test := exec.Command(os.Args[0], "-test.run=^TestFallsBackWhenIOUringIsBlocked$", "-test.v")
 		test.Env = append(os.Environ(), refusedEnv+"=1")
 		out, err := test.CombinedOutput()
 		if strings.Contains(string(out), "--- SKIP") {
 			t.Skip("the process without io_uring could not be made: no seccomp here")
 		}
-		if err != nil || !strings.Contains(string(out), "--- PASS: TestFallsBackWhenRefused") {
+		if err != nil || !strings.Contains(string(out), "--- PASS: TestFallsBackWhenIOUringIsBlocked") {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return

@@ -121,7 +121,7 @@ func TestEpochTableAgainstFrames(t *testing.T) {
 	})
 }
 
-func TestEpochTableRefusesNonsense(t *testing.T) {
+func TestEpochTableRejectsInvalidData(t *testing.T) {
 	good := format.AppendEpochTable(nil, testEpochs())
 	for at := range good {
 		if _, _, err := format.ParseEpochTable(good[:at]); err == nil {

@@ -198,7 +198,7 @@ func TestJournalScanRestart(t *testing.T) {
 
 // A bad group counts as corruption if the first group after a restart says that recovery accepted
 // it.
-func TestJournalScanRestartAfterDamage(t *testing.T) {
+func TestJournalScanRestartAfterCorruption(t *testing.T) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(1), 1)
 	w.Group(0, 2)
 	w.Group(1, 2)
@@ -212,7 +212,7 @@ func TestJournalScanRestartAfterDamage(t *testing.T) {
 	}
 }
 
-func TestJournalScanFirstGroupDamaged(t *testing.T) {
+func TestJournalScanWithACorruptFirstGroup(t *testing.T) {
 	w := smallJournal()
 	w.Bytes[w.Places[0].Position] ^= 1
 	for _, expect := range []uint64{0, 40} {
@@ -224,7 +224,7 @@ func TestJournalScanFirstGroupDamaged(t *testing.T) {
 	}
 }
 
-func TestJournalScanRefusesForeignFiles(t *testing.T) {
+func TestJournalScanRejectsForeignFiles(t *testing.T) {
 	w := smallJournal()
 	for name, change := range map[string]func(*format.FileHeader){
 		"incarnation": func(h *format.FileHeader) { h.DirectoryID[3]++ },

@@ -41,7 +41,7 @@ func TestScanFromSealedPoint(t *testing.T) {
 	}
 }
 
-func TestScanRefusesForeignFiles(t *testing.T) {
+func TestScanRejectsForeignFiles(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	for name, change := range map[string]func(*format.FileHeader){
 		"incarnation": func(h *format.FileHeader) { h.DirectoryID[3]++ },
@@ -156,7 +156,7 @@ func TestScanEveryTruncation(t *testing.T) {
 	}
 }
 
-func TestScanFindsWritesBehindAMissingOne(t *testing.T) {
+func TestScanFindsWritesAfterAMissingOne(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	second := w.Places[4].Position
 	third := w.Places[7].Position
@@ -247,7 +247,7 @@ func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 // The scan rejects a frame that belongs to another partition, even if its position, index, offset
 // and checksums are all valid. The frame may be in a separate write or share one with the log's own
 // frames.
-func TestScanTakesNoFrameOfAnotherPartition(t *testing.T) {
+func TestScanRejectsFramesOfAnotherPartition(t *testing.T) {
 	for _, whole := range []bool{true, false} {
 		header := formattest.SegmentHeader(4, 0, 1)
 		w := formattest.NewSegmentWriter(t, header)
@@ -296,7 +296,7 @@ func (f failing) ReadAt(b []byte, at int64) (int, error) {
 	return n, nil
 }
 
-func TestScanReadErrorCostsItsRangeOnly(t *testing.T) {
+func TestScanReadErrorAffectsOnlyItsRange(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	bad := w.Places[4].Position
 	got := formattest.ScanAll(t, &format.Scanner{}, failing{w.Bytes, map[int64]bool{bad: true}},
@@ -320,7 +320,7 @@ func TestScanReadErrorCostsItsRangeOnly(t *testing.T) {
 
 // A read error in the middle of a frame is not reported as a checksum mismatch, since the next read
 // may succeed.
-func TestScanReadErrorInsideOfAFrame(t *testing.T) {
+func TestScanReadErrorInsideAFrame(t *testing.T) {
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(1, 0, 1))
 	for range 3 {
 		w.Write(0, func() {

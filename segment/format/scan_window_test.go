@@ -30,7 +30,7 @@ func (f *sparseFile) Extent(at int64) (start, end int64, err error) {
 	return f.Size(), f.Size(), nil
 }
 
-func TestWindowReadsNothingAheadOfWhatWasWritten(t *testing.T) {
+func TestWindowDoesNotReadPastWrittenData(t *testing.T) {
 	const size, written = 8 << 20, 100 << 10
 	f := &sparseFile{Reader: bytes.NewReader(make([]byte, size)), extents: [][2]int64{{0, written}}}
 	var w format.ScanWindow
@@ -51,7 +51,7 @@ func TestWindowReadsNothingAheadOfWhatWasWritten(t *testing.T) {
 }
 
 // If the file system misreports a hole, the only cost is extra reads.
-func TestWindowReadsWhatIsAskedFor(t *testing.T) {
+func TestWindowReadsTheRequestedRange(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 	f := &sparseFile{Reader: bytes.NewReader(content),
 		extents: [][2]int64{{0, 8 << 10}, {512 << 10, 516 << 10}}}
@@ -91,7 +91,7 @@ func TestWindowReadsEachByteOnce(t *testing.T) {
 
 // The search for writes after the last one skips preallocated space. Reading it would make it look
 // written, and the next startup would then read all of it.
-func TestScanLeavesTheReserveAlone(t *testing.T) {
+func TestScanSkipsPreallocatedSpace(t *testing.T) {
 	s := formattest.SmallSegment(t)
 	size := int64(len(s.Bytes) + 16<<20)
 	f := &sparseFile{Reader: bytes.NewReader(append(bytes.Clone(s.Bytes), make([]byte, 16<<20)...)),

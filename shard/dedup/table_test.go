@@ -40,7 +40,7 @@ func snapshot(t *Table) []byte {
 	return b
 }
 
-func TestAnIDIsTakenOnceUntilItIsForgotten(t *testing.T) {
+func TestIDIsAcceptedOnceUntilItExpires(t *testing.T) {
 	var table Table
 	admit(t, &table, 0, 9, "[{3 0}] true", "a", "", "", "a", "b")
 	admit(t, &table, 5, 1, "[] false", "c", "d")
@@ -54,7 +54,7 @@ func TestAnIDIsTakenOnceUntilItIsForgotten(t *testing.T) {
 	}
 }
 
-func TestReplayComesToTheSameTable(t *testing.T) {
+func TestReplayRebuildsTheSameTable(t *testing.T) {
 	var leader, follower Table
 	b := batchOf("a", "a", "b")
 	found, _ := leader.Admit(&records, Admission{b, 7, 100, 9})
@@ -73,7 +73,7 @@ func TestReplayComesToTheSameTable(t *testing.T) {
 	}
 }
 
-func TestAFullTableRefusesAndAnEmptiedOneShrinks(t *testing.T) {
+func TestFullTableRejectsAndEmptyTableShrinks(t *testing.T) {
 	var table Table
 	for i := range int64(core.IDsPerPartitionMax - 1) {
 		table.entries.Push(entry{offset: i})

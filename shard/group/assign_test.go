@@ -58,7 +58,7 @@ func moved(before, after map[int]string) int {
 }
 
 // A join moves only the new member's partitions, and a leave moves only the old member's.
-func TestOnlyWhatMustMoveMoves(t *testing.T) {
+func TestRebalanceMovesAsFewPartitionsAsPossible(t *testing.T) {
 	g, c := crowd(t, 20, 100)
 	before := holders(g)
 	m := joinOne(t, g, c, 999)
@@ -75,7 +75,7 @@ func TestOnlyWhatMustMoveMoves(t *testing.T) {
 }
 
 // Loads differ by at most one, and surplus members are idle.
-func TestLoadsAreLevelAndExtraMembersIdle(t *testing.T) {
+func TestAssignmentIsBalancedAndExtraConsumersAreIdle(t *testing.T) {
 	for _, n := range []struct{ members, partitions int }{{7, 100}, {10, 3}, {1, 1}, {3, 3}} {
 		g, _ := crowd(t, n.members, n.partitions)
 		load := map[string]int{}
@@ -103,7 +103,7 @@ func TestLoadsAreLevelAndExtraMembersIdle(t *testing.T) {
 
 // A partition is reassigned only after its holder has released it. Unaffected members get no new
 // assignment.
-func TestGivenUpBeforeGivenOut(t *testing.T) {
+func TestPartitionIsRevokedBeforeItIsReassigned(t *testing.T) {
 	g, c := crowd(t, 2, 4)
 	versions := []int64{g.Members[0].Version, g.Members[1].Version}
 	m := joinOne(t, g, c, 999)

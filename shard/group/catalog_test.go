@@ -7,7 +7,7 @@ import (
 
 // An outdated metadata view revokes nothing. A member that joins with one gets its topics from the
 // next current view.
-func TestOlderViewTakesNothingAway(t *testing.T) {
+func TestStaleMetadataRevokesNothing(t *testing.T) {
 	now := int64(time.Hour)
 	topics := &catalog{order: []string{"a", "b"}}
 	topics.set("a", 1, 2)

@@ -21,7 +21,7 @@ func knows(n *shardtest.Node, id core.PartitionID) int {
 
 // A takeover or seek that arrives after its group was deleted leaves no state, so a recreated group
 // does not start from it.
-func TestLateTakeOverLeavesNothing(t *testing.T) {
+func TestLateTakeoverLeavesNoState(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprint(shards), func(t *testing.T) {
 			n := shardtest.New(t, shards)

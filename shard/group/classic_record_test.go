@@ -16,7 +16,7 @@ var kafkaRecords = []string{
 	"0101000005" + "0000" + "00000001" + "00003a98",
 }
 
-func TestRecordsOfKafkasGroups(t *testing.T) {
+func TestKafkaGroupRecords(t *testing.T) {
 	var groups []*Group
 	for _, text := range kafkaRecords {
 		record, _ := hex.DecodeString(text)
@@ -36,7 +36,7 @@ func TestRecordsOfKafkasGroups(t *testing.T) {
 	}
 }
 
-func FuzzRecordsOfKafkasGroups(f *testing.F) {
+func FuzzKafkaGroupRecords(f *testing.F) {
 	for _, text := range kafkaRecords {
 		record, _ := hex.DecodeString(text)
 		f.Add(record)

@@ -119,7 +119,7 @@ func TestClassicRecordIsBounded(t *testing.T) {
 }
 
 // A group changes its protocol only while it is empty, and keeps its offsets.
-func TestClassicGroupGoesNative(t *testing.T) {
+func TestClassicGroupBecomesNative(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.stable()
 	n.offsets(mail.OffsetsCommit, "a", 1, 0)
@@ -151,7 +151,7 @@ func TestClassicGroupNeedsItsLevel(t *testing.T) {
 
 // For any order of requests, each gets one response, all members of a generation see the same
 // leader, and an abandoned group becomes empty.
-func TestClassicGroupAtRandom(t *testing.T) {
+func TestClassicGroupWithRandomOperations(t *testing.T) {
 	for seed := range uint64(10) {
 		n, random := newKafkaNode(t, 1), rand.New(rand.NewPCG(seed, 0))
 		ids, generation, open := []string{"nobody"}, int32(0), map[uint64]bool{}

@@ -86,7 +86,7 @@ func TestSeekCanBeRetried(t *testing.T) {
 }
 
 // The commits of one turn are written in one frame.
-func TestCommitsOfATurnShareAFrame(t *testing.T) {
+func TestCommitsInOneTurnShareAFrame(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
@@ -111,7 +111,7 @@ func TestCommitsOfATurnShareAFrame(t *testing.T) {
 
 // A commit at or below the committed offset writes no log entry. If the topic's durability was
 // raised to sync since the earlier commit, the response waits until that commit is durable.
-func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
+func TestCommittingTheSameOffsetWritesNothing(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID
@@ -151,7 +151,7 @@ func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 
 // Committed offsets survive the deletion of every segment that held their frames, because state
 // files include them.
-func TestCursorsOutliveTheirSegments(t *testing.T) {
+func TestCommittedOffsetsOutliveTheirSegments(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Store = segment.Options{StateBytes: 256 << 10, RetainNanos: 1, FlushBytes: 64 << 10}
 	n.Crash(1, mem.CrashOptions{})
@@ -176,7 +176,7 @@ func TestCursorsOutliveTheirSegments(t *testing.T) {
 }
 
 // A commit that follows a failed write is lost too, gets an error, and can be retried.
-func TestCommitBehindAFailedWrite(t *testing.T) {
+func TestCommitAfterAFailedWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, durability := range []string{"sync", "batch"} {
 		t.Run(durability, func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestCommitBehindAFailedWrite(t *testing.T) {
 }
 
 // A takeover gets its response only once it is durable, whatever the topic's durability.
-func TestTakeOverIsDurableBeforeItIsAnswered(t *testing.T) {
+func TestTakeoverIsDurableBeforeItsResponse(t *testing.T) {
 	for _, durability := range []string{"sync", "batch", "none"} {
 		n := shardtest.New(t, 1)
 		id := n.Create("t", 1, "durability", durability, "flush.ms", "60000").Partitions[0].ID

@@ -166,7 +166,7 @@ func members(n *shardtest.Node, group string) (ids []string) {
 
 // After a failed write, the groups revert to the state in the log, and their members keep their
 // sessions.
-func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
+func TestLostGroupChangeIsNeverVisible(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.NewWithStore(t, segment.Options{FlushBytes: 1})
 	n.Create("orders", 4)
@@ -211,7 +211,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 }
 
 // Responses to members stay valid after a power loss, even if segment writes fail in between.
-func TestGroupsThroughFailedSegments(t *testing.T) {
+func TestGroupsSurviveSegmentFailures(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
 	n.Store = segment.Options{StateBytes: 64 << 10, FlushBytes: 4 << 10}
@@ -259,7 +259,7 @@ func TestGroupsThroughFailedSegments(t *testing.T) {
 }
 
 // Topic scans are rate limited, and every group eventually finds its topics.
-func TestLooksForTopicsAreBounded(t *testing.T) {
+func TestTopicScansAreRateLimited(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Groups()
 	c := coordinatorOf(n, "g")
@@ -280,7 +280,7 @@ func TestLooksForTopicsAreBounded(t *testing.T) {
 }
 
 // The periodic sweep for expired groups checks a few at a time, and eventually reaches all of them.
-func TestSweepComesToAllGroups(t *testing.T) {
+func TestSweepVisitsAllGroups(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	n.Groups()
 	c := coordinatorOf(n, "g")

@@ -22,7 +22,7 @@ func partitionsOf(a *proto.GroupAssignment) (list []uint32) {
 
 // A group's life cycle, with power losses in between: members are assigned partitions, one takes
 // over durably, and the zombie is fenced.
-func TestGroupThroughCrashes(t *testing.T) {
+func TestGroupSurvivesCrashes(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprint(shards), func(t *testing.T) {
 			n := shardtest.New(t, shards)

@@ -27,7 +27,7 @@ func (n *kafkaNode) consume(id, instance string, epoch int32,
 
 // A partition moves to a native member only after the Kafka member has released it, even if the
 // coordinator no longer knows what it sent.
-func TestConsumerProtocolBesideANativeMember(t *testing.T) {
+func TestConsumerProtocolAlongsideANativeMember(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	a := n.consume("a", "", 0)
 	expect(t, "alone", len(a.Assignment.Topics[0].Partitions), 4)
@@ -83,7 +83,7 @@ func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
 
 // A partition may be assigned to a member and revoked again between two of its heartbeats. The
 // member never learns of it and never lists it as owned, but the partition is still freed.
-func TestConsumerProtocolFreesWhatWasNeverTold(t *testing.T) {
+func TestConsumerProtocolFreesUnsentAssignments(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.consume("a", "", 0)
 	b := n.consume("b", "", 0)

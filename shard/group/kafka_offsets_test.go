@@ -23,7 +23,7 @@ func TestKafkaCommitsAreDurable(t *testing.T) {
 	}
 }
 
-func TestKafkaCommitOfTheSameWritesNothing(t *testing.T) {
+func TestKafkaCommitOfTheSameOffsetWritesNothing(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	for range 3 {
 		n.offsets(mail.OffsetsCommit, "", -1, 5)

@@ -65,7 +65,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 }
 
 // If the deletion of an offset is lost, it is retried, and the group remains until then.
-func TestLostDeletionIsAskedAgain(t *testing.T) {
+func TestLostDeletionIsRetried(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1)
 	id := topic.Partitions[0].ID

@@ -38,7 +38,7 @@ func shares(g *Group) map[*Member]map[place]bool {
 }
 
 // Below the limit, every member has every partition, and joins and leaves don't affect the others.
-func TestQueueMembersShareEverything(t *testing.T) {
+func TestQueueWorkersShareAllPartitions(t *testing.T) {
 	g, c := queueCrowd(t, 5, 12, 1000)
 	versions := map[*Member]int64{}
 	for _, m := range g.Members {

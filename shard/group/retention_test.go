@@ -75,7 +75,7 @@ func TestOffsetsRetention(t *testing.T) {
 // Changing the system clock does not make a group expire early, whether the broker is running or
 // down at the time. The group still expires when its retention has really passed, and the broker
 // logs that.
-func TestSetClockForgetsNoGroup(t *testing.T) {
+func TestClockChangeExpiresNoGroupEarly(t *testing.T) {
 	var decoded bytes.Buffer
 	n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	topic := n.Create("orders", 2)
@@ -133,7 +133,7 @@ func TestSetClockForgetsNoGroup(t *testing.T) {
 }
 
 // Deleted groups leave nothing in memory or in the state snapshot.
-func TestManyGroupsLiveAndDie(t *testing.T) {
+func TestManyGroupsAreCreatedAndExpire(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
@@ -179,7 +179,7 @@ func TestManyGroupsLiveAndDie(t *testing.T) {
 }
 
 // A coordinator frees its memory after many groups are deleted.
-func TestGroupsLeaveNoMemory(t *testing.T) {
+func TestExpiredGroupsFreeTheirMemory(t *testing.T) {
 	const groups = 5_000
 	n := shardtest.New(t, 1)
 	n.Groups()

@@ -260,7 +260,7 @@ func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 
 // A node that is rejected because of its directory ID does not give up immediately. A single
 // rejection may come from a peer that does not know yet that the directory was replaced.
-func TestRefusedFolderEndsANodeOnlyWhenNobodyAdmitsIt(t *testing.T) {
+func TestRejectedDirectoryStopsANodeOnlyIfNoPeerAdmitsIt(t *testing.T) {
 	p, other := newLinkPair(t), members(2)
 	other.brokers[1].DirectoryID[1]++
 	p.ends[0].nodes.Members.Publish(other)

@@ -6,7 +6,7 @@ import (
 )
 
 // Each index is visited once, at most parallelismMax at a time, and all have finished on return.
-func TestTogether(t *testing.T) {
+func TestParallelRunVisitsEachIndexOnce(t *testing.T) {
 	for _, n := range []int{0, 1, parallelismMax - 1, parallelismMax, 5*parallelismMax + 3} {
 		calls := make([]atomic.Int32, n)
 		var running, most atomic.Int32

@@ -357,7 +357,7 @@ func TestNodeServesAndRestarts(t *testing.T) {
 	})
 }
 
-func TestAnotherNodeIDIsRefused(t *testing.T) {
+func TestAnotherNodeIDIsRejected(t *testing.T) {
 	disks := memDisks{mem.New()}
 	node, _ := startNode(t, disks, testConfig(1, 1), nil)
 	if err := node.Stop(time.Minute); err != nil {
@@ -383,7 +383,7 @@ func (d oneDriver) Driver(w core.Waker) (core.DiskDriver, error) {
 }
 
 // A shard that cannot start stops the others, at any stage of their startup.
-func TestStartFailsOnOneShard(t *testing.T) {
+func TestStartupFailsOnOneShard(t *testing.T) {
 	node, err := tryStart(oneDriver{memDisks{mem.New()}, new(atomic.Bool)}, testConfig(4, 1), nil)
 	if node != nil || err == nil || !strings.Contains(err.Error(), "no more drivers") {
 		t.Fatalf("%v", err)
@@ -404,7 +404,7 @@ func (d stallingDisks) Driver(w core.Waker) (core.DiskDriver, error) {
 }
 
 // Stopping a broker does not wait for a long recovery to finish.
-func TestStartIsGivenUp(t *testing.T) {
+func TestStartupIsCanceled(t *testing.T) {
 	disks := stallingDisks{memDisks{mem.New()}, make(chan struct{}), make(chan struct{})}
 	stop := make(chan struct{})
 	ended := make(chan error)
@@ -457,7 +457,7 @@ func TestFailedJournalIsFatal(t *testing.T) {
 }
 
 // A hung disk must not block shutdown.
-func TestStopIsBounded(t *testing.T) {
+func TestShutdownTimeIsBounded(t *testing.T) {
 	fs := mem.New()
 	node, reactors := startNode(t, memDisks{fs}, testConfig(1, 1), nil)
 	topic := reactors[0].create("t", 1)

@@ -199,7 +199,7 @@ func TestWrongBucketIsUnavailableUntilResumed(t *testing.T) {
 	}
 }
 
-func TestSightingOfTheBucketExpires(t *testing.T) {
+func TestBucketCheckExpires(t *testing.T) {
 	n := tieredNode(t)
 	n.Bucket.Hold = func(*core.BucketOp) bool { return true }
 	n.Clock.Advance(time.Hour) // the process was suspended

@@ -58,7 +58,7 @@ func TestTopicOverSeveralShards(t *testing.T) {
 
 // No view may show a topic before its shards have its partitions. Until the command is durable, a
 // power loss could undo it, so the shards, the view and the client must not learn of it.
-func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
+func TestCreateIsDurableBeforeItIsVisible(t *testing.T) {
 	n := shardtest.New(t, 2)
 	n.Held = true
 	r := mail.Request{Kind: mail.RequestAdmin,
@@ -85,7 +85,7 @@ func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
 	}
 }
 
-func TestCreateIsSeenWhenEveryShardHasIt(t *testing.T) {
+func TestCreateIsVisibleOnceEveryShardHasIt(t *testing.T) {
 	n := shardtest.New(t, 2)
 	n.Outs[0].MessagesFull, n.Outs[1].MessagesFull = true, true
 	r := mail.Request{Kind: mail.RequestAdmin,
@@ -107,7 +107,7 @@ func TestCreateIsSeenWhenEveryShardHasIt(t *testing.T) {
 	}
 }
 
-func TestAdminRefuses(t *testing.T) {
+func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("taken", 1)
 	epoch, end := n.View.Epoch(), n.Service().Replica().LogEndOffset()
@@ -239,7 +239,7 @@ func TestChangeTimesOut(t *testing.T) {
 }
 
 // Every request that waits for a disk gets exactly one response, within its timeout.
-func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
+func TestRequestsWaitingForMetadataTimeOut(t *testing.T) {
 	bodies := []any{&proto.MetadataRequest{Names: []string{"new", "newer"}}}
 	if !shardtest.Clustered() { // a cluster node reserves producer IDs in advance
 		bodies = append(bodies, &proto.InitProducerRequest{})
@@ -269,7 +269,7 @@ func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 }
 
 // The snapshot reflects the log's end, so it includes commands that are not applied yet.
-func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
+func TestSnapshotIncludesUnappliedCommands(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a cluster node's snapshot holds Raft entries")
 	n := shardtest.New(t, 1)
 	n.Create("applied", 2)
@@ -292,7 +292,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 
 // An unknown command from a newer build fails startup and is named in the error. Skipping it would
 // make this node diverge from the others.
-func TestCommandOfANewerBuildStopsTheStart(t *testing.T) {
+func TestCommandFromANewerBuildStopsStartup(t *testing.T) {
 	n := shardtest.New(t, 1)
 	a := n.Service()
 	var b proto.BatchBuilder
@@ -314,7 +314,7 @@ func (exhaustedSlabs) Get(int) *core.Slab { return nil }
 
 // Metadata must be writable while the shard has no free payload memory. The cache of recent log
 // data may hold all of that memory for a minute, and a failover has to write metadata.
-func TestMetadataAreWrittenWithoutAFreeSlab(t *testing.T) {
+func TestMetadataIsWrittenWithoutAFreeSlab(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Machines[0].Ports.Slabs = exhaustedSlabs{}
 	if a := n.Admin(&proto.CreateTopicRequest{Name: "t", Partitions: 1}); a.Err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // Transient errors are not reported as disk failures, however deeply they are wrapped.
-func TestStorageErrorsByWhatPasses(t *testing.T) {
+func TestTransientErrorsAreNotReportedAsDiskFailures(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		code proto.Code

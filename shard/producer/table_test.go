@@ -196,7 +196,7 @@ func FuzzProducerState(f *testing.F) {
 
 // A Kafka client may continue its sequence after the partition has forgotten it. From then on, its
 // sequence is checked as usual.
-func TestForgottenProducersMayGoOn(t *testing.T) {
+func TestForgottenProducersMayContinueTheirSequence(t *testing.T) {
 	table := Table{expiry: int64(time.Hour)}
 	batch := produced(7, 0, 41, 1)
 	if verdict, _, _ := table.Check(batch, false); verdict != Reject {
@@ -215,7 +215,7 @@ func TestForgottenProducersMayGoOn(t *testing.T) {
 }
 
 // Clients report DUPLICATE_SEQUENCE as success, so it must never describe an unstored batch.
-func TestUnstoredBatchIsNoDuplicate(t *testing.T) {
+func TestUnstoredBatchIsNotADuplicate(t *testing.T) {
 	var table Table
 	table.Append(produced(1, 0, 1, 1), 0, 1) // a Kafka producer whose first batch was rejected
 	table.Append(produced(2, 0, 0, 10), 1, 1)

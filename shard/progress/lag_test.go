@@ -89,7 +89,7 @@ func TestGroupLag(t *testing.T) {
 }
 
 // A stopping machine starts no reads for a scrape or for a pass in progress.
-func TestLagOfAMachineThatStops(t *testing.T) {
+func TestLagDuringShutdown(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))

@@ -71,7 +71,7 @@ func (s *testServer) Serve() Next {
 
 // A RoundRobin is in the RunQueue at most once, even if Enqueue is called while it is being served.
 // In that case, the result of Serve decides whether it is queued again.
-func TestRoundHasOneTurn(t *testing.T) {
+func TestRoundRobinIsQueuedAtMostOnce(t *testing.T) {
 	var shard port.Shard
 	var turns RunQueue
 	var r RoundRobin[*testShare]

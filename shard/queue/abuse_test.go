@@ -11,7 +11,7 @@ import (
 )
 
 // A LEASE that times out while the group's first entry is being written can be retried immediately.
-func TestLeaseIsTriedAgainWhileItsBeginWaits(t *testing.T) {
+func TestLeaseCanBeRetriedWhileTheGroupStarts(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
 	n.Held = true
@@ -41,7 +41,7 @@ func TestLeaseIsTriedAgainWhileItsBeginWaits(t *testing.T) {
 
 // A departed member leaves no state once its leases are settled, however long they could have
 // lasted.
-func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
+func TestWorkerChurnLeavesNoState(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 500)
 	w, stays := n.Worker(id, 1), n.Worker(id, 2)
 	stays.Lease(0)
@@ -85,7 +85,7 @@ func lease2(w *shardtest.Worker, t *testing.T) {
 }
 
 // The limit on pending settlements counts ranges, since one SETTLE may have many.
-func TestSettlesThatWaitAreBounded(t *testing.T) {
+func TestPendingSettlesAreBounded(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)

@@ -105,7 +105,7 @@ func (b *queueBooks) settleSome(w *shardtest.Worker, o proto.Settlement, most in
 
 // Members lease, settle, join and leave, with power losses at any time. No record is leased to two
 // members or delivered too often, acked records are never redelivered, and every record ends.
-func TestQueueThroughCrashes(t *testing.T) {
+func TestQueueSurvivesCrashes(t *testing.T) {
 	// Each run starts several brokers, so a quarter of the usual number is enough.
 	checks := flag.Lookup("rapid.checks")
 	before := checks.Value.String()

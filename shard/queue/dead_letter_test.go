@@ -16,7 +16,7 @@ import (
 
 // End to end: rejected and failed records reach the dead-letter topic on another shard exactly
 // once, with a power loss in any turn, and every record in the window ends.
-func TestDeadLettersThroughCrashes(t *testing.T) {
+func TestDeadLettersSurviveCrashes(t *testing.T) {
 	for cut := range 24 {
 		n := shardtest.New(t, 2)
 		dead := n.Create("dead", 3)
@@ -69,7 +69,7 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 // A maximum-size record is dead-lettered if the dead-letter topic's size limit leaves room for the
 // added headers. It does not grow further when it is dead-lettered again from there. If it does not
 // fit, it stays in its partition and is not retried forever.
-func TestLargestRecordsDie(t *testing.T) {
+func TestLargestRecordsAreDeadLettered(t *testing.T) {
 	n := shardtest.New(t, 2)
 	tight := n.Create("tight", 1, "max.message.bytes", "33KiB").Partitions[0].ID
 	roomy := n.Create("roomy", 1, "max.message.bytes", "64KiB", "dead.letter.topic", "tight",

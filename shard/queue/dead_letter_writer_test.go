@@ -66,7 +66,7 @@ func TestDeadLettersAreWritten(t *testing.T) {
 // The power fails after a record is dead-lettered but before it is settled. The record is not
 // dead-lettered a second time, however many more records have failed since. If the power loss
 // dropped its copy in the dead-letter topic, that copy is written again.
-func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
+func TestDeadLetterIsWrittenOnceDespiteCrashes(t *testing.T) {
 	for _, held := range []bool{false, true} { // held: the dead-lettered records are not on disk yet
 		n := shardtest.New(t, 2)
 		dead := n.Create("dead", 1, "durability", "none")
@@ -116,7 +116,7 @@ func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 
 // If the log entries that settle dead-lettered records are lost, the writer settles the records
 // again, but does not store them in the dead-letter topic a second time.
-func TestDeadLetterAgain(t *testing.T) {
+func TestLostSettleDoesNotDuplicateADeadLetter(t *testing.T) {
 	n := shardtest.New(t, 1)
 	dead, topic := n.Create("dead", 1), n.Create("t", 1, "durability", "batch")
 	n.Admin(&proto.AlterTopicRequest{Name: "t",
@@ -139,7 +139,7 @@ func TestDeadLetterAgain(t *testing.T) {
 }
 
 // While the dead-letter topic rejects them, records are retried with backoff, and arrive once.
-func TestDeadLetterIsTriedAgain(t *testing.T) {
+func TestDeadLetterIsRetried(t *testing.T) {
 	for what, c := range map[string]struct {
 		fault   mem.Fault
 		letters []int64
@@ -239,7 +239,7 @@ func TestDeadLetterBacksOff(t *testing.T) {
 
 // A record that cannot be dead-lettered stays in its partition with the reason. Its neighbors are
 // dead-lettered.
-func TestDeadLetterOfWhatCannotBe(t *testing.T) {
+func TestRecordThatCannotBeDeadLetteredStaysInItsPartition(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB")
 	topic := n.Create("t", 1, "dead.letter.topic", "dead")
@@ -273,7 +273,7 @@ func TestDeadLetterOfWhatCannotBe(t *testing.T) {
 }
 
 // Records that are no longer in the log are settled.
-func TestDeadLetterOfWhatIsGone(t *testing.T) {
+func TestDeletedRecordsAreSettledWithoutADeadLetter(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) {})
 	dead, topic := n.Create("dead", 1), n.Create("t", 1)
 	n.Admin(&proto.AlterTopicRequest{Name: "t",
@@ -313,7 +313,7 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 
 // Thousands of failed records are dead-lettered in batches of hundreds, without blocking the
 // shard's other work.
-func TestDeadLettersGoTogether(t *testing.T) {
+func TestDeadLettersAreBatched(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead, topic := n.Create("dead", 1), n.Create("t", 2, "dead.letter.topic", "dead")
 	const records = 5000
@@ -350,7 +350,7 @@ func TestDeadLettersGoTogether(t *testing.T) {
 }
 
 // Many windows share a bounded number of dead-letter writers.
-func TestDeadLettersAtOnce(t *testing.T) {
+func TestConcurrentDeadLetterWritersAreBounded(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("dead", 1)
 	topic := n.Create("t", 1, "dead.letter.topic", "dead")
@@ -391,7 +391,7 @@ func TestDeadLettersAtOnce(t *testing.T) {
 
 // If the dead-letter topic is changed and the old one deleted while records are in flight, they go
 // to the new one.
-func TestDeadLetterMovesOn(t *testing.T) {
+func TestDeadLettersFollowAChangedTopic(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead, other := n.Create("dead", 1).Partitions[0].ID, n.Create("other", 1).Partitions[0].ID
 	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID
@@ -451,7 +451,7 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 
 // Dying records that are no longer in the log are settled in bulk, because retention may delete a
 // whole window.
-func TestTrimmedRecordsEndTogether(t *testing.T) {
+func TestTrimmedRecordsAreSettledInBulk(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("dead", 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -486,7 +486,7 @@ func (a *askedSource) Pending(list []window.DyingRecord, number uint64,
 // A record is too large to dead-letter, so it is skipped. A power loss undoes that decision, and
 // then the size limit is raised. The record must now be dead-lettered, and must not be mistaken for
 // a duplicate because of the records that failed after it.
-func TestDeadLetterOfWhatCouldNotBe(t *testing.T) {
+func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB").Partitions[0].ID
 	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID

@@ -12,7 +12,7 @@ import (
 
 // Each delivery from a large batch contains only the leased records, so a record is sent about
 // once, whatever the batch size.
-func TestLargeBatchesAreCut(t *testing.T) {
+func TestLargeBatchesAreSplit(t *testing.T) {
 	const records, value = 1_000, 200
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecLZ4} {
 		n := shardtest.New(t, 1)
@@ -47,7 +47,7 @@ func deliveredOnce(from, count int64) []shardtest.Delivered {
 // A worker that declares its concurrency holds at most that many records that are on their final
 // attempt. If it prefetched more and then crashed, they would fail permanently without having been
 // processed.
-func TestLastDeliveriesDoNotWait(t *testing.T) {
+func TestFinalAttemptsAreNotPrefetched(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20, "queue.max.deliveries", "2")
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
 	lease := func(w *shardtest.Worker) {

@@ -82,7 +82,7 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 }
 
 // A lost write fails the outcomes in flight and ends the subscription, but not the leases.
-func TestQueueRollsBack(t *testing.T) {
+func TestQueueRollsBackAfterALostWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)

@@ -55,7 +55,7 @@ func wantIntents(t *testing.T, w *shardtest.Worker, want int) {
 	}
 }
 
-func TestCommitAcknowledgesHeldJobs(t *testing.T) {
+func TestCommitAcknowledgesReservedJobs(t *testing.T) {
 	for _, attempts := range []string{"durable", "relaxed"} {
 		w, p := newHolder(t, "queue.attempts", attempts)
 		mustHold(w, p, acks(1, 0, 2), acks(1, 3, 4))
@@ -74,7 +74,7 @@ func TestCommitAcknowledgesHeldJobs(t *testing.T) {
 	}
 }
 
-func TestHeldJobIsOutOfReach(t *testing.T) {
+func TestReservedJobCannotBeLeasedOrChanged(t *testing.T) {
 	w, p := newHolder(t, "queue.ack.timeout.ms", "1s")
 	w.Ack(1, 1, 5)
 	mustHold(w, p, acks(1, 0, 1))
@@ -104,7 +104,7 @@ func TestHeldJobIsOutOfReach(t *testing.T) {
 		shardtest.Records(2, 0, 1))
 }
 
-func TestOnlyOneOfTwoSimultaneousTransactionsHoldsAJob(t *testing.T) {
+func TestOnlyOneOfTwoSimultaneousTransactionsReservesAJob(t *testing.T) {
 	w, p := newHolder(t)
 	other := w.N.NewTransactionalProducer("other")
 	w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 1)))) // it is not in the log yet
@@ -117,7 +117,7 @@ func TestOnlyOneOfTwoSimultaneousTransactionsHoldsAJob(t *testing.T) {
 	wantIntents(t, w, 1)
 }
 
-func TestLostLeaseHoldsNothing(t *testing.T) {
+func TestLostLeaseReservesNothing(t *testing.T) {
 	w, p := newHolder(t)
 	w.Ack(1, 3, 4)
 	shardtest.WantCode(t, tryHold(w, p, acks(1, 0, 2), acks(1, 2, 4)), proto.CodeLeaseLost)
@@ -128,7 +128,7 @@ func TestLostLeaseHoldsNothing(t *testing.T) {
 	w.Ack(1, 0, 3) // the leases are intact
 }
 
-func TestRetriedHoldSucceeds(t *testing.T) {
+func TestRetriedReservationSucceeds(t *testing.T) {
 	w, p := newHolder(t)
 	for range 2 {
 		w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 2))))
@@ -144,7 +144,7 @@ func TestRetriedHoldSucceeds(t *testing.T) {
 	w.WantState(5, 5, 0, 0, 0, 0)
 }
 
-func TestHoldInAnEndedTransactionReleasesTheJob(t *testing.T) {
+func TestReservationInAnEndedTransactionReleasesTheJob(t *testing.T) {
 	w, p := newHolder(t)
 	ended := *p
 	p.Produce(w.N.Create("out", 1).Partitions[0].ID, 1)
@@ -203,7 +203,7 @@ func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
 	shardtest.WantCode(t, &answers[0].Body.(*proto.SettleResponse).Ranges[0].Error, proto.CodeLeaseLost)
 }
 
-func TestHeldJobKeepsItsKeyLocked(t *testing.T) {
+func TestReservedJobKeepsItsKeyLocked(t *testing.T) {
 	for _, priorities := range []string{"1", "2"} {
 		n, id := shardtest.NewQueue(t, 0, "queue.priorities", priorities, "queue.window.max", "100")
 		alter(n, "order=key")
@@ -228,7 +228,7 @@ func TestHeldJobKeepsItsKeyLocked(t *testing.T) {
 	}
 }
 
-func TestHoldCoversSeveralPriorities(t *testing.T) {
+func TestReservationCoversSeveralPriorities(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	produce(n, id, proto.CodecNone, ".1.1")
 	w, p := n.Worker(id, 1), n.NewTransactionalProducer("p")
@@ -240,7 +240,7 @@ func TestHoldCoversSeveralPriorities(t *testing.T) {
 	w.WantState(4, 4, 0, 0, 0, 0)
 }
 
-func TestHeldJobCountsTowardTheConcurrencyLimit(t *testing.T) {
+func TestReservedJobCountsTowardTheConcurrencyLimit(t *testing.T) {
 	m := newTeam(t, "max.in.flight=1")
 	p := m.NewTransactionalProducer("p")
 	deliveries := func() (jobs int, to *shardtest.Worker) {
@@ -266,7 +266,7 @@ func TestHeldJobCountsTowardTheConcurrencyLimit(t *testing.T) {
 	}
 }
 
-func TestResetDiscardsHeldJobs(t *testing.T) {
+func TestResetDiscardsReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
 	other := w.N.NewTransactionalProducer("other")
 	mustHold(w, p, acks(1, 0, 5))
@@ -282,7 +282,7 @@ func TestResetDiscardsHeldJobs(t *testing.T) {
 	w.WantState(2, 5, 3, 0, 0, 0)
 }
 
-func TestTrimRemovesHeldJobs(t *testing.T) {
+func TestTrimRemovesReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
 	mustHold(w, p, acks(1, 0, 4))
 	if a := w.N.One(mail.Request{Kind: mail.RequestTrim, Partition: w.ID, LeaderEpoch: -1, Offset: 2}); a.Err != nil {
@@ -292,7 +292,7 @@ func TestTrimRemovesHeldJobs(t *testing.T) {
 	shardtest.WantRecords(t, "after the abort", w.Wait(0), shardtest.Records(2, 2, 4))
 }
 
-func TestLostWriteOfAHoldKeepsTheLease(t *testing.T) {
+func TestLostWriteOfAReservationKeepsTheLease(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a lost write ends the leadership in a cluster")
 	w, p := newHolder(t)
 	mustHold(w, p, acks(1, 0, 2))

@@ -15,7 +15,7 @@ import (
 // Members share a partition, and each record goes to one of them. Records can be settled in any
 // order, and the group's lowest unsettled offset advances accordingly. Everything except the leases
 // survives a power loss.
-func TestQueueShares(t *testing.T) {
+func TestWorkersShareAQueue(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
 	if err := a.TryLease(1, -1); err == nil || err.Code != proto.CodeOffsetOutOfRange ||
@@ -55,7 +55,7 @@ func TestQueueShares(t *testing.T) {
 
 // A delivery is pushed only once its attempt count is durable, and the same goes for the response
 // to an outcome.
-func TestQueueCountsBeforeItDelivers(t *testing.T) {
+func TestAttemptIsCountedBeforeDelivery(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
 		n, id := shardtest.NewQueue(t, 10, "durability", level, "flush.ms", "60000")
 		w := n.Worker(id, 1)
@@ -107,7 +107,7 @@ func TestRelaxedAttempts(t *testing.T) {
 
 // An expired lease makes the record available until its attempts are exhausted. A member that is
 // still working extends its lease.
-func TestLeaseTimeOut(t *testing.T) {
+func TestLeaseTimeout(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "queue.ack.timeout.ms", "1000", "queue.max.deliveries", "2")
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
 	a.Lease(0)
@@ -144,7 +144,7 @@ func TestLeaseTimeOut(t *testing.T) {
 
 // Closing a connection or ending a subscription releases its records immediately. Removing only a
 // partition keeps the leases. Records without attempts left fail permanently.
-func TestLeavingGivesBack(t *testing.T) {
+func TestLeavingWorkerReleasesItsJobs(t *testing.T) {
 	for _, way := range []string{"disconnect", "close", "remove, then disconnect"} {
 		n, id := shardtest.NewQueue(t, 10, "queue.max.deliveries", "2")
 		a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -192,7 +192,7 @@ func TestLeavingGivesBack(t *testing.T) {
 
 // A lost lease counts as a failure, so the record backs off before redelivery. Until another member
 // leases it, the previous member may still settle or resume it, even on another connection.
-func TestLostLeasesWait(t *testing.T) {
+func TestLostLeasesBackOff(t *testing.T) {
 	for _, way := range []string{"disconnect", "time-out", "power cut"} {
 		n, id := shardtest.NewQueue(t, 5, "queue.backoff.ms", "2000", "queue.ack.timeout.ms",
 			"1000")
@@ -278,7 +278,7 @@ func TestLeaseCredit(t *testing.T) {
 }
 
 // Records are split among the waiting members round-robin, so that no member takes them all.
-func TestLeasesInTurn(t *testing.T) {
+func TestLeasesAreGrantedRoundRobin(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 100)
 	var all []*shardtest.Worker
 	for i := range uint32(4) {
@@ -310,7 +310,7 @@ func TestLeasesInTurn(t *testing.T) {
 
 // Raising the topic's durability can lower the high watermark. If that happens while a delivery is
 // being read, the records above the new high watermark are not leased until later.
-func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
+func TestLeasesInFlightRespectARaisedDurability(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("jobs", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID

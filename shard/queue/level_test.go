@@ -48,7 +48,7 @@ func TestLowPrioritiesDoNotStarve(t *testing.T) {
 
 // A priority level is added to the topic while a group is running. Records that the group had
 // already reached keep their old priority.
-func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
+func TestPrioritiesAreAddedWhileTheGroupRuns(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	produce(n, id, proto.CodecNone, "11..1")
 	w := n.Worker(id, 1)
@@ -69,7 +69,7 @@ func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 // A priority level's share of deliveries is charged only for the records that it delivers. Here the
 // urgent records are so far apart in the log that one read returns only some of those that were
 // reserved for the delivery.
-func TestALevelIsChargedWhatItDelivers(t *testing.T) {
+func TestPriorityIsChargedForItsDeliveries(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	for range 6 {
 		shardtest.ProduceN(n, id, 1, 1, 100<<10)
@@ -85,7 +85,7 @@ func TestALevelIsChargedWhatItDelivers(t *testing.T) {
 	}
 }
 
-func TestASeekBeginsAllLevelsAnew(t *testing.T) {
+func TestSeekRestartsAllPriorities(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	produce(n, id, proto.CodecNone, "1.1.1")
 	w := n.Worker(id, 1)
@@ -99,7 +99,7 @@ func TestASeekBeginsAllLevelsAnew(t *testing.T) {
 	wantOffsets(t, "after the seek", w.Credit(9), 2, 4, 1, 3)
 }
 
-func TestLevelsTakeTurnsWithAKey(t *testing.T) {
+func TestPrioritiesTakeTurnsWithAKey(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	alter(n, "order=key")
 	produce(n, id, proto.CodecNone, "aaAAA")
@@ -115,7 +115,7 @@ func TestLevelsTakeTurnsWithAKey(t *testing.T) {
 
 // After a power loss, an urgent record still waits for the record with the same key that was in
 // progress. That record is in a compressed batch, so that the scan finds the urgent one first.
-func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
+func TestKeyStaysLockedThroughAPowerLoss(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.backoff.ms", "10s")
 	alter(n, "order=key")
 	produce(n, id, proto.CodecZstd, strings.Repeat("a", 50))
@@ -131,7 +131,7 @@ func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
 	wantOffsets(t, "the urgent one", w.NewDeliveries(), 50)
 }
 
-func TestUrgentRecordsFarApartGoSideBySide(t *testing.T) {
+func TestDistantUrgentRecordsRunConcurrently(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "20")
 	produce(n, id, proto.CodecNone, "1"+strings.Repeat(".", 99)+"1")
 	w := n.Worker(id, 1)
@@ -142,7 +142,7 @@ func TestUrgentRecordsFarApartGoSideBySide(t *testing.T) {
 // Each priority level has to move past the records that the other levels have settled. Here the
 // member leaves while the higher level's window is still too full to do so. It must catch up
 // anyway.
-func TestLevelsCatchUpWithoutMembers(t *testing.T) {
+func TestPrioritiesCatchUpWithoutWorkers(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "1")
 	produce(n, id, proto.CodecNone, "1.....")
 	w := n.Worker(id, 1)

@@ -75,7 +75,7 @@ func (m *team) wantLeased(least, most int, hold proto.QueueHold) {
 	}
 }
 
-func TestInFlightLimitHoldsOverPartitions(t *testing.T) {
+func TestInFlightLimitAppliesAcrossPartitions(t *testing.T) {
 	m := newTeam(t, "max.in.flight=7")
 	m.pass(2 * limit.ReportTimeout)
 	m.wantLeased(7, 7, proto.QueueHoldConcurrency)
@@ -91,7 +91,7 @@ func TestInFlightLimitHoldsOverPartitions(t *testing.T) {
 	}
 }
 
-func TestRateHoldsOverPartitions(t *testing.T) {
+func TestRateLimitAppliesAcrossPartitions(t *testing.T) {
 	m := newTeam(t, "max.rate=100")
 	m.settle(proto.SettlementAck)
 	m.pass(3 * time.Second)
@@ -127,7 +127,7 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 	m.wantLeased(10, 10, proto.QueueHoldConcurrency)
 }
 
-func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
+func TestBreakerStaysOpenThroughPowerLosses(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, the former leader's leases count for a while")
 	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
 	restart := func() {

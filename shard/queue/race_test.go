@@ -11,7 +11,7 @@ import (
 
 // A worker unsubscribes from the partition before the group has started there. Its LEASE request
 // still gets a response, and the group is started for the next worker.
-func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
+func TestUnsubscribeBeforeTheGroupStarts(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	lease := w.Request(mail.RequestLease)
@@ -28,7 +28,7 @@ func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 
 // With queue.attempts=relaxed, deliveries are not written to the log. The attempt count of a record
 // that fails permanently is therefore stored together with the failure.
-func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
+func TestRelaxedDeadLetterReportsItsAttempts(t *testing.T) {
 	for name, die := range map[string]func(w *shardtest.Worker){
 		"nacked": func(w *shardtest.Worker) {
 			w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 0, 2))
@@ -58,7 +58,7 @@ func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 }
 
 // A record counts as delayed until it is due, and not while it is leased again.
-func TestDelayedAreCountedOnce(t *testing.T) {
+func TestDelayedJobsAreCountedOnce(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -75,7 +75,7 @@ func TestDelayedAreCountedOnce(t *testing.T) {
 
 // If a member leaves while its delivery is being read, a waiting member gets the records
 // immediately.
-func TestRecordsOfAMemberThatGoesWhileTheyAreRead(t *testing.T) {
+func TestWorkerLeavesWhileItsRecordsAreRead(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
 	a.Lease(0)

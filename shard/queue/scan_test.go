@@ -54,7 +54,7 @@ func TestKeyLimitsChangeWhileTheGroupRuns(t *testing.T) {
 	wantOffsets(t, "without it again", w.Credit(9), 4, 5, 6)
 }
 
-func TestRateOfAKey(t *testing.T) {
+func TestPerKeyRateLimit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "10000")
 	alter(n, "key.max.rate=10")
 	produce(n, id, proto.CodecNone, strings.Repeat("a", 5000)+strings.Repeat("b", 100)+".")
@@ -72,7 +72,7 @@ func TestRateOfAKey(t *testing.T) {
 	wantOffsets(t, "in three seconds", w.NewDeliveries(), want...)
 }
 
-func TestSlowRateOfAKey(t *testing.T) {
+func TestSlowPerKeyRateLimit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	alter(n, "key.max.rate=6/m")
 	produce(n, id, proto.CodecNone, "aaab")
@@ -118,7 +118,7 @@ func ackAll(w *shardtest.Worker, got []shardtest.Delivered) (all []shardtest.Del
 	return all
 }
 
-func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
+func TestFailingKeyDoesNotBlockOthersBeyondTheWindow(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1m", "queue.window.max", "20")
 	alter(n, "order=key")
 	produce(n, id, proto.CodecNone, strings.Repeat("a"+strings.Repeat("bc.", 33), 3))
@@ -150,7 +150,7 @@ func (v olderView) Level() core.Level { return v.level }
 func (v olderView) Epoch() uint64     { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }
 
 // A window changes its format only when the feature level allows that.
-func TestWindowsAreCompactedFromTheirLevelOn(t *testing.T) {
+func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
 	for _, c := range []struct {
 		order string
 		level core.Level

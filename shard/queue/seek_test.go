@@ -52,7 +52,7 @@ func TestQueueSeek(t *testing.T) {
 
 // A seek replaces the group's window. Leases and acks that are still being written at that moment
 // have no effect on the new window.
-func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
+func TestSeekIgnoresLeasesAndAcksInFlight(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
 	a.Lease(10)
@@ -96,7 +96,7 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 
 // Acks that are still waiting to be put into a log entry when a seek takes effect are discarded
 // too.
-func TestSeekMeetsWhatWaits(t *testing.T) {
+func TestSeekWithPendingRequests(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a := n.Worker(id, 1)
 	a.Lease(10)

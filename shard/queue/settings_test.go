@@ -57,7 +57,7 @@ func settleAll(w *shardtest.Worker, outcome proto.Settlement, list []shardtest.D
 	}
 }
 
-func TestPauseOutlastsAPowerCut(t *testing.T) {
+func TestPauseSurvivesAPowerLoss(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)

@@ -66,7 +66,7 @@ func TestOutcomes(t *testing.T) {
 }
 
 // A record whose delay has ended is reported as available everywhere.
-func TestDelayThatIsOverIsTold(t *testing.T) {
+func TestJobIsReportedAsAvailableAfterItsDelay(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -85,7 +85,7 @@ func TestDelayThatIsOverIsTold(t *testing.T) {
 }
 
 // A delay is unaffected by clock changes, and survives a power loss.
-func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
+func TestDelaysSurviveCrashesAndClockChanges(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -128,7 +128,7 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 
 // A failed record is dead-lettered once, even with a power loss in between, and a seek does not
 // affect records in flight.
-func TestDyingRecordsReachTheirTopic(t *testing.T) {
+func TestFailedRecordsAreDeadLetteredOnce(t *testing.T) {
 	n := shardtest.New(t, 1)
 	dead := n.Create("dead", 1).Partitions[0].ID
 	id := n.Create("jobs", 1, "dead.letter.topic", "dead", "queue.max.deliveries",
@@ -187,7 +187,7 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 
 // All leases expire at once. Each record is dead-lettered once, and the window stays within its
 // limit.
-func TestAllExpireAtOnce(t *testing.T) {
+func TestAllLeasesExpireAtOnce(t *testing.T) {
 	const count = 6_000
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 2)
@@ -234,7 +234,7 @@ func TestAllExpireAtOnce(t *testing.T) {
 
 // Many messages that are delayed by a day need little state. After a restart,
 // none is delivered early, and no acked one is redelivered.
-func TestManyDelayedByADay(t *testing.T) {
+func TestManyJobsDelayedByADay(t *testing.T) {
 	const count = 2_000
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "queue.window.max", fmt.Sprint(count), "retention.ms",

@@ -34,7 +34,7 @@ func TestQueueWindow(t *testing.T) {
 
 // Without a dead-letter topic, dead records don't block the window. They are listed until they are
 // discarded or trimmed, and the member that failed them is notified.
-func TestDeadRecordsHoldNothing(t *testing.T) {
+func TestDeadRecordsDoNotBlockTheWindow(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "it needs a restart during which no time passes")
 	n, id := shardtest.NewQueue(t, 100, "queue.window.max", "20", "queue.max.deliveries", "1")
 	w := n.Worker(id, 1)
@@ -83,7 +83,7 @@ func TestDeadRecordsHoldNothing(t *testing.T) {
 }
 
 // Records that retention or a trim deletes are settled and counted.
-func TestTrimSettles(t *testing.T) {
+func TestTrimSettlesDeletedRecords(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -115,7 +115,7 @@ func TestTrimSettles(t *testing.T) {
 
 // A message that is never acked can fill the window, and the group reports that. It does not block
 // retention, which deletes the message and settles it.
-func TestUnackedRecordHoldsNoSpace(t *testing.T) {
+func TestUnackedRecordDoesNotPinDiskSpace(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "retention.bytes", "4MiB", "segment.bytes", "1MiB",
 		"max.message.bytes", "512KiB", "queue.window.max", "1").Partitions[0].ID

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func TestFetchReadsWhatWasProduced(t *testing.T) {
+func TestFetchReturnsProducedRecords(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 3, 2, 10)
@@ -40,7 +40,7 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 	}
 }
 
-func TestFetchReadsOnBehindExpiredRecordsAndDuplicates(t *testing.T) {
+func TestFetchContinuesPastExpiredRecordsAndDuplicates(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1, "dedup.window.ms", "1h").Partitions[0].ID
 	same := proto.Attributes{ID: []byte("a")}
@@ -60,7 +60,7 @@ func TestFetchReadsOnBehindExpiredRecordsAndDuplicates(t *testing.T) {
 	}
 }
 
-func TestFetchHidesWhatIsNotDurable(t *testing.T) {
+func TestFetchHidesRecordsThatAreNotDurable(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 1)
@@ -160,7 +160,7 @@ func TestFetchLimits(t *testing.T) {
 
 // A read that started before the durability was raised returns no more than one that starts
 // afterward. It waits and releases its memory as usual.
-func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
+func TestReadsInFlightRespectARaisedDurability(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	for _, way := range []string{"fetch", "push"} {
 		n := shardtest.New(t, 1)

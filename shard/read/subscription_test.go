@@ -116,7 +116,7 @@ func TestUnsubscribeStopsOnePartition(t *testing.T) {
 	}
 }
 
-func TestPushTellsOfDeletion(t *testing.T) {
+func TestPushReportsTopicDeletion(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	n.Subscribe(id, 0)

@@ -323,7 +323,7 @@ func TestObjectsThatGoMissingWhileTieringIsOffAreUploadedBeforeOffloadingContinu
 	b.wantProtected()
 }
 
-func TestANodeThatHasLostSightOfTheBucketOffloadsNothing(t *testing.T) {
+func TestNodeThatCannotReachTheBucketOffloadsNothing(t *testing.T) {
 	b := uploaded(t)
 	b.loseBucket()
 	b.restart()

@@ -221,7 +221,7 @@ func TestARewriteKeepsAGapThatTheBucketHasToo(t *testing.T) {
 	}
 }
 
-func TestARewriteSkipsOnlyWhatTheBucketLacks(t *testing.T) {
+func TestRewriteSkipsOnlyRecordsThatTheBucketLacks(t *testing.T) {
 	b := withGap(t)
 	b.corrupt(recordAt(14)) // the export that skips offset 12 gets here too
 	last := b.manifest().Entries.Find(60)

@@ -157,7 +157,7 @@ func TestADownBucketCostsBoundedMemoryAndFewRequests(t *testing.T) {
 	}
 }
 
-func TestABucketThatRefusesRequestsIsAskedAgain(t *testing.T) {
+func TestBucketThatRejectsRequestsIsRetried(t *testing.T) {
 	b := newBroker(t, small)
 	b.Bucket.Full = true
 	b.produce(30)

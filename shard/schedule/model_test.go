@@ -46,7 +46,7 @@ func same(t *testing.T, what string, got, want []string) {
 }
 
 // With a tiny memtable, power losses interrupt flushes, merges and deliveries.
-func TestAgainstASortedSlice(t *testing.T) {
+func TestSchedulerMatchesASortedSliceModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
 	}

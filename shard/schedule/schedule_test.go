@@ -18,7 +18,7 @@ const year = 365 * 24 * time.Hour
 
 func after(d time.Duration) proto.Attributes { return proto.Attributes{Delay: d.Milliseconds()} }
 
-func TestNotAMicrosecondEarly(t *testing.T) {
+func TestMessageIsNeverDeliveredEarly(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	n.pass(900 * time.Microsecond)
 	n.schedule(record("", "delay", after(time.Second)),
@@ -48,7 +48,7 @@ func TestAMessageArrivesAsItWasSent(t *testing.T) {
 	}
 }
 
-func TestAPowerCutAtEachTurnOfARelease(t *testing.T) {
+func TestPowerLossAtEachStepOfADelivery(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	var want []string
 	for turns := range 16 {
@@ -75,7 +75,7 @@ func TestAClockThatIsSetBackLosesNothing(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{"first", "second", "third"})
 }
 
-func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
+func TestCanceledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
 	n := newNode(t, 64, 1)
 	n.schedule(record("a", "a1", after(time.Hour)), record("b", "b1", after(2*time.Hour)))
 	n.RunUntilIdle()
@@ -110,7 +110,7 @@ func TestCancelAllSparesLaterMessagesAndSchedules(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{"a2"})
 }
 
-func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
+func TestTooManyCancelsAreRejectedTemporarily(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	large := strings.Repeat("k", proto.CancelBytesMax)
 	n.Held = true
@@ -129,7 +129,7 @@ func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
 	n.cancel(false, large)
 }
 
-func TestAMessageForNextYearHoldsNoSpace(t *testing.T) {
+func TestMessageForNextYearDoesNotPinDiskSpace(t *testing.T) {
 	n := newNode(t, 16<<10, 1, "retention.ms", "10s")
 	n.schedule(record("", "next year", after(year)))
 	for range 60 {
@@ -169,7 +169,7 @@ func (n *node) segments() string {
 	return fmt.Sprintf("*%x*.log", n.View.TopicByName(proto.ScheduleTopic("t")).ID[:])
 }
 
-func TestDamageCostsOnlyItsBlock(t *testing.T) {
+func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	n := newNode(t, 128<<10, 1)
 	large := strings.Repeat("x", 300<<10)
 	n.schedule(record("", large, after(time.Minute)))
@@ -209,7 +209,7 @@ func TestCatchingUpAfterADowntime(t *testing.T) {
 	}
 }
 
-func TestWhatAScheduleTopicRefuses(t *testing.T) {
+func TestScheduleTopicRejectsInvalidRequests(t *testing.T) {
 	n := newNode(t, 1<<20, 2, "cleanup.policy", "compact", "max.message.bytes", "4096")
 	soon := after(time.Second)
 	partition := func(text string) mail.Request {
@@ -250,7 +250,7 @@ func TestWhatAScheduleTopicRefuses(t *testing.T) {
 	same(t, "listed", n.listed(), nil)
 }
 
-func TestWhatWaitsGoesWithItsTopic(t *testing.T) {
+func TestScheduledMessagesAreDeletedWithTheirTopic(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	n.schedule(record("", "old", after(time.Second)))
 	n.must(mail.Request{Kind: mail.RequestAdmin, Body: &proto.DeleteTopicRequest{Name: "t"}})
@@ -277,7 +277,7 @@ func TestAPartitionNeverForgetsItsScheduler(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{"once", "", "", "", ""})
 }
 
-func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
+func TestNewRunsAreMergedDuringAFullMerge(t *testing.T) {
 	n := newNode(t, 64, 1) // a run for each batch, a block for each message
 	var records []proto.Record
 	var want []string
@@ -300,7 +300,7 @@ func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
 	same(t, "delivered", n.delivered(), want)
 }
 
-func TestARefusedReadLosesNothing(t *testing.T) {
+func TestARejectedReadLosesNothing(t *testing.T) {
 	n := newNode(t, 64, 1)
 	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
 	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
@@ -369,7 +369,7 @@ func TestAMessageIsListedOrInTransitOrInItsTopic(t *testing.T) {
 	}
 }
 
-func TestBlocksKeepToTheMemoryOfTheShard(t *testing.T) {
+func TestBlocksStayWithinTheShardsMemory(t *testing.T) {
 	n := newNode(t, 32<<10, 1)
 	const runs, each = 12, 300
 	want := make([]string, runs*each)

@@ -9,7 +9,7 @@ import (
 
 // What is to be taken out of the source is there, once each: else the test below would prove
 // nothing some day.
-func TestBitesAreInTheSource(t *testing.T) {
+func TestMutantsMatchTheSource(t *testing.T) {
 	root, err := overlay.Root(t.Context())
 	if err != nil {
 		t.Skip(err)
@@ -27,7 +27,7 @@ func TestBitesAreInTheSource(t *testing.T) {
 
 // A broker that does not sync what it acknowledges is found out by the loss of power. It builds
 // four brokers, so that it runs with PULSEMQ_CHAOS_LONG=1 and in make chaos only.
-func TestPowerLossBites(t *testing.T) {
+func TestPowerLossCatchesMutants(t *testing.T) {
 	if os.Getenv("PULSEMQ_CHAOS_LONG") != "1" {
 		t.Skip("PULSEMQ_CHAOS_LONG is not 1")
 	}

@@ -103,7 +103,7 @@ func TestPausedUnderLoad(t *testing.T) { runShort(t, "pause") }
 func TestFullDiskUnderLoad(t *testing.T) { runShort(t, "full-disk") }
 
 // Where io_uring is refused, worker threads take over, say so, and keep the same promises.
-func TestUringRefused(t *testing.T) { runShort(t, "refused-uring") }
+func TestUringIsBlocked(t *testing.T) { runShort(t, "refused-uring") }
 
 // Without file descriptors and above the limit of connections, who is there is served and who comes
 // is refused.
@@ -125,7 +125,7 @@ func TestKilledWhileStartingOnAFullDisk(t *testing.T) { runShort(t, "restart-ful
 
 // Rolling segments, creating and deleting topics over and over leaves nothing open and nothing in
 // memory.
-func TestSteady(t *testing.T) { runShort(t, "steady") }
+func TestSteadyLoad(t *testing.T) { runShort(t, "steady") }
 
 // What a queue group was told is acked never comes again, however often the broker is killed, and
 // what nobody acks is one dead letter.

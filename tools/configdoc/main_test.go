@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestDocumentIsWhatTheDeclarationsSay(t *testing.T) {
+func TestConfigReferenceMatchesTheDeclarations(t *testing.T) {
 	got, err := os.ReadFile("../../docs/CONFIG.md")
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ var executable = [][]byte{{0x7f, 'E', 'L', 'F'}, {0xcf, 0xfa, 0xed, 0xfe}, {0xca
 
 // A program that go build left beside its source is easily committed, and then
 // stays in the history for good.
-func TestNoProgramLiesInTheTree(t *testing.T) {
+func TestNoBinariesAreCommitted(t *testing.T) {
 	for _, name := range files(t, "") {
 		if path.Ext(name) == ".test" {
 			continue // left by go test -c, and ignored by git

@@ -12,7 +12,7 @@ import (
 // mapEntry is a row of a map of folders: | `core` | ... |
 var mapEntry = regexp.MustCompile("(?m)^\\| `([a-z]+)` \\|")
 
-func TestDocumentsMapTheFolders(t *testing.T) {
+func TestDocumentsListEveryDirectory(t *testing.T) {
 	entries, err := os.ReadDir(root)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestMakeListsEveryTarget(t *testing.T) {
 	}
 }
 
-func TestDecisionsAreListed(t *testing.T) {
+func TestADRsAreListed(t *testing.T) {
 	index := read(t, "docs/adr/README.md")
 	name := regexp.MustCompile(`^docs/adr/(\d{4})-[a-z0-9-]+\.md$`)
 	numbers := make(map[string]string)
@@ -141,7 +141,7 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^a-z0-9 _-]`)
 )
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinksAreValid(t *testing.T) {
 	for _, file := range files(t, ".md") {
 		if strings.HasPrefix(file, "tools/gen/prose/") {
 			continue // parts of docs/protocol, where their links lead
@@ -196,7 +196,7 @@ func anchors(text string) []string {
 
 // A default that stands twice is the first one, whatever the second says: `make sim` made a few
 // runs instead of hundreds.
-func TestMakeDefaultsStandOnce(t *testing.T) {
+func TestMakeDefaultsAreDefinedOnce(t *testing.T) {
 	seen := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^([A-Z]+)\s*\?=`).FindAllStringSubmatch(read(t,
 		"Makefile"), -1) {

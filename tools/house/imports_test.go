@@ -239,7 +239,7 @@ func TestImports(t *testing.T) {
 	}
 }
 
-func TestFolderRulesSayNo(t *testing.T) {
+func TestDirectoryRulesRejectForbiddenImports(t *testing.T) {
 	for _, c := range []struct {
 		folder, imported string
 		want             bool
@@ -281,7 +281,7 @@ func TestFolderRulesSayNo(t *testing.T) {
 var vague = []string{"util", "utils", "common", "helper", "helpers", "misc", "types", "manager",
 	"base", "shared", "lib"}
 
-func TestFilesAreNamedForWhatTheyHold(t *testing.T) {
+func TestFileNamesAreSpecific(t *testing.T) {
 	for _, name := range files(t, ".go") {
 		for _, part := range strings.Split(strings.TrimSuffix(strings.TrimSuffix(name, ".go"),
 			"_test"), "/") {

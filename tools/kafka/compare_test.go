@@ -26,7 +26,7 @@ const answersOfKafka = "testdata/kafka-4.4.txt"
 
 // The requests of testdata/requests.txt, in every version that is offered, are answered field by
 // field as Apache Kafka answered them, except for what testdata/differences.txt explains.
-func TestAnswersAreKafkas(t *testing.T) {
+func TestResponsesMatchKafkas(t *testing.T) {
 	t.Parallel()
 	ours := dial(t, startBroker(t).kafka)
 	offered := ours.offered()

@@ -97,7 +97,7 @@ func TestProduceAndRead(t *testing.T) {
 	}
 }
 
-func TestReadWhatANativeClientWrote(t *testing.T) {
+func TestReadRecordsFromANativeClient(t *testing.T) {
 	b := startBroker(t)
 	createTopic(t, newClient(t, b), "orders", 1)
 	b.pulsectl("one\ntwo\nthree\n", "produce", "orders", "--compression", "zstd")

@@ -95,7 +95,7 @@ func TestLogins(t *testing.T) {
 
 // Every request that is offered stands in testdata/rights.txt, and is refused until the right that
 // it needs is granted.
-func TestRights(t *testing.T) {
+func TestPermissions(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t, "topics.auto-create=true")
 	admin := newClient(t, s.broker)

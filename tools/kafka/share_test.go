@@ -66,7 +66,7 @@ func TestShareGroup(t *testing.T) {
 	}
 }
 
-func TestShareConsumerOfJava(t *testing.T) {
+func TestJavaShareConsumer(t *testing.T) {
 	installed(t)
 	b := startBroker(t)
 	admin := newClient(t, b)

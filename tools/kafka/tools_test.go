@@ -122,7 +122,7 @@ func TestConnect(t *testing.T) {
 }
 
 // The calls are those of Kafbat UI, AKHQ and Kafdrop, and the two errors those that they expect.
-func TestWhatConsolesAsk(t *testing.T) {
+func TestRequestsFromKafkaConsoles(t *testing.T) {
 	installed(t)
 	b := startBroker(t)
 	admin := newClient(t, b)

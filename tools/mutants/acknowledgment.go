@@ -37,21 +37,21 @@ var acknowledgment = []mutant{
 		Rule:  "A scheduled message that was released waits no more after a start.",
 		Find:  "if w.table.Released.Has(m.Position) {",
 		Put:   "if false {",
-		Tests: []string{"TestAPowerCutAtEachTurnOfARelease"},
+		Tests: []string{"TestPowerLossAtEachStepOfADelivery"},
 	},
 	{
 		Name:  "shown-when-durable",
 		Rule:  "Consumers of a sync topic see nothing that is not durable.",
 		Find:  "	return r.CommittedOffset(max(level, core.DurabilityBatch))\n",
 		Put:   "	return r.CommittedOffset(core.DurabilityNone)\n",
-		Tests: []string{"TestFetchHidesWhatIsNotDurable"},
+		Tests: []string{"TestFetchHidesRecordsThatAreNotDurable"},
 	},
 	{
 		Name:  "duplicate-joins-its-original",
 		Rule:  "A duplicate is answered with its original, never earlier.",
 		Find:  "if !b.Duplicate { a.bytes = b.Bytes }",
 		Put:   "if a.bytes = b.Bytes; b.Duplicate { a.bytes, a.nextOffset = 0, 0 }",
-		Tests: []string{"TestDuplicateJoinsTheOriginal"},
+		Tests: []string{"TestDuplicateWaitsForTheOriginal"},
 	},
 	{
 		Name:  "rolled-back-is-told",
@@ -73,7 +73,7 @@ var acknowledgment = []mutant{
 		Rule:  "A topic's creation is durable before anybody sees it.",
 		Find:  "return c.next <= l.service.replica.CommittedOffset(core.DurabilitySync)",
 		Put:   "return c.next <= l.service.replica.LogEndOffset()",
-		Tests: []string{"TestCreateIsDurableBeforeItIsSeen"},
+		Tests: []string{"TestCreateIsDurableBeforeItIsVisible"},
 	},
 	{
 		Name: "journal-sync-group-alone",
@@ -96,7 +96,7 @@ var acknowledgment = []mutant{
 		Rule:  "After a failed journal write or sync nothing in doubt is acked and the process ends.",
 		Find:  "if op.Err != nil && j.err == nil {\n\t\tj.err = fmt.Errorf(\"%w: %s at byte %d",
 		Put:   "if false {\n\t\tj.err = fmt.Errorf(\"%w: %s at byte %d",
-		Tests: []string{"TestFailedJournalEnds"},
+		Tests: []string{"TestJournalFailureIsFatal"},
 	},
 	{
 		Name: "failed-write-rolls-back",
@@ -111,7 +111,7 @@ var acknowledgment = []mutant{
 		Rule:  "A segment's folder is synced before any write in it may be acked.",
 		Find:  "	w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: g.dir()})\n",
 		Put:   "",
-		Tests: []string{"TestSegmentFolderIsSyncedBeforeAck"},
+		Tests: []string{"TestSegmentDirectoryIsSyncedBeforeAck"},
 	},
 	{
 		Name:  "segment-ends-durable",

@@ -56,7 +56,7 @@ var mirroring = []mutant{
 		Rule:  "A group that has moved to the destination is not set back.",
 		Find:  "o.Committed > c.offset && c.offset >= previous[key].offset",
 		Put:   "false",
-		Tests: []string{"TestOffsetsFollowTheSourceButNeverSetBackAMovedGroup"},
+		Tests: []string{"TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced"},
 	},
 	{
 		Name:  "mirror-promotion-waits",

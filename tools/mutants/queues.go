@@ -14,7 +14,7 @@ var queues = []mutant{
 		Rule:  "A record that was begun has its key again after a start.",
 		Find:  "r.attempts > 0 || r.state == Delayed || r.mark != free",
 		Put:   "false",
-		Tests: []string{"TestAKeyStaysWithItsRecordThroughAPowerCut"},
+		Tests: []string{"TestKeyStaysLockedThroughAPowerLoss"},
 	},
 	{
 		Name:  "queue-in-flight",

@@ -9,7 +9,7 @@ var recovery = []mutant{
 		Rule:  "At or below the durable point what is missing or bad is damage: never cut, never used again.",
 		Find:  "if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {",
 		Put:   "if true {",
-		Tests: []string{"TestDurablePointDamageIsNeverCut"},
+		Tests: []string{"TestCorruptionBelowTheDurablePointIsNeverTruncated"},
 	},
 	{
 		Name:  "durable-point-tail-is-cut",
@@ -30,7 +30,7 @@ var recovery = []mutant{
 		Rule:  "A write mark says what was durable when its write was issued, and recovery believes it.",
 		Find:  "			r.recordDurable(h.Index, h.BaseOffset, h.Generation)\n",
 		Put:   "",
-		Tests: []string{"TestDurablePointDamageIsNeverCut"},
+		Tests: []string{"TestCorruptionBelowTheDurablePointIsNeverTruncated"},
 	},
 	{
 		Name:  "write-mark-says-no-more",
@@ -44,14 +44,14 @@ var recovery = []mutant{
 		Rule:  "The end of a log that the device does not give is not cut: it may hold acknowledged records.",
 		Find:  "r.unreadableErr != nil && (expected < r.unreadableTo",
 		Put:   "r.unreadableErr != nil && false && (expected < r.unreadableTo",
-		Tests: []string{"TestUnreadableEndIsNotCut"},
+		Tests: []string{"TestUnreadableTailIsNotTruncated"},
 	},
 	{
 		Name:  "generation-discards",
 		Rule:  "A generation that begins at an index discards the frames from there on of all lower ones.",
 		Find:  "if g.Generation > generation && index >= g.Start {\n\t\t\treturn true",
 		Put:   "if g.Generation > generation && false {\n\t\t\treturn true",
-		Tests: []string{"TestGenerationRecordDiscardsWhatNoFrameReplaces"},
+		Tests: []string{"TestGenerationRecordDiscardsOlderEntries"},
 	},
 	{
 		Name:  "generation-after-failure",
@@ -81,7 +81,7 @@ var recovery = []mutant{
 		Put:  "0, entries)\n",
 		Also: []overlay.Edit{{Find: "j.recycler.ready || len(j.logs.checkpoints) > 0 {",
 			Put: "j.recycler.ready {"}},
-		Tests: []string{"TestPromiseIsDurableWhenTold"},
+		Tests: []string{"TestPromiseIsDurableBeforeItsCallback"},
 	},
 	{
 		Name:  "recovery-syncs-segments",
@@ -104,7 +104,7 @@ var recovery = []mutant{
 		Rule:  "What nothing says was synced is written again before a start trusts its sync.",
 		Find:  "		if _, err := f.WriteAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
 		Put:   "		if _, err := f.ReadAt(part, at); err != nil {\n			return fmt.Errorf(\"recovery cannot rewrite",
-		Tests: []string{"TestFailedSyncIsNotTrustedByTheNextStart"},
+		Tests: []string{"TestFailedSyncIsNotTrustedAfterARestart"},
 	},
 	{
 		Name:  "journal-missing-file",
@@ -118,7 +118,7 @@ var recovery = []mutant{
 		Rule:  "A bad group followed by one that calls it synced is damage; what follows is kept.",
 		Find:  "if r.Synced < g.Sequence {",
 		Put:   "if r.Synced >= 0 {",
-		Tests: []string{"TestDurablePointJournalDamage"},
+		Tests: []string{"TestDurablePointJournalCorruption"},
 	},
 	{
 		Name:  "journal-torn-is-no-damage",
@@ -132,7 +132,7 @@ var recovery = []mutant{
 		Rule:  "The group that opens a run names the last one accepted: what was cut then is never replayed later.",
 		Find:  "		case g.Sequence > known:\n",
 		Put:   "		case g.Sequence > known && false:\n",
-		Tests: []string{"TestRestartVoidsWhatWasCut"},
+		Tests: []string{"TestRestartDiscardsTruncatedJournalWrites"},
 	},
 	{
 		Name:  "checkpoint-before-recycling",
@@ -146,7 +146,7 @@ var recovery = []mutant{
 		Rule:  "A frame that the writer took is in its segment durably before the journal file that held it is free.",
 		Find:  "			if bytes, whole = t.log.unsealedBytes(t.last); !whole {\n",
 		Put:   "			if bytes, whole = t.log.unsealedBytes(t.last); !whole && false {\n",
-		Tests: []string{"TestRecyclingWaitsForWhatTheWriterTook"},
+		Tests: []string{"TestRecyclingWaitsForSegmentWritesInFlight"},
 	},
 	{
 		Name:  "state-none-refuses",
@@ -181,7 +181,7 @@ var recovery = []mutant{
 		Rule:  "A journal directory that is older or newer than its data directory is refused.",
 		Find:  "		err = ErrJournalStale\n",
 		Put:   "		err = nil\n",
-		Tests: []string{"TestWrongJournalDirIsRefused"},
+		Tests: []string{"TestWrongJournalDirIsRejected"},
 	},
 	{
 		Name:  "quarantine-frames",

@@ -210,6 +210,6 @@ var replication = []mutant{
 		Rule:  "A copy is durable before it takes the place of a log.",
 		Find:  "errors.Join(headerErr, err, f.Sync(), f.Close())",
 		Put:   "errors.Join(headerErr, err, f.Close())",
-		Tests: []string{"TestCopyTakesThePlaceOfALogAtOnce"},
+		Tests: []string{"TestCopyReplacesALogAtomically"},
 	},
 }

@@ -194,7 +194,7 @@ var transactions = []mutant{
 		Put:  "w.set(i, r, Available, free, true)",
 		Also: []overlay.Edit{{Find: "case r.state != Held: // it was trimmed",
 			Put: "case r.state.ended():"}},
-		Tests: []string{"TestHeldJobIsOutOfReach"},
+		Tests: []string{"TestReservedJobCannotBeLeasedOrChanged"},
 	},
 	{
 		Name:  "run-in-doubt-stays-open",

@@ -136,7 +136,7 @@ var scenarios = map[string][]series{
 	"other errors are normal": {{1, "request_failures_total", "code=NOT_LEADER", 0, 1, samples}},
 }
 
-func TestEachAlarmFiresForItsOwnTroubleOnly(t *testing.T) {
+func TestEachAlertFiresOnlyForItsOwnCondition(t *testing.T) {
 	for _, a := range alarm.Table {
 		if scenarios[a.Name] == nil {
 			t.Errorf("%s has no scenario", a.Name)
@@ -175,7 +175,7 @@ func measure(node int, all []series) report.Status {
 	return report.Status{Broker: report.Broker{Node: uint32(node)}, Signals: alarm.Measure(h)}
 }
 
-func TestPrometheusFiresAlike(t *testing.T) {
+func TestPrometheusRulesFireLikeBuiltInAlerts(t *testing.T) {
 	var tests []object
 	for name, all := range scenarios {
 		var input, firing []object

@@ -112,7 +112,7 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	}
 }
 
-func TestTheAPIWhereCertificatesStandInPlaceOfLogins(t *testing.T) {
+func TestAPIWithCertificateAuthenticationOnly(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.Start("security.login=none", "security.admin-port=protected")

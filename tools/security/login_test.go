@@ -19,7 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-func TestEachLoginSendsAndReads(t *testing.T) {
+func TestEachAuthenticationMethodProducesAndConsumes(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	s.user("app")
@@ -88,7 +88,7 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 	}
 }
 
-func TestLoginsEnd(t *testing.T) {
+func TestLoginsExpire(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	// The renewed token would end first.
@@ -166,7 +166,7 @@ func TestAdminPortHasTheSameUsers(t *testing.T) {
 }
 
 // Known secrets and records go through a broker, also in the wrong places, and are searched for.
-func TestAuditTellsAndSecretsStaySecret(t *testing.T) {
+func TestAuditLogsEventsButNoSecrets(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start("security.admin-port=protected", "log.level=debug")
 	const payload = "canary-payload"
@@ -241,7 +241,7 @@ func TestQuotasDelayAndLoseNothing(t *testing.T) {
 	}
 }
 
-func TestSocketInADeepFolder(t *testing.T) {
+func TestSocketInADeepDirectory(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("this system has no short names for folders")

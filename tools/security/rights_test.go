@@ -128,7 +128,7 @@ func allBut(lacking, name string, need proto.Need) (grants []string) {
 
 // Every command of the table is refused without a login and with all rights but one that it needs,
 // and served with exactly those. Who has none is told the same whether its topic exists or not.
-func TestEveryCommandNeedsItsRights(t *testing.T) {
+func TestEveryCommandNeedsItsPermissions(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	nobody := s.user("nobody")
@@ -141,7 +141,7 @@ func TestEveryCommandNeedsItsRights(t *testing.T) {
 			proto.NewRequest(info.Command)); code != proto.CodeUnauthenticated {
 			t.Errorf("%s without a login: %v", name, code)
 		}
-		if info.Command == proto.CommandListGroups { // TestListsLeaveOutWhatIsHidden
+		if info.Command == proto.CommandListGroups { // TestListsOmitHiddenResources
 			continue
 		}
 		request := requests(name, s.topic(name))[info.Command]
@@ -171,7 +171,7 @@ func TestEveryCommandNeedsItsRights(t *testing.T) {
 	}
 }
 
-func TestListsLeaveOutWhatIsHidden(t *testing.T) {
+func TestListsOmitHiddenResources(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start("topics.auto-create=true")
 	shown, hidden := s.topic("shown"), s.topic("hidden")
@@ -225,7 +225,7 @@ func TestListsLeaveOutWhatIsHidden(t *testing.T) {
 	}
 }
 
-func TestFieldsThatNeedMoreRights(t *testing.T) {
+func TestFieldsThatNeedMorePermissions(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	id := s.topic("a.1")
@@ -274,7 +274,7 @@ func TestRevocationStopsReading(t *testing.T) {
 	}
 }
 
-func TestConsumerGoesOnWithWhatItKeeps(t *testing.T) {
+func TestConsumerContinuesWithItsRemainingPermissions(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	s.user("app", "consume on topic:kept", "consume on topic:lost")
@@ -297,7 +297,7 @@ func TestConsumerGoesOnWithWhatItKeeps(t *testing.T) {
 	}
 }
 
-func TestProducerIsToldOfARevocation(t *testing.T) {
+func TestProducerGetsAnErrorAfterARevocation(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	s.topic("t")

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func TestAScheduleTopicHasTheRightsOfItsTopic(t *testing.T) {
+func TestAScheduleTopicHasThePermissionsOfItsTopic(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	s.topic("jobs")

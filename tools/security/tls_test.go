@@ -59,7 +59,7 @@ func TestBadHandshakesReachNoSession(t *testing.T) {
 		s.certificate("app", year))
 }
 
-func TestNoFallbackToPlain(t *testing.T) {
+func TestNoFallbackToPlaintext(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.Node = processtest.Start(t)
@@ -100,7 +100,7 @@ func (s *fixture) reload() {
 	check(syscall.Kill(s.PID(), syscall.SIGHUP))
 }
 
-func TestCertificatesChangeWhileItRuns(t *testing.T) {
+func TestCertificatesReloadAtRuntime(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	writeCRL(s.path("crl"), s.authority)
@@ -132,7 +132,7 @@ func TestCertificatesChangeWhileItRuns(t *testing.T) {
 }
 
 // More sockets than may shake hands say nothing, and others never log in.
-func TestStrangersKeepNobodyOut(t *testing.T) {
+func TestUnauthenticatedConnectionsDoNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start() // with room for fewer connections than come
 	s.topic("t")
@@ -168,7 +168,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 }
 
-func TestHandshakesInALoopKeepNobodyOut(t *testing.T) {
+func TestRepeatedHandshakesDoNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()
 	s.topic("t")

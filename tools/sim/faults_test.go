@@ -20,7 +20,9 @@ func TestClustersWithCrashes(t *testing.T) {
 	checkFaults(t, "kill,stop,power,blackout", world.CountPowerCuts)
 }
 
-func TestClustersWithCuts(t *testing.T) { checkFaults(t, "split,cut,delay", world.CountCuts) }
+func TestClustersWithNetworkPartitions(t *testing.T) {
+	checkFaults(t, "split,cut,delay", world.CountCuts)
+}
 
 func TestClustersWithPauses(t *testing.T) { checkFaults(t, "pause", world.CountPauses) }
 
@@ -48,7 +50,7 @@ func TestClustersWithCorruptMetadata(t *testing.T) {
 
 func TestClustersWithForcedRecovery(t *testing.T) { checkFaults(t, "force", world.CountLostHistories) }
 
-func TestClustersAmongStrangers(t *testing.T) {
+func TestClustersWithForeignNodes(t *testing.T) {
 	checkFaults(t, "address,stranger", world.CountStrangers, world.CountMoved)
 }
 

@@ -43,7 +43,7 @@ var kept = []struct {
 	{on(3, "", ""), 4422, "a follower loses the end of its log in a failed write, while a fetch waits there"},
 }
 
-func TestKeptSeeds(t *testing.T) {
+func TestRegressionSeeds(t *testing.T) {
 	for _, k := range kept[:runs(1, len(kept))] {
 		if o := simulate(k.seed, k.options); o.failed != nil {
 			t.Errorf("%s: %s", k.found, o.failure(k.options))

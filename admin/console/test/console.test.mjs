@@ -10,7 +10,7 @@ after(stop);
 const shop = await startBroker();
 start("traffic", shop.address);
 
-test("a topic from its creation to its deletion, and a broker that goes", async (t) => {
+test("a topic's lifecycle, and a broker that stops", async (t) => {
   const broker = await startBroker();
   const { page, see, press, fill, accessible } = await open(t, broker.url);
   await see("No topics yet");
@@ -160,7 +160,7 @@ test("the Latency page does not blame the disk for a slow fsync stage", async (t
   await see("CPU is the likely bottleneck: shard 0 is 90% busy.");
 });
 
-test("hot keys are looked for on a click, and shown as text", async (t) => {
+test("hot keys are sampled on a click, and shown as text", async (t) => {
   const broker = await startBroker();
   broker.ctl("topic create visits --partitions 2");
   const hot = { key: "<b id=injected>\u202e\n", partition: 1 };
@@ -180,7 +180,7 @@ test("hot keys are looked for on a click, and shown as text", async (t) => {
   assert.equal(asked, 1);
 });
 
-test("the keyboard alone gets around", async (t) => {
+test("the console can be navigated by keyboard", async (t) => {
   const { page, see } = await open(t, shop.url);
   await page.keyboard.type("gt");
   await page.getByRole("heading", { level: 1, name: "Topics" }).waitFor();
@@ -264,7 +264,7 @@ test("a user with one topic gets a working overview and no forbidden buttons", a
 
 identityProviderTests();
 
-test("an administrator lets a user in, and out", async (t) => {
+test("an administrator grants and revokes a user's access", async (t) => {
   const broker = await startBroker();
   broker.ctl("topic create orders");
   const [own] = broker.ctl("user create ops --admin").match(/pmq_[\w-]+/);

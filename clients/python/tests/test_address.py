@@ -22,7 +22,7 @@ def test_parse(text: str, addresses: list[tuple[str, int]]) -> None:
 @pytest.mark.parametrize(
     "text", ["", "http://a", "a:0", "a:65536", "a:b", ":1", "a,,b", "user@a", "a/b", "1:2:x"]
 )
-def test_refuse(text: str) -> None:
+def test_reject(text: str) -> None:
     with pytest.raises(ValueError, match="broker list"):
         parse(text)
 

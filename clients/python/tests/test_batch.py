@@ -78,7 +78,7 @@ def test_codecs(codec: str) -> None:
     assert [(r.timestamp, r.key, r.value, r.headers) for r in batch.records("t", 0)] == records
 
 
-def test_damage_is_found() -> None:
+def test_corruption_is_detected() -> None:
     built = bytearray(build([(0, b"key", b"value", ())], "none"))
     for at in range(17, len(built)):  # what is before is not in the checksum
         built[at] ^= 1

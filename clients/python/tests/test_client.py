@@ -73,7 +73,7 @@ async def test_broker_dies(broker: Broker, client: pulsemq.Client) -> None:
     await producer.close()
 
 
-async def test_refusals(client: pulsemq.Client) -> None:
+async def test_rejections(client: pulsemq.Client) -> None:
     await client.admin.create_topic("small", 1, config={"max.message.bytes": "2000"})
     with pytest.raises(pulsemq.Refused) as exists:
         await client.admin.create_topic("small", 1)
@@ -100,7 +100,7 @@ async def test_refusals(client: pulsemq.Client) -> None:
     assert values == [b"a" * 900] * 5 + [b"last"]
 
 
-async def test_places(client: pulsemq.Client) -> None:
+async def test_keys_map_to_partitions(client: pulsemq.Client) -> None:
     await client.admin.create_topic("times", 1)
     async with client.producer() as producer:
         for i in range(10):
@@ -156,7 +156,7 @@ async def test_more_partitions(broker: Broker) -> None:
         assert await read(consumer, 1) == [("grows", 1, 0, ANY, None, b"first", ())]
 
 
-async def test_nobody_there(nobody: str) -> None:
+async def test_unreachable_broker(nobody: str) -> None:
     with pytest.raises(pulsemq.Unreachable, match=f"connection refused at {nobody}$"):
         await pulsemq.connect(nobody, timeout=2)
 

@@ -98,7 +98,7 @@ async def test_share_and_take_over(client: pulsemq.Client) -> None:
     await second.consumer.close()
 
 
-async def test_goes_on_where_it_was(client: pulsemq.Client) -> None:
+async def test_resumes_at_its_position(client: pulsemq.Client) -> None:
     """What was processed is committed at the end, and the record at hand only by commit."""
     async with client.producer() as producer:
         for i in range(10):
@@ -172,7 +172,7 @@ async def test_broker_dies(broker: Broker, client: pulsemq.Client) -> None:
     assert member.told == [("assigned", 4)]
 
 
-async def test_removed_member_joins_anew(client: pulsemq.Client) -> None:
+async def test_removed_member_rejoins(client: pulsemq.Client) -> None:
     log = Log()
     member = Member(client, log)
     await member.until_owned(4)
@@ -196,7 +196,7 @@ async def test_instance_is_taken_over(client: pulsemq.Client) -> None:
     assert first.told[-1] == ("lost", 4)
 
 
-async def test_refusals(client: pulsemq.Client) -> None:
+async def test_rejections(client: pulsemq.Client) -> None:
     with pytest.raises(ValueError, match="topic"):
         client.group_consumer("billing")
     async with client.group_consumer("billing", "orders", session_timeout=0.001) as consumer:

@@ -28,7 +28,7 @@ async def test_handle(client: pulsemq.Client, topic: str) -> None:
     assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 3
 
 
-async def test_loop_left(client: pulsemq.Client, topic: str) -> None:
+async def test_break_from_loop(client: pulsemq.Client, topic: str) -> None:
     await client.producer().send(topic, "one")
     for attempt in (1, 2):
         queue = client.queue_consumer(topic, topic)

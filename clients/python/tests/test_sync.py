@@ -37,7 +37,7 @@ def test_send_and_read(broker: Broker) -> None:
         client.admin.create_topic("late", 1)
 
 
-def test_nobody_there(nobody: str) -> None:
+def test_unreachable_broker(nobody: str) -> None:
     with pytest.raises(pulsemq.Unreachable, match=nobody):
         pulsemq.sync.connect(nobody, timeout=0.1)
 
@@ -75,7 +75,7 @@ def test_close_counts_failures(broker: Broker) -> None:
         assert next(client.consumer("small")).headers == (("kind", b"text"),)
 
 
-def test_record_at_which_a_loop_is_left_comes_again(broker: Broker) -> None:
+def test_record_is_redelivered_after_a_break_from_the_loop(broker: Broker) -> None:
     with pulsemq.sync.connect(broker.address) as client:
         client.admin.create_topic("left", 1)
         client.producer().send_all("left", [(None, "v")] * 6)

@@ -58,7 +58,7 @@ func durable(t testing.TB, s *FS, path string, value byte, pages int) core.File 
 	return file
 }
 
-func TestCrashDropsWhatIsNotSynced(t *testing.T) {
+func TestCrashDropsUnsyncedData(t *testing.T) {
 	s := New()
 	file := durable(t, s, "a", 1, 2)
 	put(t, file, pageBytes, 2, 2*pageBytes)
@@ -217,7 +217,7 @@ func TestCrashBringsBackTheReplacedFile(t *testing.T) {
 }
 
 // After a failed fsync, another fsync does not persist the data. It has to be written again.
-func TestFailedSyncForsakesPages(t *testing.T) {
+func TestFailedSyncDropsDirtyPages(t *testing.T) {
 	s := New()
 	file := durable(t, s, "a", 1, 1)
 	put(t, file, 0, 2, pageBytes)

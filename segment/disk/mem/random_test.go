@@ -48,7 +48,7 @@ func TestRandomFaults(t *testing.T) {
 }
 
 // An injected error is reported in the same way as a real disk error.
-func TestInjectedErrorIsTheDisks(t *testing.T) {
+func TestInjectedErrorLooksLikeADiskError(t *testing.T) {
 	s := New()
 	s.Inject(&Fault{Kind: core.DiskCreate, Err: &InjectedError{Rule: 3, Cause: syscall.ENOSPC}})
 	_, err := s.Create("x")

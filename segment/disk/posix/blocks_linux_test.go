@@ -49,7 +49,7 @@ func TestSpaceIsCountedInFragments(t *testing.T) {
 }
 
 // O_DIRECT needs the device's alignment, so one coarser than the broker's 4 KiB is rejected.
-func TestCoarseAlignmentIsRefused(t *testing.T) {
+func TestCoarseAlignmentIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		stat   unix.Statx_t
 		refuse bool

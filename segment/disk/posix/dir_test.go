@@ -24,7 +24,7 @@ func openDirFlag(t *testing.T, dir string, options posix.DirOptions) *posix.Dir 
 }
 
 // With every path resolver, symbolic links work inside the data directory but cannot escape it.
-func TestLinksDoNotLeadOut(t *testing.T) {
+func TestSymlinksCannotEscapeTheDirectory(t *testing.T) {
 	t.Run("native", func(t *testing.T) { linksDoNotLeadOut(t, func(*posix.Dir) {}) })
 	t.Run("rooted", func(t *testing.T) { linksDoNotLeadOut(t, (*posix.Dir).ResolveRooted) })
 }
@@ -91,7 +91,7 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Dir)) {
 	}
 }
 
-func TestMissingFolder(t *testing.T) {
+func TestMissingDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	if _, err := posix.OpenDir(dir, posix.DirOptions{}); !errors.Is(err, os.ErrNotExist) ||
 		!strings.Contains(err.Error(), dir) {
@@ -122,7 +122,7 @@ const holderEnv = "PULSEMQ_TEST_LOCK_HOLDER"
 
 // The lock is released however its process exits. While it is held, the error identifies the
 // process.
-func TestLockDiesWithItsProcess(t *testing.T) {
+func TestLockIsReleasedWhenItsProcessDies(t *testing.T) {
 	if dir := os.Getenv(holderEnv); dir != "" {
 		if _, err := posix.OpenDir(dir, posix.DirOptions{Lock: true}); err != nil {
 			os.Stdout.WriteString(err.Error())
@@ -132,7 +132,7 @@ func TestLockDiesWithItsProcess(t *testing.T) {
 		select {} // until it is killed
 	}
 	dir := t.TempDir()
-	holder := exec.Command(os.Args[0], "-test.run=^TestLockDiesWithItsProcess$")
+	holder := exec.Command(os.Args[0], "-test.run=^TestLockIsReleasedWhenItsProcessDies$")
 	holder.Env = append(os.Environ(), holderEnv+"="+dir)
 	out, err := holder.StdoutPipe()
 	if err != nil {
@@ -158,7 +158,7 @@ func TestLockDiesWithItsProcess(t *testing.T) {
 }
 
 // Errors name the operation and the path, and keep the error number.
-func TestErrorsSayWhatWasTried(t *testing.T) {
+func TestErrorsNameTheFailedOperation(t *testing.T) {
 	folder := openDirFlag(t, t.TempDir(), posix.DirOptions{})
 	op := &core.DiskOp{Kind: core.DiskOpen, Path: "topics/a", File: 1}
 	folder.Execute(op, nil)

@@ -13,7 +13,7 @@ import (
 )
 
 // Where the file system refuses O_DIRECT a file works through the page cache.
-func TestDirectRefused(t *testing.T) {
+func TestDirectIOIsUnsupported(t *testing.T) {
 	file, err := os.Open("/proc/self/status") // procfs has no O_DIRECT
 	if err != nil {
 		t.Skip(err)
@@ -30,7 +30,7 @@ func TestDirectRefused(t *testing.T) {
 }
 
 // Opening a journal file evicts it from the page cache. Segments stay cached for the next startup.
-func TestOnlyWhatIsWrittenOverLeavesTheCache(t *testing.T) {
+func TestOnlyOverwrittenFilesBypassThePageCache(t *testing.T) {
 	folder, err := OpenDir(t.TempDir(), DirOptions{Direct: true})
 	if err != nil {
 		t.Fatal(err)

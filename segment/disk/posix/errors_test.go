@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestFullDiskIsNamed(t *testing.T) {
+func TestFullDiskIsReported(t *testing.T) {
 	op := &core.DiskOp{Kind: core.DiskWrite, File: 3, Offset: 4096}
 	for _, number := range []unix.Errno{unix.ENOSPC, unix.EDQUOT} {
 		if err := WrapError(op, number); !errors.Is(err, core.ErrDiskFull) ||

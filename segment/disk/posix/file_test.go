@@ -72,7 +72,7 @@ func TestFilesAllocateNothing(t *testing.T) {
 }
 
 // Using a file after Close returns an error and never affects another file.
-func TestClosedFileIsNobodyElses(t *testing.T) {
+func TestClosedFileNeverAffectsAnotherFile(t *testing.T) {
 	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	for i := range 200 {
 		file, err := files.Create(fmt.Sprintf("a-%d", i))

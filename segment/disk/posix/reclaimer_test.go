@@ -58,7 +58,7 @@ func until(t *testing.T, file *os.File, want int64) {
 
 // A large file's space is reclaimed in steps, no matter which call removed the file. The last part
 // is freed when the file is closed.
-func TestLargeFilesGoInSteps(t *testing.T) {
+func TestLargeFilesAreDeletedInSteps(t *testing.T) {
 	for name, remove := range map[string]func(*Dir, string) error{
 		"operation": func(f *Dir, path string) error {
 			op := &core.DiskOp{Kind: core.DiskRemove, Path: path}
@@ -85,7 +85,7 @@ func TestLargeFilesGoInSteps(t *testing.T) {
 
 // A file with another hard link is not truncated, since a backup of the data directory may consist
 // of hard links.
-func TestOtherNamesKeepTheirBytes(t *testing.T) {
+func TestHardLinksKeepTheirData(t *testing.T) {
 	folder, file := reclaimed(t, "a")
 	if err := os.Link(filepath.Join(folder.dir, "a"), filepath.Join(folder.dir, "b")); err != nil {
 		t.Skip(err)

@@ -41,7 +41,7 @@ func (b *bench) takeRuns() (runs [][]modelEntry) {
 // For any legal kernel result (success, interruption, failure, a short write or read, or
 // cancellation after a broken link), every operation completes exactly once and in chain order. A
 // chain's results are zero or more successes, at most one failure, and then cancellations.
-func TestAnyAnswersOfTheKernel(t *testing.T) {
+func TestAnyLegalKernelResult(t *testing.T) {
 	b := newBench(t)
 	out := make([]*core.DiskOp, 16)
 	rapid.Check(t, func(t *rapid.T) {
@@ -180,7 +180,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 }
 
 // Using the ring from another thread returns an error, on kernels that check for it.
-func TestAnotherThreadIsRefused(t *testing.T) {
+func TestAnotherThreadIsRejected(t *testing.T) {
 	b := newBench(t)
 	if b.kernel.flags&setupSingleIssuer == 0 {
 		t.Skip("this kernel does not check the thread")

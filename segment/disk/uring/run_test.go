@@ -132,7 +132,7 @@ const canceled = -int32(syscall.ECANCELED)
 
 // EAGAIN and EINTR are invisible to callers: the run resumes where it stopped, even if the kernel
 // canceled the operations linked after it.
-func TestInterruptedOperationsStartAgain(t *testing.T) {
+func TestInterruptedOperationsAreRetried(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EAGAIN, syscall.EINTR} {
 		b := newBench(t)
 		first, second, third := b.write(0, 1), b.write(2*4096, 2),
@@ -161,7 +161,7 @@ func TestInterruptedOperationsStartAgain(t *testing.T) {
 }
 
 // An interruption that persists is eventually reported as an error.
-func TestInterruptionForEver(t *testing.T) {
+func TestEndlessInterruption(t *testing.T) {
 	b := newBench(t)
 	op := b.write(0, 1)
 	b.submit(op)
@@ -178,7 +178,7 @@ func TestInterruptionForEver(t *testing.T) {
 }
 
 // A short write resumes after its last complete page, and the rest of the chain is unaffected.
-func TestShortWriteIsWrittenOn(t *testing.T) {
+func TestShortWriteIsContinued(t *testing.T) {
 	b := newBench(t)
 	first, second := b.write(0, 1), b.write(4*4096, 4)
 	first.Buf = aligned(0, 3*4096)
@@ -227,7 +227,7 @@ func TestWriteThatStoresNothingFailsTheChain(t *testing.T) {
 }
 
 // A short read before the end of the file is continued.
-func TestShortReadIsReadOn(t *testing.T) {
+func TestShortReadIsContinued(t *testing.T) {
 	b := newBench(t)
 	for i := range int64(3) {
 		b.submit(b.write(i*4096, byte(i+1)))
@@ -392,7 +392,7 @@ func TestBrokenRingIsReported(t *testing.T) {
 	b.reap(1)
 }
 
-func TestRefusalSaysWho(t *testing.T) {
+func TestSetupErrorNamesWhatBlockedIt(t *testing.T) {
 	for _, c := range []struct {
 		err      error
 		disabled string

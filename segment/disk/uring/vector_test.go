@@ -40,7 +40,7 @@ func (b *bench) content(pages int) []byte {
 }
 
 // Adjacent writes are merged into one entry, and the data lands at the same offsets.
-func TestAdjoiningWritesAreOne(t *testing.T) {
+func TestAdjacentWritesAreMerged(t *testing.T) {
 	b := newBench(t)
 	ops := []*core.DiskOp{b.write(0, 1), b.write(4096, 2), b.write(8192, 3),
 		{Kind: core.DiskSync, File: b.file}}
@@ -62,7 +62,7 @@ func TestAdjoiningWritesAreOne(t *testing.T) {
 
 // A write gets its own entry if it is not contiguous with the previous one, or if the merged entry
 // would be too large.
-func TestWritesThatDoNotJoin(t *testing.T) {
+func TestWritesThatCannotBeMerged(t *testing.T) {
 	large := func(b *bench, offset int64, bytes int) *core.DiskOp {
 		op := b.write(offset, 1)
 		op.Buf = aligned(1, bytes)
@@ -122,7 +122,7 @@ func TestWritesThatDoNotJoin(t *testing.T) {
 }
 
 // Writes to different files are never merged, even if their offsets are contiguous.
-func TestWritesOfTwoFilesDoNotJoin(t *testing.T) {
+func TestWritesToTwoFilesAreNotMerged(t *testing.T) {
 	b := newBench(t)
 	create := &core.DiskOp{Kind: core.DiskCreate, Path: "other"}
 	b.submit(create)
@@ -141,7 +141,7 @@ func TestWritesOfTwoFilesDoNotJoin(t *testing.T) {
 
 // A short vectored write resumes in the middle: completed writes are not repeated, and no later one
 // is skipped.
-func TestShortVectorIsWrittenOn(t *testing.T) {
+func TestShortVectoredWriteIsContinued(t *testing.T) {
 	for stored, again := range map[int32]int{0: 3, 512: 3, 4096: 2, 4096 + 512: 2, 2 * 4096: 1} {
 		b := newBench(t)
 		ops := []*core.DiskOp{b.write(0, 1), b.write(4096, 2), b.write(8192, 3),

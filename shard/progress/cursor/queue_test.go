@@ -133,7 +133,7 @@ func TestQueueTableModel(t *testing.T) {
 }
 
 // Ops in flight during a seek have no effect on the new window, wherever they are in the log.
-func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
+func TestSeekDiscardsOperationsInFlight(t *testing.T) {
 	var table Table
 	apply := func(want Outcome, e Entry) {
 		t.Helper()
@@ -168,7 +168,7 @@ func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 }
 
 // The error text of dead records has one limit for all groups of a partition.
-func TestTextRoom(t *testing.T) {
+func TestErrorTextSharesOneLimitPerPartition(t *testing.T) {
 	var table Table
 	text := make([]byte, core.SettleReasonBytesMax)
 	for g := range 4 {

@@ -24,7 +24,7 @@ func drawEntry(t *rapid.T) Entry {
 
 // Across any entries and restarts, offsets and owners move backward only through a seek, and a
 // replay from any snapshot produces the same table.
-func TestCursorModel(t *testing.T) {
+func TestCommittedOffsetModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
 		var log []Entry
@@ -155,7 +155,7 @@ func FuzzParse(f *testing.F) {
 
 // A walk visits each remaining group once, even if others are added or removed between steps, and
 // the next walk starts over. Removed groups free their memory.
-func TestWalk(t *testing.T) {
+func TestWalkVisitsEachGroupOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var table Table
 	stay, come, there := 0, 0, []int{}

@@ -76,7 +76,7 @@ func letters(t testing.TB, c *Result) (list []proto.Record) {
 }
 
 // A record's content is preserved, whatever the codec and its bytes.
-func TestDeadLetterIsTheRecord(t *testing.T) {
+func TestDeadLetterPreservesTheRecord(t *testing.T) {
 	filler := bytes.Repeat([]byte("filler "), 200) // so that every codec makes it smaller
 	records := []proto.Record{
 		{Key: []byte("k"), Value: filler},
@@ -124,7 +124,7 @@ func TestDeadLetterIsTheRecord(t *testing.T) {
 }
 
 // A record from a topic that uses append time reports that time.
-func TestDeadLetterOfAppendTime(t *testing.T) {
+func TestDeadLetterWithLogAppendTime(t *testing.T) {
 	batch := source(t, proto.CodecNone, 5, proto.Record{Value: []byte("v")})
 	batch.SetAppendTime(firstTime + 999)
 	var c Composer
@@ -156,7 +156,7 @@ func numbered(base, count int64) (records []proto.Record) {
 	return records
 }
 
-func TestLettersAreInTheOrderOfDeaths(t *testing.T) {
+func TestDeadLettersAreInFailureOrder(t *testing.T) {
 	read := [][]byte{
 		append(bytes.Clone(source(t, proto.CodecNone, 10, numbered(10, 5)...)),
 			source(t, proto.CodecNone, 15, numbered(15, 5)...)...),
@@ -181,7 +181,7 @@ func TestLettersAreInTheOrderOfDeaths(t *testing.T) {
 
 // A batch ends before a record that cannot be dead-lettered. If that record is the first, the
 // obstacle is reported.
-func TestObstacles(t *testing.T) {
+func TestRecordsThatCannotBeDeadLettered(t *testing.T) {
 	var filter proto.BatchFilter
 	full := source(t, proto.CodecNone, 10, numbered(10, 5)...)
 	thinned, _, err := filter.Append(nil, full, topicMax, func(r *proto.Record) bool {
@@ -317,7 +317,7 @@ func FuzzCompose(f *testing.F) {
 }
 
 // A record that is dead-lettered repeatedly does not grow, because its provenance is replaced.
-func TestLettersOfLettersDoNotGrow(t *testing.T) {
+func TestRepeatedDeadLetteringDoesNotGrowARecord(t *testing.T) {
 	batch := source(t, proto.CodecNone, 7,
 		proto.Record{Key: []byte("k"), Value: bytes.Repeat([]byte("v"), 1000),
 			Headers: []proto.Header{header("h", "1")}})

@@ -53,7 +53,7 @@ func TestProvenanceWithoutText(t *testing.T) {
 	}
 }
 
-func TestForeignRecordsAreNoDeadLetters(t *testing.T) {
+func TestForeignRecordsAreNotDeadLetters(t *testing.T) {
 	for what, c := range map[string]struct {
 		change func([]proto.Header) []proto.Header
 		says   string
@@ -82,7 +82,7 @@ func TestForeignRecordsAreNoDeadLetters(t *testing.T) {
 	}
 }
 
-func TestOnlyIDAndPriorityAreKeptOfTheAttributes(t *testing.T) {
+func TestOnlyTheIDAndPriorityAttributesAreKept(t *testing.T) {
 	id, priority := header("mq-id", "invoice-17"), header("mq-priority", "2")
 	got := sample.AppendHeaders(nil, []proto.Header{id, header("mq-expires-at", "5"), priority,
 		header("mq-group", "replayed-for")})

@@ -9,7 +9,7 @@ import (
 )
 
 // The group may have 5 records in flight. Partition 1 already has 3 when the limiter starts.
-func TestReportsThatAreLostRepeatedAndLate(t *testing.T) {
+func TestLostDuplicatedAndLateReports(t *testing.T) {
 	config := core.QueueGroupDefaults()
 	config.InFlightMax = 5
 	l, now := New(0, config, func(core.PartitionID) {}), int64(0)

@@ -10,7 +10,7 @@ import (
 
 // Only the oldest unfinished records of each key can be claimed, and all of those can, no matter in
 // which order records finish.
-func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
+func TestGateReleasesTheOldestJobOfEachKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint64Range(0, 3), 200, 200).Draw(t, "keys")
 		ended, w, active := make([]bool, len(keys)), New(0, 0), 0
@@ -60,7 +60,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 	})
 }
 
-func TestKeysWithARateAreForgotten(t *testing.T) {
+func TestIdleRateLimitedKeysAreForgotten(t *testing.T) {
 	w := New(0, 0)
 	w.Gate(KeyLimits{1, core.PerSecond}, nil, 0)
 	for o := range int64(10_000) { // a hundred new keys a second
@@ -77,7 +77,7 @@ func TestKeysWithARateAreForgotten(t *testing.T) {
 	}
 }
 
-func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
+func TestUnblockedRecordsAreBatchedBriefly(t *testing.T) {
 	w := New(0, 0)
 	w.Gate(KeyLimits{1, core.RateUnlimited}, nil, 0)
 	for o := range uint64(2000) { // the first three have one key

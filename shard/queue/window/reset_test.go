@@ -4,7 +4,7 @@ import "testing"
 
 // After a seek, the same records may fail again. They are dead-lettered in sequence order, so that
 // none is skipped.
-func TestDyingAfterAReset(t *testing.T) {
+func TestDeadLetteringAfterAReset(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 2, Reason: Nacked}, 0)
 	w.Reset(0)

@@ -243,7 +243,7 @@ func FuzzParse(f *testing.F) {
 
 // Records that fail again after a seek get new sequence numbers. AppendDying returns them in the
 // new order, not in the order of their first failure.
-func TestDyingAgainAfterReset(t *testing.T) {
+func TestDeadLetteringAgainAfterAReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 1)
 	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 3, Reason: Nacked}, 0)

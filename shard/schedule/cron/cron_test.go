@@ -75,7 +75,7 @@ func TestSundayEndsTheWeekToo(t *testing.T) {
 	}
 }
 
-func TestLatestIsWhereNextLeads(t *testing.T) {
+func TestLatestAgreesWithNext(t *testing.T) {
 	e, _ := Parse("*/20 7 2,3 * * SUN", "Europe/Berlin")
 	first := e.Next(1_770_000_000_000)
 	for at, i := first, 0; i < 300; at, i = e.Next(at), i+1 {
@@ -109,7 +109,7 @@ func TestUnsupportedValueIsNamed(t *testing.T) {
 	}
 }
 
-func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
+func TestAmbiguousNewSchedulesAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"0 12 * * ? *": "not in the month field", "0 12 ? * 5 *": "not in the hour field",
 		"*/90 * * * *": "minute step is 90", "0 */36 * * *": "hour step is 36",

@@ -40,7 +40,7 @@ func newState(host intent.Host) *intent.State {
 	return new(intent.Shard).New(&port.Partition{Shard: new(port.Shard)}, new(producer.Table), host)
 }
 
-func TestStagedOffsetsJoinAndDoNotHoldUpReaders(t *testing.T) {
+func TestStagedOffsetsJoinAndDoNotBlockReaders(t *testing.T) {
 	f := setUp(t)
 	f.decide(mail.Decision{})
 	f.automatic = false

@@ -113,7 +113,7 @@ func TestWritesRunOnce(t *testing.T) {
 	wantFailure(t, "", func(t testing.TB) { CLI{T: t, Program: "true"}.Await("--user ops group lag g", "0") })
 }
 
-func TestExitCodesCount(t *testing.T) {
+func TestExitCodesAreChecked(t *testing.T) {
 	shell := func(t testing.TB, script string) CLI { return CLI{t, "sh", []string{"-c", script}} }
 	wantFailure(t, "returns 3 ok", func(t testing.TB) { shell(t, "echo ok; exit 3").Run("health") })
 	wantFailure(t, "unexpected response: 1 ok", func(t testing.TB) { shell(t, "echo ok; exit 1").Await("health", "0 ok") })

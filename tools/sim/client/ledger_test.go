@@ -23,7 +23,7 @@ func (p *LedgerLog) acks(number, base int64, level proto.Durability) {
 
 // What is durable below an acknowledgement is what stood there in that life of the
 // broker. What a weaker topic had there before, and may have lost by then, is not.
-func TestLedgerOfWhatAnEndTook(t *testing.T) {
+func TestLedgerOfRecordsLostInACrash(t *testing.T) {
 	for name, c := range map[string]struct {
 		level proto.Durability
 		do    func(w *world.World, p *LedgerLog)
@@ -72,7 +72,7 @@ func TestLedgerOfWhatAnEndTook(t *testing.T) {
 // A reader of an epoch is told right that the log was cut where a weaker topic lost what it has
 // read, also while nobody outside knows what is durable there now; what was durable before is never
 // cut.
-func TestLedgerOfWhatAReaderKeeps(t *testing.T) {
+func TestLedgerOfTruncationSeenByAReader(t *testing.T) {
 	w, p := ledgerOf(proto.DurabilityNone)
 	p.acks(1, 0, proto.DurabilitySync)
 	p.acks(2, 1, proto.DurabilityNone)

@@ -34,8 +34,8 @@ func newCluster(t *testing.T, dial func(context.Context, string, string) (net.Co
 
 var dial = (&net.Dialer{}).DialContext
 
-// TestOneQuestionForAll has many ask about one topic at the same time, and later.
-func TestOneQuestionForAll(t *testing.T) {
+// TestConcurrentLookupsShareOneRequest has many ask about one topic at the same time, and later.
+func TestConcurrentLookupsShareOneRequest(t *testing.T) {
 	f := fakebroker.New(1)
 	defer f.Close()
 	f.Create("t", 3)
@@ -73,9 +73,9 @@ func TestOneQuestionForAll(t *testing.T) {
 	}
 }
 
-// TestOldKnowledgeIsRefreshed waits for no one: what is old is returned, and asked for again
+// TestStaleMetadataIsRefreshed waits for no one: what is old is returned, and asked for again
 // beside.
-func TestOldKnowledgeIsRefreshed(t *testing.T) {
+func TestStaleMetadataIsRefreshed(t *testing.T) {
 	f := fakebroker.New(1)
 	defer f.Close()
 	f.Create("t", 1)
@@ -96,7 +96,7 @@ func TestOldKnowledgeIsRefreshed(t *testing.T) {
 	}
 }
 
-func TestLearn(t *testing.T) {
+func TestMetadataUpdates(t *testing.T) {
 	c := newCluster(t, dial)
 	answer := func(epoch uint64, id byte, leader uint32, leaderEpoch int32) {
 		c.Learn(&proto.MetadataResponse{MetadataEpoch: epoch,
@@ -197,9 +197,9 @@ func TestClusterReplaced(t *testing.T) {
 	}
 }
 
-// TestAdvertisedWrongly has a broker in a container or behind a mapped port tell clients an address
+// TestWrongAdvertisedAddress has a broker in a container or behind a mapped port tell clients an address
 // at which they do not find it.
-func TestAdvertisedWrongly(t *testing.T) {
+func TestWrongAdvertisedAddress(t *testing.T) {
 	other := fakebroker.New(1)
 	defer other.Close()
 	for name, advertised := range map[string]func(ctx context.Context) (net.Conn, error){
@@ -247,8 +247,8 @@ func TestAdvertisedWrongly(t *testing.T) {
 	}
 }
 
-// TestNeverAnswered says which setting of the broker tells the address at which it is not found.
-func TestNeverAnswered(t *testing.T) {
+// TestUnreachableAdvertisedAddressNamesTheSetting says which setting of the broker tells the address at which it is not found.
+func TestUnreachableAdvertisedAddressNamesTheSetting(t *testing.T) {
 	c := newCluster(t, func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("no such host")
 	})
@@ -261,9 +261,9 @@ func TestNeverAnswered(t *testing.T) {
 	}
 }
 
-// TestAnswerThatTellsNothing has the broker answer with what cannot be taken in: that is an error,
+// TestUninformativeMetadataResponse has the broker answer with what cannot be taken in: that is an error,
 // not a topic.
-func TestAnswerThatTellsNothing(t *testing.T) {
+func TestUninformativeMetadataResponse(t *testing.T) {
 	f := fakebroker.New(1)
 	defer f.Close()
 	f.Create("t", 1)

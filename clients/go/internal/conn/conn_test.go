@@ -93,7 +93,7 @@ func start(t *testing.T, c *Conn, topic string) (*Request, chan error) {
 	return r, outcome
 }
 
-func TestWindowOfRequests(t *testing.T) {
+func TestInFlightRequestLimit(t *testing.T) {
 	c, p := pair(t, 1<<20, 2)
 	var outcomes []chan error
 	for range 5 {
@@ -123,7 +123,7 @@ func TestWindowOfRequests(t *testing.T) {
 	}
 }
 
-func TestWindowOfBytes(t *testing.T) {
+func TestInFlightByteLimit(t *testing.T) {
 	c, p := pair(t, 100, 100)
 	start(t, c, strings.Repeat("x", 60))
 	r, abandoned := start(t, c, strings.Repeat("y", 60))
@@ -153,9 +153,9 @@ func TestWindowOfBytes(t *testing.T) {
 	}
 }
 
-// TestLargeRequestGoesAlone has a window smaller than one request, as a broker with many
+// TestLargeRequestIsSentAlone has a window smaller than one request, as a broker with many
 // connections grants.
-func TestLargeRequestGoesAlone(t *testing.T) {
+func TestLargeRequestIsSentAlone(t *testing.T) {
 	c, p := pair(t, 100, 100)
 	start(t, c, strings.Repeat("x", 200))
 	start(t, c, "y")
@@ -169,7 +169,7 @@ func TestLargeRequestGoesAlone(t *testing.T) {
 	}
 }
 
-func TestPingIsAnswered(t *testing.T) {
+func TestPingGetsAResponse(t *testing.T) {
 	_, p := pair(t, 100, 100)
 	p.send(proto.ServerIDBit|9, &proto.PingRequest{Opaque: 5})
 	if h, ok := p.frame(); !ok || h.Command != proto.CommandPing || !h.Answer ||
@@ -224,7 +224,7 @@ func TestBrokenPeers(t *testing.T) {
 	}
 }
 
-func TestNoBrokerBehindThePort(t *testing.T) {
+func TestPortIsNotServedByABroker(t *testing.T) {
 	for name, says := range map[string]string{"http": "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"nothing": "", "ssh": "SSH-2.0-OpenSSH_9.6\r\n"} {
 		near, far := net.Pipe()
@@ -242,7 +242,7 @@ func TestNoBrokerBehindThePort(t *testing.T) {
 	}
 }
 
-func TestPatience(t *testing.T) {
+func TestResponseTimeouts(t *testing.T) {
 	for _, test := range []struct {
 		fixed  bool
 		within time.Duration
@@ -263,9 +263,9 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-// TestBrokerThatDoesNotHear has the way to the broker blocked: what it starts by itself is no sign
+// TestBrokerThatSendsButDoesNotReceive has the way to the broker blocked: what it starts by itself is no sign
 // that it hears anybody.
-func TestBrokerThatDoesNotHear(t *testing.T) {
+func TestBrokerThatSendsButDoesNotReceive(t *testing.T) {
 	c, p := pairWith(t, 1000, 100, NewPatience(30*time.Millisecond, true))
 	go func() {
 		for n := uint64(1); c.Err() == nil; n++ {

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-func TestTokenIsRenewedBeforeItEnds(t *testing.T) {
+func TestTokenIsRenewedBeforeItExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, asked, count := time.Now(), make(chan time.Duration, 1), 0
 		login := func(context.Context, sasl.Ask) (*proto.AuthResponse, error) {

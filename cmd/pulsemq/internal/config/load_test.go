@@ -71,7 +71,7 @@ log.level: "warn"
 	}
 }
 
-func TestEveryFaultOfEverySourceAtOnce(t *testing.T) {
+func TestAllErrorsFromAllSourcesAreReportedAtOnce(t *testing.T) {
 	file := writeFile(t, "network:\n  prot: 1\n  port: [1, 2]\n  host:\nstorage.disk: tape\n")
 	listen, admin, dataDir := "9090", ":9080", ""
 	_, faults := Load(Sources{

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestMemoryIsTheLeastLimit(t *testing.T) {
+func TestMemoryIsTheLowestLimit(t *testing.T) {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
 	for name, c := range map[string]struct {
 		root fstest.MapFS
@@ -52,7 +52,7 @@ func TestMemoryIsTheLeastLimit(t *testing.T) {
 	}
 }
 
-func TestQuotaOfProcessorTime(t *testing.T) {
+func TestCPUQuota(t *testing.T) {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
 	for name, c := range map[string]struct {
 		root fstest.MapFS

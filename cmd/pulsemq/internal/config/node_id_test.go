@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestNodeIDFromTheNameOfTheHost(t *testing.T) {
+func TestNodeIDFromTheHostName(t *testing.T) {
 	for host, want := range map[string]string{"mq-0": "1", "mq2-11.zone3": "12", "laptop": ""} {
 		settings := []core.Setting{{Key: "broker.node-id", Value: "hostname"}}
 		faults := nodeIDFromHost(settings, host)

@@ -46,7 +46,7 @@ var (
 	partlyNUMA = host(32, func(cpu int) (int, int) { return cpu % 16, cpu%16/6 - 1 })
 )
 
-func TestPlace(t *testing.T) {
+func TestParsePosition(t *testing.T) {
 	for name, c := range map[string]struct {
 		root    fstest.MapFS
 		allowed []int

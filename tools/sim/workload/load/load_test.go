@@ -26,7 +26,7 @@ func runLoad(t *testing.T, l load) loadCounts {
 // Replication misses its goal of one write per group and link: the busiest link has 4,200 to 4,500
 // writes a second, not 4,000, so the test allows 20% more. The likely cause is that a frame is sent
 // early when its partition's buffer fills up, which happens often while the buffers are growing.
-func TestLoadedShardsSpaceTheirGroups(t *testing.T) {
+func TestLoadedShardsLimitTheirFsyncRate(t *testing.T) {
 	threads := 16
 	if testing.Short() {
 		threads = 4

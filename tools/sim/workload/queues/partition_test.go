@@ -85,7 +85,7 @@ const (
 )
 
 // Each rule of a stand bites, and lets what is right go by.
-func TestStand(t *testing.T) {
+func TestJobModelDetectsViolations(t *testing.T) {
 	const second = int64(1e9)
 	for name, c := range map[string]struct {
 		right bool
@@ -293,7 +293,7 @@ func TestStand(t *testing.T) {
 }
 
 // A description agrees with itself and with the rules.
-func TestStandDescribed(t *testing.T) {
+func TestJobModelChecksDescriptions(t *testing.T) {
 	good := proto.QueuePartition{LowOffset: 2, HighOffset: 6, HighWatermark: 9, WindowRecords: 4,
 		Leased: 1, Delayed: 1, Dying: 1, Dead: 1,
 		Blockers: []proto.QueueBlocker{{Offset: 2}, {Offset: 4}}}
@@ -325,7 +325,7 @@ func TestStandDescribed(t *testing.T) {
 }
 
 // In the end every record has been acked or is a dead letter, once.
-func TestStandAudit(t *testing.T) {
+func TestJobModelFinalAudit(t *testing.T) {
 	for name, c := range map[string]struct {
 		right bool
 		do    func(r *fixture)
@@ -372,7 +372,7 @@ func TestStandAudit(t *testing.T) {
 }
 
 // While a seek is in the air nothing counts.
-func TestStandDoubt(t *testing.T) {
+func TestJobModelIgnoresOutcomesDuringASeek(t *testing.T) {
 	r := newFixture(client.QueueRules{Limit: 3})
 	r.partition.doubt()
 	if r.partition.since != math.MaxInt64 || r.gets(0, 1).sure() {
@@ -382,7 +382,7 @@ func TestStandDoubt(t *testing.T) {
 
 // A window of three records goes three at a time, so many records take their time; a group that may
 // take them all at once has no more than the rest.
-func TestPatience(t *testing.T) {
+func TestResponseTimeouts(t *testing.T) {
 	for window, want := range map[int]int64{3: client.GroupHealTime + 1000/3*windowTime, 10_000: client.GroupHealTime} {
 		r := newFixture(client.QueueRules{Ready: true, Window: window})
 		l, c := r.partition.log, r.partition.group
@@ -399,7 +399,7 @@ func TestPatience(t *testing.T) {
 // A lease that a crash has taken before its member heard of it counts as a delivery, and the last
 // one may make a dead letter of a record that nobody ever got. Nobody's dead letter is one of a
 // partition that no member has asked for.
-func TestLetterOfWhatNobodyGot(t *testing.T) {
+func TestDeadLetterOfAnUndeliveredRecord(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		r := newFixture(client.QueueRules{Ready: true, Limit: 1, Window: 10, DeadLetters: true})
 		l, c := r.partition.log, r.partition.group

@@ -132,7 +132,7 @@ fn scram(name: &str, secret: &str, nonce: &str, challenge: &str) -> Option<(Stri
 }
 
 #[test]
-fn unsafe_challenges_are_refused() {
+fn unsafe_challenges_are_rejected() {
     let answer = |challenge| scram("user", "pencil", "mine", challenge);
     assert!(answer("r=mine1,s=c2FsdA==,i=4096").is_some());
     assert!(answer("r=other,s=c2FsdA==,i=4096").is_none());

@@ -69,7 +69,7 @@ fn batches_are_built() {
 }
 
 #[test]
-fn keys_have_their_partitions() {
+fn keys_map_to_their_partitions() {
     for v in load("keys", "keys") {
         let found = partition_for(&bytes(&v["key"]).unwrap(), number(&v["partitions"]) as usize);
         assert_eq!(found, v["partition"]);

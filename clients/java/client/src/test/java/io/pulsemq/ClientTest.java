@@ -61,7 +61,7 @@ class ClientTest {
   }
 
   @Test
-  void aKilledBrokerLosesAndDoublesNothing() {
+  void aKilledBrokerLosesAndDuplicatesNothing() {
     fill(1, 0);
     Producer producer =
         client.newProducer().topic(topic).batchRecords(20).deliveryTimeout(PATIENCE).build();
@@ -93,7 +93,7 @@ class ClientTest {
   }
 
   @Test
-  void onlyTheRecordsToBlameFail() {
+  void onlyTheInvalidRecordsFail() {
     client.admin().createTopic(new NewTopic(topic, 1).with("cleanup.policy", "compact"));
     Producer producer = client.producer(topic);
     producer.send("a", "first");
@@ -145,7 +145,7 @@ class ClientTest {
   }
 
   @Test
-  void aRecordWhoseHandlerThrowsComesAgain() {
+  void aRecordIsRedeliveredIfItsHandlerThrows() {
     fill(1, 3);
     try (GroupConsumer consumer = client.groupConsumer(topic, topic)) {
       assertThatThrownBy(
@@ -165,7 +165,7 @@ class ClientTest {
   }
 
   @Test
-  void whatALoopIsLeftWithComesAgain() {
+  void unprocessedRecordsAreRedeliveredAfterALoopExits() {
     fill(1, 6);
     GroupConsumer group = client.groupConsumer(topic, topic);
     assertThat(read(group, 2)).containsExactly("0", "1");
@@ -180,7 +180,7 @@ class ClientTest {
   }
 
   @Test
-  void aMemberOfTheWrongKindIsToldByEveryPoll() {
+  void everyPollFailsForTheWrongKindOfGroup() {
     fill(1, 1);
     read(client.groupConsumer(topic, topic), 1);
     QueueConsumer wrong = client.queueConsumer(topic, topic);
@@ -190,7 +190,7 @@ class ClientTest {
   }
 
   @Test
-  void queueHandlersWorkSideBySideThroughARestart() throws InterruptedException {
+  void queueHandlersRunConcurrentlyThroughARestart() throws InterruptedException {
     fill(4, 2000);
     Set<String> seen = ConcurrentHashMap.newKeySet();
     var together = new CountDownLatch(8);

@@ -24,7 +24,7 @@ class ScramTest {
   }
 
   @Test
-  void refusesWeakAndForeignChallenges() {
+  void rejectsWeakAndForeignChallenges() {
     assertThatThrownBy(() -> scram.proof(CHALLENGE.replace("4096", "4095")))
         .hasMessageContaining("iteration count");
     assertThatThrownBy(() -> scram.proof(CHALLENGE.replace("rOpr", "else")))

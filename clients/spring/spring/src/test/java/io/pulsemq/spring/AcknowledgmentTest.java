@@ -54,7 +54,7 @@ class AcknowledgmentTest extends BrokerFixture {
   }
 
   @Test
-  void nackHoldsItsPartitionAndNoOther() {
+  void nackPausesOnlyItsPartition() {
     send("again", "tomorrow", "behind");
     client.admin().growTopic(topic, 2);
     listen(
@@ -71,7 +71,7 @@ class AcknowledgmentTest extends BrokerFixture {
   }
 
   @Test
-  void nackInAQueueHoldsNothing() {
+  void nackInAQueueBlocksNothing() {
     send("again", "tomorrow", "behind");
     listen(
         new Object() {

@@ -209,7 +209,7 @@ class ArgumentsTest extends BrokerFixture {
   }
 
   @Test
-  void aTypeThatJacksonCannotMakeIsNotBlamedOnTheRecord() {
+  void aTypeThatJacksonCannotInstantiateIsNotBlamedOnTheRecord() {
     send(new Order("a", 1));
     listen(
         new Object() {

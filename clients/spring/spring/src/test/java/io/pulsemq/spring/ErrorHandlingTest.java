@@ -90,7 +90,7 @@ class ErrorHandlingTest extends BrokerFixture {
   }
 
   @Test
-  void anUndecodableRecordIsNamedAndTakesNoOtherAlong(CapturedOutput log) {
+  void anUndecodableRecordIsReportedAndFailsAlone(CapturedOutput log) {
     send(new Order("a", 1), "{\"count\":\"private\"}", new Order("b", 2));
     listen(
         new Object() {
@@ -107,7 +107,7 @@ class ErrorHandlingTest extends BrokerFixture {
   }
 
   @Test
-  void anUndecodableJobIsDeadAtOnce() {
+  void anUndecodableJobIsDeadLetteredImmediately() {
     send("<xml>");
     listen(
         new Object() {
@@ -119,7 +119,7 @@ class ErrorHandlingTest extends BrokerFixture {
   }
 
   @Test
-  void withoutADeadLetterTopicAStreamGoesOnInOrder(CapturedOutput log) {
+  void withoutADeadLetterTopicAStreamContinuesInOrder(CapturedOutput log) {
     client.admin().alterTopic(topic, Map.of(), "dead.letter.topic");
     properties.setErrorHandler(threeAttempts);
     send("poison", "good");
@@ -143,7 +143,7 @@ class ErrorHandlingTest extends BrokerFixture {
   }
 
   @Test
-  void aRecordThatOverflowsTheStackIsGivenUpLikeAnyOther() {
+  void aRecordThatOverflowsTheStackExhaustsItsRetries() {
     properties.setErrorHandler(threeAttempts);
     send("poison", "good");
     listen(

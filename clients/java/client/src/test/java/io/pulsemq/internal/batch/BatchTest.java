@@ -110,7 +110,7 @@ class BatchTest {
   }
 
   @Test
-  void findsEveryFlippedBitAndCut() {
+  void detectsEveryBitFlipAndTruncation() {
     ByteBuffer batch =
         BatchWriter.build(
             List.of(new Entry(0, BatchWriter.body(null, new byte[9], List.of()))),
@@ -126,7 +126,7 @@ class BatchTest {
   }
 
   @Test
-  void takesNoMemoryForAClaimedSize() {
+  void allocatesNothingForAClaimedSize() {
     assertThatThrownBy(
             () ->
                 Codecs.decompress(
@@ -159,7 +159,7 @@ class BatchTest {
   }
 
   @Test
-  void placesKeys() {
+  void mapsKeysToPartitions() {
     assertThat(vectors("keys.json", "keys"))
         .isNotEmpty()
         .allMatch(

@@ -234,7 +234,7 @@ class MqAutoConfigurationTest {
   }
 
   @Test
-  void beansOfTheApplicationComeBeforeProperties() {
+  void applicationBeansOverrideProperties() {
     var lastPartition =
         new MqCustomizer() {
           @Override
@@ -260,7 +260,7 @@ class MqAutoConfigurationTest {
   }
 
   @Test
-  void twoRebalanceListenersAreRefusedRatherThanIgnored() {
+  void twoRebalanceListenersAreRejectedRatherThanIgnored() {
     runner
         .withBean("first", RebalanceListener.class, () -> new RebalanceListener() {})
         .withBean("second", RebalanceListener.class, () -> new RebalanceListener() {})

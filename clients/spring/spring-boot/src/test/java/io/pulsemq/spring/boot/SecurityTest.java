@@ -60,7 +60,7 @@ class SecurityTest {
   }
 
   @Test
-  void aUserLogsInOverTheBundle() {
+  void aUserAuthenticatesOverTheSslBundle() {
     runner
         .withPropertyValues("mq.security.username=ops", "mq.security.password=" + SECRET)
         .withBean(NewTopic.class, () -> new NewTopic("orders", 1))
@@ -73,7 +73,7 @@ class SecurityTest {
   }
 
   @Test
-  void theBundlesCertificateIsALogin() {
+  void theBundlesCertificateAuthenticates() {
     runner
         .withPropertyValues(
             "spring.ssl.bundle.pem.mq.keystore.certificate=" + folder.resolve("app.pem"),
