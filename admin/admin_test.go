@@ -378,9 +378,9 @@ func TestReadyIsFinal(t *testing.T) {
 // fixedServer is a server that has counted already.
 type fixedServer []*netio.Stats
 
-func (s fixedServer) Stats() []*netio.Stats      { return s }
-func (s fixedServer) ConnectionsRefused() uint64 { return 2 }
-func (s fixedServer) AcceptFailures() uint64     { return 0 }
+func (s fixedServer) Stats() []*netio.Stats       { return s }
+func (s fixedServer) ConnectionsRejected() uint64 { return 2 }
+func (s fixedServer) AcceptFailures() uint64      { return 0 }
 
 // The page shows what the reactors did together, failures by code among it.
 func TestMetricsOfServer(t *testing.T) {

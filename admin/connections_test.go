@@ -40,10 +40,10 @@ func TestSilentConnectionsAreEvictedBeforeActiveOnes(t *testing.T) {
 		<-entered
 		return c
 	}
-	ends := func(c net.Conn, answer string) {
+	ends := func(c net.Conn, response string) {
 		t.Helper()
-		if got, err := io.ReadAll(c); err != nil || !strings.HasPrefix(string(got), answer) {
-			t.Errorf("read %q, %v; want %q and the end", got, err, answer)
+		if got, err := io.ReadAll(c); err != nil || !strings.HasPrefix(string(got), response) {
+			t.Errorf("read %q, %v; want %q and the end", got, err, response)
 		}
 	}
 	first, silent, second := ask(), dial(), ask()

@@ -103,15 +103,15 @@ func (s *samples) merge(others samples) {
 }
 
 // count adds one value. place is a hint for its index in s.
-func (s *samples) count(d *declaration, place int, value float64) {
-	if place >= len(*s) || (*s)[place].declaration != d {
-		place = slices.IndexFunc(*s, func(known sample) bool { return known.declaration == d })
+func (s *samples) count(d *declaration, position int, value float64) {
+	if position >= len(*s) || (*s)[position].declaration != d {
+		position = slices.IndexFunc(*s, func(known sample) bool { return known.declaration == d })
 	}
-	if place < 0 {
-		place = len(*s)
+	if position < 0 {
+		position = len(*s)
 		*s = append(*s, sample{declaration: d})
 	}
-	if sum := &(*s)[place].value; d.greatest {
+	if sum := &(*s)[position].value; d.greatest {
 		*sum = max(*sum, value)
 	} else {
 		*sum += value

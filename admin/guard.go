@@ -57,16 +57,16 @@ var (
 func (g *Guard) Required() bool { return g != nil && g.Logins.Required(g.Policy()) }
 
 // Require restricts a route to callers with the given cluster permission.
-func (g *Guard) Require(right proto.Right, next http.Handler) http.Handler {
+func (g *Guard) Require(permission proto.Right, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !g.Required() || g.admit(w, r, right) {
+		if !g.Required() || g.admit(w, r, permission) {
 			next.ServeHTTP(w, r)
 		}
 	})
 }
 
 // admit reports whether the request is allowed. If not, it has already sent the response.
-func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right) bool {
+func (g *Guard) admit(w http.ResponseWriter, r *http.Request, permission proto.Right) bool {
 	policy := g.Policy()
 	if policy == nil {
 		http.Error(w, "the broker is starting and cannot authenticate users yet",
@@ -83,13 +83,13 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right)
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="PulseMQ"`)
 		http.Error(w, err.Error(), http.StatusUnauthorized)
-	case !policy.Permissions(id).On(proto.ResourceCluster, "").Has(right):
-		g.record(r, id, core.AuditAccess, core.AuditDenied, right.String())
-		http.Error(w, id.Name+" does not have the "+right.String()+" permission on the cluster",
+	case !policy.Permissions(id).On(proto.ResourceCluster, "").Has(permission):
+		g.record(r, id, core.AuditAccess, core.AuditDenied, permission.String())
+		http.Error(w, id.Name+" does not have the "+permission.String()+" permission on the cluster",
 			http.StatusForbidden)
 	default:
-		if right != proto.RightOperate { // scrapes would fill the log
-			g.record(r, id, core.AuditAccess, core.AuditOK, right.String())
+		if permission != proto.RightOperate { // scrapes would fill the log
+			g.record(r, id, core.AuditAccess, core.AuditOK, permission.String())
 		}
 		return true
 	}

@@ -30,7 +30,7 @@ type Metrics struct {
 // ServerSource provides the reactors' counters.
 type ServerSource interface {
 	Stats() []*netio.Stats
-	ConnectionsRefused() uint64
+	ConnectionsRejected() uint64
 	AcceptFailures() uint64
 }
 
@@ -123,7 +123,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 	}
 	p.counter("pulsemq_connections_refused_total",
 		"Connections refused because a connection limit was reached.",
-		float64(m.options.Server.ConnectionsRefused()))
+		float64(m.options.Server.ConnectionsRejected()))
 	p.counter("pulsemq_accept_failures_total",
 		"Failures to accept a connection, for example because file descriptors ran out.",
 		float64(m.options.Server.AcceptFailures()))

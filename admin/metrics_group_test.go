@@ -90,11 +90,11 @@ func TestQueueSeries(t *testing.T) {
 		return shardOf(func(s *shard.Snapshot) {
 			s.Shard = core.ShardID(id)
 			s.Queue = progress.QueueCounts{Delivered: 100, Redelivered: 7, Acked: 90, Nacked: 5,
-				TimedOut: 2, Dying: 3, Dead: 1, Trimmed: 4}
+				TimedOut: 2, DeadLettering: 3, Dead: 1, Trimmed: 4}
 			s.DeadLettersStored, s.DeadLetterFailures = 3, 6
 			s.Lags = []progress.Lag{{Group: "mails", Records: 5}, {Group: "stream", Records: 6}}
 			s.Queues = []progress.QueueStats{{Group: "mails", Windows: 2, WindowsFull: id, Records: 10,
-				Leased: 4, Delayed: 3, DyingNow: 2, DeadNow: 1,
+				Leased: 4, Delayed: 3, DeadLetteringNow: 2, DeadNow: 1,
 				QueueCounts: progress.QueueCounts{Delivered: 50, Redelivered: 5, Acked: 40}}}
 		})
 	}

@@ -18,8 +18,8 @@ const (
 // desertions logs the groups that have lost their last member. It compares counters and not sizes,
 // since a member may come and go between two samples.
 type desertions struct {
-	told   map[string]uint64 // by group, the count already accounted for
-	logged time.Time
+	reported map[string]uint64 // by group, the count already accounted for
+	logged   time.Time
 }
 
 // note processes a sample's counts. Changes during desertedPause are logged when it ends.
@@ -30,11 +30,11 @@ func (d *desertions) note(log *slog.Logger, now time.Time, counts map[string]uin
 	var deserted []string
 	for name, count := range counts {
 		// A group that is recreated or reloaded counts from 0 again.
-		if count > 0 && count != d.told[name] {
+		if count > 0 && count != d.reported[name] {
 			deserted = append(deserted, name)
 		}
 	}
-	if d.told = counts; deserted != nil {
+	if d.reported = counts; deserted != nil {
 		d.logged = now
 		slices.Sort(deserted)
 		log.Info("groups have lost their last member", "count", len(deserted),

@@ -62,7 +62,7 @@ func TestDiskForecastIsShownOrItsAbsenceExplained(t *testing.T) {
 // firing returns the names and details of the alerts that a history raises.
 func firing(h *history.Store) (text string) {
 	for _, f := range alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}}) {
-		text += f.Alarm + ": " + f.Detail
+		text += f.Alert + ": " + f.Detail
 	}
 	return text
 }

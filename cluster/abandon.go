@@ -51,7 +51,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	p.topics(func(t *core.Topic) {
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
 			err = p.abandon(Move{Topic: t, Number: core.PartitionNumber(i),
-				Appointment: m.appointment(&t.Partitions[i])}, lost)
+				LeaderAssignment: m.leaderAssignment(&t.Partitions[i])}, lost)
 		}
 	})
 	if err != nil {
@@ -60,15 +60,15 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	// The new epoch is marked active at once, so later leaders need a majority of its voters only,
 	// and not of the old voters too. No node is actually leading in the new epoch, so the
 	// controller will hold an election among its voters.
-	plan, appoint, active := &PartitionsPlan{}, &PartitionsAppoint{}, &PartitionsActive{}
+	plan, leaderChange, active := &PartitionsPlan{}, &PartitionsAssignLeaders{}, &PartitionsActive{}
 	for _, move := range p.moves {
 		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
 		plan.Items = append(plan.Items, Plan{Partition: id})
-		appoint.Items = append(appoint.Items,
-			Appoint{id, epoch, move.To[slices.IndexFunc(move.To, rules.Up)], move.To})
+		leaderChange.Items = append(leaderChange.Items,
+			LeaderChange{id, epoch, move.To[slices.IndexFunc(move.To, rules.Up)], move.To})
 		active.Items = append(active.Items, Active{id, epoch})
 	}
-	commands := []Command{appoint, plan, active}
+	commands := []Command{leaderChange, plan, active}
 	for _, node := range lost {
 		commands = append(commands, &NodeReplace{Node: node, DirectoryID: NextDirectory})
 	}

@@ -33,10 +33,10 @@ func TestAbandon(t *testing.T) {
 		for interrupted := range 4 { // commands applied before the request is retried
 			m, id := newTestCluster(t, 7), core.PartitionIDFirst
 			createPlaced(t, m, "t", 1, 1, 1)
-			applyAll(t, m, &PartitionsAppoint{[]Appoint{{id, 5, c.base[0], c.base}}},
+			applyAll(t, m, &PartitionsAssignLeaders{[]LeaderChange{{id, 5, c.base[0], c.base}}},
 				&PartitionsActive{[]Active{{id, 5}}})
 			if c.voters != nil {
-				applyAll(t, m, &PartitionsAppoint{[]Appoint{{id, 6, c.voters[0], c.voters}}})
+				applyAll(t, m, &PartitionsAssignLeaders{[]LeaderChange{{id, 6, c.voters[0], c.voters}}})
 			}
 			rules, request := down(append(c.absent, c.lost...)...), &proto.AlterClusterRequest{
 				Action: proto.ClusterActionAbandon, Replicas: core.AppendNodeIDs(nil, c.lost)}
@@ -50,7 +50,7 @@ func TestAbandon(t *testing.T) {
 			applyAll(t, m, commands[:interrupted]...)
 			commands, _, _ = m.PlanOperation(request, rules)
 			applyAll(t, m, commands...)
-			if a, _ := m.Appointment(id); fmt.Sprint(a.Base) != c.want ||
+			if a, _ := m.LeaderAssignment(id); fmt.Sprint(a.Base) != c.want ||
 				fmt.Sprint(a.Voters) != c.want || !m.Node(c.lost[0]).IsLeaving() {
 				t.Errorf("%s, interrupted after %d: %+v", name, interrupted, a)
 			}

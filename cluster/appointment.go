@@ -9,7 +9,7 @@ import (
 )
 
 // Appointment is the metadata's record of a partition's leader and replicas. Epochs only rise.
-type Appointment struct {
+type LeaderAssignment struct {
 	// Epoch is -1 for a partition created by a standalone broker. The epoch of such a partition is
 	// stored in its log instead.
 	Epoch  core.LeaderEpoch
@@ -32,12 +32,12 @@ type transition struct {
 }
 
 // PartitionsAppoint starts the next epoch of some partitions, such as all that a failed node led.
-type PartitionsAppoint struct {
-	Items []Appoint
+type PartitionsAssignLeaders struct {
+	Items []LeaderChange
 }
 
 // Appoint is the next epoch of one partition.
-type Appoint struct {
+type LeaderChange struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
 	Leader    core.NodeID
@@ -66,11 +66,11 @@ type Plan struct {
 	Target    []core.NodeID // ascending; empty cancels the plan
 }
 
-func (*PartitionsAppoint) kind() uint8 { return kindPartitionsAppoint }
-func (*PartitionsActive) kind() uint8  { return kindPartitionsActive }
-func (*PartitionsPlan) kind() uint8    { return kindPartitionsPlan }
+func (*PartitionsAssignLeaders) kind() uint8 { return kindPartitionsAssignLeaders }
+func (*PartitionsActive) kind() uint8        { return kindPartitionsActive }
+func (*PartitionsPlan) kind() uint8          { return kindPartitionsPlan }
 
-func (c *PartitionsAppoint) append(b []byte) []byte {
+func (c *PartitionsAssignLeaders) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(c.Items)))
 	for _, i := range c.Items {
 		b = binary.BigEndian.AppendUint64(b, uint64(i.Partition))
@@ -80,9 +80,9 @@ func (c *PartitionsAppoint) append(b []byte) []byte {
 	return b
 }
 
-func (c *PartitionsAppoint) decode(r *reader) {
+func (c *PartitionsAssignLeaders) decode(r *reader) {
 	for range r.count(8 + 4 + 4 + 1) {
-		c.Items = append(c.Items, Appoint{core.PartitionID(r.u64()), core.LeaderEpoch(r.u32()),
+		c.Items = append(c.Items, LeaderChange{core.PartitionID(r.u64()), core.LeaderEpoch(r.u32()),
 			core.NodeID(r.u32()), r.nodes()})
 	}
 }
@@ -136,12 +136,12 @@ func (r *reader) nodes() (nodes []core.NodeID) {
 }
 
 // Appointment returns a partition's leader and replicas, or false if it does not exist.
-func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
+func (m *Metadata) LeaderAssignment(id core.PartitionID) (LeaderAssignment, bool) {
 	topic, number, state := m.Partition(id)
 	if state != PartitionLive || topic == nil {
-		return Appointment{}, false
+		return LeaderAssignment{}, false
 	}
-	return m.appointment(&topic.Partitions[number]), true
+	return m.leaderAssignment(&topic.Partitions[number]), true
 }
 
 // Stable reports whether all epochs are active and no change of voters is planned.
@@ -149,11 +149,11 @@ func (m *Metadata) Stable() bool { return m.transitions.size == 0 }
 
 // Appointments calls the callback for every partition, and stops when it returns false. The
 // *Appointment is valid only during the callback.
-func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appointment) bool) {
-	var a Appointment
+func (m *Metadata) LeaderAssignments(each func(*core.Topic, core.PartitionID, *LeaderAssignment) bool) {
+	var a LeaderAssignment
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {
-			a = m.appointment(&topic.Partitions[i])
+			a = m.leaderAssignment(&topic.Partitions[i])
 			if !each(topic, topic.Partitions[i].ID, &a) {
 				return false
 			}
@@ -162,8 +162,8 @@ func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appoin
 	})
 }
 
-func (m *Metadata) appointment(p *core.TopicPartition) Appointment {
-	a := Appointment{Epoch: p.LeaderEpoch, Leader: p.Leader, Voters: p.Voters, Active: true}
+func (m *Metadata) leaderAssignment(p *core.TopicPartition) LeaderAssignment {
+	a := LeaderAssignment{Epoch: p.LeaderEpoch, Leader: p.Leader, Voters: p.Voters, Active: true}
 	if a.Voters == nil {
 		a.Voters = []core.NodeID{p.Leader}
 	}
@@ -178,7 +178,7 @@ func (m *Metadata) appointment(p *core.TopicPartition) Appointment {
 }
 
 // eachReplica calls each for every node that has a replica, or will have one.
-func (a *Appointment) eachReplica(each func(core.NodeID)) {
+func (a *LeaderAssignment) eachReplica(each func(core.NodeID)) {
 	for _, node := range a.Voters {
 		each(node)
 	}
@@ -197,7 +197,7 @@ func (a *Appointment) eachReplica(each func(core.NodeID)) {
 // addLoad adds a partition to its nodes' replica and leader counts, or subtracts it if by is -1. It
 // modifies m.nodes in place, so that slice must not be shared.
 func (m *Metadata) addLoad(p *core.TopicPartition, by int) {
-	a := m.appointment(p)
+	a := m.leaderAssignment(p)
 	a.eachReplica(func(node core.NodeID) {
 		if at, known := m.nodeAt(node); known {
 			m.nodes[at].Replicas += by
@@ -233,7 +233,7 @@ func (m *Metadata) changePartitions(change *Change) *partitionsChange {
 }
 
 func (c *partitionsChange) do(id core.PartitionID,
-	rule func(p *core.TopicPartition, a *Appointment) bool) {
+	rule func(p *core.TopicPartition, a *LeaderAssignment) bool) {
 	topic, number, state := c.m.Partition(id)
 	if state != PartitionLive || topic == nil {
 		return
@@ -243,7 +243,7 @@ func (c *partitionsChange) do(id core.PartitionID,
 		topic = own
 	}
 	before := topic.Partitions[number]
-	after, a := before, c.m.appointment(&before)
+	after, a := before, c.m.leaderAssignment(&before)
 	c.m.addLoad(&before, -1)
 	if rule(&after, &a) {
 		if own == nil {
@@ -264,10 +264,10 @@ func (c *partitionsChange) end() {
 	}
 }
 
-func (m *Metadata) partitionsAppoint(c *PartitionsAppoint, change *Change) *proto.Error {
+func (m *Metadata) partitionsAssignLeaders(c *PartitionsAssignLeaders, change *Change) *proto.Error {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
-		changes.do(i.Partition, func(p *core.TopicPartition, a *Appointment) bool {
+		changes.do(i.Partition, func(p *core.TopicPartition, a *LeaderAssignment) bool {
 			voters := i.Voters
 			if len(voters) == 0 {
 				voters = a.Voters
@@ -291,7 +291,7 @@ func (m *Metadata) partitionsAppoint(c *PartitionsAppoint, change *Change) *prot
 func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) *proto.Error {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
-		changes.do(i.Partition, func(_ *core.TopicPartition, a *Appointment) bool {
+		changes.do(i.Partition, func(_ *core.TopicPartition, a *LeaderAssignment) bool {
 			if i.Epoch != a.Epoch || a.Active {
 				return false
 			}
@@ -306,7 +306,7 @@ func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) *proto.
 func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Error {
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
-		changes.do(i.Partition, func(_ *core.TopicPartition, a *Appointment) bool {
+		changes.do(i.Partition, func(_ *core.TopicPartition, a *LeaderAssignment) bool {
 			if len(i.Target) > 0 && !m.validReplicas(i.Target) {
 				return false
 			}

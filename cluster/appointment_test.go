@@ -16,34 +16,34 @@ func TestLeaderAssignments(t *testing.T) {
 	for i, step := range []struct {
 		command Command
 		changes bool
-		want    Appointment
+		want    LeaderAssignment
 	}{
-		{&PartitionsActive{[]Active{{p, 2}}}, false, Appointment{1, 1, all, all, false, nil}},
-		{&PartitionsActive{[]Active{{p, 1}}}, true, Appointment{1, 1, all, all, true, nil}},
-		{&PartitionsActive{[]Active{{p, 1}}}, false, Appointment{1, 1, all, all, true, nil}},
-		{&PartitionsPlan{[]Plan{{p, next}}}, true, Appointment{1, 1, all, all, true, next}},
+		{&PartitionsActive{[]Active{{p, 2}}}, false, LeaderAssignment{1, 1, all, all, false, nil}},
+		{&PartitionsActive{[]Active{{p, 1}}}, true, LeaderAssignment{1, 1, all, all, true, nil}},
+		{&PartitionsActive{[]Active{{p, 1}}}, false, LeaderAssignment{1, 1, all, all, true, nil}},
+		{&PartitionsPlan{[]Plan{{p, next}}}, true, LeaderAssignment{1, 1, all, all, true, next}},
 		{&PartitionsPlan{[]Plan{{p, []core.NodeID{9}}}}, false,
-			Appointment{1, 1, all, all, true, next}},
-		{&PartitionsAppoint{[]Appoint{{p, 1, 2, nil}}}, false,
-			Appointment{1, 1, all, all, true, next}},
-		{&PartitionsAppoint{[]Appoint{{p, 2, 4, nil}}}, false,
-			Appointment{1, 1, all, all, true, next}},
-		{&PartitionsAppoint{[]Appoint{{p, 2, 2, nil}}}, true,
-			Appointment{2, 2, all, all, false, next}},
-		{&PartitionsAppoint{[]Appoint{{p, 5, 4, next}}}, true,
-			Appointment{5, 4, next, all, false, nil}},
+			LeaderAssignment{1, 1, all, all, true, next}},
+		{&PartitionsAssignLeaders{[]LeaderChange{{p, 1, 2, nil}}}, false,
+			LeaderAssignment{1, 1, all, all, true, next}},
+		{&PartitionsAssignLeaders{[]LeaderChange{{p, 2, 4, nil}}}, false,
+			LeaderAssignment{1, 1, all, all, true, next}},
+		{&PartitionsAssignLeaders{[]LeaderChange{{p, 2, 2, nil}}}, true,
+			LeaderAssignment{2, 2, all, all, false, next}},
+		{&PartitionsAssignLeaders{[]LeaderChange{{p, 5, 4, next}}}, true,
+			LeaderAssignment{5, 4, next, all, false, nil}},
 		// Base still lists the voters of the last active epoch, however many epochs have started
 		// since.
-		{&PartitionsAppoint{[]Appoint{{p, 6, 1, []core.NodeID{1}}}}, true,
-			Appointment{6, 1, []core.NodeID{1}, all, false, nil}},
+		{&PartitionsAssignLeaders{[]LeaderChange{{p, 6, 1, []core.NodeID{1}}}}, true,
+			LeaderAssignment{6, 1, []core.NodeID{1}, all, false, nil}},
 		{&PartitionsActive{[]Active{{p, 5}}}, false,
-			Appointment{6, 1, []core.NodeID{1}, all, false, nil}},
+			LeaderAssignment{6, 1, []core.NodeID{1}, all, false, nil}},
 		{&PartitionsActive{[]Active{{p, 6}}}, true,
-			Appointment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, nil}},
+			LeaderAssignment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, nil}},
 		{&PartitionsPlan{[]Plan{{p, all}}}, true,
-			Appointment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, all}},
+			LeaderAssignment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, all}},
 		{&PartitionsPlan{[]Plan{{p, nil}}}, true,
-			Appointment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, nil}},
+			LeaderAssignment{6, 1, []core.NodeID{1}, []core.NodeID{1}, true, nil}},
 	} {
 		change, err := m.Apply(step.command)
 		if err != nil {
@@ -52,14 +52,14 @@ func TestLeaderAssignments(t *testing.T) {
 		if step.changes != slices.Equal(change.Partitions, []core.PartitionID{p}) {
 			t.Errorf("step %d changed partitions %v", i, change.Partitions)
 		}
-		if got, _ := m.Appointment(p); !reflect.DeepEqual(got, step.want) {
+		if got, _ := m.LeaderAssignment(p); !reflect.DeepEqual(got, step.want) {
 			t.Errorf("step %d: %+v, want %+v", i, got, step.want)
 		}
 	}
 	if m.transitions.size != 0 {
 		t.Errorf("%d partitions are kept as unsettled", m.transitions.size)
 	}
-	if _, there := m.Appointment(p + 1); there {
+	if _, there := m.LeaderAssignment(p + 1); there {
 		t.Error("a partition that does not exist has an appointment")
 	}
 }
@@ -75,15 +75,15 @@ func TestFirstLeaderAssignmentOfAnOldPartition(t *testing.T) {
 		}
 	}
 	alone := []core.NodeID{1}
-	if a, _ := m.Appointment(p); !reflect.DeepEqual(a,
-		Appointment{-1, 1, alone, alone, true, nil}) {
+	if a, _ := m.LeaderAssignment(p); !reflect.DeepEqual(a,
+		LeaderAssignment{-1, 1, alone, alone, true, nil}) {
 		t.Errorf("before: %+v", a)
 	}
 	both := []core.NodeID{1, 2}
-	if _, err := m.Apply(&PartitionsAppoint{[]Appoint{{p, 8, 1, both}}}); err != nil {
+	if _, err := m.Apply(&PartitionsAssignLeaders{[]LeaderChange{{p, 8, 1, both}}}); err != nil {
 		t.Fatal(err)
 	}
-	if a, _ := m.Appointment(p); !reflect.DeepEqual(a, Appointment{8, 1, both, alone, false, nil}) {
+	if a, _ := m.LeaderAssignment(p); !reflect.DeepEqual(a, LeaderAssignment{8, 1, both, alone, false, nil}) {
 		t.Errorf("after: %+v", a)
 	}
 }
@@ -93,10 +93,10 @@ func TestDeadNodeIsHandledInOneCommand(t *testing.T) {
 	m := newTestCluster(t, 3)
 	topic := createPlaced(t, m, "t", 1, core.PartitionsPerTopicMax, 3)
 	before := m.View()
-	c := &PartitionsAppoint{}
+	c := &PartitionsAssignLeaders{}
 	for _, p := range topic.Partitions {
 		if p.Leader == 1 {
-			c.Items = append(c.Items, Appoint{p.ID, 2, 2, nil})
+			c.Items = append(c.Items, LeaderChange{p.ID, 2, 2, nil})
 		}
 	}
 	if n := len(AppendCommand(nil, c)); n > core.RequestBytesMax/8 {

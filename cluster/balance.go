@@ -41,7 +41,7 @@ func (g gain) exceeds(other gain) bool {
 func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 	counts := make([]int, len(p.nodes))
 	for i := range topic.Partitions {
-		voters := p.m.appointment(&topic.Partitions[i]).Voters
+		voters := p.m.leaderAssignment(&topic.Partitions[i]).Voters
 		if at, moved := p.moved[topic.Partitions[i].ID]; moved {
 			voters = p.moves[at].To
 		}
@@ -54,7 +54,7 @@ func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 		if _, moved := p.moved[topic.Partitions[i].ID]; moved {
 			continue
 		}
-		a := p.m.appointment(&topic.Partitions[i])
+		a := p.m.leaderAssignment(&topic.Partitions[i])
 		has = has[:0]
 		for _, node := range a.Voters {
 			has = append(has, p.at(node))
@@ -62,7 +62,7 @@ func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 		if from, to, g := p.bestMove(has, counts); g.worthwhile(totals) {
 			counts[from]--
 			counts[to]++
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a,
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a,
 				To: p.ids(append(without(has, from), to))})
 		}
 	}
@@ -164,7 +164,7 @@ func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards 
 		counts[p.leader(&topic.Partitions[i])]++
 	}
 	for i := range topic.Partitions {
-		id, a := topic.Partitions[i].ID, p.m.appointment(&topic.Partitions[i])
+		id, a := topic.Partitions[i].ID, p.m.leaderAssignment(&topic.Partitions[i])
 		if _, moved := p.moved[id]; moved || a.Target != nil {
 			continue
 		}
@@ -185,7 +185,7 @@ func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards 
 			shards.add(dest, id, 1)
 			p.nodes[from].Leaders--
 			p.nodes[dest].Leaders++
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: a.Voters,
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a, To: a.Voters,
 				Transferee: p.nodes[dest].ID})
 		}
 	}

@@ -22,19 +22,19 @@ const (
 	kindFeatureFinalize = 6
 
 	// The following kinds need LevelCluster.
-	kindNodeStart         = 7
-	kindNodeDrain         = 8
-	kindNodeRemove        = 9
-	kindNodeReplace       = 10
-	kindDefaultsSet       = 11
-	kindTopicCreatePlaced = 12 // TopicCreate with a placement
-	kindTopicAlterPlaced  = 13 // TopicAlter with a placement
-	kindPartitionsAppoint = 14
-	kindPartitionsActive  = 15
-	kindPartitionsPlan    = 16
-	kindNodeDecommission  = 20
-	kindFactorSet         = 21
-	kindBalanceSet        = 22
+	kindNodeStart               = 7
+	kindNodeDrain               = 8
+	kindNodeRemove              = 9
+	kindNodeReplace             = 10
+	kindDefaultsSet             = 11
+	kindTopicCreatePlaced       = 12 // TopicCreate with a placement
+	kindTopicAlterPlaced        = 13 // TopicAlter with a placement
+	kindPartitionsAssignLeaders = 14
+	kindPartitionsActive        = 15
+	kindPartitionsPlan          = 16
+	kindNodeDecommission        = 20
+	kindFactorSet               = 21
+	kindBalanceSet              = 22
 
 	// This kind encodes a FeatureFinalize above LevelFirst. It is separate from kindFeatureFinalize
 	// because release 0.1 would accept any level in that kind. On finding this unknown kind
@@ -175,8 +175,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = &TopicCreate{Placement: Placement{}}
 	case kindTopicAlterPlaced:
 		c = &TopicAlter{Placement: Placement{}}
-	case kindPartitionsAppoint:
-		c = new(PartitionsAppoint)
+	case kindPartitionsAssignLeaders:
+		c = new(PartitionsAssignLeaders)
 	case kindPartitionsActive:
 		c = new(PartitionsActive)
 	case kindPartitionsPlan:

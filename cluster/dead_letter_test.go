@@ -33,7 +33,7 @@ func remove(m *Metadata, name string) *proto.Error {
 	return err
 }
 
-func refused(t *testing.T, what string, err *proto.Error, code proto.Code, says ...string) {
+func rejected(t *testing.T, what string, err *proto.Error, code proto.Code, says ...string) {
 	t.Helper()
 	if err == nil || err.Code != code {
 		t.Errorf("%s: %v", what, err)
@@ -62,12 +62,12 @@ func TestDeadLetterTopicMustExist(t *testing.T) {
 	} {
 		_, err := m.PlanCreate(&proto.CreateTopicRequest{Name: "orders",
 			Configs: []proto.TopicConfig{deadLetter(c.target)}}, topicID(9), testRules)
-		refused(t, what, err, proto.CodeInvalidConfig, c.says...)
+		rejected(t, what, err, proto.CodeInvalidConfig, c.says...)
 	}
 	create(t, m, "orders", topicID(2), 1)
-	refused(t, "missing, altered", alter(m, "orders", nil, deadLetter("orders.dead")),
+	rejected(t, "missing, altered", alter(m, "orders", nil, deadLetter("orders.dead")),
 		proto.CodeInvalidConfig, "no such topic")
-	refused(t, "itself, altered", alter(m, "orders", nil, deadLetter("orders")),
+	rejected(t, "itself, altered", alter(m, "orders", nil, deadLetter("orders")),
 		proto.CodeInvalidConfig, "its own")
 	create(t, m, "orders.dead", topicID(3), 1)
 	if err := alter(m, "orders", nil, deadLetter("orders.dead")); err != nil {
@@ -76,7 +76,7 @@ func TestDeadLetterTopicMustExist(t *testing.T) {
 	if got := m.View().TopicByName("orders").Config.Queue.DeadLetterTopic; got != "orders.dead" {
 		t.Errorf("dead-letter topic %q", got)
 	}
-	refused(t, "made compact", alter(m, "orders.dead", nil, compacted), proto.CodeInvalidConfig,
+	rejected(t, "made compact", alter(m, "orders.dead", nil, compacted), proto.CodeInvalidConfig,
 		`"cleanup.policy"`, `"orders"`)
 	if err := alter(m, "orders", nil, deadLetter("")); err != nil { // an empty name means none
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestDeadLetterTopicCyclesAreRejected(t *testing.T) {
 	create(t, m, "c", topicID(3), 1)
 	create(t, m, "b", topicID(2), 1, deadLetter("c"))
 	create(t, m, "a", topicID(1), 1, deadLetter("b"))
-	refused(t, "circle", alter(m, "c", nil, deadLetter("a")), proto.CodeInvalidConfig,
+	rejected(t, "circle", alter(m, "c", nil, deadLetter("a")), proto.CodeInvalidConfig,
 		"return to c", "through b")
 	if err := alter(m, "a", nil, proto.TopicConfig{Key: "flush.ms", Value: "7ms"}); err != nil {
 		t.Error(err)
@@ -105,7 +105,7 @@ func TestDeadLetterTopicCyclesAreRejected(t *testing.T) {
 	create(t, m, "first", topicID(30), 1, deadLetter(name))
 	_, err := m.PlanCreate(&proto.CreateTopicRequest{Name: "long",
 		Configs: []proto.TopicConfig{deadLetter("first")}}, topicID(31), testRules)
-	refused(t, "long path", err, proto.CodeInvalidConfig, "more than 8")
+	rejected(t, "long path", err, proto.CodeInvalidConfig, "more than 8")
 }
 
 // A dead-letter topic cannot be deleted while a topic refers to it: records may be in flight to it.
@@ -119,12 +119,12 @@ func TestDeadLetterTopicCannotBeDeletedWhileInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range []*Metadata{m, restored} {
-		refused(t, "named twice", remove(m, "dead"), proto.CodeInvalidRequest, `"a" and 1 more`,
+		rejected(t, "named twice", remove(m, "dead"), proto.CodeInvalidRequest, `"a" and 1 more`,
 			"--unset dead.letter.topic")
 		if err := alter(m, "a", []string{"dead.letter.topic"}); err != nil {
 			t.Fatal(err)
 		}
-		refused(t, "named once", remove(m, "dead"), proto.CodeInvalidRequest, `of "b":`)
+		rejected(t, "named once", remove(m, "dead"), proto.CodeInvalidRequest, `of "b":`)
 		if err := remove(m, "b"); err != nil {
 			t.Fatal(err)
 		}
@@ -164,15 +164,15 @@ func TestDeadLetterRulesAreCheckedOnApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := m.Apply(gone)
-	refused(t, "deleted after it was named", err, proto.CodeInvalidRequest, `"a"`)
+	rejected(t, "deleted after it was named", err, proto.CodeInvalidRequest, `"a"`)
 	_, err = m.Apply(compact)
-	refused(t, "compacted after it was named", err, proto.CodeInvalidConfig, `"a"`)
+	rejected(t, "compacted after it was named", err, proto.CodeInvalidConfig, `"a"`)
 	m = before
 	if _, err := m.Apply(gone); err != nil {
 		t.Fatal(err)
 	}
 	_, err = m.Apply(name)
-	refused(t, "named after it was deleted", err, proto.CodeInvalidConfig, "no such topic")
+	rejected(t, "named after it was deleted", err, proto.CodeInvalidConfig, "no such topic")
 	if m.View().Topics() != 0 || m.partitions != 0 {
 		t.Error("a refused command changed the state")
 	}

@@ -52,7 +52,7 @@ func TestClusterCommandsWaitForTheirLevel(t *testing.T) {
 	for _, c := range []Command{
 		&NodeStart{Node: 1, DirectoryID: [16]byte{1}, Start: 1, Level: core.LevelCluster},
 		&NodeDrain{1, true}, &NodeRemove{1}, &NodeReplace{1, [16]byte{2}, false},
-		PlanDefaults(testDefaults), &PartitionsAppoint{}, &PartitionsActive{}, &PartitionsPlan{},
+		PlanDefaults(testDefaults), &PartitionsAssignLeaders{}, &PartitionsActive{}, &PartitionsPlan{},
 		&TopicCreate{Topic: topicID(1), Name: "t", Partitions: 1,
 			Placement: Placement{{1, []core.NodeID{1}}}},
 		&TopicAlter{Topic: topicID(1), Partitions: 2, Placement: Placement{{1, []core.NodeID{1}}}},

@@ -216,8 +216,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.nodeReplace(c)
 	case *DefaultsSet:
 		m.defaultsSet(c, change)
-	case *PartitionsAppoint:
-		m.partitionsAppoint(c, change)
+	case *PartitionsAssignLeaders:
+		m.partitionsAssignLeaders(c, change)
 	case *PartitionsActive:
 		m.partitionsActive(c, change)
 	case *PartitionsPlan:

@@ -426,8 +426,8 @@ func drawCommand(t *rapid.T) Command {
 	case kindTopicAlterPlaced:
 		return &TopicAlter{id.Draw(t, "topic"), nil, nil,
 			rapid.Uint32Range(0, 9).Draw(t, "partitions"), leader, placement.Draw(t, "placement")}
-	case kindPartitionsAppoint:
-		return &PartitionsAppoint{[]Appoint{{partition, epoch, leader, nodes.Draw(t, "voters")},
+	case kindPartitionsAssignLeaders:
+		return &PartitionsAssignLeaders{[]LeaderChange{{partition, epoch, leader, nodes.Draw(t, "voters")},
 			{partition + 1, epoch, node, nil}}}
 	case kindPartitionsActive:
 		return &PartitionsActive{[]Active{{partition, epoch}, {partition + 1, epoch}}}
@@ -463,10 +463,10 @@ func TestSnapshotAndReplayEqualReplay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, refusedStraight := straight.Apply(c)
-			_, refusedRestored := restored.Apply(c)
-			if (refusedStraight == nil) != (refusedRestored == nil) {
-				t.Fatalf("%T refused: %v and %v", c, refusedStraight, refusedRestored)
+			_, rejectedStraight := straight.Apply(c)
+			_, rejectedRestored := restored.Apply(c)
+			if (rejectedStraight == nil) != (rejectedRestored == nil) {
+				t.Fatalf("%T refused: %v and %v", c, rejectedStraight, rejectedRestored)
 			}
 			if rapid.IntRange(0, 4).Draw(t, "snapshot") == 0 {
 				fresh := NewMetadata(restored.options)
@@ -534,7 +534,7 @@ func FuzzParseCommand(f *testing.F) {
 	f.Add(AppendCommand(nil, &NodeDrain{1, true}))
 	f.Add(AppendCommand(nil, &RemoteSet{Action: RemoteClaim, Token: 7}))
 	f.Add(AppendCommand(nil, &TopicCreate{Placement: Placement{{1, []core.NodeID{1, 2}}}}))
-	f.Add(AppendCommand(nil, &PartitionsAppoint{[]Appoint{{16, 2, 1, []core.NodeID{1}}}}))
+	f.Add(AppendCommand(nil, &PartitionsAssignLeaders{[]LeaderChange{{16, 2, 1, []core.NodeID{1}}}}))
 	f.Add(AppendCommand(nil, &PartitionsPlan{[]Plan{{16, []core.NodeID{1}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := ParseCommand(b)

@@ -11,7 +11,7 @@ import (
 type Move struct {
 	Topic  *core.Topic
 	Number core.PartitionNumber
-	Appointment
+	LeaderAssignment
 	// To lists the new voters. If they equal the current voters, the move cancels a plan.
 	To []core.NodeID
 	// Transferee is the new leader, or 0 for a move of replicas.
@@ -45,7 +45,7 @@ func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
 func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
 	p := m.planner(fit)
 	m.transitions.all(func(id core.PartitionID, _ transition) bool {
-		a, _ := m.Appointment(id)
+		a, _ := m.LeaderAssignment(id)
 		a.eachReplica(func(node core.NodeID) { p.load(-1, node) })
 		p.load(1, a.planned()...)
 		return true
@@ -59,7 +59,7 @@ func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
 }
 
 // planned returns the voters that a partition will have.
-func (a *Appointment) planned() []core.NodeID {
+func (a *LeaderAssignment) planned() []core.NodeID {
 	if a.Target != nil {
 		return a.Target
 	}
@@ -105,7 +105,7 @@ func (p *planner) repair(topic *core.Topic) {
 		if stable && len(topic.Partitions[i].Voters) == desired {
 			continue // fast path: the controller runs this every second
 		}
-		a := p.m.appointment(&topic.Partitions[i])
+		a := p.m.leaderAssignment(&topic.Partitions[i])
 		if a.Target == nil && len(a.Voters) == desired && !slices.ContainsFunc(a.Voters, leaves) {
 			continue
 		}
@@ -114,13 +114,13 @@ func (p *planner) repair(topic *core.Topic) {
 			to = p.improve(&a, desired)
 		}
 		if a.Target != nil || !slices.Equal(to, a.Voters) {
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: to})
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a, To: to})
 		}
 	}
 }
 
 // feasible reports whether a partition has a plan that is still wanted and can be carried out.
-func (p *planner) feasible(a *Appointment, desired int) bool {
+func (p *planner) feasible(a *LeaderAssignment, desired int) bool {
 	return min(desired, len(a.Voters)) <= len(a.Target) && len(a.Target) <= desired &&
 		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
 			return p.nodes[p.at(node)].Draining &&
@@ -130,7 +130,7 @@ func (p *planner) feasible(a *Appointment, desired int) bool {
 
 // improve chooses the best voters for a partition among the nodes available now. A draining node
 // keeps its replica if no other node can accept it.
-func (p *planner) improve(a *Appointment, desired int) []core.NodeID {
+func (p *planner) improve(a *LeaderAssignment, desired int) []core.NodeID {
 	var stay, leave []int
 	for _, node := range a.Voters {
 		if at := p.at(node); p.m.nodes[at].IsLeaving() {

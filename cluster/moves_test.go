@@ -39,14 +39,14 @@ func carryOut(t fataler, m *Metadata, rules Rules) {
 			return
 		}
 		for _, move := range moves {
-			next := Appoint{move.Partition(), max(move.Epoch, 0) + 1, move.Leader, move.To}
+			next := LeaderChange{move.Partition(), max(move.Epoch, 0) + 1, move.Leader, move.To}
 			if move.Transferee != 0 {
 				next.Leader = move.Transferee
 			} else if !slices.Contains(move.To, move.Leader) {
 				next.Leader = move.To[0]
 			}
 			applyAll(t, m, &PartitionsPlan{[]Plan{{next.Partition, move.To}}},
-				&PartitionsAppoint{[]Appoint{next}},
+				&PartitionsAssignLeaders{[]LeaderChange{next}},
 				&PartitionsActive{[]Active{{next.Partition, next.Epoch}}})
 		}
 	}

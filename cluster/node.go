@@ -329,7 +329,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {
-			a := m.appointment(&topic.Partitions[i])
+			a := m.leaderAssignment(&topic.Partitions[i])
 			if slices.Contains(a.Voters, node) || slices.Contains(a.Base, node) {
 				votes++
 			}

@@ -91,8 +91,8 @@ func TestDirectoryCopiesAreRejectedByTheirHistory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, refused := m.Apply(command); (refused == nil) != step.accepted {
-			t.Errorf("%s: got %v, want accepted = %v", step.name, refused, step.accepted)
+		if _, rejected := m.Apply(command); (rejected == nil) != step.accepted {
+			t.Errorf("%s: got %v, want accepted = %v", step.name, rejected, step.accepted)
 		}
 		if err := m.Restore(m.AppendSnapshot(nil)); err != nil {
 			t.Fatal(err)
@@ -129,21 +129,21 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 		}
 	}
 	apply(&PartitionsActive{[]Active{{p, 1}}})
-	refused := func(when string) {
+	rejected := func(when string) {
 		t.Helper()
 		if _, err := m.Apply(&NodeReplace{3, fresh, true}); err == nil {
 			t.Fatalf("bound %s", when)
 		}
 	}
-	refused("without a word before")
+	rejected("without a word before")
 	apply(&NodeReplace{3, fresh, false})
 	if n := m.Node(3); n.DirectoryID == fresh || n.Replacement != fresh {
 		t.Fatalf("a voter has another folder: %+v", n)
 	}
-	refused("while it is a voter")
+	rejected("while it is a voter")
 	apply(&PartitionsPlan{[]Plan{{p, []core.NodeID{1, 2, 3}}}})
-	apply(&PartitionsAppoint{[]Appoint{{p, 2, 1, []core.NodeID{1, 2}}}})
-	refused("while it was a voter of the last active epoch")
+	apply(&PartitionsAssignLeaders{[]LeaderChange{{p, 2, 1, []core.NodeID{1, 2}}}})
+	rejected("while it was a voter of the last active epoch")
 	apply(&PartitionsActive{[]Active{{p, 2}}})
 	apply(&NodeReplace{3, fresh, true})
 	if n := m.Node(3); n.DirectoryID != fresh || n.Start != 0 || n.Replacement != [16]byte{} {

@@ -46,10 +46,10 @@ func (m *Metadata) replicasToRecopy(node core.NodeID, moves []Move) (list []Move
 			moved[move.Partition()] = true
 		}
 	}
-	m.Appointments(func(topic *core.Topic, id core.PartitionID, a *Appointment) bool {
+	m.LeaderAssignments(func(topic *core.Topic, id core.PartitionID, a *LeaderAssignment) bool {
 		if at := slices.Index(a.Voters, node); at >= 0 && !moved[id] {
 			_, number, _ := m.Partition(id)
-			move := Move{Topic: topic, Number: number, Appointment: *a, To: a.Voters}
+			move := Move{Topic: topic, Number: number, LeaderAssignment: *a, To: a.Voters}
 			move.Voters = slices.Delete(slices.Clone(a.Voters), at, at+1)
 			list = append(list, move)
 		}
@@ -99,7 +99,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 
 // checkRemovable returns an error if a partition would have no majority without the node.
 func (m *Metadata) checkRemovable(node core.NodeID, rules Rules) (err *proto.Error) {
-	m.Appointments(func(topic *core.Topic, _ core.PartitionID, a *Appointment) bool {
+	m.LeaderAssignments(func(topic *core.Topic, _ core.PartitionID, a *LeaderAssignment) bool {
 		if !slices.Contains(a.Voters, node) {
 			return true
 		}
@@ -205,7 +205,7 @@ func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Er
 		return Move{}, err
 	}
 	return Move{Topic: topic, Number: core.PartitionNumber(r.Partition),
-		Appointment: m.appointment(&topic.Partitions[r.Partition])}, nil
+		LeaderAssignment: m.leaderAssignment(&topic.Partitions[r.Partition])}, nil
 }
 
 // available returns an error if a node cannot accept replicas or leaderships.

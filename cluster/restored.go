@@ -72,7 +72,7 @@ func (m *Metadata) ExtendRetention(id core.TopicID, retentionMs string) *proto.E
 // A single broker's epochs are not in the metadata, and an untiered partition has no restore point.
 // The epochs of earlier restores must therefore count too.
 func (m *Metadata) EpochAfterRestore(id core.PartitionID, point core.Term) (core.Term, bool) {
-	a, _ := m.Appointment(id)
+	a, _ := m.LeaderAssignment(id)
 	epoch := max(int64(a.Epoch), int64(point), int64(m.restoredEpoch)) + leaderEpochGap
 	return core.Term(epoch), epoch <= math.MaxInt32-leaderEpochGap
 }

@@ -87,14 +87,14 @@ func TestSmallTopicsAreSpreadOverShards(t *testing.T) {
 }
 
 // appointLeaders gives partitions new leaders.
-func appointLeaders(t *testing.T, m *Metadata, moves []Move) {
-	appoint, active := &PartitionsAppoint{}, &PartitionsActive{}
+func assignLeaders(t *testing.T, m *Metadata, moves []Move) {
+	leaderChange, active := &PartitionsAssignLeaders{}, &PartitionsActive{}
 	for _, move := range moves {
 		id := move.Partition()
-		appoint.Items = append(appoint.Items, Appoint{id, move.Epoch + 1, move.Transferee, move.Voters})
+		leaderChange.Items = append(leaderChange.Items, LeaderChange{id, move.Epoch + 1, move.Transferee, move.Voters})
 		active.Items = append(active.Items, Active{id, move.Epoch + 1})
 	}
-	applyAll(t, m, appoint, active)
+	applyAll(t, m, leaderChange, active)
 }
 
 // Node 1 fails, and its partitions elect leaders at random. Then it returns.
@@ -106,13 +106,13 @@ func TestBalancingSpreadsLeadersOverShards(t *testing.T) {
 			topic := createPlaced(t, m, "t", 1, partitions, 3)
 			var failover []Move
 			for i := range topic.Partitions {
-				if a := m.appointment(&topic.Partitions[i]); a.Leader == 1 {
+				if a := m.leaderAssignment(&topic.Partitions[i]); a.Leader == 1 {
 					failover = append(failover, Move{Topic: topic, Number: core.PartitionNumber(i),
-						Appointment: a, Transferee: core.NodeID(2 + random.IntN(2))})
+						LeaderAssignment: a, Transferee: core.NodeID(2 + random.IntN(2))})
 				}
 			}
-			appointLeaders(t, m, failover)
-			appointLeaders(t, m, m.Transfers(Rules{}.Up, true))
+			assignLeaders(t, m, failover)
+			assignLeaders(t, m, m.Transfers(Rules{}.Up, true))
 			again := m.Transfers(Rules{}.Up, true)
 			if _, leaders := shardSpread(m, "t"); leaders > 2 || len(again) > 0 {
 				t.Errorf("%d shards, %d partitions: leaders differ by %d and %d transfers remain, want at most 2 and none",

@@ -30,14 +30,14 @@ type footprint struct {
 // add adds a topic (sign 1) or subtracts it (sign -1). It assumes that every partition is in the
 // middle of a failover, which stores its replicas twice.
 func (f *footprint) add(topic *core.Topic, sign int) {
-	const topicBytes, runBytes, appointmentBytes, nodeBytes = 30, 16, 15, 4
+	const topicBytes, runBytes, leaderAssignmentBytes, nodeBytes = 30, 16, 15, 4
 	bytes := topicBytes + len(topic.Name) + runBytes*len(topic.Partitions)
 	for key, value := range topic.Overrides {
 		bytes += 8 + len(key) + len(value)
 	}
 	f.topics += sign * bytes
 	f.replicas += sign * len(topic.Partitions) *
-		(appointmentBytes + 2*nodeBytes*topic.Factor(core.ReplicasMax))
+		(leaderAssignmentBytes + 2*nodeBytes*topic.Factor(core.ReplicasMax))
 }
 
 func (m *Metadata) sizeBytes() int {

@@ -30,11 +30,11 @@ const (
 	HandshakeFrameBytesMax = 4 << 10
 
 	// AnswerChunkBytesMax limits the batches in one response, unless a single batch is larger.
-	AnswerChunkBytesMax = 1 << 20
+	ResponseChunkBytesMax = 1 << 20
 
 	// AnswerSlicesMax bounds the slices of one socket write; gnet closes the
 	// connection above 1024.
-	AnswerSlicesMax = 256
+	ResponseSlicesMax = 256
 
 	// DirectWriteBytesMin is the batch size from which a batch is a frame of its own
 	// and may go straight to its segment.
@@ -116,7 +116,7 @@ const (
 	KafkaPatternBytesMax = 1024
 
 	// CursorMetadataBytesMax limits the metadata of an offset commit.
-	CursorMetadataBytesMax = 1024
+	OffsetMetadataBytesMax = 1024
 	// KafkaMetadataBytesMax is the limit for Kafka clients. It matches Kafka's own.
 	KafkaMetadataBytesMax = 4096
 
@@ -126,7 +126,7 @@ const (
 	SettleReasonBytesMax = 1024
 
 	// CursorBytesMax limits the size of the group cursors in a partition's state file.
-	CursorBytesMax = 8 << 20
+	StateFrameBytesMax = 8 << 20
 
 	// QueuesPerPartitionMax limits the queue groups of a partition, because their usage is summed
 	// whenever one of them leases records.
@@ -140,7 +140,7 @@ const (
 
 	// ProgressBytesMax limits the cursors and windows together. From LevelJobs on, the windows may
 	// exceed QueueBytesMax by the space that the cursors don't use.
-	ProgressBytesMax = CursorBytesMax + QueueBytesMax
+	ProgressBytesMax = StateFrameBytesMax + QueueBytesMax
 
 	// QueuePositionsMax limits how many positions of skipped dead records a partition keeps for its
 	// queue groups. QueuePositionsBytesMax is their share of QueueBytesMax.
@@ -168,10 +168,10 @@ const (
 	_ = uint(SlabBytesMax - BatchRoomBytes - BatchBytesMax - DiskAlignment)
 	_ = uint(JournalGroupBytesMax - GatherFrameBytesMax - DiskAlignment)
 	_ = uint(GatherFrameBytesMax - DirectWriteBytesMin)
-	_ = uint(1024 - AnswerSlicesMax)
+	_ = uint(1024 - ResponseSlicesMax)
 	_ = uint(StateOwnerBytesMax - GroupsBytesMax - 4*GroupRecordBytesMax)
 	_ = uint(GroupAssignmentsMax - GroupPartitionsMax)
-	_ = uint(StateOwnerBytesMax - CursorBytesMax - QueueBytesMax - 200*ProducersPerPartitionMax)
+	_ = uint(StateOwnerBytesMax - StateFrameBytesMax - QueueBytesMax - 200*ProducersPerPartitionMax)
 	_ = uint(QueueBytesMax - QueueTextBytesMax - QueuePositionsBytesMax - 2*16*QueueWindowMax)
 	_ = uint(SegmentExtentBytes - SegmentExtentIdleBytes)
 )

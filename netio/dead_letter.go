@@ -69,6 +69,6 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 // mayDeadLetter reports whether the connection may dead-letter a topic's messages. The consume
 // permission is enough, because client libraries dead-letter messages that they fail to process.
 func (c *Conn) mayDeadLetter(topic string) bool {
-	rights := c.Permissions().On(proto.ResourceTopic, topic)
-	return rights.Has(proto.RightProduce) || rights.Has(proto.RightConsume)
+	permissions := c.Permissions().On(proto.ResourceTopic, topic)
+	return permissions.Has(proto.RightProduce) || permissions.Has(proto.RightConsume)
 }

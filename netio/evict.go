@@ -26,7 +26,7 @@ func (r *Reactor) makeRoom() {
 
 // noSlab rejects a batch that got no slab of n bytes, and asks the shards to free some memory.
 func (r *Reactor) noSlab(shard core.ShardID, n int) *proto.Error {
-	r.Stats.SlabsRefused++
+	r.Stats.SlabsRejected++
 	if share, ok := r.links[shard].Arena.(*arena.Share); ok && share.Crowded(n) {
 		for _, link := range r.links {
 			link.AskToEvict(evictAfterRejectBytes)

@@ -81,7 +81,7 @@ func testReactor(shards int) (*Reactor, *testClock, []*mail.Link) {
 	var links []*mail.Link
 	for range shards {
 		links = append(links, &mail.Link{Requests: ring.NewSPSC[mail.Request](64),
-			Answers: ring.NewSPSC[mail.Answer](64), Shard: noKicks{}, Reactor: noKicks{},
+			Responses: ring.NewSPSC[mail.Response](64), Shard: noKicks{}, Reactor: noKicks{},
 			Arena: &testSlabs{}})
 	}
 	return NewReactor(ReactorOptions{Clock: clock, Views: views, Links: links,
@@ -114,7 +114,7 @@ func (s *echoSession) Receive(b []byte) {
 	s.say(b)
 }
 
-func (s *echoSession) Answer(shard core.ShardID, a *mail.Answer) {
+func (s *echoSession) HandleResponse(shard core.ShardID, a *mail.Response) {
 	s.busy = false
 	if a.Batches == nil {
 		s.say([]byte("!"))

@@ -163,7 +163,7 @@ func (h *handshakes) chainsOf(state tls.ConnectionState) (secure.Chains, error) 
 // failed counts a failure. Anyone can cause one, so it logs at most one line per minute.
 func (h *handshakes) failed(remote string, err error) {
 	total := h.failures.Add(1)
-	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
+	if _, rejected := errors.AsType[*tls.CertificateVerificationError](err); rejected {
 		h.security.Audit.Record(core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied,
 			Via: "certificate", Remote: remote, Detail: err.Error()})
 	}
@@ -196,7 +196,7 @@ func (s *Server) startTLS(conn *net.TCPConn, c *socket) {
 		s.forget(c)
 		var last []byte // crypto/tls has already sent its alert
 		header, plain := errors.AsType[tls.RecordHeaderError](err)
-		if encode := s.listeners[c.listener].Refuse; plain && header.Conn != nil && encode != nil {
+		if encode := s.listeners[c.listener].Reject; plain && header.Conn != nil && encode != nil {
 			last = encode(errTLSRequired)
 		}
 		s.sendLast(conn, last)

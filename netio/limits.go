@@ -11,7 +11,7 @@ import (
 
 // refusalsMax limits how many refused connections are being sent an error at once. Any more are
 // closed silently.
-const refusalsMax = 64
+const rejectionsMax = 64
 
 // limitKey is the unit of the per-IP limit: an IPv4 address, or an IPv6 /64 network, because one
 // host can own a whole network.
@@ -30,13 +30,13 @@ func limitKeyOf(a *net.TCPAddr) limitKey {
 
 // connectionLimits counts connections. It is locked when a connection opens or closes.
 type connectionLimits struct {
-	mu       sync.Mutex
-	max      int
-	perIPMax int
-	count    int
-	perIP    map[limitKey]int
-	refused  uint64
-	refusals int
+	mu         sync.Mutex
+	max        int
+	perIPMax   int
+	count      int
+	perIP      map[limitKey]int
+	rejected   uint64
+	rejections int
 }
 
 func newConnectionLimits(limit, perIP int) *connectionLimits {
@@ -49,10 +49,10 @@ func (c *connectionLimits) acquire(key limitKey) *proto.Error {
 	defer c.mu.Unlock()
 	switch {
 	case c.count >= c.max:
-		c.refused++
+		c.rejected++
 		return tooManyConnections(c.max, "network.max-connections")
 	case c.perIP[key] >= c.perIPMax:
-		c.refused++
+		c.rejected++
 		return tooManyConnections(c.perIPMax, "network.max-connections-per-ip")
 	}
 	c.count++
@@ -86,20 +86,20 @@ func (c *connectionLimits) release(key limitKey) {
 	}
 }
 
-func (c *connectionLimits) beginRefusal() bool {
+func (c *connectionLimits) beginRejection() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.refusals >= refusalsMax {
+	if c.rejections >= rejectionsMax {
 		return false
 	}
-	c.refusals++
+	c.rejections++
 	return true
 }
 
-func (c *connectionLimits) endRefusal() {
+func (c *connectionLimits) endRejection() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.refusals--
+	c.rejections--
 }
 
 func tooManyConnections(limit int, why string) *proto.Error {
@@ -111,8 +111,8 @@ func tooManyConnections(limit int, why string) *proto.Error {
 }
 
 // Refused returns the number of connections refused because of a limit.
-func (c *connectionLimits) Refused() uint64 {
+func (c *connectionLimits) RejectedCount() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.refused
+	return c.rejected
 }

@@ -36,7 +36,7 @@ type Listener struct {
 	NewFactory func(*Reactor) SessionFactory
 
 	// Refuse encodes the error for a client that cannot be served. If nil, nothing is sent.
-	Refuse func(*proto.Error) []byte
+	Reject func(*proto.Error) []byte
 
 	bound []*net.TCPListener
 }

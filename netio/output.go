@@ -273,7 +273,7 @@ func (c *Conn) flushRecords() {
 	first := true
 	for c.out.records.Len() > 0 && err == nil && c.state != connClosed {
 		size := c.out.records.Front().bytes()
-		if !first && bytes+size > core.AnswerChunkBytesMax {
+		if !first && bytes+size > core.ResponseChunkBytesMax {
 			break
 		}
 		first = false
@@ -301,7 +301,7 @@ func (c *Conn) flushRecords() {
 			}
 			// Make room for three more slices: the copied bytes before this slice, the slice
 			// itself, and the copied bytes at the end of the write.
-			if len(slices)+3 > core.AnswerSlicesMax {
+			if len(slices)+3 > core.ResponseSlicesMax {
 				write()
 			}
 			if len(buf) > mark {

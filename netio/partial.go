@@ -93,7 +93,7 @@ func (r *Reactor) preempt(shard core.ShardID, n int) (slab *core.Slab) {
 			}
 			excess -= len(in.slab.Bytes)
 			in.Drop()
-			r.Stats.SlabsRefused++
+			r.Stats.SlabsRejected++
 			if slab = r.links[shard].Arena.Get(n); slab != nil || excess <= 0 {
 				return slab
 			}

@@ -151,7 +151,7 @@ func TestPreemptionEmptiesOneBlock(t *testing.T) {
 		t.Fatal(e)
 	}
 	c.stored(small).Release()
-	if dropped := c.r.Stats.SlabsRefused; dropped != 2 {
+	if dropped := c.r.Stats.SlabsRejected; dropped != 2 {
 		t.Errorf("%d batches were dropped, want the 2 of one block", dropped)
 	}
 }

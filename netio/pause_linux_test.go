@@ -22,7 +22,7 @@ type pausing struct {
 	resumed  atomic.Bool
 }
 
-const pausingAnswerBytes = 16 << 20
+const pausingResponseBytes = 16 << 20
 
 func (s *pausing) Open(c *Conn) Session { s.conn = c; return s }
 func (s *pausing) Tick()                { s.conn.Pause(s.conn.Paused() && !s.resumed.Load()) }
@@ -30,7 +30,7 @@ func (s *pausing) Tick()                { s.conn.Pause(s.conn.Paused() && !s.res
 func (s *pausing) Receive(b []byte) {
 	s.conn.Pause(!s.resumed.Load())
 	if s.received.Add(int64(len(b))) == 1 {
-		s.say(make([]byte, pausingAnswerBytes))
+		s.say(make([]byte, pausingResponseBytes))
 	} else {
 		s.say(b)
 	}
@@ -49,7 +49,7 @@ func TestPauseStopsReading(t *testing.T) {
 	views.Publish(testView{})
 	server, err := NewServer(ServerOptions{
 		Config: &core.Config{Network: core.NetworkConfig{MaxConnections: 2, MaxConnectionsPerIP: 2,
-			SendBufferMax: pausingAnswerBytes, SlowReaderTimeout: time.Hour}},
+			SendBufferMax: pausingResponseBytes, SlowReaderTimeout: time.Hour}},
 		Links: [][]*mail.Link{links}, Views: views, Clock: clock,
 		Log: slog.New(slog.DiscardHandler),
 		Listeners: []Listener{
@@ -66,12 +66,12 @@ func TestPauseStopsReading(t *testing.T) {
 		defer conns[i].Close()
 		must(nil, conns[i].SetDeadline(time.Now().Add(10*time.Minute)))
 	}
-	exchange := func(c net.Conn, answerBytes int64) {
+	exchange := func(c net.Conn, responseBytes int64) {
 		must(c.Write([]byte("1")))
-		must(io.CopyN(io.Discard, c, answerBytes))
+		must(io.CopyN(io.Discard, c, responseBytes))
 	}
 	const more = 20
-	exchange(conns[0], pausingAnswerBytes)
+	exchange(conns[0], pausingResponseBytes)
 	for range more {
 		exchange(conns[0], 0)
 		exchange(conns[1], 1) // the loop has looked at its sockets

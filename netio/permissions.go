@@ -25,45 +25,45 @@ func (c *Conn) Permissions() *access.Permissions {
 
 // May reports whether the connection has a permission on a topic, a group, a transactional ID, or
 // the cluster, whose name is empty.
-func (c *Conn) May(resource proto.Resource, name string, right proto.Right) bool {
-	return c.Permissions().On(resource, name).Has(right)
+func (c *Conn) May(resource proto.Resource, name string, permission proto.Right) bool {
+	return c.Permissions().On(resource, name).Has(permission)
 }
 
 // Allow authorizes a name before it is looked up, so a denial does not reveal whether it exists.
-func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *proto.Error {
-	if !c.May(resource, name, right) {
-		return c.deny(resource, name, right)
+func (c *Conn) Allow(resource proto.Resource, name string, permission proto.Right) *proto.Error {
+	if !c.May(resource, name, permission) {
+		return c.deny(resource, name, permission)
 	}
-	c.recordUse(right)
+	c.recordUse(permission)
 	p, o := c.Principal, object{resource, name}
-	if p.identity != nil && right != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
-		!p.used[o].Has(right) {
-		cacheUsed(p.used, object{resource, strings.Clone(name)}, right)
-		c.Audit(core.AuditAccess, core.AuditOK, access.Object(resource, name), right.String())
+	if p.identity != nil && permission != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
+		!p.used[o].Has(permission) {
+		cacheUsed(p.used, object{resource, strings.Clone(name)}, permission)
+		c.Audit(core.AuditAccess, core.AuditOK, access.Object(resource, name), permission.String())
 	}
 	return nil
 }
 
 // AllowTopic is like Allow, but fast enough to call for every batch and fetch. Repeated calls
 // neither allocate nor read the topic's name.
-func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
+func (c *Conn) AllowTopic(t *core.Topic, permission proto.Right) *proto.Error {
 	p := c.Principal
-	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(right) {
-		c.recordUse(right)
+	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(permission) {
+		c.recordUse(permission)
 		return nil
 	}
-	e := c.Allow(proto.ResourceTopic, t.Name, right)
+	e := c.Allow(proto.ResourceTopic, t.Name, permission)
 	if e == nil && p.identity != nil {
-		cacheUsed(p.usedTopics, t.Partitions[0].ID, right)
+		cacheUsed(p.usedTopics, t.Partitions[0].ID, permission)
 	}
 	return e
 }
 
 // AllowTopicID finds and authorizes a topic by ID. A topic that the connection may not see is
 // reported as unknown.
-func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *proto.Error) {
+func (c *Conn) AllowTopicID(id core.TopicID, permission proto.Right) (*core.Topic, *proto.Error) {
 	if t := c.reactor.view.TopicByID(id); t != nil {
-		e := c.AllowTopic(t, right)
+		e := c.AllowTopic(t, permission)
 		if e == nil {
 			return t, nil
 		}
@@ -75,9 +75,9 @@ func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *p
 }
 
 // AllowPartition is like Reactor.Partition, but also checks a permission on the topic.
-func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right) (*core.Topic,
+func (c *Conn) AllowPartition(id core.TopicID, number uint32, permission proto.Right) (*core.Topic,
 	*core.TopicPartition, *proto.Error) {
-	topic, e := c.AllowTopicID(id, right)
+	topic, e := c.AllowTopicID(id, permission)
 	if e != nil {
 		return nil, nil, e
 	}
@@ -87,9 +87,9 @@ func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right)
 // AllowPartitionToRead is like AllowPartition, but for reads. If the epoch is
 // proto.LeaderEpochAnyReplica, this node need not lead the partition. The shard then checks whether
 // this node has a follower replica of it.
-func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.Right,
+func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, permission proto.Right,
 	epoch core.LeaderEpoch) (*core.Topic, *core.TopicPartition, *proto.Error) {
-	topic, e := c.AllowTopicID(id, right)
+	topic, e := c.AllowTopicID(id, permission)
 	switch {
 	case e != nil:
 		return nil, nil, e
@@ -102,12 +102,12 @@ func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.
 // AllowTransaction authorizes a transactional ID: produce uses it, see describes it, and manage
 // aborts its transaction. Only the owner of an SDK's ID may use it, and the owner needs no grant to
 // use or see it.
-func (c *Conn) AllowTransaction(id string, right proto.Right) *proto.Error {
-	if right != proto.RightManage && c.login.endReason == "" &&
+func (c *Conn) AllowTransaction(id string, permission proto.Right) *proto.Error {
+	if permission != proto.RightManage && c.login.endReason == "" &&
 		access.OwnsTransaction(c.Principal.Name, id) {
 		return nil
 	}
-	return c.Allow(proto.ResourceTransaction, id, right)
+	return c.Allow(proto.ResourceTransaction, id, permission)
 }
 
 // VisibleTransactions returns a function that reports whether the connection may see a
@@ -121,19 +121,19 @@ func (c *Conn) VisibleTransactions() func(id string) bool {
 }
 
 // AllowAnyTopic requires a permission on at least one topic.
-func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
-	if c.Permissions().OnAnyTopic().Has(right) {
+func (c *Conn) AllowAnyTopic(permission proto.Right) *proto.Error {
+	if c.Permissions().OnAnyTopic().Has(permission) {
 		return nil
 	}
-	return c.denial("topic:*", right, "any topic")
+	return c.denial("topic:*", permission, "any topic")
 }
 
 // AllowPattern requires a permission on all topics that a regular expression can ever match.
-func (c *Conn) AllowPattern(pattern string, right proto.Right) *proto.Error {
-	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(right) {
+func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error {
+	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(permission) {
 		return nil
 	}
-	return c.denial("pattern:"+pattern, right, "every topic that the pattern "+core.Quote(pattern)+
+	return c.denial("pattern:"+pattern, permission, "every topic that the pattern "+core.Quote(pattern)+
 		` can match; start the pattern with a granted prefix, and escape dots as \.`)
 }
 
@@ -150,42 +150,42 @@ func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
 	return nil
 }
 
-func (c *Conn) recordUse(right proto.Right) {
-	if right == proto.RightConsume || right == proto.RightJoin {
+func (c *Conn) recordUse(permission proto.Right) {
+	if permission == proto.RightConsume || permission == proto.RightJoin {
 		c.login.hasRead = true
 	}
 }
 
-func cacheUsed[K comparable](used map[K]access.Rights, key K, right proto.Right) {
+func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission proto.Right) {
 	if len(used) >= usedMax {
 		clear(used)
 	}
-	used[key] |= 1 << right
+	used[key] |= 1 << permission
 }
 
-func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *proto.Error {
+func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right) *proto.Error {
 	on := resource.String() + " " + core.Quote(name)
 	if resource == proto.ResourceCluster {
 		on = "the cluster"
 	}
 	// Clients look up a topic before they use it, so both producers and consumers are denied the
 	// "see" permission first. Name the permissions that they really need.
-	if resource == proto.ResourceTopic && right == proto.RightSee {
+	if resource == proto.ResourceTopic && permission == proto.RightSee {
 		on += "; sending messages needs produce and reading them needs consume, and both include see"
 	}
-	if resource == proto.ResourceTransaction && right == proto.RightSee {
+	if resource == proto.ResourceTransaction && permission == proto.RightSee {
 		on += "; using a transactional ID needs produce, which includes see"
 	}
 	if c.Principal == Anonymous {
 		on += "; without authentication, use the socket in the data directory: pulsectl --brokers unix:DATA/" +
 			SocketName
 	}
-	return c.denial(access.Object(resource, name), right, on)
+	return c.denial(access.Object(resource, name), permission, on)
 }
 
-func (c *Conn) denial(object string, right proto.Right, on string) *proto.Error {
+func (c *Conn) denial(object string, permission proto.Right, on string) *proto.Error {
 	c.reactor.Stats.Denials++
-	c.Audit(core.AuditAccess, core.AuditDenied, object, right.String())
+	c.Audit(core.AuditAccess, core.AuditDenied, object, permission.String())
 	return proto.CodeNotAllowed.Errorf("%s does not have the %v permission on %s", c.Principal.Name,
-		right, on)
+		permission, on)
 }

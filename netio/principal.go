@@ -25,8 +25,8 @@ type Principal struct {
 	reserved, reservedSmall int // bytes of its Reservations
 
 	// used holds the permissions that have been used and audited, and are still granted.
-	used       map[object]access.Rights
-	usedTopics map[core.PartitionID]access.Rights // keyed by first partition, for speed
+	used       map[object]access.PermissionSet
+	usedTopics map[core.PartitionID]access.PermissionSet // keyed by first partition, for speed
 }
 
 // object is the resource that a permission applies to.
@@ -57,8 +57,8 @@ func (p *Principal) applyPolicy(policy *access.Policy) {
 	p.policy, p.permissions, p.quota = policy, next, policy.QuotaOf(p.Name, next)
 	p.creation = p.creationQuota()
 	clear(p.usedTopics)
-	for o, rights := range p.used {
-		p.used[o] = rights & next.On(o.resource, o.name)
+	for o, permissions := range p.used {
+		p.used[o] = permissions & next.On(o.resource, o.name)
 	}
 }
 

@@ -16,9 +16,9 @@ type throttle struct {
 }
 
 type heldAck struct {
-	answer mail.Answer
-	shard  core.ShardID
-	due    int64
+	response mail.Response
+	shard    core.ShardID
+	due      int64
 }
 
 // ErrQuota rejects a request from a principal that is too far over its quota.
@@ -38,7 +38,7 @@ func (c *Conn) chargeProduce(bytes int) *proto.Error {
 
 // holdAck delays an acknowledgment while its principal is over its quota, and reports whether it
 // did.
-func (c *Conn) holdAck(shard core.ShardID, a *mail.Answer) bool {
+func (c *Conn) holdAck(shard core.ShardID, a *mail.Response) bool {
 	p, r, debt := c.Principal, c.reactor, int64(0)
 	if p.quota.ProduceBytes != 0 && r.phase == Serving {
 		debt = p.meter.produce.debt(r.now)
@@ -79,7 +79,7 @@ func (c *Conn) unthrottle() {
 	r, t := c.reactor, &c.throttle
 	for t.acks.Len() > 0 && c.Open() && (t.acks.Front().due <= r.now || r.phase != Serving) {
 		held := t.acks.Pop()
-		c.session.Answer(held.shard, &held.answer)
+		c.session.HandleResponse(held.shard, &held.response)
 		t.acks.Shrink()
 	}
 	if t.reading && c.Open() && !c.overFetchQuota() {

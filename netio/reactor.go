@@ -62,7 +62,7 @@ type Reactor struct {
 	flushing     bool // inside Flush
 	blockedPolls int  // checks of blocked connections since one was last unblocked
 
-	slices  [core.AnswerSlicesMax][]byte
+	slices  [core.ResponseSlicesMax][]byte
 	returns []*mail.Batches // by shard: the linked batches to return after the current write
 	buffers bufferPool
 	trimmer idleTrimmer

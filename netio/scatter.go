@@ -16,7 +16,7 @@ type Parts interface {
 	// if the part cannot be sent yet. In the latter case it is called again for the same part.
 	SendPart(part int) (sent bool, e *proto.Error)
 	// PartDone stores a part's response or, if e is not nil, its error. It is called once per part.
-	PartDone(part int, a *mail.Answer, e *proto.Error)
+	PartDone(part int, a *mail.Response, e *proto.Error)
 }
 
 // ScatterState tells the owner of a Scatter what to do next.
@@ -71,7 +71,7 @@ func (s *Scatter) Advance() ScatterState {
 }
 
 // Receive records a shard's response for one part. Call Advance afterward.
-func (s *Scatter) Receive(part int, a *mail.Answer) {
+func (s *Scatter) Receive(part int, a *mail.Response) {
 	core.Assert(s.inFlight > 0 && part < s.next,
 		"each part of a request must get one response, after it was sent")
 	s.inFlight--

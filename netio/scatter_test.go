@@ -27,7 +27,7 @@ func (p *testParts) SendPart(part int) (bool, *proto.Error) {
 	return true, nil
 }
 
-func (p *testParts) PartDone(part int, _ *mail.Answer, e *proto.Error) {
+func (p *testParts) PartDone(part int, _ *mail.Response, e *proto.Error) {
 	p.results[part] = append(p.results[part], e)
 }
 
@@ -48,7 +48,7 @@ func TestScatter(t *testing.T) {
 	advance(count, ScatterWaiting, ScatterInFlightMax)
 	for len(p.inFlight) > 0 {
 		last := len(p.inFlight) - 1 // responses need not arrive in order
-		part, a := p.inFlight[last], new(mail.Answer)
+		part, a := p.inFlight[last], new(mail.Response)
 		p.inFlight = p.inFlight[:last]
 		if part == 2 {
 			a.Err = ErrOverloaded

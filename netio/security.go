@@ -109,8 +109,8 @@ func (g *authState) acquire(id *access.Identity) (p *Principal, connections int)
 	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
 	if p = g.principals[key]; p == nil {
 		p = &Principal{Name: id.Name, permissions: unauthenticated.permissions, key: key, identity: id,
-			used:       make(map[object]access.Rights),
-			usedTopics: make(map[core.PartitionID]access.Rights)}
+			used:       make(map[object]access.PermissionSet),
+			usedTopics: make(map[core.PartitionID]access.PermissionSet)}
 		g.principals[key] = p
 	}
 	p.connections++

@@ -15,7 +15,7 @@ import (
 )
 
 // guardedRig is a reactor that requires authentication, with one principal.
-type guardedRig struct {
+type guardedFixture struct {
 	*Reactor
 	clock   *testClock
 	audited int
@@ -38,29 +38,29 @@ func (s *guardedSession) Open(c *Conn) Session      { s.conn = c; return s }
 func (s *guardedSession) EndLogin(why *proto.Error) { s.ended = why.Code }
 func (s *guardedSession) Resume()                   { s.rooms++ }
 
-func newGuardedRig(quota proto.AccessQuota, rights ...proto.Right) *guardedRig {
-	g := new(guardedRig)
+func newGuardedFixture(quota proto.AccessQuota, permissions ...proto.Right) *guardedFixture {
+	g := new(guardedFixture)
 	g.Reactor, g.clock, _ = testReactor(1)
 	g.settings.UnauthenticatedMax, g.settings.SendBufferMax = 4, 1<<20
 	g.auth.Security = &Security{Audit: g, Timeout: 10 * time.Second, Logins: login.New(
 		&core.Config{Security: core.SecurityConfig{Login: core.LoginRequired}}, nil, nil)}
-	g.give(quota, rights...)
+	g.give(quota, permissions...)
 	return g
 }
 
-func (g *guardedRig) Record(core.AuditEvent) { g.audited++ }
+func (g *guardedFixture) Record(core.AuditEvent) { g.audited++ }
 
 // give replaces the principal's quota and its permissions on all topics.
-func (g *guardedRig) give(quota proto.AccessQuota, rights ...proto.Right) {
+func (g *guardedFixture) give(quota proto.AccessQuota, permissions ...proto.Right) {
 	e := access.Entry{Name: "token:a", Quota: quota}
-	for _, right := range rights {
-		e.Grants = append(e.Grants, access.Grant{Right: right, Prefix: true})
+	for _, permission := range permissions {
+		e.Grants = append(e.Grants, access.Grant{Right: permission, Prefix: true})
 	}
 	policy, _ := access.NewPolicy([]access.Entry{e})
 	g.views.Publish(policyView{policy: policy})
 }
 
-func (g *guardedRig) connect(loggedIn bool) (*Conn, *guardedSession, *testSocket) {
+func (g *guardedFixture) connect(loggedIn bool) (*Conn, *guardedSession, *testSocket) {
 	socket, session := new(testSocket), new(guardedSession)
 	if socket.conn = g.Open(socket, session, Address{}); loggedIn {
 		socket.conn.login.transport.identity = &access.Identity{Name: "token:a"}
@@ -69,7 +69,7 @@ func (g *guardedRig) connect(loggedIn bool) (*Conn, *guardedSession, *testSocket
 	return socket.conn, session, socket
 }
 
-func (g *guardedRig) pass(d time.Duration) {
+func (g *guardedFixture) pass(d time.Duration) {
 	g.clock.now += int64(d)
 	g.Tick()
 }
@@ -79,7 +79,7 @@ func someBatches(bytes int) *mail.Batches {
 }
 
 func TestRevocationTakesOneTick(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{}, proto.RightConsume, proto.RightProduce)
+	g := newGuardedFixture(proto.AccessQuota{}, proto.RightConsume, proto.RightProduce)
 	idle, idleSession, _ := g.connect(true)
 	busy, _, socket := g.connect(true)
 	writer, _, _ := g.connect(true)
@@ -95,7 +95,7 @@ func TestRevocationTakesOneTick(t *testing.T) {
 		t.Error("a reader is closed although it may read")
 	}
 	g.give(proto.AccessQuota{})
-	g.deliver(0, &mail.Answer{Conn: busy.ref, Batches: someBatches(10)})
+	g.deliver(0, &mail.Response{Conn: busy.ref, Batches: someBatches(10)})
 	if g.pass(0); idleSession.ended != proto.CodeLoginEnded || len(socket.sent) > 0 ||
 		!writer.Open() {
 		t.Errorf("idle: %v; busy got %d bytes; writer open: %v", idleSession.ended,
@@ -105,30 +105,30 @@ func TestRevocationTakesOneTick(t *testing.T) {
 }
 
 func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{})
-	answered, _, _ := g.connect(true)
-	unanswered, _, _ := g.connect(true)
-	for _, c := range []*Conn{answered, unanswered} {
+	g := newGuardedFixture(proto.AccessQuota{})
+	responded, _, _ := g.connect(true)
+	pending, _, _ := g.connect(true)
+	for _, c := range []*Conn{responded, pending} {
 		c.login.identity.Expires = g.Wall().Add(2 * ownChangeGrace) // the change is slow
 		c.BeginAccessChange()
 	}
 	g.pass(2 * ownChangeGrace)
-	if g.pass(ownChangeGrace / 2); !answered.Open() || !unanswered.Open() {
+	if g.pass(ownChangeGrace / 2); !responded.Open() || !pending.Open() {
 		t.Fatal("a connection was closed while it waited for the response to its change")
 	}
-	answered.EndAccessChange()
-	unanswered.BeginAccessChange() // its login has ended, so this gains no time
-	if g.pass(0); answered.Open() {
+	responded.EndAccessChange()
+	pending.BeginAccessChange() // its login has ended, so this gains no time
+	if g.pass(0); responded.Open() {
 		t.Error("an ended login stayed open after its response")
 	}
-	if g.pass(ownChangeGrace / 2); unanswered.Open() {
+	if g.pass(ownChangeGrace / 2); pending.Open() {
 		t.Error("an ended login stayed open after the grace period")
 	}
 }
 
 func TestFailedLoginIsRetriableOnAStaleNode(t *testing.T) {
 	for _, stale := range []string{"", "it cannot reach a controller"} {
-		g := newGuardedRig(proto.AccessQuota{})
+		g := newGuardedFixture(proto.AccessQuota{})
 		g.views.SetStale(stale)
 		c, session, _ := g.connect(false)
 		var got proto.Code
@@ -144,7 +144,7 @@ func TestFailedLoginIsRetriableOnAStaleNode(t *testing.T) {
 }
 
 func TestSessionWithoutAPermissionCheckGetsNoResponse(t *testing.T) {
-	g, socket := newGuardedRig(proto.AccessQuota{}), new(testSocket)
+	g, socket := newGuardedFixture(proto.AccessQuota{}), new(testSocket)
 	c := g.Open(socket, echo(""), Address{})
 	c.Receive([]byte("hello"))
 	if g.Flush(); c.Open() || len(socket.sent) > 0 {
@@ -153,7 +153,7 @@ func TestSessionWithoutAPermissionCheckGetsNoResponse(t *testing.T) {
 }
 
 func TestUnauthenticatedConnectionsAreBounded(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{})
+	g := newGuardedFixture(proto.AccessQuota{})
 	known, _, _ := g.connect(true)
 	_, oldest, _ := g.connect(false)
 	_, silent, _ := g.connect(false)
@@ -181,14 +181,14 @@ func TestHandshakesAreEvictedByAddress(t *testing.T) {
 }
 
 func TestQuotas(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{ProduceBytes: 1000, FetchBytes: 1000, Connections: 1})
+	g := newGuardedFixture(proto.AccessQuota{ProduceBytes: 1000, FetchBytes: 1000, Connections: 1})
 	c, session, socket := g.connect(true)
 	if _, second, _ := g.connect(true); second.ended != proto.CodeTooManyConnections {
 		t.Error("a second connection:", second.ended)
 	}
 
 	c.chargeProduce(3000)
-	g.deliver(0, &mail.Answer{Conn: c.ref, Kind: mail.AnswerProduce})
+	g.deliver(0, &mail.Response{Conn: c.ref, Kind: mail.ResponseProduce})
 	for _, want := range []string{"", "!"} {
 		if g.pass(time.Second); string(socket.sent) != want {
 			t.Errorf("%q is acknowledged, want %q", socket.sent, want)
@@ -210,14 +210,14 @@ func TestQuotas(t *testing.T) {
 		batch); e != ErrQuota {
 		t.Error("a new connection has no debt:", e)
 	}
-	g.deliver(0, &mail.Answer{Conn: c.ref, Kind: mail.AnswerProduce})
+	g.deliver(0, &mail.Response{Conn: c.ref, Kind: mail.ResponseProduce})
 	if g.Drain(); string(socket.sent) != "!" {
 		t.Error("a shutdown waits for a quota")
 	}
 }
 
 func TestPermissionCheckAllocatesNothing(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{}, proto.RightProduce)
+	g := newGuardedFixture(proto.AccessQuota{}, proto.RightProduce)
 	c, _, _ := g.connect(true)
 	n := testing.AllocsPerRun(100, func() { c.AllowTopic(testTopic, proto.RightProduce) })
 	if n != 0 || g.audited != 2 {
@@ -228,7 +228,7 @@ func TestPermissionCheckAllocatesNothing(t *testing.T) {
 func BenchmarkAllowTopic(b *testing.B) {
 	for _, count := range []int{1, 1024} {
 		b.Run(fmt.Sprint(count, " topics"), func(b *testing.B) {
-			c, _, _ := newGuardedRig(proto.AccessQuota{}, proto.RightProduce).connect(true)
+			c, _, _ := newGuardedFixture(proto.AccessQuota{}, proto.RightProduce).connect(true)
 			topics := make([]core.Topic, count)
 			for i := range topics {
 				topics[i].Partitions = []core.TopicPartition{{ID: core.PartitionID(i)}}

@@ -27,7 +27,7 @@ const (
 
 	// refusalTimeout limits the time to send an error to a refused connection, and
 	// shutdownNoticeTimeout the time to send the shutdown notice to all connections.
-	refusalTimeout        = time.Second
+	rejectionTimeout      = time.Second
 	shutdownNoticeTimeout = time.Second
 
 	// drainPollInterval is how often a shutdown checks whether all responses have been sent.
@@ -163,8 +163,8 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	key := limitKeyOf(remote)
 	overflow := s.acquireOverflow(key)
 	if !overflow {
-		if refusal := s.limits.acquire(key); refusal != nil {
-			s.refuse(conn, listener, refusal)
+		if rejection := s.limits.acquire(key); rejection != nil {
+			s.reject(conn, listener, rejection)
 			enrolled()
 			return
 		}
@@ -211,9 +211,9 @@ func (s *Server) forget(c *socket) {
 }
 
 // refuse tells a refused connection why, unless it expects TLS.
-func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
-	if encode := s.listeners[listener].Refuse; encode != nil && s.handshakes == nil {
-		s.sendLast(conn, encode(refusal))
+func (s *Server) reject(conn *net.TCPConn, listener int, rejection *proto.Error) {
+	if encode := s.listeners[listener].Reject; encode != nil && s.handshakes == nil {
+		s.sendLast(conn, encode(rejection))
 	} else {
 		conn.Close()
 	}
@@ -221,14 +221,14 @@ func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
 
 // sendLast writes the given final bytes and then closes the connection, in the background.
 func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
-	if !s.limits.beginRefusal() {
+	if !s.limits.beginRejection() {
 		conn.Close()
 		return
 	}
 	go func() {
-		defer s.limits.endRefusal()
+		defer s.limits.endRejection()
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(refusalTimeout))
+		_ = conn.SetDeadline(time.Now().Add(rejectionTimeout))
 		if _, err := conn.Write(last); err != nil {
 			return
 		}
@@ -390,7 +390,7 @@ func (s *Server) Alive() error {
 }
 
 // ConnectionsRefused returns the number of connections refused because of a limit.
-func (s *Server) ConnectionsRefused() uint64 { return uint64(s.limits.Refused()) }
+func (s *Server) ConnectionsRejected() uint64 { return uint64(s.limits.RejectedCount()) }
 
 // AcceptFailures returns the number of failed accepts.
 func (s *Server) AcceptFailures() uint64 { return uint64(s.accept.failures.Load()) }

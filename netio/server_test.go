@@ -17,8 +17,8 @@ func TestListenersCreateTheirOwnSessions(t *testing.T) {
 	_, clock, links := testReactor(1)
 	views := &mail.Views{}
 	views.Publish(testView{})
-	listener := func(name string, refuse func(*proto.Error) []byte) Listener {
-		return Listener{Host: "127.0.0.1", Refuse: refuse,
+	listener := func(name string, reject func(*proto.Error) []byte) Listener {
+		return Listener{Host: "127.0.0.1", Reject: reject,
 			NewFactory: func(*Reactor) SessionFactory { return echo(name) }}
 	}
 	server, err := NewServer(ServerOptions{

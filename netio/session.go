@@ -14,7 +14,7 @@ type Session interface {
 
 	// Answer handles a shard's response. The session must release its batches with Conn.SendRecords
 	// or Reactor.Return.
-	Answer(shard core.ShardID, a *mail.Answer)
+	HandleResponse(shard core.ShardID, a *mail.Response)
 
 	// Tick lets the session check the time (Reactor.Uptime), the shutdown phase (Reactor.Phase),
 	// and whether its client is reading (Conn.Slow). It is called about ten times a second, and

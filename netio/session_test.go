@@ -29,7 +29,7 @@ func TestSeveralKindsOfSessions(t *testing.T) {
 		if !ok || q.Conn != sockets[i].conn.Ref() {
 			t.Fatalf("question %d: %+v", i, q)
 		}
-		links[0].Answers.Push(mail.Answer{Kind: mail.AnswerDescribe, Conn: q.Conn})
+		links[0].Responses.Push(mail.Response{Kind: mail.ResponseDescribe, Conn: q.Conn})
 	}
 	r.Turn()
 	if a, b := string(sockets[0].sent), string(sockets[1].sent); a != "a1a!" || b != "b1b!" {
@@ -55,7 +55,7 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 	s.conn = r.Open(s, echo("a"), Address{})
 	s.conn.Receive(make([]byte, 500))
 	r.Flush()
-	links[0].Answers.Push(mail.Answer{Conn: s.conn.Ref(),
+	links[0].Responses.Push(mail.Response{Conn: s.conn.Ref(),
 		Batches: &mail.Batches{Slices: [][]byte{make([]byte, 600)}, Bytes: 600}})
 	r.Turn()
 	if !s.conn.Full() || len(s.sent) != 501 {
@@ -156,7 +156,7 @@ func TestFrameHeadsStayWithTheirRecords(t *testing.T) {
 	s.conn = r.Open(s, echo("a"), Address{})
 	r.settings.SendBufferMax = 1 << 30
 	var want []byte
-	large := make([]byte, core.AnswerChunkBytesMax) // one for each write
+	large := make([]byte, core.ResponseChunkBytesMax) // one for each write
 	for i := range 2000 {
 		for range 1 + i%2 { // more than are written, then as many
 			head := fmt.Sprintf("<%d>", len(want))
@@ -185,7 +185,7 @@ func TestFrameHeadsAreFreedOnABusyConnection(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{forgets: true}
 	s.conn = r.Open(s, echo("a"), Address{})
-	large := make([]byte, core.AnswerChunkBytesMax)
+	large := make([]byte, core.ResponseChunkBytesMax)
 	for i := range 5000 {
 		for range 1 + max(0, 1-i) { // two at first: one always waits
 			s.conn.SendRecords(append(s.conn.Head(), "head"...), Records{

@@ -11,14 +11,14 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-func (g *guardedRig) publish(entries ...access.Entry) {
+func (g *guardedFixture) publish(entries ...access.Entry) {
 	policy, _ := access.NewPolicy(entries)
 	g.views.Publish(policyView{policy: policy})
 }
 
 // connectAs opens a connection as the named principal, and counts it toward the connection limits.
 // If the limit has been reached, it is opened as an overflow connection (see overflow.go).
-func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSession {
+func (g *guardedFixture) connectAs(name string, limits *connectionLimits) *guardedSession {
 	c, session, _ := g.connect(false)
 	c.rawSocket = &socket{limits: limits}
 	if limits.fullFor(limitKey{}) {
@@ -31,7 +31,7 @@ func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSe
 }
 
 func TestFullBrokerSharesConnectionsByPrincipal(t *testing.T) {
-	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(6, 100)
+	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(6, 100)
 	g.publish(access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
 	sessions := map[string][]*guardedSession{}
 	connect := func(name string, count int) {
@@ -70,7 +70,7 @@ func TestFullBrokerSharesConnectionsByPrincipal(t *testing.T) {
 }
 
 func TestIdleOverflowConnectionsAreClosedFirst(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{})
+	g := newGuardedFixture(proto.AccessQuota{})
 	g.settings.OverflowMax = 2
 	var sockets []*testSocket
 	for i := range 4 {
@@ -84,7 +84,7 @@ func TestIdleOverflowConnectionsAreClosedFirst(t *testing.T) {
 }
 
 func TestDefaultQuota(t *testing.T) {
-	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(100, 100)
 	g.publish(access.Entry{Name: access.Default, Quota: proto.AccessQuota{Connections: 1, Topics: 5}},
 		access.Entry{Name: "token:own", Quota: proto.AccessQuota{Connections: 2}},
 		access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
@@ -104,7 +104,7 @@ func TestDefaultQuota(t *testing.T) {
 }
 
 func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
-	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(100, 100)
 	g.large.max = 100
 	var held Reservation
 	g.connectAs("token:a", limits).conn.Reserve(&held, 75)
@@ -118,7 +118,7 @@ func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 }
 
 func TestPrincipalsKeepAShareWhenThePoolIsEmpty(t *testing.T) {
-	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(100, 100)
 	g.publish(access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
 	g.large = requestBudget{max: 100, loan: core.NewMemoryPool(0).Loan(0)}
 	for i := range 4 {
@@ -209,16 +209,16 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 }
 
 func TestEndedLoginCanOnlyWaitForItsResponse(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{}, proto.RightConsume)
+	g := newGuardedFixture(proto.AccessQuota{}, proto.RightConsume)
 	c, session, socket := g.connect(true)
 	c.BeginAccessChange()
 	g.publish(access.Entry{Name: "token:a", Disabled: true, Roles: []string{access.RoleAdmin}})
 	c.Receive([]byte("enable me again"))
-	g.deliver(0, &mail.Answer{Conn: c.ref, Batches: someBatches(10)})
+	g.deliver(0, &mail.Response{Conn: c.ref, Batches: someBatches(10)})
 	if g.pass(0); len(socket.sent) > 0 || c.May(proto.ResourceCluster, "", proto.RightSecure) {
 		t.Errorf("the disabled principal has permissions, or was sent %q", socket.sent)
 	}
-	g.deliver(0, &mail.Answer{Conn: c.ref})
+	g.deliver(0, &mail.Response{Conn: c.ref})
 	g.give(proto.AccessQuota{}) // some of its bytes are lost, so the connection cannot resume
 	if g.pass(time.Second); string(socket.sent) != "!" || session.ended != proto.CodeLoginEnded {
 		t.Errorf("got %q and %v, want the response and LOGIN_ENDED", socket.sent, session.ended)
@@ -237,7 +237,7 @@ func (sharedDeadLetterView) TopicByName(name string) *core.Topic {
 }
 
 func TestDeadLettersCannotNameOthersTopics(t *testing.T) {
-	g := newGuardedRig(proto.AccessQuota{})
+	g := newGuardedFixture(proto.AccessQuota{})
 	policy, _ := access.NewPolicy([]access.Entry{{Name: "token:a", Grants: []access.Grant{
 		{Right: proto.RightProduce, Name: "written"}, {Right: proto.RightConsume, Name: "read"}}}})
 	view := sharedDeadLetterView{policyView{policy: policy}}

@@ -43,8 +43,8 @@ func (r *Reactor) Open(socket core.Conn, kind SessionFactory, address Address) *
 // Sessions iterates over the sessions of all connections, whatever their protocol.
 func (r *Reactor) Sessions() iter.Seq[Session] {
 	return func(yield func(Session) bool) {
-		for _, place := range r.slots {
-			if place.conn != nil && !yield(place.conn.session) {
+		for _, position := range r.slots {
+			if position.conn != nil && !yield(position.conn.session) {
 				return
 			}
 		}

@@ -27,7 +27,7 @@ type Stats struct {
 	RecordsReceived    uint64
 	BatchBytesSent     uint64
 	Duplicates         uint64
-	SlabsRefused       uint64 `metric:"pulsemq_slabs_refused_total Batches rejected because no payload memory was free."`
+	SlabsRejected      uint64 `metric:"pulsemq_slabs_refused_total Batches rejected because no payload memory was free."`
 	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Failed writes to client connections."`
 	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Total flow-control window granted to connections."`
 
@@ -82,7 +82,7 @@ func (s *Stats) Fail(code proto.Code) {
 }
 
 // Answered is called when a request has been answered, and records its latency.
-func (s *Stats) Answered(command proto.Command, nanoseconds int64) {
+func (s *Stats) RecordResponse(command proto.Command, nanoseconds int64) {
 	h := s.Other
 	switch command {
 	case proto.CommandHeartbeat:

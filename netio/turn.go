@@ -8,10 +8,10 @@ import (
 const (
 	// answersPerTurn limits the responses read from each ring per turn, so that sockets are read
 	// between turns.
-	answersPerTurn = 1024
+	responsesPerTurn = 1024
 
 	// answersPerBatch is how many responses are read before their ring slots are freed.
-	answersPerBatch = 64
+	responsesPerBatch = 64
 
 	// blockedPollInterval is the interval, in nanoseconds, for polling a full ring or a blocked
 	// socket. For sockets, it backs off to blockedPollInterval << blockedPollShiftMax. On
@@ -65,19 +65,19 @@ func (r *Reactor) Turn() (wait int64) {
 	r.beginEvent()
 	for shard, link := range r.links {
 		taken := 0
-		for ; taken < answersPerTurn; taken++ {
-			a := link.Answers.Peek()
+		for ; taken < responsesPerTurn; taken++ {
+			a := link.Responses.Peek()
 			if a == nil {
 				break
 			}
 			r.deliver(core.ShardID(shard), a)
-			link.Answers.Advance()
-			if taken%answersPerBatch == answersPerBatch-1 {
-				link.Answers.Free()
+			link.Responses.Advance()
+			if taken%responsesPerBatch == responsesPerBatch-1 {
+				link.Responses.Free()
 			}
 		}
-		link.Answers.Free()
-		if taken == answersPerTurn {
+		link.Responses.Free()
+		if taken == responsesPerTurn {
 			link.Reactor.Kick() // handle the rest in the next turn
 		}
 	}
@@ -113,7 +113,7 @@ func (r *Reactor) Tick() (wait int64) {
 func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
 // deliver passes a shard's response to its session.
-func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
+func (r *Reactor) deliver(shard core.ShardID, a *mail.Response) {
 	c := r.conn(a.Conn)
 	if c != nil && a.Batches != nil {
 		r.Refresh() // the records may be newer than the turn
@@ -124,10 +124,10 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 		r.Return(shard, a.Batches)
 		return
 	}
-	if a.Kind == mail.AnswerProduce && c.holdAck(shard, a) {
+	if a.Kind == mail.ResponseProduce && c.holdAck(shard, a) {
 		return
 	}
-	c.session.Answer(shard, a)
+	c.session.HandleResponse(shard, a)
 }
 
 // unblock resumes the connections whose sockets have accepted all buffered output.

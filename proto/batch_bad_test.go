@@ -266,8 +266,8 @@ func TestStoredBatchMayHaveGaps(t *testing.T) {
 
 // An answer holds batches one after the other; one cut off is not taken.
 func TestNextBatch(t *testing.T) {
-	answer := append(stored(vectorBatch(), 5, 1), stored(vectorBatch(), 6, 2)...)
-	first, rest, err := NextBatch(answer)
+	response := append(stored(vectorBatch(), 5, 1), stored(vectorBatch(), 6, 2)...)
+	first, rest, err := NextBatch(response)
 	if err != nil || first.BaseOffset() != 5 {
 		t.Fatal(err)
 	}
@@ -280,7 +280,7 @@ func TestNextBatch(t *testing.T) {
 			t.Errorf("%d of %d bytes were taken", n, len(second))
 		}
 	}
-	if _, err := ParseBatch(answer); err == nil {
+	if _, err := ParseBatch(response); err == nil {
 		t.Error("two batches were taken as one")
 	}
 }

@@ -14,7 +14,7 @@ const (
 	frameLengthMin = FrameHeaderBytes - 4
 
 	// answerBit is set in the command byte of a response.
-	answerBit = 0x80
+	responseBit = 0x80
 
 	// ServerIDBit is the top bit of a request ID. It is set only in requests that the broker
 	// initiates.
@@ -81,8 +81,8 @@ func DecodeFrameHeader(b []byte, lengthMax uint32) (FrameHeader, bool, error) {
 	return FrameHeader{
 		Length:    length,
 		Version:   b[4],
-		Command:   Command(b[5] &^ answerBit),
-		Answer:    b[5]&answerBit != 0,
+		Command:   Command(b[5] &^ responseBit),
+		Answer:    b[5]&responseBit != 0,
 		RequestID: binary.BigEndian.Uint64(b[6:]),
 	}, true, nil
 }
@@ -91,7 +91,7 @@ func DecodeFrameHeader(b []byte, lengthMax uint32) (FrameHeader, bool, error) {
 func AppendFrameHeader(b []byte, h FrameHeader, payloadBytes int) []byte {
 	command := byte(h.Command)
 	if h.Answer {
-		command |= answerBit
+		command |= responseBit
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(payloadBytes+frameLengthMin))
 	b = append(b, h.Version, command)

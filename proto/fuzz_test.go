@@ -74,7 +74,7 @@ func FuzzFrame(f *testing.F) {
 func fuzzMessages(f *testing.F, kind string, make func(Command) Message) {
 	seedFrames(f, func(message string, frame []byte) {
 		if bytes.HasSuffix([]byte(message), []byte(kind)) {
-			f.Add(frame[5]&^answerBit, frame[FrameHeaderBytes:])
+			f.Add(frame[5]&^responseBit, frame[FrameHeaderBytes:])
 		}
 	})
 	var v invalidFile

@@ -18,7 +18,7 @@ type diskBench struct {
 }
 
 func newDiskBench(t *testing.T, o LogOptions, stateBytes int64) *diskBench {
-	folder, err := posix.OpenDir(t.TempDir(), posix.DirOptions{})
+	dir, err := posix.OpenDir(t.TempDir(), posix.DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,31 +26,31 @@ func newDiskBench(t *testing.T, o LogOptions, stateBytes int64) *diskBench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver := posix.NewDriver(folder, waker,
+	driver := posix.NewDriver(dir, waker,
 		posix.DriverOptions{OpsMax: 64, FilesMax: 64, Workers: 1})
 	t.Cleanup(func() {
 		if driver.Pending() == 0 {
 			_ = driver.Close()
 		}
 		_ = waker.Close()
-		_ = folder.Close()
+		_ = dir.Close()
 	})
 	b := &diskBench{bench: bench{slabs: &poolSlabs{}}, driver: driver,
 		out: make([]*core.DiskOp, 64)}
-	b.r = &rig{t: t, clock: &rigClock{wall: 1_700_000_000e9, mono: 1e9}}
-	data, err := datafolder.Open(folder.FS(), smallFolder(1))
+	b.r = &fixture{t: t, clock: &fixtureClock{wall: 1_700_000_000e9, mono: 1e9}}
+	data, err := datafolder.Open(dir.FS(), smallDir(1))
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.r.store, err = OpenStore(data, 0, Ports{
-		Replicas: rigReplicas{}, Disk: driver, FS: folder.FS(), Clock: b.r.clock,
+		Replicas: fixtureReplicas{}, Disk: driver, FS: dir.FS(), Clock: b.r.clock,
 		Workers: &b.r.workers, Slabs: b.slabs,
 	}, Options{FreeBytesLow: 1, FreeBytesHigh: 2, CacheBytes: 1 << 20, StateBytes: stateBytes,
 		RetainNanos: 1, ScrubNanos: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.logs = []*Log{b.r.store.CreateLog(rigIdentity(16), o, quietOwner{})}
+	b.logs = []*Log{b.r.store.CreateLog(fixtureIdentity(16), o, quietOwner{})}
 	b.r.store.Start()
 	b.batch = makeBatch(250, 1000, 1000, 1)
 	b.crc = b.batch.RecordsCRC()

@@ -73,7 +73,7 @@ func (quietOwner) Replay(*format.FrameHeader, []byte)                       {}
 
 // bench is a store whose disk does nothing.
 type bench struct {
-	r     *rig
+	r     *fixture
 	disk  nullDisk
 	spare []*core.DiskOp
 	slabs *poolSlabs
@@ -82,9 +82,9 @@ type bench struct {
 	crc   uint32
 }
 
-func newBench(t rigT, partitions, records, size int) *bench {
+func newBench(t fixtureT, partitions, records, size int) *bench {
 	b := &bench{slabs: &poolSlabs{}}
-	b.r = newRig(t, func(o *rigOptions) {
+	b.r = newFixture(t, func(o *storeFixtureOptions) {
 		o.slabs = b.slabs
 		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 16<<20, 64<<20
 		o.store.CacheBytes = 64 << 20
@@ -93,7 +93,7 @@ func newBench(t rigT, partitions, records, size int) *bench {
 	b.r.useDisk(&b.disk)
 	for i := range partitions {
 		id := core.PartitionID(16 + i)
-		b.logs = append(b.logs, b.r.store.CreateLog(rigIdentity(id),
+		b.logs = append(b.logs, b.r.store.CreateLog(fixtureIdentity(id),
 			LogOptions{SegmentBytes: 1 << 40}, quietOwner{}))
 	}
 	b.r.store.Start()
@@ -218,8 +218,8 @@ func TestReplicationAllocates(t *testing.T) {
 		s, o := b.r.store, LogOptions{SegmentBytes: 1 << 40, Replicated: true,
 			Durability: core.DurabilitySync}
 		s.options.CacheBytes = 4 << 20
-		follower := s.CreateLog(rigIdentity(17), o, relay{})
-		leader := s.CreateLog(rigIdentity(16), o, relay{bench: b, follower: follower})
+		follower := s.CreateLog(fixtureIdentity(17), o, relay{})
+		leader := s.CreateLog(fixtureIdentity(16), o, relay{bench: b, follower: follower})
 		if _, err := s.OpenEpoch(leader, 1, nil); err != nil {
 			t.Fatal(err)
 		}

@@ -8,8 +8,8 @@ import (
 
 // burstRig returns a rig with two logs. One has durability none and has buffered as much unwritten
 // data as the burst limit allows.
-func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead, other *rigOwner) {
-	r = newRig(t, func(o *rigOptions) {
+func burstFixture(t *testing.T, batch int, change func(*storeFixtureOptions)) (r *fixture, ahead, other *storeFixtureOwner) {
+	r = newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability = core.DurabilityNone
 		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 2<<20, 24<<20, 5e9
 		if change != nil {
@@ -29,7 +29,7 @@ func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead,
 // A log that has buffered as much unwritten data as the burst limit allows does not keep other logs
 // out of the cache or the journal.
 func TestSyncBatchIsNotBlockedByABurst(t *testing.T) {
-	r, _, other := burstRig(t, 10<<10, nil)
+	r, _, other := burstFixture(t, 10<<10, nil)
 	for range 4 {
 		if err := other.tryAppend(1, 30<<10, core.DurabilitySync); err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestSyncBatchIsNotBlockedByABurst(t *testing.T) {
 }
 
 func TestEvictionSkipsUnwrittenBurstData(t *testing.T) {
-	r, ahead, other := burstRig(t, 250<<10, nil)
+	r, ahead, other := burstFixture(t, 250<<10, nil)
 	ahead.log.writing.retryAt = r.clock.mono + 1 // simulate slow writes
 	for i := range 40 {
 		if err := other.tryAppend(1, 250<<10, core.DurabilitySync); err != nil {
@@ -54,7 +54,7 @@ func TestEvictionSkipsUnwrittenBurstData(t *testing.T) {
 // Shutdown completes even when the journal is full and can free space only after a slow disk has
 // written the journaled data to the segment.
 func TestShutdownWritesABurstToASlowDisk(t *testing.T) {
-	r, ahead, _ := burstRig(t, 10<<10, func(o *rigOptions) {
+	r, ahead, _ := burstFixture(t, 10<<10, func(o *storeFixtureOptions) {
 		o.driver.LatencyMin, o.driver.LatencyMax = 2, 2
 	})
 	end := ahead.log.EndOffset()
@@ -70,7 +70,7 @@ func TestShutdownWritesABurstToASlowDisk(t *testing.T) {
 }
 
 func TestShardsShareRoomForBursts(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.dataDir = smallFolder(4) })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.dataDir = smallDir(4) })
 	r.serve()
 	r.tick(1)
 	if room, free := r.store.segmentBytesLimit, r.store.space.free; room == 0 || room > free/4 {

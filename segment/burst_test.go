@@ -19,22 +19,22 @@ func (scarceSlabs) Scarce() bool { return true }
 func TestBurstIsBounded(t *testing.T) {
 	const cache, burst, batch = 2 << 20, 40 << 20, 250 << 10
 	for name, c := range map[string]struct {
-		change      func(*rig, *rigOwner)
+		change      func(*fixture, *storeFixtureOwner)
 		nanos       int64 // between two batches
 		least, most int64
 	}{
-		"by memory":           {func(*rig, *rigOwner) {}, 0, burst * 9 / 10, burst + 2*cache},
-		"by the disk's speed": {func(*rig, *rigOwner) {}, 1e6, cache, 3 * cache},
-		"by the disk's room": {func(r *rig,
-			_ *rigOwner) {
+		"by memory":           {func(*fixture, *storeFixtureOwner) {}, 0, burst * 9 / 10, burst + 2*cache},
+		"by the disk's speed": {func(*fixture, *storeFixtureOwner) {}, 1e6, cache, 3 * cache},
+		"by the disk's room": {func(r *fixture,
+			_ *storeFixtureOwner) {
 			r.store.segmentBytesLimit = burstFreeShare * 8 << 20
 		}, 0,
 			8 << 20, 8<<20 + 3*cache},
-		"by its arena": {func(r *rig, _ *rigOwner) { r.options.slabs = scarceSlabs{} }, 0, batch,
+		"by its arena": {func(r *fixture, _ *storeFixtureOwner) { r.options.slabs = scarceSlabs{} }, 0, batch,
 			cache},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) {
+			r := newFixture(t, func(o *storeFixtureOptions) {
 				o.log.Durability = core.DurabilityNone
 				o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = cache, burst, 5e9
 			})
@@ -71,7 +71,7 @@ func TestBurstIsBounded(t *testing.T) {
 
 // burstRun simulates a producer that tries to send one batch per millisecond to a slow disk.
 type burstRun struct {
-	*rigOwner
+	*storeFixtureOwner
 	steps int
 }
 
@@ -79,7 +79,7 @@ type burstRun struct {
 // milliseconds, or never if turnEvery is 0. It returns the longest time during which no batch was
 // accepted.
 func (b *burstRun) run(millis, turnEvery int) (longest int) {
-	r, waited := b.rig, 0
+	r, waited := b.fixture, 0
 	for range millis {
 		r.clock.advance(1e6)
 		r.store.mono = r.clock.mono
@@ -100,12 +100,12 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 	long(t)
 	const burstMillis, fast, slow = 500, 12, 60
 	begin := func(t *testing.T) *burstRun {
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log.Durability, o.log.SegmentBytes = core.DurabilityNone, 1<<30
 			o.store.CacheBytes, o.store.BurstBytes = 4<<20, 1<<30
 			o.store.BurstNanos = burstMillis * 1e6
 		})
-		b := &burstRun{rigOwner: r.serve(1)[0]}
+		b := &burstRun{storeFixtureOwner: r.serve(1)[0]}
 		b.append(1, 100)
 		// Throughput in the distant past must not affect the current limit.
 		r.store.stats.SegmentBytes += 1 << 40
@@ -118,14 +118,14 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 	t.Run("a disk that slows down", func(t *testing.T) {
 		b := begin(t)
 		b.run(4*burstMillis, fast)
-		before := b.rig.store.tails.cache.burst.bytes
+		before := b.fixture.store.tails.cache.burst.bytes
 		if most := int64(burstMillis / fast * writerChunksMax * (128 << 10)); before > most {
 			t.Errorf("the burst holds %d bytes, the disk writes %d in its time", before, most)
 		}
 		if longest := b.run(10*burstMillis, slow); longest > 3*slow {
 			t.Errorf("no batch was taken for %d ms; the disk wrote every %d ms", longest, slow)
 		}
-		if held := b.rig.store.tails.cache.burst.bytes; held > before/2 {
+		if held := b.fixture.store.tails.cache.burst.bytes; held > before/2 {
 			t.Errorf("the burst holds %d bytes, and %d at five times the speed", held, before)
 		}
 	})
@@ -154,7 +154,7 @@ func TestOnlyNoneTopicsLinger(t *testing.T) {
 	for level, want := range map[core.Durability]uint64{
 		core.DurabilityNone: 1, core.DurabilityBatch: 10, core.DurabilitySync: 10,
 	} {
-		r := newRig(t, func(o *rigOptions) { o.log.Durability, o.store.LingerNanos = level, 2e6 })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability, o.store.LingerNanos = level, 2e6 })
 		o := r.serve(1)[0]
 		o.append(1, 100)
 		r.settle()
@@ -176,7 +176,7 @@ func TestOnlyNoneTopicsLinger(t *testing.T) {
 }
 
 func TestIdleNoneLogIsSyncedAndThenQuiet(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityNone })
 	o := r.serve(1)[0]
 	for range 3 {
 		o.append(1, 250<<10)
@@ -196,7 +196,7 @@ func TestIdleNoneLogIsSyncedAndThenQuiet(t *testing.T) {
 // A burst keeps the cache under constant pressure. That pressure must not cause an fsync after
 // every chain (a sequence of writes submitted to the disk together).
 func TestBurstIsNotSyncedChainByChain(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability, o.log.FlushBytes, o.log.SegmentBytes = core.DurabilityNone, 8<<20, 1<<30
 		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 32<<20, 64<<20, 5e9
 	})
@@ -220,7 +220,7 @@ func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 	long(t)
 	const turns, diskEvery = 400, 30
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability, o.log.SegmentBytes = core.DurabilityNone, 1<<30
 		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 8<<20, 64<<20, 5e9
 	})
@@ -230,7 +230,7 @@ func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 	}
 	r.settle()
 	r.store.segmentBytesLimit = 1 << 50
-	refused := 0
+	rejected := 0
 	for turn := range turns {
 		r.clock.advance(1e6)
 		r.store.Flush(r.clock.mono)
@@ -238,14 +238,14 @@ func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 			_ = o.tryAppend(1, 250<<10, core.DurabilityNone) // throttling is expected
 		}
 		if owners[0].tryAppend(1, 100, core.DurabilitySync) != nil {
-			refused++
+			rejected++
 		}
 		if turn%diskEvery == 0 {
 			r.turn()
 		}
 	}
-	if held := r.store.tails.cache.burst.total(); refused > turns/20 || held < 16<<20 {
-		t.Errorf("the other log waited in %d of %d turns, beside a burst of %d bytes", refused,
+	if held := r.store.tails.cache.burst.total(); rejected > turns/20 || held < 16<<20 {
+		t.Errorf("the other log waited in %d of %d turns, beside a burst of %d bytes", rejected,
 			turns, held)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // follow appends a batch as if it had come from a leader, and commits it.
-func (r *rigReplica) follow(batch proto.Batch) {
+func (r *fixtureReplica) follow(batch proto.Batch) {
 	r.t.Helper()
 	batch.SetBaseOffset(int64(r.log.EndOffset()))
 	h := format.FrameHeader{Kind: format.FrameData, PayloadCRC: proto.CRC(batch),
@@ -24,7 +24,7 @@ func (r *rigReplica) follow(batch proto.Batch) {
 }
 
 // readsFromMemory reads an offset as a consumer, and reports whether the cache had it.
-func (r *rig) readsFromMemory(l *Log, offset core.Offset) bool {
+func (r *fixture) readsFromMemory(l *Log, offset core.Offset) bool {
 	if _, cached := l.cached(offset); !cached {
 		return false
 	}
@@ -55,7 +55,7 @@ func TestLaggingConsumerReadsFromMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newReplica(t, func(o *rigOptions) {
+		r := newReplica(t, func(o *storeFixtureOptions) {
 			o.slabs = slabs
 			o.store.CacheBytes, o.store.HistoryBytes = plan.Cache/scale, plan.History/scale
 			o.store.FlushBytes = 128 << 10
@@ -105,7 +105,7 @@ func (s *originSlabs) Get(n int) *core.Slab {
 
 func TestEvictBatchesFreesOnlyOneReactorsSlabs(t *testing.T) {
 	const batches, slabBytes = 8, 128 << 10
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.CacheBytes, o.store.HistoryBytes = 4*slabBytes, 64*slabBytes
 		o.log.Durability = core.DurabilityNone
 	})
@@ -149,7 +149,7 @@ func TestEvictBatchesFreesOnlyOneReactorsSlabs(t *testing.T) {
 // While the disk is stalled, history neither raises the limit on unwritten data nor is evicted.
 func TestHistoryHoldsNoUnwrittenData(t *testing.T) {
 	const budget = 1 << 20
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.CacheBytes, o.store.HistoryBytes = budget, 64*budget
 		o.log.Durability = core.DurabilityNone
 	})

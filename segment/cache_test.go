@@ -12,7 +12,7 @@ import (
 // matter how many quiet partitions there are.
 func TestEvictionSkipsTailsOfQuietPartitions(t *testing.T) {
 	const quiet, budget = 3 * evictScanMax, 16 << 20
-	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.CacheBytes = budget })
 	ids := make([]core.PartitionID, quiet+1)
 	for i := range ids {
 		ids[i] = core.PartitionID(i + 1)
@@ -40,7 +40,7 @@ func TestEvictionSkipsTailsOfQuietPartitions(t *testing.T) {
 func TestCacheGrowsForReaders(t *testing.T) {
 	long(t)
 	const budget, batch = 4 * idleCacheBytes, 250 << 10
-	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.CacheBytes = budget })
 	o := r.serve(1)[0]
 	fill := func() int64 {
 		for range 2 * idleCacheBytes / batch {
@@ -70,7 +70,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 func TestPendingWritesDoNotBlockCacheEviction(t *testing.T) {
 	long(t)
 	const batch = 250 << 10
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(1, 2)
 	for _, o := range owners {
 		o.append(1, 10)
@@ -108,17 +108,17 @@ func TestPendingWritesDoNotBlockCacheEviction(t *testing.T) {
 func TestCacheBoundsOpenTails(t *testing.T) {
 	const partitions, budget = 600, 1 << 20
 	slabs := &heldSlabs{}
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.CacheBytes = budget
 		o.slabs = slabs
 		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 8<<20, 32<<20
 	})
 	r.store.Start()
-	refused := 0
+	rejected := 0
 	for id := core.PartitionID(16); id < 16+partitions; id++ {
 		o := r.create(id)
 		for o.tryAppend(1, 100, core.DurabilitySync) != nil {
-			refused++
+			rejected++
 			r.settle()
 		}
 		r.turn()
@@ -143,7 +143,7 @@ func TestCacheBoundsOpenTails(t *testing.T) {
 		}
 		o.check(0)
 	}
-	t.Logf("%d appends were refused, %d bytes at most", refused, slabs.most)
+	t.Logf("%d appends were refused, %d bytes at most", rejected, slabs.most)
 }
 
 // heldSlabs counts the bytes of the slabs in use.
@@ -158,7 +158,7 @@ func (h *heldSlabs) Get(n int) *core.Slab {
 
 func (h *heldSlabs) Put(s *core.Slab) { h.bytes -= int64(len(s.Bytes)) }
 
-func (h *heldSlabs) journal(r *rig) (bytes int64) {
+func (h *heldSlabs) journal(r *fixture) (bytes int64) {
 	for _, g := range r.store.journal.spareGroups {
 		if g.slab != nil {
 			bytes += int64(len(g.slab.Bytes))

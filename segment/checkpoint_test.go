@@ -10,7 +10,7 @@ import (
 
 // recycleAll appends to the driver's log until every journal file that is in use now has been
 // recycled.
-func (r *rig) recycleAll(driver *rigOwner) {
+func (r *fixture) recycleAll(driver *storeFixtureOwner) {
 	r.t.Helper()
 	want := r.store.stats.JournalRecycles + uint64(len(r.store.journal.live))
 	for i := 0; r.store.stats.JournalRecycles < want; i++ {
@@ -25,8 +25,8 @@ func (r *rig) recycleAll(driver *rigOwner) {
 
 // staleRig returns a log that was rolled back after a failed fsync. Its segment still contains the
 // discarded entries, and their indexes are higher than that of any entry appended since.
-func staleRig(t *testing.T) (r *rig, o, driver *rigOwner) {
-	r = newRig(t, nil)
+func staleFixture(t *testing.T) (r *fixture, o, driver *storeFixtureOwner) {
+	r = newFixture(t, nil)
 	owners := r.serve(16, 17)
 	o = owners[0]
 	o.append(1, 100<<10) // creates the segment
@@ -48,7 +48,7 @@ func staleRig(t *testing.T) (r *rig, o, driver *rigOwner) {
 
 // staysDiscarded kills the process, which preserves unsynced writes, and checks that the log
 // recovers unchanged.
-func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
+func staysDiscarded(t *testing.T, r *fixture, o *storeFixtureOwner) {
 	t.Helper()
 	if len(o.log.segments) != 1 {
 		t.Fatalf("%d segments: the frames behind the failure were to stay in the journal",
@@ -66,7 +66,7 @@ func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 // A rollback starts a new generation, and records in the journal the index where it begins.
 // Recovery discards all older entries from that index on, even those whose index was never reused.
 func TestGenerationRecordDiscardsOlderEntries(t *testing.T) {
-	r, o, _ := staleRig(t)
+	r, o, _ := staleFixture(t)
 	staysDiscarded(t, r, o)
 }
 
@@ -74,7 +74,7 @@ func TestGenerationRecordDiscardsOlderEntries(t *testing.T) {
 // discarded by a rollback therefore stay discarded after the journal file that first recorded the
 // generation is recycled.
 func TestCheckpointRepeatsTheGeneration(t *testing.T) {
-	r, o, driver := staleRig(t)
+	r, o, driver := staleFixture(t)
 	r.recycleAll(driver)
 	staysDiscarded(t, r, o)
 }
@@ -83,7 +83,7 @@ func TestCheckpointRepeatsTheGeneration(t *testing.T) {
 // segment's last entries are corruption, not a torn write, even after the journal files with those
 // entries were recycled.
 func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	o := owners[0]
 	o.append(1, 10)
@@ -94,7 +94,7 @@ func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 	}
 	r.recycleAll(owners[1])
 	g := o.log.active()
-	c := r.branchAfter(func(r *rig) { r.patch(g.path, g.position-50<<10, []byte("damage")) })
+	c := r.branchAfter(func(r *fixture) { r.patch(g.path, g.position-50<<10, []byte("damage")) })
 	if c.store.Clean() {
 		t.Fatal("a kill is called clean")
 	}
@@ -115,7 +115,7 @@ func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 // A journal file is freed only after the checkpoint that replaces it is durable, even if no topic
 // requests an fsync.
 func TestRecyclingWaitsForItsCheckpoint(t *testing.T) {
-	r, owners := batchRig(t, 16, 17)
+	r, owners := batchFixture(t, 16, 17)
 	quiet, driver := owners[0], owners[1]
 	quiet.appendAt(core.DurabilitySync, 3, 50)
 	r.settle()

@@ -55,7 +55,7 @@ func (c *compactor) tick(visits int) {
 			c.next = 0
 		}
 		l := c.logs.active[c.next]
-		if l.state != logServing || c.mono < l.compaction.at || l.compaction.held {
+		if l.state != logServing || c.mono < l.compaction.at || l.compaction.paused {
 			continue
 		}
 		if c.full && c.reclaim(l) || !c.full && l.options.Compact && c.maybeCompact(l) {
@@ -304,10 +304,10 @@ func (l *Log) postponeCompaction(until int64) { l.compaction.at = max(l.compacti
 
 // HoldCompaction keeps new compaction passes over a log from starting until ReleaseCompaction. It
 // reports whether no pass is running. From then on, the log's records stay as they are.
-func (s *Store) HoldCompaction(l *Log) (idle bool) {
-	l.compaction.held = true
+func (s *Store) PauseCompaction(l *Log) (idle bool) {
+	l.compaction.paused = true
 	return s.compactor.target != l
 }
 
 // ReleaseCompaction undoes HoldCompaction.
-func (l *Log) ReleaseCompaction() { l.compaction.held = false }
+func (l *Log) ResumeCompaction() { l.compaction.paused = false }

@@ -13,9 +13,9 @@ import (
 )
 
 // compactedRig serves one compacted log with small segments.
-func compactedRig(t *testing.T, options LogOptions) (*rig, *rigOwner) {
+func compactedFixture(t *testing.T, options LogOptions) (*fixture, *storeFixtureOwner) {
 	options.Durability, options.SegmentBytes, options.Compact = core.DurabilitySync, 64<<10, true
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = options
 		o.store.StateBytes = 16 << 10
 		o.store.CacheBytes = 64 << 10
@@ -24,7 +24,7 @@ func compactedRig(t *testing.T, options LogOptions) (*rig, *rigOwner) {
 }
 
 // pass lets the duration d elapse, one minute at a time.
-func (r *rig) pass(d time.Duration) {
+func (r *fixture) pass(d time.Duration) {
 	for range d / time.Minute {
 		r.tick(int64(time.Minute))
 		r.settle()
@@ -32,19 +32,19 @@ func (r *rig) pass(d time.Duration) {
 }
 
 // overwrite fills several segments with values of ten keys, and returns the number of records.
-func (o *rigOwner) overwrite() int {
+func (o *storeFixtureOwner) overwrite() int {
 	const records = 1000
 	for i := range records {
 		o.appendKeyed(fmt.Sprint("key-", i%10), make([]byte, 400))
-		if o.rig.settle(); i%20 == 0 {
-			o.rig.tick(1e6)
+		if o.fixture.settle(); i%20 == 0 {
+			o.fixture.tick(1e6)
 		}
 	}
 	return records
 }
 
 // restart kills the store, checks its files, and opens the log again.
-func (r *rig) restart() *rigOwner {
+func (r *fixture) restart() *storeFixtureOwner {
 	r.t.Helper()
 	r.kill(7)
 	o := r.open(16)
@@ -58,7 +58,7 @@ func (r *rig) restart() *rigOwner {
 }
 
 func TestMinCompactionLag(t *testing.T) {
-	r, o := compactedRig(t, LogOptions{CompactLagMinNanos: int64(time.Hour)})
+	r, o := compactedFixture(t, LogOptions{CompactLagMinNanos: int64(time.Hour)})
 	written := o.overwrite()
 	r.pass(10 * time.Minute)
 	o = r.restart() // forgets the ages of the segments
@@ -78,7 +78,7 @@ func TestMinCompactionLag(t *testing.T) {
 // further passes.
 func TestMaxCompactionLagAndTombstoneRetention(t *testing.T) {
 	for _, retention := range []time.Duration{time.Hour, 30 * time.Hour} {
-		r, o := compactedRig(t, LogOptions{CompactLagMaxNanos: int64(time.Hour),
+		r, o := compactedFixture(t, LogOptions{CompactLagMaxNanos: int64(time.Hour),
 			TombstoneNanos: int64(retention)})
 		o.appendKeyed("kept", []byte("old"))
 		o.appendKeyed("erased", []byte("old"))
@@ -117,7 +117,7 @@ func TestCompactionKeepsOffsetCommitsUntilFinalized(t *testing.T) {
 }
 
 func testCompactionOfCommits(t *testing.T, level core.Level, dropped bool) {
-	r, o := compactedRig(t, LogOptions{})
+	r, o := compactedFixture(t, LogOptions{})
 	r.store.ports.Level = func() core.Level { return level }
 	const commits, commitBytes = 4000, 1000
 	for i := range commits {
@@ -143,7 +143,7 @@ func testCompactionOfCommits(t *testing.T, level core.Level, dropped bool) {
 }
 
 func TestUnlimitedSegmentTimeNeverRolls(t *testing.T) {
-	r, o := compactedRig(t, LogOptions{SegmentNanos: math.MaxInt64})
+	r, o := compactedFixture(t, LogOptions{SegmentNanos: math.MaxInt64})
 	for range 5 {
 		o.appendKeyed("key", []byte("value"))
 		r.settle()
@@ -158,7 +158,7 @@ func TestUnlimitedSegmentTimeNeverRolls(t *testing.T) {
 // may find no match in a compacted segment. It must then continue with the following segments, even
 // though their segment numbers are lower.
 func TestLookupContinuesAfterCompactedSegment(t *testing.T) {
-	r, o := compactedRig(t, LogOptions{CompactLagMinNanos: int64(time.Minute)})
+	r, o := compactedFixture(t, LogOptions{CompactLagMinNanos: int64(time.Minute)})
 	o.appendTimed("early", []byte("value"), 1, 100)
 	o.overwrite()
 	want := o.log.EndOffset()

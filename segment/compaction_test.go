@@ -16,47 +16,47 @@ import (
 )
 
 // appendKeyed appends one record with a key.
-func (o *rigOwner) appendKeyed(key string, value []byte) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) appendKeyed(key string, value []byte) {
+	o.fixture.t.Helper()
 	o.appendTimed(key, value, 1, 1)
 }
 
 // appendTimed is appendKeyed with a timestamp for the record and one for the batch header.
-func (o *rigOwner) appendTimed(key string, value []byte, timestamp, maxTimestamp int64) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) appendTimed(key string, value []byte, timestamp, maxTimestamp int64) {
+	o.fixture.t.Helper()
 	l := o.log
 	var builder proto.BatchBuilder
 	if err := builder.Append(&proto.Record{Timestamp: timestamp, Key: []byte(key),
 		Value: value}); err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	batch, err := builder.Build()
 	if err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	batch.SetMaxTimestamp(maxTimestamp)
 	batch.SetBaseOffset(int64(l.EndOffset()))
 	batch.SetLeaderEpoch(int32(l.Term()))
-	slab := o.rig.options.slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
+	slab := o.fixture.options.slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], batch)
 	e := Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
 		BaseOffset: l.EndOffset(), Span: 1,
 		MaxTimestamp: maxTimestamp, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync,
-		AppendTime: o.rig.clock.wall}
-	if err := o.rig.store.Append(l, &e); err != nil {
+		AppendTime: o.fixture.clock.wall}
+	if err := o.fixture.store.Append(l, &e); err != nil {
 		slab.Release()
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	o.apply(batch)
 }
 
 // keys reads the whole log and returns the last value of each key, and how many
 // records there are.
-func (o *rigOwner) keys() (last map[string]string, records int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) keys() (last map[string]string, records int) {
+	o.fixture.t.Helper()
 	all, err := o.read(o.log.StartOffset(), o.log.EndOffset(), 1<<20)
 	if err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	last = map[string]string{}
 	var it proto.RecordIterator
@@ -75,7 +75,7 @@ func (o *rigOwner) keys() (last map[string]string, records int) {
 		}
 		return it.Err()
 	}); err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	return last, records
 }
@@ -83,13 +83,13 @@ func (o *rigOwner) keys() (last map[string]string, records int) {
 // A compacted topic keeps the latest value of each key, both while the store runs and after every
 // kind of shutdown or crash.
 func TestStoreCompacts(t *testing.T) {
-	for name, end := range map[string]func(r *rig){
-		"power cut":  func(r *rig) { r.crash(7, mem.CrashOptions{}) },
-		"kill":       func(r *rig) { r.kill(7) },
-		"clean stop": func(r *rig) { r.stop(); r.kill(0) },
+	for name, end := range map[string]func(r *fixture){
+		"power cut":  func(r *fixture) { r.crash(7, mem.CrashOptions{}) },
+		"kill":       func(r *fixture) { r.kill(7) },
+		"clean stop": func(r *fixture) { r.stop(); r.kill(0) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) {
+			r := newFixture(t, func(o *storeFixtureOptions) {
 				o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10,
 					Compact: true}
 				o.store.StateBytes = 16 << 10
@@ -151,7 +151,7 @@ func TestStoreCompacts(t *testing.T) {
 // A compaction pass interrupted by shutdown does not count as a failure.
 func TestStoppedCompactionIsNoFailure(t *testing.T) {
 	var out bytes.Buffer
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10, Compact: true}
 		o.store.StateBytes = 16 << 10
 		o.said = slog.New(slog.NewTextHandler(&out, nil))
@@ -183,7 +183,7 @@ func TestStoreCompactsAcrossCrashes(t *testing.T) {
 	long(t)
 	swapped := 0
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10,
 				Compact: true}
 			o.store.StateBytes = 16 << 10
@@ -252,7 +252,7 @@ func TestStoreCompactsAcrossCrashes(t *testing.T) {
 // The write marks of a compacted segment name its last index, but not the offset after it. They must
 // not lower the end of a log that has lost everything from the middle of such a segment on.
 func TestOffsetsAreNotReusedAfterACompactedSegmentIsCut(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 512 << 10, Compact: true}
 	})
 	o := r.serve(16)[0]
@@ -266,7 +266,7 @@ func TestOffsetsAreNotReusedAfterACompactedSegmentIsCut(t *testing.T) {
 	if first.header.ReplacesNext == 0 {
 		t.Fatal("the first segment is not compacted")
 	}
-	after := r.branchAfter(func(r *rig) {
+	after := r.branchAfter(func(r *fixture) {
 		for _, g := range o.log.segments[1:] {
 			for _, name := range []string{g.path, g.statePath()} {
 				if err := format.RemoveIfExists(r.fs, name); err != nil {

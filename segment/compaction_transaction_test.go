@@ -191,7 +191,7 @@ func TestACopyNoticesAMarkerLostFromACompactedSegment(t *testing.T) {
 }
 
 func TestOnlyACommittedTombstoneDeletesItsKey(t *testing.T) {
-	x := newTransactionLog(t, 1, func(o *rigOptions) { compactedSegments(o); o.log.TombstoneNanos = 1 })
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { compactedSegments(o); o.log.TombstoneNanos = 1 })
 	x.put(0, 1, 10, "kept", "deleted")
 	x.send(producerID(1), 1, tombstones, "kept")
 	x.send(producerID(2), 1, tombstones, "deleted")
@@ -219,7 +219,7 @@ func TestOnlyACommittedTombstoneDeletesItsKey(t *testing.T) {
 // A pass may stop learning keys in the middle of a segment, but it rewrites all of that segment.
 func TestAPartlyCompactedSegmentKeepsItsLaterAborts(t *testing.T) {
 	const lag = 1000 * compactNanosDefault
-	x := newTransactionLog(t, 1, func(o *rigOptions) { tinySegments(o); o.log.CompactLagMinNanos = lag })
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { tinySegments(o); o.log.CompactLagMinNanos = lag })
 	x.transact(1, "a", true)
 	x.transact(1, "a", true)
 	x.clock.advance(lag)
@@ -291,7 +291,7 @@ func TestARestartAtAnyStepOfACompactionKeepsEveryOutcome(t *testing.T) {
 
 func TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers(t *testing.T) {
 	for _, only := range []bool{true, false} {
-		x := newTransactionLog(t, 1, func(o *rigOptions) { compactedSegments(o); o.log.OnlyReplica = only })
+		x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { compactedSegments(o); o.log.OnlyReplica = only })
 		x.spreadRuns()
 		x.compact()
 		x.reboot(true, func() { x.remove(format.StateExtension) })
@@ -311,7 +311,7 @@ func TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers(t *testing.T) {
 }
 
 func TestReplayNoticesAMarkerLostFromACompactedSegment(t *testing.T) {
-	x, marker := abortedLongAgo(t, func(o *rigOptions) { compactedSegments(o); o.log.OnlyReplica = true })
+	x, marker := abortedLongAgo(t, func(o *storeFixtureOptions) { compactedSegments(o); o.log.OnlyReplica = true })
 	x.roll(3)
 	x.end(0, true)
 	x.compact()

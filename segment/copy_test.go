@@ -14,7 +14,7 @@ import (
 
 // copyFrom replaces the log with a copy of the source's log. While a write is in progress, it calls
 // the between function once per event loop iteration.
-func (r *rigReplica) copyFrom(source *rigReplica, between func()) error {
+func (r *fixtureReplica) copyFrom(source *fixtureReplica, between func()) error {
 	r.t.Helper()
 	r.settle()
 	c, err := r.store.BeginCopy(r.log)
@@ -23,23 +23,25 @@ func (r *rigReplica) copyFrom(source *rigReplica, between func()) error {
 		if readErr != nil || pieces > 1000 {
 			r.t.Fatalf("piece %d: %v", pieces, readErr)
 		}
-		told := false
-		c.Write(p, func(done bool, e error) { told, installed, err = true, done, e })
-		r.until("the write", func() bool { between(); return told })
+		reported := false
+		c.Write(p, func(done bool, e error) { reported, installed, err = true, done, e })
+		r.until("the write", func() bool { between(); return reported })
 	}
 	return err
 }
 
-func (r *rigReplica) mustCopy(source *rigReplica) {
+func (r *fixtureReplica) mustCopy(source *fixtureReplica) {
 	r.t.Helper()
 	if err := r.copyFrom(source, func() {}); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rigReplica) reader() *rigOwner { return &rigOwner{rig: r.rig, log: r.log} }
+func (r *fixtureReplica) reader() *storeFixtureOwner {
+	return &storeFixtureOwner{fixture: r.fixture, log: r.log}
+}
 
-func (r *rigReplica) records() []byte {
+func (r *fixtureReplica) records() []byte {
 	r.t.Helper()
 	b, err := r.reader().read(r.log.start, r.log.end, 1<<20)
 	if err != nil {
@@ -50,7 +52,7 @@ func (r *rigReplica) records() []byte {
 
 // behindTheStart returns a leader and a follower with three entries. The leader has already trimmed
 // the entry that the follower needs next.
-func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
+func behindTheStart(t *testing.T) (leader, follower *fixtureReplica) {
 	leader, follower = newReplica(t, smallSegments), newReplica(t, smallSegments)
 	leader.lead(1)
 	leader.write(1, 70<<10)
@@ -79,7 +81,7 @@ func TestCopyReplacesALogAtomically(t *testing.T) {
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
 	powerCut := func() {
 		seed++
-		if !r.branch(r.fs.Crash(seed, dropAll)).store.Exists(rigIdentity(replicaID)) {
+		if !r.branch(r.fs.Crash(seed, dropAll)).store.Exists(fixtureIdentity(replicaID)) {
 			t.Fatalf("cut %d: a start does not know of the log", seed)
 		}
 		f := r.fork(seed)
@@ -125,7 +127,7 @@ func TestFailedCopyLeavesTheLogUnchanged(t *testing.T) {
 }
 
 func TestFollowerCompactsAndIsCopied(t *testing.T) {
-	compacted := func(o *rigOptions) {
+	compacted := func(o *storeFixtureOptions) {
 		o.log.SegmentBytes, o.log.Compact, o.store.FlushBytes = 64<<10, true, 16<<10
 	}
 	leader, follower, r := newReplica(t, nil), newReplica(t, compacted), newReplica(t, compacted)
@@ -198,7 +200,7 @@ func TestNothingIsAppendedToACompactedCopy(t *testing.T) {
 // Only the leader evaluates time-based retention. A follower frees the same space, including its
 // last segment.
 func TestFollowerRemovesRecordsThatItsLeaderTrimmed(t *testing.T) {
-	aging := func(o *rigOptions) { smallSegments(o); o.log.RetentionNanos = 10e9 }
+	aging := func(o *storeFixtureOptions) { smallSegments(o); o.log.RetentionNanos = 10e9 }
 	leader, r := newReplica(t, aging), newReplica(t, aging)
 	leader.lead(1)
 	leader.write(8, 70<<10)
@@ -220,7 +222,7 @@ func TestFollowerRemovesRecordsThatItsLeaderTrimmed(t *testing.T) {
 }
 
 // corrupt changes a byte of the record at an offset, which is in a segment and not in memory.
-func (r *rigReplica) corrupt(offset core.Offset) {
+func (r *fixtureReplica) corrupt(offset core.Offset) {
 	r.t.Helper()
 	g := r.log.segmentAt(offset)
 	r.store.indexes.load(g, noopIndexWaiter{})
@@ -241,7 +243,7 @@ func TestCopyRepairsCorruption(t *testing.T) {
 	leader.lead(1)
 	leader.write(12, 70<<10)
 	r.catchUp(leader)
-	for _, n := range []*rigReplica{leader, r} {
+	for _, n := range []*fixtureReplica{leader, r} {
 		n.commitAll()
 		n.tick(1e9)
 		n.restart()

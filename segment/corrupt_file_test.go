@@ -51,10 +51,10 @@ func filesBelow(fs core.FS, dir string) (all []string) {
 }
 
 // apply corrupts a file in the directory and returns its name and its contents before and after.
-func (h *corruption) apply(t rigT, fs *mem.FS, files []string) (name string, before, after []byte) {
+func (h *corruption) apply(t fixtureT, fs *mem.FS, files []string) (name string, before, after []byte) {
 	t.Helper()
 	name = files[int(h.file)%len(files)]
-	r := &rig{t: t, fs: fs}
+	r := &fixture{t: t, fs: fs}
 	before = r.readAll(name)
 	at := 0
 	if len(before) > 0 {

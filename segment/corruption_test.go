@@ -11,7 +11,7 @@ import (
 // order of discovery. Readers skip the first range reported to them, so a range that is out of
 // order would be hit repeatedly.
 func TestCorruptRangesStaySortedAndDisjoint(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	l := r.serve(16)[0].log
 	gap := func(start, next core.Offset) { _ = r.store.recordMissing(l, start, next, errNoFrame) }
 	read := func(start, next core.Offset) {

@@ -15,20 +15,20 @@ import (
 
 // dataFolder is a healthy data directory: meta/, one shard whose journal fills two files, and one
 // partition with two segments, indexes, state files and a tail that exists only in the journal.
-type dataFolder struct {
+type dataDir struct {
 	files    *formattest.Dir
 	dir      string // the partition's
 	logs     []*formattest.SegmentWriter
 	journals []*formattest.JournalWriter
 }
 
-func (d *dataFolder) stem(i int) string {
+func (d *dataDir) stem(i int) string {
 	h := &d.logs[i].Header
 	return path.Join(d.dir, format.SegmentName(h.BaseOffset, h.Segment))
 }
 
-func newDataFolder(t testing.TB) *dataFolder {
-	d := &dataFolder{files: formattest.NewDir()}
+func newDataDir(t testing.TB) *dataDir {
+	d := &dataDir{files: formattest.NewDir()}
 	h := formattest.SegmentHeader(4, 0, 1)
 	d.dir = format.PartitionDir(h.Topic, h.Number)
 	first := formattest.NewSegmentWriter(t, h)
@@ -62,7 +62,7 @@ func newDataFolder(t testing.TB) *dataFolder {
 		Partition: 17,
 		Index:     4, Term: 2, Generation: 2}, nil))
 	one.Frames(8,
-		second.Bytes[second.Places[1].Position:second.Places[1].Position+format.FrameHeaderBytes+int64(second.Places[1].Header.Bytes)])
+		second.Bytes[second.Positions[1].Position:second.Positions[1].Position+format.FrameHeaderBytes+int64(second.Positions[1].Header.Bytes)])
 	two := formattest.NewJournalWriter(formattest.JournalHeader(1), one.Sequence)
 	two.Header.Layout, two.Header.Shard, two.Header.FileNumber, two.Header.Salt = 1, 0, 2, 777
 	two.Header.Put(two.Bytes)

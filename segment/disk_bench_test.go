@@ -47,17 +47,17 @@ func (w goWorkers) Submit(j core.Job) bool {
 func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	folder, err := disk.Open(b.TempDir(), core.DiskAuto)
+	dir, err := disk.Open(b.TempDir(), core.DiskAuto)
 	if err != nil {
 		b.Skip(err)
 	}
-	defer folder.Close()
+	defer dir.Close()
 	waker, err := ring.NewWaker()
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer waker.Close()
-	driver, choice, err := folder.Driver(waker, disk.Limits{OpsMax: 1024})
+	driver, choice, err := dir.Driver(waker, disk.Limits{OpsMax: 1024})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -65,14 +65,14 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	data, err := datafolder.Open(folder.FS(), datafolder.Options{Shards: 1})
+	data, err := datafolder.Open(dir.FS(), datafolder.Options{Shards: 1})
 	if err != nil {
 		b.Fatal(err)
 	}
 	clock := systemClock{time.Now()}
 	workers := goWorkers{make(chan core.Job, 1024)}
 	store, err := segment.OpenStore(data, 0,
-		segment.Ports{Disk: driver, FS: folder.FS(), Clock: clock, Workers: workers, Slabs: slabs,
+		segment.Ports{Disk: driver, FS: dir.FS(), Clock: clock, Workers: workers, Slabs: slabs,
 			Replicas: replica.Standalone{}},
 		segment.Options{CacheBytes: 192 << 20})
 	if err != nil {

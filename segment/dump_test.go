@@ -32,7 +32,7 @@ func contains(t *testing.T, text string, parts ...string) {
 }
 
 func TestDumpEachKindOfFile(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	text, r := dumpText(t, d.files, d.stem(0)+format.LogExtension)
 	contains(t, text, "segment, 12288 bytes, directory ID 010203",
 		"partition 3 (id 17), segment 4, base offset 0, base index 1",
@@ -63,11 +63,11 @@ func TestDumpEachKindOfFile(t *testing.T) {
 }
 
 func TestDumpReportsCorruptionInPlace(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	name := d.stem(1) + format.LogExtension
 	good, _ := dumpText(t, d.files, name)
 	b := d.files.Get(t, name)
-	b[d.logs[1].Places[1].Position+format.FrameHeaderBytes+20] ^= 1
+	b[d.logs[1].Positions[1].Position+format.FrameHeaderBytes+20] ^= 1
 	text, r := dumpText(t, d.files, name)
 	contains(t, text,
 		"DAMAGE "+name+" positions [4160, 8192): log entry: payload checksum mismatch; partition id 17; indexes [4, 5); offsets [4, 5)",
@@ -79,7 +79,7 @@ func TestDumpReportsCorruptionInPlace(t *testing.T) {
 
 // TestDumpWithoutHeader: the frames are still shown when the first block is lost.
 func TestDumpWithoutHeader(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	name := d.stem(0) + format.LogExtension
 	clear(d.files.Get(t, name)[:format.FileHeaderBytes])
 	text, r := dumpText(t, d.files, name)
@@ -98,16 +98,16 @@ func TestDumpWithoutHeader(t *testing.T) {
 // Bad bytes are reported as a torn tail, not as corruption, unless the header of a later write (its
 // write mark) shows that they had been fsynced.
 func TestDumpTornTail(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	name := d.stem(1) + format.LogExtension
-	d.files.Get(t, name)[d.logs[1].Places[3].Position+9] ^= 1
+	d.files.Get(t, name)[d.logs[1].Positions[3].Position+9] ^= 1
 	text, r := dumpText(t, d.files, name)
 	contains(t, text, "TORN TAIL "+name)
 	if r.Torn != 1 || r.Corruptions != 0 {
 		t.Fatal(text)
 	}
 	name = format.JournalPath(1, 0, 2)
-	d.files.Get(t, name)[d.journals[1].Places[1].Position+70] ^= 1
+	d.files.Get(t, name)[d.journals[1].Positions[1].Position+70] ^= 1
 	text, r = dumpText(t, d.files, name)
 	contains(t, text, "TORN TAIL "+name, "journal write 11 is incomplete")
 	if r.Torn != 1 || r.Corruptions != 0 {
@@ -116,7 +116,7 @@ func TestDumpTornTail(t *testing.T) {
 }
 
 func TestDumpJSONLines(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	kinds := map[string]int{}
 	for _, name := range d.files.Names() {
 		var out bytes.Buffer
@@ -142,7 +142,7 @@ func TestDumpJSONLines(t *testing.T) {
 // Dump handles every bit flip and every truncation without panicking.
 func TestDumpAnyBytes(t *testing.T) {
 	long(t)
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	for _, name := range d.files.Names() {
 		good := bytes.Clone(d.files.Get(t, name))
 		for at := 0; at < len(good); at += 13 {

@@ -13,7 +13,7 @@ import (
 // Direct segment writes of a topic with durability=none are synced no later than the next journal
 // rotation.
 func TestNoneIsSyncedAtRotation(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityNone, FlushBytes: 1 << 40}
 	})
 	owners := r.serve(16, 17)
@@ -50,7 +50,7 @@ func TestNoneIsSyncedAtRotation(t *testing.T) {
 // A segment is synced before the next one starts, even if its topic rarely syncs. A power failure
 // therefore leaves a prefix of the log, and only the last segment can be torn.
 func TestSegmentEndsDurable(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40,
 			SegmentBytes: SegmentBytesMin}
 	})
@@ -82,7 +82,7 @@ func TestSegmentEndsDurable(t *testing.T) {
 // After a failed segment write, the log's frames in the journal are synced and kept, because a
 // topic with durability batch has already acked them.
 func TestFailedWriteKeepsJournaledFrames(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	o := owners[0]
 	o.appendAt(core.DurabilitySync, 1, 100<<10)
 	r.settle()
@@ -110,7 +110,7 @@ func TestFailedWriteKeepsJournaledFrames(t *testing.T) {
 // the segment is durable up to that position. Until then the entries exist only in the journal, and
 // a recovery that started from the snapshot would miss them.
 func TestStateWaitsForItsFrames(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 4 << 10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 4 << 10 })
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()
@@ -118,7 +118,7 @@ func TestStateWaitsForItsFrames(t *testing.T) {
 	r.settle()
 	r.tick(1e6)
 	states := func(fs *mem.FS) int {
-		list, err := fs.List(rigIdentity(16).dir())
+		list, err := fs.List(fixtureIdentity(16).dir())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +126,7 @@ func TestStateWaitsForItsFrames(t *testing.T) {
 		for _, e := range list {
 			if strings.HasSuffix(e.Name, format.StateExtension) {
 				n++
-				if err := fs.Remove(path.Join(rigIdentity(16).dir(), e.Name)); err != nil {
+				if err := fs.Remove(path.Join(fixtureIdentity(16).dir(), e.Name)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -167,7 +167,7 @@ func TestStateWaitsForItsFrames(t *testing.T) {
 // Retention keeps a segment of unknown age. A segment's age can come only from an entry whose
 // checksum was verified, and startup does not read the entries before the newest state file.
 func TestUnknownAgeKeepsASegment(t *testing.T) {
-	r, _ := stateRig(t)
+	r, _ := stateFixture(t)
 	r.kill(1)
 	o := r.reopen(16)[0]
 	if o.log.segments[0].appendLast != 0 {
@@ -204,7 +204,7 @@ func TestUnknownAgeKeepsASegment(t *testing.T) {
 // it hits the limit on unsynced frames.
 func TestSmallFramesAskForASync(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch} {
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: level, FlushNanos: 1e18, FlushBytes: 1 << 40}
 			// Avoid a journal rotation, which would sync the frames.
 			o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 64<<20, 256<<20
@@ -223,7 +223,7 @@ func TestSmallFramesAskForASync(t *testing.T) {
 // If one turn appends more frames than the limit allows, the rejected append triggers the fsync
 // that frees up space.
 func TestFullLogAsksForASync(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityNone, FlushNanos: 1e18, FlushBytes: 1 << 40}
 	})
 	o := r.serve(16)[0]

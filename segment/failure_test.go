@@ -25,7 +25,7 @@ func TestFailedSegmentWriteRollsBack(t *testing.T) {
 }
 
 func testFailedSegment(t *testing.T, kind core.DiskOpKind) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(2, 100)
 	r.settle()
@@ -82,7 +82,7 @@ func testFailedSegment(t *testing.T, kind core.DiskOpKind) {
 
 // A log rejects appends while it rolls back to its durable point.
 func TestFailingLogAcceptsNothing(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()
@@ -104,7 +104,7 @@ func TestFailingLogAcceptsNothing(t *testing.T) {
 // A failed journal write or fsync is fatal, so no write with an unknown outcome is acked.
 func TestJournalFailureIsFatal(t *testing.T) {
 	for _, kind := range []core.DiskOpKind{core.DiskWrite, core.DiskSync} {
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		o.append(1, 100)
 		r.settle()
@@ -128,7 +128,7 @@ func TestJournalFailureIsFatal(t *testing.T) {
 // On a full disk, appends are rejected and acked records stay readable. Appends resume once space
 // is freed.
 func TestFullDiskRecovers(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.FreeBytesLow, o.store.FreeBytesHigh = 2<<20, 3<<20
 	})
 	o := r.serve(16)[0]
@@ -186,7 +186,7 @@ func TestFullDiskRecovers(t *testing.T) {
 
 // A read error affects only its own offset range, and only while it persists.
 func TestReadErrorAffectsOnlyItsRange(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	for range 4 {
 		o.append(1, 70<<10)
@@ -209,7 +209,7 @@ func TestReadErrorAffectsOnlyItsRange(t *testing.T) {
 // A failed segment write also discards the pending state snapshot that depends on it. A new
 // snapshot is taken later, and a clean shutdown does not wait for the discarded one.
 func TestFailedWriteDiscardsThePendingStateFile(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 1 << 10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 1 << 10 })
 	o := r.serve(1)[0]
 	o.append(1, 4000)
 	r.settle()
@@ -235,7 +235,7 @@ func TestFailedWriteDiscardsThePendingStateFile(t *testing.T) {
 // successful write.
 func TestStateFileFailureIsReportedOnce(t *testing.T) {
 	var out bytes.Buffer
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.StateBytes = 1 << 10
 		o.said = slog.New(slog.NewTextHandler(&out, nil))
 	})
@@ -247,9 +247,9 @@ func TestStateFileFailureIsReportedOnce(t *testing.T) {
 		for range 20 {
 			r.tick(2e9)
 		}
-		if told := strings.Count(out.String(),
-			"cannot write a state file"); fault.Hits() < 5 || told != round {
-			t.Fatalf("round %d: failed %d times, told %d times: %s", round, fault.Hits(), told,
+		if reported := strings.Count(out.String(),
+			"cannot write a state file"); fault.Hits() < 5 || reported != round {
+			t.Fatalf("round %d: failed %d times, told %d times: %s", round, fault.Hits(), reported,
 				out.String())
 		}
 		r.fs.ClearFaults()
@@ -278,7 +278,7 @@ func TestFailedChainLeavesNoHole(t *testing.T) {
 }
 
 func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, size int) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.FlushBytes, o.store.CacheBytes, o.store.OpenFiles, o.log.Durability = 64<<10, 1, 1,
 			level
 	})
@@ -346,7 +346,7 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 // While the disk is full, every segment write fails before it writes anything. The segment later
 // continues without a hole, and the retries do not bump the term, because nothing was lost.
 func TestFullDiskLeavesNoHoles(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 8 << 20 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 8 << 20 })
 	o := r.serve(16)[0]
 	o.append(1, 80<<10)
 	r.settle()
@@ -396,7 +396,7 @@ func TestFullDiskLeavesNoHoles(t *testing.T) {
 // Data after a failed segment's durable point is never read again, even if it is on disk, because
 // its offsets have been reused.
 func TestFailedSegmentIsReadUpToItsDurablePoint(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	o.append(1, 100<<10) // creates the segment
 	r.settle()

@@ -15,7 +15,7 @@ import (
 func TestNoDescriptorsLeft(t *testing.T) {
 	for _, kind := range []core.DiskOpKind{core.DiskOpen, core.DiskCreate} {
 		t.Run(kind.String(), func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) { o.store.OpenFiles, o.store.CacheBytes = 16, 1 })
+			r := newFixture(t, func(o *storeFixtureOptions) { o.store.OpenFiles, o.store.CacheBytes = 16, 1 })
 			var ids []core.PartitionID
 			for id := range core.PartitionID(16) {
 				ids = append(ids, 16+id)

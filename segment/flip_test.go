@@ -34,7 +34,7 @@ func everyFile(t *testing.T, fs *mem.FS, dir string, found map[string]int64) {
 // readable, no acked offset is truncated or reused, and startup succeeds.
 func TestFlipAnywhere(t *testing.T) {
 	long(t)
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 128 << 10
 		o.store.StateBytes = 64 << 10
 	})
@@ -63,7 +63,7 @@ func TestFlipAnywhere(t *testing.T) {
 	everyFile(t, base, ".", files)
 	kinds := map[string]int{}
 	for _, name := range namesSorted(files) {
-		for _, at := range flipPlaces(base, t, name) {
+		for _, at := range flipPositions(base, t, name) {
 			kinds[path.Ext(name)]++
 			flipOne(t, r, base, name, at)
 		}
@@ -86,25 +86,25 @@ func namesSorted(files map[string]int64) (names []string) {
 
 // flipPlaces returns the positions to flip in a file: its header, its checksums, and then
 // increasingly distant positions in the written data.
-func flipPlaces(fs *mem.FS, t *testing.T, name string) (places []int64) {
-	raw := (&rig{t: t, fs: fs}).readAll(name)
+func flipPositions(fs *mem.FS, t *testing.T, name string) (positions []int64) {
+	raw := (&fixture{t: t, fs: fs}).readAll(name)
 	if path.Ext(name) == ".jnl" && format.AllZero(raw[format.FileHeaderBytes:]) {
 		return []int64{9, 90} // one that was never used
 	}
-	places = append(places, 0, 4, 6, 9, 30, 47, 70, 88, 150, format.FileHeaderBytes-1)
+	positions = append(positions, 0, 4, 6, 9, 30, 47, 70, 88, 150, format.FileHeaderBytes-1)
 	last := int64(len(raw))
 	for last > 0 && raw[last-1] == 0 {
 		last--
 	}
 	step := int64(13)
 	for at := int64(format.FileHeaderBytes); at < last; at += step {
-		places = append(places, at)
+		positions = append(positions, at)
 		step += step * 2 / 3
 	}
-	return append(places, last-1)
+	return append(positions, last-1)
 }
 
-func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
+func flipOne(t *testing.T, r *fixture, base *mem.FS, name string, at int64) {
 	t.Helper()
 	c := *r
 	c.ops, c.fs = nil, base.Kill(0)
@@ -124,7 +124,7 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 			t.Errorf("%s at %d: partition %d: %v", name, at, id, err)
 			continue
 		}
-		ours := strings.HasPrefix(name, rigIdentity(id).dir()) || strings.HasSuffix(name, ".jnl")
+		ours := strings.HasPrefix(name, fixtureIdentity(id).dir()) || strings.HasSuffix(name, ".jnl")
 		if o.log.EndOffset() != was.log.EndOffset() {
 			t.Errorf("%s at %d: partition %d ends at %d, want %d", name, at, id, o.log.EndOffset(),
 				was.log.EndOffset())
@@ -135,7 +135,7 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 	}
 	c.store.Start()
 	for id, o := range c.owners {
-		damaged := 0
+		corrupted := 0
 		for _, b := range r.owners[id].history {
 			got, err := o.read(b.base, b.next, 1<<20)
 			var corrupt *CorruptError
@@ -145,7 +145,7 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 					t.Errorf("%s at %d: reading %d answers the range [%d, %d)", name, at, b.base,
 						corrupt.Start, corrupt.Next)
 				}
-				damaged++
+				corrupted++
 			case err != nil:
 				t.Errorf("%s at %d: reading %d: %v", name, at, b.base, err)
 			case string(got) != string(b.bytes):
@@ -153,8 +153,8 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 			}
 		}
 		// One flipped byte corrupts at most one write to a segment or to the journal.
-		if damaged > 2 {
-			t.Errorf("%s at %d: %d batches of partition %d are damaged", name, at, damaged, id)
+		if corrupted > 2 {
+			t.Errorf("%s at %d: %d batches of partition %d are damaged", name, at, corrupted, id)
 		}
 	}
 }

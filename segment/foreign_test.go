@@ -12,8 +12,8 @@ import (
 )
 
 // foreignRig has two partitions with three segments each.
-func foreignRig(t *testing.T) *rig {
-	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = SegmentBytesMin })
+func foreignFixture(t *testing.T) *fixture {
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = SegmentBytesMin })
 	for _, o := range r.serve(16, 17) {
 		o.append(1, 10)
 		r.settle()
@@ -29,7 +29,7 @@ func foreignRig(t *testing.T) *rig {
 }
 
 // addFile makes a durable file.
-func (r *rig) addFile(name string, b []byte) {
+func (r *fixture) addFile(name string, b []byte) {
 	r.t.Helper()
 	if err := format.WriteFile(r.fs, name, b, true); err != nil {
 		r.t.Fatal(err)
@@ -40,7 +40,7 @@ func (r *rig) addFile(name string, b []byte) {
 }
 
 // editHeader changes a file's header and recomputes its checksum.
-func (r *rig) editHeader(name string, edit func(*format.FileHeader)) {
+func (r *fixture) editHeader(name string, edit func(*format.FileHeader)) {
 	r.t.Helper()
 	h, err := format.ParseFileHeader(r.readAll(name))
 	if err != nil {
@@ -53,12 +53,12 @@ func (r *rig) editHeader(name string, edit func(*format.FileHeader)) {
 }
 
 func segmentPath(id core.PartitionID, base core.Offset, number core.SegmentNumber) string {
-	return path.Join(rigIdentity(id).dir(), format.SegmentName(base, number)+format.LogExtension)
+	return path.Join(fixtureIdentity(id).dir(), format.SegmentName(base, number)+format.LogExtension)
 }
 
 // refusesByName checks that partition 16 fails to open with an error that gives the file name and a
 // reason, that the rest of the directory is unchanged, and that partition 17 still works.
-func refusesByName(t *testing.T, r *rig, what, name, reason string) {
+func rejectsByName(t *testing.T, r *fixture, what, name, reason string) {
 	t.Helper()
 	before := r.readAll(name)
 	_, err := r.tryOpen(16)
@@ -83,46 +83,46 @@ func refusesByName(t *testing.T, r *rig, what, name, reason string) {
 // A file that belongs elsewhere makes its partition fail to open, with an error that names the
 // file. The file is never merged or removed, and other partitions keep working.
 func TestForeignFilesAreRejectedByName(t *testing.T) {
-	r := foreignRig(t)
+	r := foreignFixture(t)
 	second := segmentPath(16, 1, 2)
 	if r.owners[16].log.segments[1].path != second {
 		t.Fatalf("the second segment is %s", r.owners[16].log.segments[1].path)
 	}
 	for _, c := range []struct {
 		what, name, reason string
-		do                 func(*rig)
+		do                 func(*fixture)
 	}{
 		{"of another data folder", second, "directory ID",
-			func(r *rig) {
+			func(r *fixture) {
 				r.editHeader(second,
 					func(h *format.FileHeader) { h.DirectoryID[3]++ })
 			}},
 		{"of another topic", second, "topic",
-			func(r *rig) { r.editHeader(second, func(h *format.FileHeader) { h.Topic[7]++ }) }},
+			func(r *fixture) { r.editHeader(second, func(h *format.FileHeader) { h.Topic[7]++ }) }},
 		{"of another partition", second, "partition id 17",
-			func(r *rig) { r.editHeader(second, func(h *format.FileHeader) { h.Partition++ }) }},
+			func(r *fixture) { r.editHeader(second, func(h *format.FileHeader) { h.Partition++ }) }},
 		{"of another place in the topic", second, "partition number",
-			func(r *rig) { r.editHeader(second, func(h *format.FileHeader) { h.Number++ }) }},
+			func(r *fixture) { r.editHeader(second, func(h *format.FileHeader) { h.Number++ }) }},
 		{"moved here from another partition", segmentPath(16, 9, 9), "topic",
-			func(r *rig) { r.addFile(segmentPath(16, 9, 9), r.readAll(segmentPath(17, 1, 2))) }},
+			func(r *fixture) { r.addFile(segmentPath(16, 9, 9), r.readAll(segmentPath(17, 1, 2))) }},
 		{"a copy under another number", segmentPath(16, 1, 9), "segment number 2, expected 9",
-			func(r *rig) { r.addFile(segmentPath(16, 1, 9), r.readAll(second)) }},
+			func(r *fixture) { r.addFile(segmentPath(16, 1, 9), r.readAll(second)) }},
 		{"a copy under another offset", segmentPath(16, 7, 2), "base offset in its header (1)",
-			func(r *rig) { r.addFile(segmentPath(16, 7, 2), r.readAll(second)) }},
+			func(r *fixture) { r.addFile(segmentPath(16, 7, 2), r.readAll(second)) }},
 		{"of another kind", second, "kind",
-			func(r *rig) {
+			func(r *fixture) {
 				r.editHeader(second,
 					func(h *format.FileHeader) { h.Kind = format.FileState })
 			}},
 		{"without a first index", second, "base index 0",
-			func(r *rig) { r.editHeader(second, func(h *format.FileHeader) { h.BaseIndex = 0 }) }},
+			func(r *fixture) { r.editHeader(second, func(h *format.FileHeader) { h.BaseIndex = 0 }) }},
 	} {
-		refusesByName(t, r.branchAfter(c.do), c.what, c.name, c.reason)
+		rejectsByName(t, r.branchAfter(c.do), c.what, c.name, c.reason)
 	}
 }
 
 // branchAfter kills the store, modifies its disk, and returns a rig restarted on the result.
-func (r *rig) branchAfter(do func(*rig)) *rig {
+func (r *fixture) branchAfter(do func(*fixture)) *fixture {
 	r.t.Helper()
 	c := *r
 	c.fs = r.fs.Kill(0)
@@ -133,17 +133,17 @@ func (r *rig) branchAfter(do func(*rig)) *rig {
 // Two segments that claim the same frames are refused with both their names,
 // whichever way they overlap.
 func TestOverlappingSegmentsAreRejectedByName(t *testing.T) {
-	r := foreignRig(t)
+	r := foreignFixture(t)
 	third := r.owners[16].log.segments[2].path
 	index := r.owners[16].log.segments[1].header.BaseIndex
 	for _, c := range []struct {
 		what, name string
-		do         func(*rig)
+		do         func(*fixture)
 	}{
-		{"a later segment that begins at an earlier index", third, func(r *rig) {
+		{"a later segment that begins at an earlier index", third, func(r *fixture) {
 			r.editHeader(third, func(h *format.FileHeader) { h.BaseIndex = index - 1 })
 		}},
-		{"a copy between two others", segmentPath(16, 0, 9), func(r *rig) {
+		{"a copy between two others", segmentPath(16, 0, 9), func(r *fixture) {
 			// An older copy of the second segment, under a name and a header of its own.
 			r.addFile(segmentPath(16, 0, 9), r.readAll(segmentPath(16, 1, 2)))
 			r.editHeader(segmentPath(16, 0, 9), func(h *format.FileHeader) {
@@ -151,14 +151,14 @@ func TestOverlappingSegmentsAreRejectedByName(t *testing.T) {
 			})
 		}},
 	} {
-		refusesByName(t, r.branchAfter(c.do), c.what, c.name, "overlap")
+		rejectsByName(t, r.branchAfter(c.do), c.what, c.name, "overlap")
 	}
 }
 
 // Startup fails on a journal file that belongs elsewhere, because there is no way to know whose
 // votes and records it contains. The error names the file.
 func TestForeignJournalIsRejectedByName(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
 	name := format.JournalPath(1, 0, 2)
@@ -187,9 +187,9 @@ func TestForeignJournalIsRejectedByName(t *testing.T) {
 // the file's salt, which clients never see, distinguishes the forgery from a real group.
 func TestForgedGroupIsNotReplayed(t *testing.T) {
 	marker := []byte(strings.Repeat("marker", 4))
-	run := func(value []byte) (*rig, int64, int64) {
+	run := func(value []byte) (*fixture, int64, int64) {
 		batchSeed = 0
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		o.append(1, 10)
 		r.settle()
@@ -251,7 +251,7 @@ func TestForgedGroupIsNotReplayed(t *testing.T) {
 // A frame of an unknown kind, in the journal or a segment, stops only its own partition, with an
 // error that gives its location.
 func TestUnknownFrameStopsItsPartition(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	for _, o := range owners {
 		o.append(1, 10)
@@ -266,9 +266,9 @@ func TestUnknownFrameStopsItsPartition(t *testing.T) {
 	const unknown = format.FrameKind(16)
 	for _, c := range []struct {
 		name string
-		do   func(*rig)
+		do   func(*fixture)
 	}{
-		{journal, func(r *rig) {
+		{journal, func(r *fixture) {
 			raw := r.readAll(journal)
 			head, body, err := format.ParseGroup(raw[at:])
 			if err != nil {
@@ -284,7 +284,7 @@ func TestUnknownFrameStopsItsPartition(t *testing.T) {
 			head.Put(raw[at:])
 			r.patch(journal, at, raw[at:at+format.GroupHeaderBytes+int64(len(body))])
 		}},
-		{segment, func(r *rig) {
+		{segment, func(r *fixture) {
 			raw := r.readAll(segment)
 			from := format.FileHeaderBytes + format.FrameHeaderBytes
 			frame, err := format.ParseFrameHeader(raw[from:])

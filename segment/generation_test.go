@@ -9,8 +9,8 @@ import (
 
 // gapRig returns a log with a gap on disk. When power was lost, one frame was in flight to the
 // segment and a later one was already synced in the journal. Neither was acked.
-func gapRig(t *testing.T) (*rig, *rigOwner) {
-	r := newRig(t, nil)
+func gapFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle()
@@ -35,7 +35,7 @@ func gapRig(t *testing.T) (*rig, *rigOwner) {
 // log there and drops any valid frames that follow. The truncation is counted in the stats, but is
 // not reported as corruption.
 func TestFramesBeyondAGapAreCut(t *testing.T) {
-	r, o := gapRig(t)
+	r, o := gapFixture(t)
 	if o.log.EndOffset() != 1 {
 		t.Fatalf("the log ends at %d, 1 was acked", o.log.EndOffset())
 	}
@@ -54,7 +54,7 @@ func TestFramesBeyondAGapAreCut(t *testing.T) {
 // Frames truncated by recovery never come back. New frames reuse their indexes with a higher
 // generation, so every later recovery discards the old ones.
 func TestGenerationRisesAtAnUncleanStart(t *testing.T) {
-	r, o := gapRig(t)
+	r, o := gapFixture(t)
 	generation := o.log.Generation()
 	r.store.Start()
 	o.append(2, 77)

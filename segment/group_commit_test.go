@@ -12,8 +12,8 @@ const testSpacing = 250e3
 
 // newSpacedLeader returns a leader with an idle journal, and a pointer to the number of frames that
 // it has passed on for replication.
-func newSpacedLeader(t *testing.T) (*rigReplica, *int) {
-	r := newReplica(t, func(o *rigOptions) { o.store.SpacingNanos = testSpacing })
+func newSpacedLeader(t *testing.T) (*fixtureReplica, *int) {
+	r := newReplica(t, func(o *storeFixtureOptions) { o.store.SpacingNanos = testSpacing })
 	r.lead(1)
 	r.write(2, 10)
 	r.tick(testSpacing)
@@ -23,7 +23,7 @@ func newSpacedLeader(t *testing.T) (*rigReplica, *int) {
 }
 
 // appendTurn appends small batches and ends the turn, without completing any disk operation.
-func (r *rigReplica) appendTurn(batches int) {
+func (r *fixtureReplica) appendTurn(batches int) {
 	r.t.Helper()
 	for range batches {
 		if err := r.tryAppend(10); err != nil {
@@ -33,7 +33,7 @@ func (r *rigReplica) appendTurn(batches int) {
 	r.store.Flush(r.clock.mono)
 }
 
-func (r *rigReplica) finishIO() {
+func (r *fixtureReplica) finishIO() {
 	for r.driver.Pending() > 0 {
 		r.reap()
 	}
@@ -119,21 +119,21 @@ func TestOpenFrameDoesNotBlockAFlush(t *testing.T) {
 func TestOpenFrameSurvives(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		event func(r *rigReplica)
+		event func(r *fixtureReplica)
 		// closes is true if the frame must not wait for the next group.
 		closes bool
 	}{
-		{"a lookup by time", func(r *rigReplica) { r.store.LookupTime(r.log, 0, new(rigLookup)) }, true},
-		{"a state file", func(r *rigReplica) { r.store.snapshots.take(r.log) }, true},
-		{"a leader change", func(r *rigReplica) { r.store.StepDown(r.log) }, true},
-		{"a shutdown", func(r *rigReplica) { r.store.Stop() }, true},
-		{"durability none", func(r *rigReplica) {
+		{"a lookup by time", func(r *fixtureReplica) { r.store.LookupTime(r.log, 0, new(fixtureLookup)) }, true},
+		{"a state file", func(r *fixtureReplica) { r.store.snapshots.take(r.log) }, true},
+		{"a leader change", func(r *fixtureReplica) { r.store.StepDown(r.log) }, true},
+		{"a shutdown", func(r *fixtureReplica) { r.store.Stop() }, true},
+		{"durability none", func(r *fixtureReplica) {
 			o := r.log.options
 			o.Durability = core.DurabilityNone
 			r.store.SetOptions(r.log, o)
 		}, true},
-		{"an eviction", func(r *rigReplica) { r.store.EvictCache() }, false},
-		{"a tick", func(r *rigReplica) {
+		{"an eviction", func(r *fixtureReplica) { r.store.EvictCache() }, false},
+		{"a tick", func(r *fixtureReplica) {
 			r.store.logs.visitSoon(r.log)
 			r.store.Tick(r.clock.mono)
 		}, false},
@@ -162,7 +162,7 @@ func TestOpenFrameSurvives(t *testing.T) {
 
 // A frame that is still open has no header yet, and must not pass for an expired one.
 func TestRetentionKeepsAnOpenFrame(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.RetentionNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.RetentionNanos = 1e9 })
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()
@@ -187,7 +187,7 @@ func TestBacklogOfSmallBatchesBypassesTheJournal(t *testing.T) {
 		{"on a full disk", directBytesMin/batchBytes + 1, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, nil)
+			r := newFixture(t, nil)
 			o := r.serve(16)[0]
 			for range 20 { // the log's buffers grow to their full size
 				o.append(1, batchBytes)

@@ -31,11 +31,11 @@ import (
 const (
 
 	// heldWriteBytes is how much is buffered for one write.
-	heldWriteBytes = 1 << 20
+	quarantinedWriteBytes = 1 << 20
 )
 
 // heldFile is a file in held/.
-type heldFile struct {
+type quarantinedFile struct {
 	number uint64
 	path   string
 	read   bool // its contents are part of the replayed data
@@ -43,9 +43,9 @@ type heldFile struct {
 
 // listHeld finds the files that earlier startups set aside for the shard's partitions. It is called
 // once, before the first log is opened.
-func (s *Store) listHeld() error {
+func (s *Store) listQuarantined() error {
 	r, files := s.replay, s.ports.FS
-	entries, err := files.List(format.HeldDir)
+	entries, err := files.List(format.QuarantinedFramesDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -53,24 +53,24 @@ func (s *Store) listHeld() error {
 		return fmt.Errorf("cannot list the journal data saved during an earlier startup: %w", err)
 	}
 	for _, e := range entries {
-		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.TempSuffix))
+		id, number, ok := format.ParseQuarantinedName(strings.TrimSuffix(e.Name, format.TempSuffix))
 		if !ok || core.ShardOf(id, s.dataDir.Shards()) != s.shard {
 			continue
 		}
-		name := path.Join(format.HeldDir, e.Name)
+		name := path.Join(format.QuarantinedFramesDir, e.Name)
 		if format.IsUnfinished(e.Name) {
 			if err := files.Remove(name); err != nil {
 				return err
 			}
 			continue
 		}
-		if r.held == nil {
-			r.held = make(map[core.PartitionID][]*heldFile)
+		if r.quarantined == nil {
+			r.quarantined = make(map[core.PartitionID][]*quarantinedFile)
 		}
-		r.held[id] = append(r.held[id], &heldFile{number: number, path: name})
+		r.quarantined[id] = append(r.quarantined[id], &quarantinedFile{number: number, path: name})
 	}
-	for _, list := range r.held {
-		slices.SortFunc(list, func(a, b *heldFile) int {
+	for _, list := range r.quarantined {
+		slices.SortFunc(list, func(a, b *quarantinedFile) int {
 			return int(int64(a.number) - int64(b.number))
 		})
 	}
@@ -79,14 +79,14 @@ func (s *Store) listHeld() error {
 
 // loadHeld reads a partition's files in held/, where earlier startups saved its journal data. It
 // puts their contents before the data in the current journal. It may be retried after a failure.
-func (s *Store) loadHeld(identity *LogIdentity, p *replay.Partition) error {
-	for _, f := range slices.Backward(s.replay.held[identity.Partition]) {
+func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition) error {
+	for _, f := range slices.Backward(s.replay.quarantined[identity.Partition]) {
 		// Newest first, because each file is prepended.
 		if f.read = f.read || p.Dropped; f.read {
 			continue
 		}
 		before := &replay.Partition{}
-		if err := s.readHeld(identity, f, before); err != nil {
+		if err := s.readQuarantined(identity, f, before); err != nil {
 			return err
 		}
 		f.read = true
@@ -105,10 +105,10 @@ func (s *Store) loadHeld(identity *LogIdentity, p *replay.Partition) error {
 }
 
 // readHeld reads one file, which is rejected entirely if any part is corrupt.
-func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partition) error {
-	damaged := func(text string, args ...any) error {
+func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into *replay.Partition) error {
+	onCorrupt := func(text string, args ...any) error {
 		return fmt.Errorf("cannot restore this partition's messages from %s: %w: %s; restore the file from a backup, or move it away to continue without those messages",
-			f.path, format.ErrHeld, fmt.Sprintf(text, args...))
+			f.path, format.ErrQuarantinedFile, fmt.Sprintf(text, args...))
 	}
 	file, err := s.ports.FS.OpenRead(f.path)
 	if err != nil {
@@ -121,40 +121,40 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 	}
 	var w format.ScanWindow
 	w.Reset(file, size)
-	end := size - format.HeldEndBytes
+	end := size - format.QuarantinedEndBytes
 	sum := uint32(0)
-	for at := int64(0); at < end; at += heldWriteBytes {
-		sum = crc32.Update(sum, format.Castagnoli, w.View(at, int(min(heldWriteBytes, end-at))))
+	for at := int64(0); at < end; at += quarantinedWriteBytes {
+		sum = crc32.Update(sum, format.Castagnoli, w.View(at, int(min(quarantinedWriteBytes, end-at))))
 	}
 	if w.Unreadable > 0 {
 		return fmt.Errorf("%s: %w: %w", f.path, format.ErrUnreadable, w.Err)
 	}
 	if end < format.FileHeaderBytes {
-		return damaged("its size (%d bytes) is invalid", size)
+		return onCorrupt("its size (%d bytes) is invalid", size)
 	}
-	if b := w.View(end, format.HeldEndBytes); binary.BigEndian.Uint64(b) != uint64(end) ||
+	if b := w.View(end, format.QuarantinedEndBytes); binary.BigEndian.Uint64(b) != uint64(end) ||
 		binary.BigEndian.Uint32(b[8:]) != sum {
-		return damaged("its checksum does not match")
+		return onCorrupt("its checksum does not match")
 	}
 	h, err := format.ParseFileHeader(w.View(0, format.FileHeaderBytes))
 	if err != nil {
-		return damaged("%v", err)
+		return onCorrupt("%v", err)
 	}
-	if h != s.heldHeader(identity) && h != s.heldHeader(&LogIdentity{Partition: identity.Partition}) {
+	if h != s.quarantinedHeader(identity) && h != s.quarantinedHeader(&LogIdentity{Partition: identity.Partition}) {
 		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, directory ID %x)",
 			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.DirectoryID)
 	}
 	for at := int64(format.FileHeaderBytes); at < end; {
 		h, err := format.ParseFrameHeader(w.View(at, format.FrameHeaderBytes))
 		if err != nil && !errors.Is(err, format.ErrFrameUnknown) {
-			return damaged("at byte %d: %v", at, err)
+			return onCorrupt("at byte %d: %v", at, err)
 		}
 		n := format.FrameHeaderBytes + int64(h.Bytes)
 		_, payload, err := format.ParseFrame(w.View(at, int(min(n, end-at))))
 		switch {
 		case h.Kind == format.FrameCheckpoint && err == nil:
 			if err := format.ParseCheckpoints(payload, into.Merge); err != nil {
-				return damaged("at byte %d: %v", at, err)
+				return onCorrupt("at byte %d: %v", at, err)
 			}
 		case h.Kind == format.FrameGeneration && err == nil:
 			into.Generations = append(into.Generations,
@@ -168,7 +168,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 			into.Frames = append(into.Frames, replay.Frame{
 				Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
 				Span: h.Span, Bytes: h.Bytes, Flags: h.Flags,
-				Kind: h.Kind, Bad: err != nil, Held: f.path, Position: at,
+				Kind: h.Kind, Bad: err != nil, Quarantined: f.path, Position: at,
 			})
 		}
 		at += n
@@ -179,8 +179,8 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 	return nil
 }
 
-func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
-	return format.FileHeader{Kind: format.FileHeld, DirectoryID: s.dataDir.DirectoryID,
+func (s *Store) quarantinedHeader(id *LogIdentity) format.FileHeader {
+	return format.FileHeader{Kind: format.FileQuarantinedFrames, DirectoryID: s.dataDir.DirectoryID,
 		Topic: id.Topic, Partition: id.Partition, Number: id.Number}
 }
 
@@ -195,12 +195,12 @@ func (s *Store) HoldFailedLogs(known func(core.PartitionID) bool) error {
 				id, err)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.replay.held)) {
+	for _, id := range slices.Sorted(maps.Keys(s.replay.quarantined)) {
 		if p := s.replay.Partitions[id]; known(id) && (p == nil || !p.Opened && !p.OpenFailed) {
-			for _, f := range s.replay.held[id] {
+			for _, f := range s.replay.quarantined[id] {
 				f.read = true
 			}
-			if err := s.releaseHeld(id); err != nil {
+			if err := s.releaseQuarantined(id); err != nil {
 				return fmt.Errorf("cannot remove the saved journal data of a deleted partition: %w",
 					err)
 			}
@@ -224,7 +224,7 @@ func (s *Store) MarkUnopenedFailed() {
 // hold writes one partition's file.
 func (s *Store) hold(id *LogIdentity) error {
 	p := s.replay.Partitions[id.Partition]
-	list := s.replay.held[id.Partition]
+	list := s.replay.quarantined[id.Partition]
 	if len(p.Frames)+len(p.Generations) == 0 && !p.HasCheckpoint || len(list) > 0 && !p.Journaled {
 		return nil // the journal has no data that is not already in a file
 	}
@@ -232,21 +232,21 @@ func (s *Store) hold(id *LogIdentity) error {
 	for _, f := range list {
 		number = max(number, f.number+1)
 	}
-	name := format.HeldPath(id.Partition, number)
-	if err := s.writeHeld(id, p, name); err != nil {
+	name := format.QuarantinedFramesPath(id.Partition, number)
+	if err := s.writeQuarantined(id, p, name); err != nil {
 		return err
 	}
 	if *id != (LogIdentity{Partition: id.Partition}) { // MarkUnopenedFailed's caller logs the reason
 		s.log.Error("cannot open a partition, so its journal data was saved to a file; the first startup that can open the partition will restore the data",
 			"partition", id.String(), "file", name, "frames", len(p.Frames))
 	}
-	return s.releaseHeld(id.Partition)
+	return s.releaseQuarantined(id.Partition)
 }
 
 // writeHeld writes and fsyncs a file under a temporary name, then renames it.
-func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) error {
+func (s *Store) writeQuarantined(id *LogIdentity, p *replay.Partition, name string) error {
 	files := s.ports.FS
-	if err := files.MakeDir(format.HeldDir); err != nil {
+	if err := files.MakeDir(format.QuarantinedFramesDir); err != nil {
 		return err
 	}
 	if err := files.SyncDir("."); err != nil {
@@ -260,20 +260,20 @@ func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) err
 	if err != nil {
 		return err
 	}
-	w := heldWriter{file: f}
-	if err := errors.Join(s.encodeHeld(&w, id, p), f.Close()); err != nil {
+	w := quarantinedWriter{file: f}
+	if err := errors.Join(s.encodeQuarantined(&w, id, p), f.Close()); err != nil {
 		return errors.Join(err, format.RemoveIfExists(files, temp))
 	}
 	if err := files.Rename(temp, name); err != nil {
 		return err
 	}
-	return files.SyncDir(format.HeldDir)
+	return files.SyncDir(format.QuarantinedFramesDir)
 }
 
 // encodeHeld writes the content of a file. The frames are taken from the journal and from
 // the files that this one replaces.
-func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) error {
-	header := s.heldHeader(id)
+func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *replay.Partition) error {
+	header := s.quarantinedHeader(id)
 	b := make([]byte, format.FileHeaderBytes)
 	header.Put(b)
 	w.add(b)
@@ -310,8 +310,8 @@ func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) 
 // flushHeld writes the frames that were restored from held/ to the log's segment, because they are
 // no longer in the journal. If the disk is full, the files stay in held/ and the next startup reads
 // them again.
-func (r *recovery) flushHeld() error {
-	if len(r.store.replay.held[r.log.id.Partition]) == 0 {
+func (r *recovery) flushQuarantined() error {
+	if len(r.store.replay.quarantined[r.log.id.Partition]) == 0 {
 		return nil
 	}
 	if err := r.store.flushNow(r.log); err != nil && !errors.Is(err, core.ErrDiskFull) {
@@ -321,8 +321,8 @@ func (r *recovery) flushHeld() error {
 }
 
 // removeRestoredHeld removes an open log's held files if its segment has all of their frames.
-func (s *Store) removeRestoredHeld(l *Log) {
-	list := s.replay.held[l.id.Partition]
+func (s *Store) removeRestoredQuarantined(l *Log) {
+	list := s.replay.quarantined[l.id.Partition]
 	if len(list) == 0 {
 		return
 	}
@@ -333,16 +333,16 @@ func (s *Store) removeRestoredHeld(l *Log) {
 	}
 	s.log.Info("restored a partition's saved journal data", "log", l.id.String(),
 		"files", len(list))
-	if err := s.releaseHeld(l.id.Partition); err != nil {
+	if err := s.releaseQuarantined(l.id.Partition); err != nil {
 		// The next startup will read them again, as duplicates of frames in the log.
-		s.log.Warn("cannot remove obsolete files from "+format.HeldDir,
+		s.log.Warn("cannot remove obsolete files from "+format.QuarantinedFramesDir,
 			"log", l.id.String(), "error", err)
 	}
 }
 
 // releaseHeld removes the files whose contents are now stored elsewhere.
-func (s *Store) releaseHeld(id core.PartitionID) error {
-	list := s.replay.held[id]
+func (s *Store) releaseQuarantined(id core.PartitionID) error {
+	list := s.replay.quarantined[id]
 	removed := false
 	for _, f := range list {
 		if f.read {
@@ -355,12 +355,12 @@ func (s *Store) releaseHeld(id core.PartitionID) error {
 	if !removed {
 		return nil
 	}
-	s.replay.held[id] = slices.DeleteFunc(list, func(f *heldFile) bool { return f.read })
-	return s.ports.FS.SyncDir(format.HeldDir)
+	s.replay.quarantined[id] = slices.DeleteFunc(list, func(f *quarantinedFile) bool { return f.read })
+	return s.ports.FS.SyncDir(format.QuarantinedFramesDir)
 }
 
 // heldWriter buffers the contents of a held file.
-type heldWriter struct {
+type quarantinedWriter struct {
 	file core.File
 	b    []byte
 	at   int64
@@ -368,15 +368,15 @@ type heldWriter struct {
 	err  error
 }
 
-func (w *heldWriter) add(b []byte) {
+func (w *quarantinedWriter) add(b []byte) {
 	w.b = append(w.b, b...)
 	w.sum = crc32.Update(w.sum, format.Castagnoli, b)
-	if len(w.b) >= heldWriteBytes {
+	if len(w.b) >= quarantinedWriteBytes {
 		w.write()
 	}
 }
 
-func (w *heldWriter) write() {
+func (w *quarantinedWriter) write() {
 	if w.err == nil {
 		_, w.err = w.file.WriteAt(w.b, w.at)
 	}
@@ -385,9 +385,9 @@ func (w *heldWriter) write() {
 }
 
 // finish writes the remaining data and the trailer, and fsyncs.
-func (w *heldWriter) finish() error {
+func (w *quarantinedWriter) finish() error {
 	sum := w.sum
-	var b [format.HeldEndBytes]byte
+	var b [format.QuarantinedEndBytes]byte
 	binary.BigEndian.PutUint64(b[:], uint64(w.at)+uint64(len(w.b)))
 	binary.BigEndian.PutUint32(b[8:], sum)
 	w.add(b[:])

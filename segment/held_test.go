@@ -17,8 +17,8 @@ import (
 
 // heldRig returns a store that is no longer running. Its partition 17 has been trimmed, is in its
 // second term, and has acked records that exist only in the journal.
-func heldRig(t *testing.T) (r *rig, want []rigBatch) {
-	r = newRig(t, nil)
+func quarantinedFixture(t *testing.T) (r *fixture, want []fixtureBatch) {
+	r = newFixture(t, nil)
 	for _, o := range r.serve(16, 17) {
 		o.append(1, 100)
 		r.settle()
@@ -42,42 +42,42 @@ func heldRig(t *testing.T) (r *rig, want []rigBatch) {
 }
 
 // verifyHeld checks that the offline tools find all the expected data in the directory.
-func (r *rig) verifyHeld(message string) {
+func (r *fixture) verifyQuarantined(message string) {
 	r.t.Helper()
 	r.fs.ClearFaults()
 	var out bytes.Buffer
 	sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false))
-	if err != nil || !strings.Contains(out.String(), format.HeldDir) ||
+	if err != nil || !strings.Contains(out.String(), format.QuarantinedFramesDir) ||
 		!strings.Contains(message, "foreign") && !sum.Healthy() {
 		r.t.Fatalf("verify: %v, %+v\n%s", err, sum, out.String())
 	}
 	out.Reset()
-	if err := inspect.Dump(r.fs, r.held()[0], inspect.NewReport(&out, false)); err != nil ||
+	if err := inspect.Dump(r.fs, r.quarantinedFiles()[0], inspect.NewReport(&out, false)); err != nil ||
 		strings.Contains(out.String(), "damage") {
 		r.t.Fatalf("dump: %v\n%s", err, out.String())
 	}
 }
 
 // hold finishes startup as a shard does, setting aside the frames of unopened partitions.
-func (r *rig) hold() error {
+func (r *fixture) hold() error {
 	known := func(core.PartitionID) bool { return true }
 	return errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known))
 }
 
 // held returns the files that were set aside.
-func (r *rig) held() (names []string) {
-	entries, err := r.fs.List(format.HeldDir)
+func (r *fixture) quarantinedFiles() (names []string) {
+	entries, err := r.fs.List(format.QuarantinedFramesDir)
 	if err != nil {
 		return nil
 	}
 	for _, e := range entries {
-		names = append(names, path.Join(format.HeldDir, e.Name))
+		names = append(names, path.Join(format.QuarantinedFramesDir, e.Name))
 	}
 	return names
 }
 
 // checkHeld opens partition 17 and checks that it has every acked record.
-func (r *rig) checkHeld(want []rigBatch) {
+func (r *fixture) checkQuarantined(want []fixtureBatch) {
 	r.t.Helper()
 	o := r.open(17)
 	if o.log.DurableOffset() != 5 || o.log.StartOffset() != 2 || len(o.log.CorruptRanges()) > 0 {
@@ -96,20 +96,20 @@ func (r *rig) checkHeld(want []rigBatch) {
 // without losing its acked records. The first startup that can open it recovers all of them.
 func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 	long(t)
-	own := rigIdentity(17).dir()
+	own := fixtureIdentity(17).dir()
 	for name, c := range map[string]struct {
-		spoil func(r *rig) (restore func())
+		spoil func(r *fixture) (restore func())
 	}{
-		"its segment cannot be opened": {func(r *rig) func() {
+		"its segment cannot be opened": {func(r *fixture) func() {
 			r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: own + "/*.log", Count: -1})
 			return r.fs.ClearFaults
 		}},
-		"its segment cannot be synced": {func(r *rig) func() {
+		"its segment cannot be synced": {func(r *fixture) func() {
 			r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: own + "/*.log", Count: -1})
 			return r.fs.ClearFaults
 		}},
-		"a foreign file lies in its folder": {func(r *rig) func() {
-			from := path.Join(rigIdentity(16).dir(), format.SegmentName(0, 1)+format.LogExtension)
+		"a foreign file lies in its folder": {func(r *fixture) func() {
+			from := path.Join(fixtureIdentity(16).dir(), format.SegmentName(0, 1)+format.LogExtension)
 			to := path.Join(own, format.SegmentName(0, 9)+format.LogExtension)
 			restore := func() {
 				for _, err := range []error{r.fs.Remove(to), r.fs.SyncDir(own)} {
@@ -132,7 +132,7 @@ func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, want := heldRig(t)
+			r, want := quarantinedFixture(t)
 			r.fs = r.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
 			restore := func() {}
@@ -146,7 +146,7 @@ func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 				if err := r.hold(); err != nil {
 					t.Fatal(err)
 				}
-				if n := len(r.held()); n != 1 {
+				if n := len(r.quarantinedFiles()); n != 1 {
 					t.Fatalf("%d files are set aside", n)
 				}
 				if entries, _ := r.fs.List(datafolder.QuarantineDir); len(entries) > 0 {
@@ -156,15 +156,15 @@ func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 				r.recycleAll(other)
 				r.recycleAll(other)
 				r.stop()
-				r.verifyHeld(name)
+				r.verifyQuarantined(name)
 			}
 			restore()
 			r.start()
 			if r.store.Clean() {
 				t.Error("the stop is called clean, though it knew nothing of a log")
 			}
-			r.checkHeld(want)
-			if n := r.held(); len(n) > 0 {
+			r.checkQuarantined(want)
+			if n := r.quarantinedFiles(); len(n) > 0 {
 				t.Errorf("still set aside: %v", n)
 			}
 			if err := r.hold(); err != nil {
@@ -185,18 +185,18 @@ func TestPartitionThatFailsToOpenLosesNothing(t *testing.T) {
 // Startup fails if it cannot set aside an unopened partition's frames, and a power failure at any
 // step loses nothing.
 func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
-	r, want := heldRig(t)
+	r, want := quarantinedFixture(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
 	for step := 0; ; step++ {
 		c := r.branch(base.Kill(0))
 		c.fs = base.Kill(uint64(step))
-		c.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: rigIdentity(17).dir() + "/*.log",
+		c.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: fixtureIdentity(17).dir() + "/*.log",
 			Count: -1})
 		c.start()
 		if _, err := c.tryOpen(17); !errors.Is(err, syscall.EIO) {
 			t.Fatalf("opened with %v", err)
 		}
-		failing := c.fs.Inject(&mem.Fault{Path: format.HeldDir + "*", Skip: step})
+		failing := c.fs.Inject(&mem.Fault{Path: format.QuarantinedFramesDir + "*", Skip: step})
 		err := c.hold()
 		if failing.Hits() == 0 {
 			if err != nil {
@@ -212,11 +212,11 @@ func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
 		}
 		c.crash(uint64(step), mem.CrashOptions{})
 		c.open(16)
-		c.checkHeld(want)
+		c.checkQuarantined(want)
 		if err := c.hold(); err != nil {
 			t.Fatal(err)
 		}
-		if n := c.held(); len(n) > 0 {
+		if n := c.quarantinedFiles(); len(n) > 0 {
 			t.Fatalf("step %d left %v", step, n)
 		}
 	}
@@ -226,9 +226,9 @@ func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
 // file, the other partitions are served, and the file is kept.
 func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 	long(t)
-	r, want := heldRig(t)
+	r, want := quarantinedFixture(t)
 	r.fs = r.fs.Kill(1)
-	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: rigIdentity(17).dir() + "/*.log", Count: -1})
+	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: fixtureIdentity(17).dir() + "/*.log", Count: -1})
 	r.start()
 	if _, err := r.tryOpen(17); err == nil {
 		t.Fatal("it could be opened")
@@ -236,7 +236,7 @@ func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 	if err := r.hold(); err != nil {
 		t.Fatal(err)
 	}
-	name := r.held()[0]
+	name := r.quarantinedFiles()[0]
 	whole := r.readAll(name)
 	r.fs.ClearFaults()
 	for at := 0; at < len(whole); at += 1 + len(whole)/50 {
@@ -245,7 +245,7 @@ func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 		corrupted[at] ^= 4
 		c.patch(name, 0, corrupted)
 		c.start()
-		if _, err := c.tryOpen(17); !errors.Is(err, format.ErrHeld) ||
+		if _, err := c.tryOpen(17); !errors.Is(err, format.ErrQuarantinedFile) ||
 			!strings.Contains(err.Error(), name) {
 			t.Fatalf("byte %d hurt: %v", at, err)
 		}
@@ -255,15 +255,15 @@ func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 		}
 		c.patch(name, 0, whole)
 		c.start()
-		c.checkHeld(want)
+		c.checkQuarantined(want)
 	}
 }
 
 // A partition's held files are deleted with its topic.
 func TestQuarantinedFilesOfDeletedPartitionsAreRemoved(t *testing.T) {
-	r, _ := heldRig(t)
+	r, _ := quarantinedFixture(t)
 	r.fs = r.fs.Kill(1)
-	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: rigIdentity(17).dir() + "/*.log", Count: -1})
+	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: fixtureIdentity(17).dir() + "/*.log", Count: -1})
 	r.start()
 	if _, err := r.tryOpen(17); err == nil {
 		t.Fatal("it could be opened")
@@ -275,25 +275,25 @@ func TestQuarantinedFilesOfDeletedPartitionsAreRemoved(t *testing.T) {
 	r.kill(2)
 	r.open(16)
 	if err := r.store.HoldFailedLogs(func(id core.PartitionID) bool { return id != 17 }); err != nil ||
-		len(r.held()) != 1 {
-		t.Fatalf("of a partition that the metadata does not know %v is left, %v", r.held(), err)
+		len(r.quarantinedFiles()) != 1 {
+		t.Fatalf("of a partition that the metadata does not know %v is left, %v", r.quarantinedFiles(), err)
 	}
-	if err := r.hold(); err != nil || len(r.held()) != 0 {
-		t.Fatalf("of a deleted partition %v is left, %v", r.held(), err)
+	if err := r.hold(); err != nil || len(r.quarantinedFiles()) != 0 {
+		t.Fatalf("of a deleted partition %v is left, %v", r.quarantinedFiles(), err)
 	}
 }
 
 // A transient disk error does not keep a partition from opening.
 func TestOpenIsRetriedWhenTheDiskFails(t *testing.T) {
-	r, want := heldRig(t)
+	r, want := quarantinedFixture(t)
 	base := r.fs.Crash(1, mem.CrashOptions{})
 	for _, kind := range []core.DiskOpKind{core.DiskOpen, core.DiskRead, core.DiskSync,
 		core.DiskSyncDir, core.DiskWrite} {
 		for skip := range 6 {
 			c := r.branch(base.Kill(0))
-			c.fs.Inject(&mem.Fault{Kind: kind, Path: rigIdentity(17).dir() + "*", Skip: skip,
+			c.fs.Inject(&mem.Fault{Kind: kind, Path: fixtureIdentity(17).dir() + "*", Skip: skip,
 				Count: openTriesMax - 1})
-			c.checkHeld(want)
+			c.checkQuarantined(want)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func TestOpenIsRetriedWhenTheDiskFails(t *testing.T) {
 // it is not truncated.
 func TestUnreadableTailIsNotTruncated(t *testing.T) {
 	long(t)
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()

@@ -9,13 +9,13 @@ import (
 // A topic with 10,000 partitions is deleted while the workers are busy. Each directory is removed,
 // and the removal reported, once a worker is free.
 func TestJobsWaitForWorkers(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve()
 	const logs = 10_000
 	done := 0
 	r.workers.full = true
 	for id := range core.PartitionID(logs) {
-		l := r.store.CreateLog(rigIdentity(id+1), r.options.log, &rigOwner{rig: r, id: id + 1})
+		l := r.store.CreateLog(fixtureIdentity(id+1), r.options.log, &storeFixtureOwner{fixture: r, id: id + 1})
 		r.store.DropLog(l, func() { done++ })
 	}
 	r.workers.full = false

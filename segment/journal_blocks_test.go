@@ -42,7 +42,7 @@ func (m *movingFS) Rename(path, pathNew string) error {
 // Startup replaces a copy-on-write journal file with one that is overwritten in place, without
 // losing data.
 func TestJournalGetsItsOwnBlocks(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for range 20 {
 		o.append(3, 100)
@@ -68,7 +68,7 @@ func TestJournalGetsItsOwnBlocks(t *testing.T) {
 
 func TestFileSystemThatRelocatesBlocksIsReported(t *testing.T) {
 	var said bytes.Buffer
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.files = func(files core.FS) core.FS {
 			return &movingFS{FS: files, stays: map[string]bool{}, always: true}
 		}

@@ -10,7 +10,7 @@ import (
 // A journal file that has lost both its header and its first group is not mistaken for a new file:
 // its later groups are still found.
 func TestJournalHeaderAndFirstGroupLost(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for range 20 {
 		o.append(2, 300)
@@ -33,7 +33,7 @@ func TestJournalHeaderAndFirstGroupLost(t *testing.T) {
 
 // A free journal file holds no live data, so it is restored to full size whatever its length.
 func TestFreeJournalFileOfOddLength(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)
 	r.settle()
 	name := r.store.journal.free[len(r.store.journal.free)-1].path

@@ -9,7 +9,7 @@ import (
 // Two groups were in flight when power was lost: the first is gone, and only the second's header is
 // intact. Recovery truncates both, and later recoveries do not report the remains as corruption.
 func TestTruncatedJournalWriteIsNotReportedAsCorruptLater(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityBatch })
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()

@@ -8,8 +8,8 @@ import (
 )
 
 // batchRig returns a store whose logs are fsynced only when the test requests it.
-func batchRig(t *testing.T, ids ...core.PartitionID) (*rig, []*rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func batchFixture(t *testing.T, ids ...core.PartitionID) (*fixture, []*storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
 	})
 	owners := r.serve(ids...)
@@ -20,16 +20,16 @@ func batchRig(t *testing.T, ids ...core.PartitionID) (*rig, []*rigOwner) {
 	return r, owners
 }
 
-func (o *rigOwner) appendAt(level core.Durability, count, size int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) appendAt(level core.Durability, count, size int) {
+	o.fixture.t.Helper()
 	if err := o.tryAppend(count, size, level); err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 }
 
 // A group that needs a sync waits for those before it: its sync must cover them.
 func TestSyncGroupsWaitForUnsyncedOnes(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	o, j := owners[0], r.store.journal
 	slow := r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "*.jnl", Action: mem.FaultDelay,
 		Delay: 20})
@@ -55,7 +55,7 @@ func TestSyncGroupsWaitForUnsyncedOnes(t *testing.T) {
 // it needs no fsync itself. If it were written, it could be recorded as synced although that fsync
 // did not cover it.
 func TestNoWriteIsIssuedDuringAnFsync(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	o, j := owners[0], r.store.journal
 	slow := r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay,
 		Delay: 20})
@@ -78,7 +78,7 @@ func TestNoWriteIsIssuedDuringAnFsync(t *testing.T) {
 // The next group is issued before the current group's acks are sent, so that the disk does not sit
 // idle. It follows the current group in the journal and records it as synced.
 func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	o, j := owners[0], r.store.journal
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 5})
 	o.appendAt(core.DurabilitySync, 1, 10)
@@ -104,7 +104,7 @@ func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
 // The journal rotates only after the current file is synced. Otherwise, a group in the new file
 // could be acked as durable while a power failure could still lose its predecessors.
 func TestJournalRollSyncsTheFileBefore(t *testing.T) {
-	r, owners := batchRig(t, 16, 17)
+	r, owners := batchFixture(t, 16, 17)
 	plain, acked := owners[0], owners[1]
 	j := r.store.journal
 	for rolls := 0; rolls < 3; {
@@ -139,7 +139,7 @@ func TestJournalRollSyncsTheFileBefore(t *testing.T) {
 // later one does not count until the earlier one completes: a batch reported as written must
 // survive kill -9.
 func TestJournalGroupsCountInOrder(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityBatch })
 	owners := r.serve(16, 17)
 	for _, o := range owners {
 		o.append(1, 10)

@@ -13,10 +13,10 @@ import (
 // overwritten, and the next startup recovers every acked record.
 func TestStartupRejectsAnUnreadableJournal(t *testing.T) {
 	long(t)
-	refused := 0
+	rejected := 0
 	for n := range 36 {
 		skip, count := n%3, 2+n/3
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		for i := range 6 {
 			o.append(1+i%3, 300)
@@ -34,7 +34,7 @@ func TestStartupRejectsAnUnreadableJournal(t *testing.T) {
 			o, err = r.tryOpen(16)
 		}
 		if err != nil {
-			refused++
+			rejected++
 			r.fs = r.fs.Kill(1)
 			r.start()
 			o = r.open(16)
@@ -49,7 +49,7 @@ func TestStartupRejectsAnUnreadableJournal(t *testing.T) {
 		}
 		o.check(0)
 	}
-	if refused == 0 {
+	if rejected == 0 {
 		t.Fatal("no read that failed was noticed")
 	}
 }

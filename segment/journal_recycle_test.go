@@ -11,7 +11,7 @@ import (
 // last of those entries is slow to reach the disk. While it is in flight, the recycler must not
 // collect the entries again, because their source is gone once the file is recycled.
 func TestRecyclingWithASlowDisk(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.driver.LatencyMin, o.driver.LatencyMax = 1, 6 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.driver.LatencyMin, o.driver.LatencyMax = 1, 6 })
 	owners := r.serve(1, 2, 3)
 	for i := 0; r.store.Stats().JournalRecycles < 4; i++ {
 		if i > 20_000 {
@@ -28,7 +28,7 @@ func TestRecyclingWithASlowDisk(t *testing.T) {
 // they are already being written to their segment. The old journal file must not be freed until the
 // segment has those frames.
 func TestRecyclingWaitsForSegmentWritesInFlight(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 20,
 		Count: -1})
 	owners := r.serve(1, 2)

@@ -11,7 +11,7 @@ import (
 // shrink back afterward, or each change would find more live data and grow them further.
 func TestJournalShrinksBackToItsSize(t *testing.T) {
 	long(t)
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)
 	size := r.store.dataDir.JournalFiles
 	o := r.owners[16]

@@ -15,7 +15,7 @@ import (
 func TestDiscardedJournalWritesAreNotCorruption(t *testing.T) {
 	beyond := 0
 	for seed := range uint64(40) {
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18}
 		})
 		o := r.serve(16)[0]
@@ -62,7 +62,7 @@ func TestDiscardedJournalWritesAreNotCorruption(t *testing.T) {
 }
 
 // journalGroupsOf are the groups of the store's first journal file, as a replay sees them.
-func journalGroupsOf(t *testing.T, r *rig) []replay.Group {
+func journalGroupsOf(t *testing.T, r *fixture) []replay.Group {
 	t.Helper()
 	f, err := replay.ReadFile(r.dataDir.Journal(0), r.dataDir.Journal(0).Listed[0])
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 // A batch larger than the largest size class behaves like any other: it is acked when durable, is
 // readable from memory and disk, survives a power failure, and keeps its order among small batches.
 func TestLargestBatch(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for _, size := range []int{100, 3 << 20, 100, core.BatchBytesMax - 200, 100} {
 		o.append(1, size)
@@ -26,8 +26,8 @@ func TestLargestBatch(t *testing.T) {
 	o.history = history
 	o.check(0)
 	o.check(3)
-	if damaged := o.log.CorruptRanges(); len(damaged) > 0 {
-		t.Fatalf("damaged %+v", damaged)
+	if corrupt := o.log.CorruptRanges(); len(corrupt) > 0 {
+		t.Fatalf("damaged %+v", corrupt)
 	}
 }
 
@@ -45,7 +45,7 @@ func (s *sizedSlabs) Get(n int) *core.Slab {
 // A disk read allocates memory for the actual frame size, not for the maximum.
 func TestReadAllocatesOnlyTheFrameSize(t *testing.T) {
 	slabs := &sizedSlabs{}
-	r := newRig(t, func(o *rigOptions) { o.slabs = slabs })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.slabs = slabs })
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	o.append(1, 5<<20)

@@ -17,13 +17,13 @@ func TestShardChangeKeepsCorruption(t *testing.T) {
 	// Corrupt a frame's payload and its header, by too many bits for the checksum to repair.
 	for _, at := range []int64{format.FrameHeaderBytes + 200, 40} {
 		for _, starts := range [][]int{{2, 1, 2}, {1, 2, 2, 1}} {
-			t.Run(fmt.Sprint(at, starts), func(t *testing.T) { moveDamage(t, at, starts) })
+			t.Run(fmt.Sprint(at, starts), func(t *testing.T) { moveCorruption(t, at, starts) })
 		}
 	}
 }
 
-func moveDamage(t *testing.T, at int64, starts []int) {
-	r := newRig(t, nil)
+func moveCorruption(t *testing.T, at int64, starts []int) {
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for range 20 {
 		o.append(2, 300)
@@ -57,9 +57,9 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 			t.Fatalf("start %d with %d shards: the log ends at %d, %d was acknowledged", i, shards,
 				got, end)
 		}
-		damage := o.log.CorruptRanges()
-		if len(damage) != 1 || damage[0].Start != corrupted.Base || damage[0].Next != corrupted.Next() {
-			t.Fatalf("start %d with %d shards: damage %v, hurt is [%d, %d)", i, shards, damage,
+		corruption := o.log.CorruptRanges()
+		if len(corruption) != 1 || corruption[0].Start != corrupted.Base || corruption[0].Next != corrupted.Next() {
+			t.Fatalf("start %d with %d shards: damage %v, hurt is [%d, %d)", i, shards, corruption,
 				corrupted.Base, corrupted.Next())
 		}
 		o.history = history

@@ -12,9 +12,9 @@ import (
 // A transient read error during a shard count change must not cause a partial copy of the journal,
 // because the old journal is deleted afterward.
 func TestShardChangeKeepsUnreadableData(t *testing.T) {
-	refused := 0
+	rejected := 0
 	for skip := range 24 {
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		for i := range 12 {
 			o.append(1+i%3, 300)
@@ -32,14 +32,14 @@ func TestShardChangeKeepsUnreadableData(t *testing.T) {
 			if !errors.Is(err, format.ErrUnreadable) && fault.Hits() == 0 {
 				t.Fatalf("read %d: %v", skip, err)
 			}
-			refused++
+			rejected++
 			r.fs = r.fs.Kill(1)
 			r.start()
 		}
 		o, err := r.tryOpen(16)
 		if err != nil {
 			// The fault hit this read. The error is reported and nothing was modified.
-			refused++
+			rejected++
 			r.fs = r.fs.Kill(1)
 			r.start()
 			o = r.open(16)
@@ -53,7 +53,7 @@ func TestShardChangeKeepsUnreadableData(t *testing.T) {
 		}
 		o.check(0)
 	}
-	if refused == 0 {
+	if rejected == 0 {
 		t.Fatal("no read that failed was noticed")
 	}
 }

@@ -3,7 +3,7 @@ package segment
 import "testing"
 
 func TestLookupFindsARecordThatReachesItsSegmentDuringTheSearch(t *testing.T) {
-	r, o := stateRig(t)
+	r, o := stateFixture(t)
 	startWrite := func() {
 		o.log.writing.flushIndex = o.log.index
 		r.store.logs.kick(o.log)

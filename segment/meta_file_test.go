@@ -16,7 +16,7 @@ import (
 // to match. The two therefore never diverge, and the copy can replace a primary that is corrupted
 // later.
 func TestMetaFileCopyIsNeverStale(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
 	before := r.readAll(format.LayoutPath)
@@ -36,12 +36,12 @@ func TestMetaFileCopyIsNeverStale(t *testing.T) {
 		t.Error("the start did not make the copy the same as the file")
 	}
 	fs := r.fs.Kill(0)
-	(&rig{t: t, fs: fs}).patch(format.LayoutPath, 100, []byte("damage"))
-	folder, err := datafolder.Open(fs.Kill(0), r.options.dataDir)
+	(&fixture{t: t, fs: fs}).patch(format.LayoutPath, 100, []byte("damage"))
+	dir, err := datafolder.Open(fs.Kill(0), r.options.dataDir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := len(folder.Journal(0).Listed),
+	if got, want := len(dir.Journal(0).Listed),
 		int(r.options.dataDir.JournalBytes/r.options.dataDir.JournalFileBytes)+1; got != want {
 		t.Errorf("%d journal files are listed from the copy, want %d", got, want)
 	}
@@ -58,7 +58,7 @@ func TestMetaFileCopyIsNeverStale(t *testing.T) {
 // If both the file and its copy are corrupt, startup fails and names the file. A directory without
 // a readable journal list must not be treated as new.
 func TestStartupFailsWithoutAnIntactMetaFile(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
 	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
@@ -76,10 +76,10 @@ func TestStartupFailsWithoutAnIntactMetaFile(t *testing.T) {
 // On a full disk, startup logs a missing or corrupt copy and continues; the next startup with free
 // space rewrites it. An intact copy that differs from the primary must be removed first.
 func TestMetaFileCopyNeedsNoFreeSpace(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
-	full := func() *rig {
+	full := func() *fixture {
 		c := *r
 		c.ops, c.fs = nil, r.fs.Kill(0)
 		return &c

@@ -15,9 +15,9 @@ import (
 // FuzzMetaFile replaces the identity or layout file with an arbitrary body that has a valid
 // checksum, and opens the directory.
 func FuzzMetaFile(f *testing.F) {
-	made := func(t rigT) (*mem.FS, *datafolder.Dir) {
+	made := func(t fixtureT) (*mem.FS, *datafolder.Dir) {
 		files := mem.New()
-		d, err := datafolder.Open(files, smallFolder(1))
+		d, err := datafolder.Open(files, smallDir(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,19 +42,19 @@ func FuzzMetaFile(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, shards := range []int{1, 2} {
-			folder, err := datafolder.Open(files, smallFolder(shards))
+			dir, err := datafolder.Open(files, smallDir(shards))
 			if err != nil {
 				continue
 			}
-			if folder.Shards() != shards {
-				t.Fatalf("%d shards were asked for, there are %d", shards, folder.Shards())
+			if dir.Shards() != shards {
+				t.Fatalf("%d shards were asked for, there are %d", shards, dir.Shards())
 			}
-			o := rigOptions{slabs: core.HeapSlabs{}}
+			o := storeFixtureOptions{slabs: core.HeapSlabs{}}
 			for shard := range shards {
-				if s, err := OpenStore(folder, core.ShardID(shard),
-					Ports{Replicas: rigReplicas{}, Disk: files.Driver(mem.DriverOptions{}),
+				if s, err := OpenStore(dir, core.ShardID(shard),
+					Ports{Replicas: fixtureReplicas{}, Disk: files.Driver(mem.DriverOptions{}),
 						FS:    files,
-						Clock: &rigClock{wall: 1, mono: 1}, Workers: &rigWorkers{},
+						Clock: &fixtureClock{wall: 1, mono: 1}, Workers: &fixtureWorkers{},
 						Slabs: o.slabs}, Options{}); err == nil {
 					s.Start()
 				}

@@ -18,7 +18,7 @@ func TestModelFaults(t *testing.T) {
 func runFaultModel(t *rapid.T) {
 	level := rapid.SampledFrom([]core.Durability{core.DurabilitySync, core.DurabilityBatch}).Draw(t,
 		"level")
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: level, SegmentBytes: 256 << 10, FlushNanos: 50e6,
 			FlushBytes: 128 << 10}
 		o.store.CacheBytes = 512 << 10
@@ -30,7 +30,7 @@ func runFaultModel(t *rapid.T) {
 	})
 	ids := []core.PartitionID{16, 17}
 	r.serve(ids...)
-	acked := map[core.PartitionID][]rigBatch{}
+	acked := map[core.PartitionID][]fixtureBatch{}
 	note := func() {
 		for _, id := range ids {
 			o := r.owners[id]
@@ -100,7 +100,7 @@ func runFaultModel(t *rapid.T) {
 		default:
 			r.fs.ClearFaults()
 			note()
-			before := map[core.PartitionID][]rigBatch{}
+			before := map[core.PartitionID][]fixtureBatch{}
 			for _, id := range ids {
 				before[id] = r.owners[id].history
 			}
@@ -114,7 +114,7 @@ func runFaultModel(t *rapid.T) {
 					t.Fatalf("partition %d: the state stands for %d batches, there were %d", id,
 						skipped, len(before[id]))
 				}
-				o.history = append(append([]rigBatch(nil), before[id][:skipped]...), o.history...)
+				o.history = append(append([]fixtureBatch(nil), before[id][:skipped]...), o.history...)
 				if n := len(o.history); n > 0 && (o.history[n-1].next != o.log.EndOffset() ||
 					o.history[n-1].sum != o.sum) {
 					t.Fatalf("partition %d ends at %d, its batches at %d", id, o.log.EndOffset(),

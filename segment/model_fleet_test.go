@@ -15,11 +15,11 @@ import (
 
 // fleet is a node's shards on one disk, along with each partition's expected contents.
 type fleet struct {
-	t          rigT
+	t          fixtureT
 	fs         *mem.FS
-	clock      *rigClock
-	options    rigOptions
-	rigs       []*rig
+	clock      *fixtureClock
+	options    storeFixtureOptions
+	fixtures   []*fixture
 	partitions []*modelled // live ones, ascending
 	deleted    map[core.PartitionID]bool
 	nextID     core.PartitionID
@@ -30,8 +30,8 @@ type fleet struct {
 type modelled struct {
 	id      core.PartitionID
 	options LogOptions
-	owner   *rigOwner
-	keep    []rigBatch // acked as durable: must survive until the partition is deleted
+	owner   *storeFixtureOwner
+	keep    []fixtureBatch // acked as durable: must survive until the partition is deleted
 	written core.Offset
 	epoch   int32       // of the newest batch acked or visible at any durability
 	start   core.Offset // acked log start offset
@@ -39,38 +39,40 @@ type modelled struct {
 	retains bool        // retention may also advance the log start
 }
 
-func (f *fleet) rigOf(id core.PartitionID) *rig { return f.rigs[core.ShardOf(id, len(f.rigs))] }
+func (f *fleet) fixtureOf(id core.PartitionID) *fixture {
+	return f.fixtures[core.ShardOf(id, len(f.fixtures))]
+}
 
 // start opens the data directory with the given number of shards, then opens every partition.
 func (f *fleet) start(shards int) {
 	f.t.Helper()
 	f.options.dataDir.Shards = shards
 	f.lost = false
-	folder, err := datafolder.Open(f.fs, f.options.dataDir)
+	dir, err := datafolder.Open(f.fs, f.options.dataDir)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.rigs = nil
+	f.fixtures = nil
 	for shard := range shards {
 		o := f.options
 		o.driver.Seed += uint64(shard)
-		r := &rig{t: f.t, fs: f.fs, options: o, clock: f.clock, dataDir: folder,
-			driver: f.fs.Driver(o.driver), owners: map[core.PartitionID]*rigOwner{}}
-		r.store, err = OpenStore(folder, core.ShardID(shard),
-			Ports{Replicas: rigReplicas{}, Disk: r.driver, FS: f.fs, Clock: f.clock,
+		r := &fixture{t: f.t, fs: f.fs, options: o, clock: f.clock, dataDir: dir,
+			driver: f.fs.Driver(o.driver), owners: map[core.PartitionID]*storeFixtureOwner{}}
+		r.store, err = OpenStore(dir, core.ShardID(shard),
+			Ports{Replicas: fixtureReplicas{}, Disk: r.driver, FS: f.fs, Clock: f.clock,
 				Workers: &r.workers, Slabs: o.slabs},
 			o.store)
 		if err != nil {
 			f.t.Fatal(err)
 		}
-		f.rigs = append(f.rigs, r)
+		f.fixtures = append(f.fixtures, r)
 	}
 }
 
 // serve completes startup.
 func (f *fleet) serve() {
 	f.t.Helper()
-	for _, r := range f.rigs {
+	for _, r := range f.fixtures {
 		known := func(id core.PartitionID) bool { return f.deleted[id] }
 		if err := errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known)); err != nil {
 			f.t.Fatal(err)
@@ -85,9 +87,9 @@ func (f *fleet) serve() {
 func (f *fleet) create(o LogOptions) *modelled {
 	p := &modelled{id: f.nextID, options: o, retains: o.RetentionBytes > 0}
 	f.nextID++
-	r := f.rigOf(p.id)
-	p.owner = &rigOwner{rig: r, id: p.id}
-	p.owner.log = r.store.CreateLog(rigIdentity(p.id), o, p.owner)
+	r := f.fixtureOf(p.id)
+	p.owner = &storeFixtureOwner{fixture: r, id: p.id}
+	p.owner.log = r.store.CreateLog(fixtureIdentity(p.id), o, p.owner)
 	r.owners[p.id] = p.owner
 	f.partitions = append(f.partitions, p)
 	return p
@@ -97,14 +99,14 @@ func (f *fleet) create(o LogOptions) *modelled {
 func (f *fleet) delete(p *modelled) {
 	f.deleted[p.id] = true
 	f.partitions = slices.DeleteFunc(f.partitions, func(q *modelled) bool { return q == p })
-	f.rigOf(p.id).store.DropLog(p.owner.log, nil)
+	f.fixtureOf(p.id).store.DropLog(p.owner.log, nil)
 }
 
 // upload appends a manifest that covers a partition's durable batches.
 func (f *fleet) upload(p *modelled) {
 	l := p.owner.log
 	m := &object.Manifest{Offloads: true, Next: l.DurableOffset()}
-	if f.rigOf(p.id).store.AppendControl(l, format.FrameManifest, m.Append(nil), core.DurabilitySync, true) == nil {
+	if f.fixtureOf(p.id).store.AppendControl(l, format.FrameManifest, m.Append(nil), core.DurabilitySync, true) == nil {
 		p.owner.manifest = m
 	}
 }
@@ -121,7 +123,7 @@ func (f *fleet) checkOffloaded(p *modelled) {
 // turn runs one turn of every shard, recording acks before and after.
 func (f *fleet) turn() {
 	f.t.Helper()
-	for _, r := range f.rigs {
+	for _, r := range f.fixtures {
 		r.turn()
 		f.lost = f.lost || r.store.Err() != nil
 	}
@@ -133,13 +135,13 @@ func (f *fleet) turns(most int) {
 	f.t.Helper()
 	for range most {
 		f.turn()
-		if !slices.ContainsFunc(f.rigs, (*rig).busy) {
+		if !slices.ContainsFunc(f.fixtures, (*fixture).busy) {
 			return
 		}
 	}
 }
 
-func (r *rig) busy() bool {
+func (r *fixture) busy() bool {
 	s := r.store
 	return r.driver.Pending() > 0 || len(r.workers.jobs) > 0 || len(s.logs.placing) > 0 ||
 		len(s.logs.kicked) > 0
@@ -147,7 +149,7 @@ func (r *rig) busy() bool {
 
 func (f *fleet) tick(nanos int64) {
 	f.clock.advance(nanos)
-	for _, r := range f.rigs {
+	for _, r := range f.fixtures {
 		r.store.Tick(f.clock.mono)
 	}
 }
@@ -214,7 +216,7 @@ func (f *fleet) restart(kind crashKind, seed uint64, shards int) {
 		f.fs = f.fs.Kill(seed)
 	}
 	for id := range f.deleted {
-		if err := f.fs.RemoveAll(rigIdentity(id).dir()); err != nil {
+		if err := f.fs.RemoveAll(fixtureIdentity(id).dir()); err != nil {
 			f.t.Fatal(err)
 		}
 	}
@@ -227,13 +229,13 @@ func (f *fleet) restart(kind crashKind, seed uint64, shards int) {
 
 func (f *fleet) stop() {
 	f.t.Helper()
-	for _, r := range f.rigs {
+	for _, r := range f.fixtures {
 		r.store.Stop()
 	}
 	for range 5000 {
 		f.turn()
 		f.tick(1e6)
-		if f.lost || !slices.ContainsFunc(f.rigs, func(r *rig) bool { return !r.store.Stopped() }) {
+		if f.lost || !slices.ContainsFunc(f.fixtures, func(r *fixture) bool { return !r.store.Stopped() }) {
 			f.turns(100)
 			return
 		}
@@ -243,9 +245,9 @@ func (f *fleet) stop() {
 
 func (f *fleet) reopen(p *modelled, kind crashKind) {
 	f.t.Helper()
-	before, r := p.owner.history, f.rigOf(p.id)
-	o := &rigOwner{rig: r, id: p.id}
-	l, err := r.store.OpenLog(rigIdentity(p.id), p.options, o)
+	before, r := p.owner.history, f.fixtureOf(p.id)
+	o := &storeFixtureOwner{fixture: r, id: p.id}
+	l, err := r.store.OpenLog(fixtureIdentity(p.id), p.options, o)
 	if err != nil {
 		f.t.Fatal(err)
 	}

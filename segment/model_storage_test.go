@@ -55,9 +55,9 @@ func drawLogOptions(t *rapid.T) LogOptions {
 }
 
 func runStorageModel(t *rapid.T) {
-	f := &fleet{t: t, fs: mem.New(), clock: &rigClock{wall: 1_700_000_000e9, mono: 1e9}, nextID: 16,
+	f := &fleet{t: t, fs: mem.New(), clock: &fixtureClock{wall: 1_700_000_000e9, mono: 1e9}, nextID: 16,
 		deleted: map[core.PartitionID]bool{}}
-	f.options = rigOptions{dataDir: smallFolder(1), slabs: core.HeapSlabs{}}
+	f.options = storeFixtureOptions{dataDir: smallDir(1), slabs: core.HeapSlabs{}}
 	f.options.store = Options{
 		CacheBytes: 512 << 10, StateBytes: 100 << 10, IdleNanos: 3e9, OpenFiles: 3, FreeBytesLow: 1,
 		FreeBytesHigh: 2, RetainNanos: 1, CompactNanos: 1,
@@ -76,7 +76,7 @@ func runStorageModel(t *rapid.T) {
 			storageModelStats.journalFailures++
 			f.fs.ClearFaults()
 			f.restart(crashKind(rapid.IntRange(0, 1).Draw(t, "end")),
-				rapid.Uint64().Draw(t, "crash"), len(f.rigs))
+				rapid.Uint64().Draw(t, "crash"), len(f.fixtures))
 		}
 		if len(f.partitions) == 0 {
 			f.create(drawLogOptions(t))
@@ -85,18 +85,18 @@ func runStorageModel(t *rapid.T) {
 		f.step(t, p, faults)
 	}
 	f.recoverFromFaults(t)
-	f.restart(endStop, 0, len(f.rigs))
+	f.restart(endStop, 0, len(f.fixtures))
 	f.turns(1000)
 	for _, p := range f.partitions {
 		f.check(p, 256<<10)
 	}
-	f.rigs[0].verify()
+	f.fixtures[0].verify()
 	f.addStats()
 }
 
 // addStats must be called before the stores are discarded.
 func (f *fleet) addStats() {
-	for _, r := range f.rigs {
+	for _, r := range f.fixtures {
 		a, b := &storageModelStats, &r.store.stats
 		a.recycles += b.JournalRecycles
 		a.rolls += b.Rolls
@@ -111,7 +111,7 @@ func (f *fleet) addStats() {
 }
 
 func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
-	o, store := p.owner, f.rigOf(p.id).store
+	o, store := p.owner, f.fixtureOf(p.id).store
 	switch action := rapid.SampledFrom(storageModelDeck).Draw(t, "action"); {
 	case action == "small":
 		for range rapid.SampledFrom([]int{1, 20, 60}).Draw(t, "batches") {
@@ -177,7 +177,7 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 			f.fs.ClearFaults() // startup fails under faults; other tests cover that
 			f.fs.SetCapacity(1 << 50)
 		}
-		shards := len(f.rigs)
+		shards := len(f.fixtures)
 		if rapid.IntRange(0, 2).Draw(t, "change") == 2 {
 			shards = rapid.IntRange(1, 3).Draw(t, "shards")
 			storageModelStats.shardChanges++
@@ -241,7 +241,7 @@ func (f *fleet) recoverFromFaults(t *rapid.T) {
 	f.fs.SetCapacity(1 << 50)
 	if f.lost {
 		storageModelStats.journalFailures++
-		f.restart(endKill, rapid.Uint64().Draw(t, "crash"), len(f.rigs))
+		f.restart(endKill, rapid.Uint64().Draw(t, "crash"), len(f.fixtures))
 	}
 	for _, p := range f.partitions {
 		for tries := 0; ; tries++ {

@@ -12,7 +12,7 @@ import (
 // model is what a partition must hold: every batch that was appended and neither
 // rolled back nor lost in a crash, in order.
 type model struct {
-	batches []rigBatch
+	batches []fixtureBatch
 	start   core.Offset // the log start that was acked
 	asked   core.Offset // highest log start requested
 	durable core.Offset // end of the records acked as durable
@@ -37,7 +37,7 @@ func runModel(t *rapid.T) {
 	level := rapid.SampledFrom(levels).Draw(t, "level")
 	reorder := rapid.Bool().Draw(t, "reorder")
 	seed := rapid.Uint64().Draw(t, "seed")
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: level, SegmentBytes: 256 << 10, FlushNanos: 50e6,
 			FlushBytes: 128 << 10}
 		o.store.CacheBytes = 512 << 10
@@ -96,7 +96,7 @@ func runModel(t *rapid.T) {
 					m.epoch)
 			}
 			m.durable = o.log.DurableOffset()
-			o.history = append([]rigBatch(nil), m.batches...)
+			o.history = append([]fixtureBatch(nil), m.batches...)
 			o.batches = len(m.batches)
 		}
 		r.store.Start()
@@ -142,7 +142,7 @@ func runModel(t *rapid.T) {
 		default:
 			note()
 			for _, id := range ids {
-				models[id].batches = append([]rigBatch(nil), r.owners[id].history...)
+				models[id].batches = append([]fixtureBatch(nil), r.owners[id].history...)
 				if l := r.owners[id].log; !l.openNeeded && l.opening == 0 {
 					// A term counts only once its first entry is durable. Before that, nothing in
 					// it is acked or visible.

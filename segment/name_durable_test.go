@@ -12,7 +12,7 @@ import (
 // directory entry is durable. A later startup finds that segment and treats its frames as durable.
 // From then on, the segment must survive a power failure.
 func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability = core.DurabilityBatch
 		o.store.FlushBytes = 16 << 10
 	})
@@ -31,7 +31,7 @@ func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
 	lost := o.log.segments[0].path
 	r.fs = r.fs.Kill(1)
 	r.patch(lost, format.FileHeaderBytes+core.DiskAlignment, make([]byte, 2*core.DiskAlignment))
-	failed := r.fs.Inject(&mem.Fault{Kind: core.DiskSyncDir, Path: rigIdentity(16).dir()})
+	failed := r.fs.Inject(&mem.Fault{Kind: core.DiskSyncDir, Path: fixtureIdentity(16).dir()})
 	r.start()
 	o = r.open(16)
 	r.open(17)

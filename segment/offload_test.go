@@ -52,8 +52,8 @@ func TestReplicaKeepsRecordsThatAreMissingFromTheBucket(t *testing.T) {
 }
 
 func TestManifestThatDoesNotOffloadKeepsAllSegments(t *testing.T) {
-	r := newTieredLeader(t, 8, func(o *rigOptions) { tiered(0, 0)(o); o.log.Compact = true })
-	r.store.HoldCompaction(r.log)
+	r := newTieredLeader(t, 8, func(o *storeFixtureOptions) { tiered(0, 0)(o); o.log.Compact = true })
+	r.store.PauseCompaction(r.log)
 	r.upload(8)
 	r.idle()
 	r.wantStarts("after the upload", 0, 0)
@@ -107,7 +107,7 @@ func TestLocalRetentionByAgeEmptiesAnIdleLog(t *testing.T) {
 }
 
 func TestUnfinishedJobsDoNotHoldLocalSegments(t *testing.T) {
-	r := newTieredLeader(t, 8, func(o *rigOptions) { tiered(10e9, -1)(o); o.log.RetentionNanos = 100e9 })
+	r := newTieredLeader(t, 8, func(o *storeFixtureOptions) { tiered(10e9, -1)(o); o.log.RetentionNanos = 100e9 })
 	r.hold = new(core.Offset(2))
 	r.upload(8)
 	for range 3 {
@@ -261,7 +261,7 @@ func TestCorruptSegmentIsOffloadedEarly(t *testing.T) {
 }
 
 func TestFillingDiskOffloadsJustEnough(t *testing.T) {
-	r := newTieredLeader(t, 14, func(o *rigOptions) {
+	r := newTieredLeader(t, 14, func(o *storeFixtureOptions) {
 		tiered(-1, -1)(o)
 		o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 128<<10
 	})
@@ -284,7 +284,7 @@ func TestCopyStartsAtTheRemoteEnd(t *testing.T) {
 	leader.idle()
 	leader.wantStarts("on the leader", 0, 3)
 	r := newReplica(t, tiered(-1, -1))
-	r.mustCopy(leader.rigReplica)
+	r.mustCopy(leader.fixtureReplica)
 	r.wantStarts("after a copy", 0, 10)
 	r.powerCut()
 	r.wantStarts("after a power failure", 0, 10)
@@ -295,7 +295,7 @@ func TestCopyStartsAtTheRemoteEnd(t *testing.T) {
 
 	leader.bucketHidden = true
 	r = newReplica(t, tiered(-1, -1))
-	r.mustCopy(leader.rigReplica)
+	r.mustCopy(leader.fixtureReplica)
 	r.wantStarts("after a copy without the bucket", 0, 3)
 }
 
@@ -303,7 +303,7 @@ func TestUploadDoesNotRestartACopy(t *testing.T) {
 	leader := newTieredLeader(t, 14, tiered(-1, -1))
 	leader.upload(2)
 	r := newReplica(t, tiered(-1, -1))
-	if err := r.copyFrom(leader.rigReplica, func() {
+	if err := r.copyFrom(leader.fixtureReplica, func() {
 		if leader.manifest.Next < 14 {
 			leader.upload(14)
 		}
@@ -318,7 +318,7 @@ func TestFollowerOffloadsByItsOwnManifest(t *testing.T) {
 	leader.upload(4)
 	older := leader.log.index
 	leader.upload(13)
-	r.catchUp(leader.rigReplica)
+	r.catchUp(leader.fixtureReplica)
 	r.store.Commit(r.log, older)
 	r.configure(func(o *LogOptions) { o.LocalRetentionBytes = 0 })
 	for range 8 {

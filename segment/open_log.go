@@ -31,7 +31,7 @@ type LogRequest struct {
 func (s *Store) Exists(id LogIdentity) bool {
 	p := s.replay.Partitions[id.Partition]
 	if p != nil && p.Checkpoint.Flags != format.CheckpointDropped ||
-		len(s.replay.held[id.Partition]) > 0 {
+		len(s.replay.quarantined[id.Partition]) > 0 {
 		return true
 	}
 	_, err := s.ports.FS.List(id.dir())
@@ -124,7 +124,7 @@ func (s *Store) finishOpen(q *LogRequest, err error) {
 			q.Log = q.recovery.log
 			q.recovery.journal.Opened, q.recovery.journal.Frames = true, nil
 			q.recovery = nil
-			s.removeRestoredHeld(q.Log)
+			s.removeRestoredQuarantined(q.Log)
 			return
 		}
 		if !s.retryOpen(q, err) {
@@ -179,7 +179,7 @@ func (s *Store) abandonLog(l *Log) {
 // must not modify the store.
 func (r *recovery) scan() {
 	r.err = func() error {
-		if err := r.store.loadHeld(&r.log.id, r.journal); err != nil {
+		if err := r.store.loadQuarantined(&r.log.id, r.journal); err != nil {
 			return err
 		}
 		if r.journal.Unknown != nil {
@@ -200,7 +200,7 @@ func (r *recovery) reconcile() error {
 
 // complete finishes recovery. The caller must already have fsynced the accepted frames, because
 // this step treats them as durable and may write after them.
-func (r *recovery) complete() error { return runSteps(r.loadTail, r.flushHeld, r.finish) }
+func (r *recovery) complete() error { return runSteps(r.loadTail, r.flushQuarantined, r.finish) }
 
 func runSteps(steps ...func() error) error {
 	for _, step := range steps {

@@ -8,11 +8,11 @@ import (
 )
 
 // openTogether opens logs with one call.
-func (r *rig) openTogether(ids ...core.PartitionID) []LogRequest {
+func (r *fixture) openTogether(ids ...core.PartitionID) []LogRequest {
 	list := make([]LogRequest, len(ids))
 	for i, id := range ids {
-		r.owners[id] = &rigOwner{rig: r, id: id}
-		list[i] = LogRequest{Identity: rigIdentity(id), Options: r.options.log, Owner: r.owners[id]}
+		r.owners[id] = &storeFixtureOwner{fixture: r, id: id}
+		list[i] = LogRequest{Identity: fixtureIdentity(id), Options: r.options.log, Owner: r.owners[id]}
 	}
 	r.store.OpenLogs(list)
 	for i, id := range ids {
@@ -33,8 +33,8 @@ func backwards(n int, do func(i int)) {
 var orders = map[string]func(n int, do func(i int)){"in order": nil, "backwards": backwards}
 
 // togetherRig returns a rig whose logs have unsynced segments.
-func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
-	r := newRig(t, func(o *rigOptions) {
+func togetherFixture(t *testing.T, order string, ids ...core.PartitionID) *fixture {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.Parallel = orders[order]
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
 	})
@@ -58,7 +58,7 @@ func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
 func TestLogsOpenedTogetherAreSynced(t *testing.T) {
 	ids := []core.PartitionID{16, 17, 18, 19, 20}
 	for order := range orders {
-		r := togetherRig(t, order, ids...)
+		r := togetherFixture(t, order, ids...)
 		before := r.owners
 		r.kill(1)
 		r.openTogether(ids...)
@@ -87,11 +87,11 @@ func TestFailedSyncOfALogOpenedTogether(t *testing.T) {
 	ids := []core.PartitionID{16, 17, 18}
 	for order := range orders {
 		for _, count := range []int{1, -1} {
-			r := togetherRig(t, order, ids...)
+			r := togetherFixture(t, order, ids...)
 			end := r.owners[17].log.EndOffset()
 			r.kill(1)
 			fault := r.fs.Inject(&mem.Fault{Kind: core.DiskSync,
-				Path: rigIdentity(17).dir() + "/*.log", Count: count})
+				Path: fixtureIdentity(17).dir() + "/*.log", Count: count})
 			list := r.openTogether(ids...)
 			if fault.Hits() == 0 {
 				t.Fatal("nothing was synced")

@@ -19,7 +19,7 @@ func TestLogsOpenedTogetherMatchLogsOpenedSeparately(t *testing.T) {
 		faults bool
 	}{"": {}, "the journal is read again": {cache: 1}, "a disk that fails once": {faults: true}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 3 << 20 })
+			r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 3 << 20 })
 			var ids []core.PartitionID
 			for i := range 30 {
 				ids = append(ids, core.PartitionID(16+i))
@@ -46,7 +46,7 @@ func TestLogsOpenedTogetherMatchLogsOpenedSeparately(t *testing.T) {
 				index core.Index
 			}
 			before := make([]point, len(ids))
-			history := make([][]rigBatch, len(ids))
+			history := make([][]fixtureBatch, len(ids))
 			for i, o := range owners {
 				before[i] = point{o.sum, o.log.StartOffset(), o.log.EndOffset(), o.log.LastIndex()}
 				history[i] = o.history
@@ -57,12 +57,12 @@ func TestLogsOpenedTogetherMatchLogsOpenedSeparately(t *testing.T) {
 			if c.faults {
 				for _, id := range ids[:20] {
 					faults = append(faults, r.fs.Inject(&mem.Fault{Kind: core.DiskRead,
-						Path: format.PartitionDir(rigIdentity(id).Topic, rigIdentity(id).Number) +
+						Path: format.PartitionDir(fixtureIdentity(id).Topic, fixtureIdentity(id).Number) +
 							"*", Err: syscall.EIO, Count: 1}))
 				}
 			}
 			for i, q := range r.openTogether(ids...) {
-				o := q.Owner.(*rigOwner)
+				o := q.Owner.(*storeFixtureOwner)
 				if q.Err != nil {
 					t.Fatal(q.Err)
 				}
@@ -90,7 +90,7 @@ func TestLogsOpenedTogetherMatchLogsOpenedSeparately(t *testing.T) {
 func TestStartupCachesTheJournalUpToTheLimit(t *testing.T) {
 	for _, most := range []int64{1, 100 << 10, 1 << 30} {
 		t.Run(fmt.Sprint(most), func(t *testing.T) {
-			r := newRig(t, nil)
+			r := newFixture(t, nil)
 			o := r.serve(16)[0]
 			for range 200 {
 				o.append(1, 2<<10)

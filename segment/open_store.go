@@ -10,10 +10,10 @@ import (
 )
 
 // OpenStore replays a shard's journal. It blocks; shards may be opened in parallel.
-func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options Options) (*Store,
+func OpenStore(dir *datafolder.Dir, shard core.ShardID, ports Ports, options Options) (*Store,
 	error) {
 	core.Assert(ports.Replicas != nil, "the Replicas port must be set")
-	core.Assert(int(shard) < folder.Shards(), "a store's shard must exist in the data directory's layout")
+	core.Assert(int(shard) < dir.Shards(), "a store's shard must exist in the data directory's layout")
 	if ports.Log == nil {
 		ports.Log = slog.New(slog.DiscardHandler)
 	}
@@ -21,7 +21,7 @@ func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options 
 		ports.Device = new(bulk.Device)
 	}
 	s := newStore(&environment{
-		dataDir: folder, shard: shard, ports: ports, options: options.withDefaults(),
+		dataDir: dir, shard: shard, ports: ports, options: options.withDefaults(),
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
 
@@ -29,17 +29,17 @@ func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options 
 		bulkFiles: ports.Device.Files(ports.FS, ports.Clock),
 	})
 	s.clock.start()
-	s.saltState = folder.Salt()
-	folder.UnshareJournal(shard)
-	place := folder.Journal(shard)
-	place.Parallel = s.options.Parallel
-	found, err := replay.Read(place, s.options.CacheBytes, s.log)
+	s.saltState = dir.Salt()
+	dir.UnshareJournal(shard)
+	position := dir.Journal(shard)
+	position.Parallel = s.options.Parallel
+	found, err := replay.Read(position, s.options.CacheBytes, s.log)
 	if err != nil {
 		return nil, err
 	}
 	s.replay = &startup{Journal: found,
-		source: replay.Source{Location: folder.Journal(shard)}}
-	if err := s.listHeld(); err != nil {
+		source: replay.Source{Location: dir.Journal(shard)}}
+	if err := s.listQuarantined(); err != nil {
 		return nil, err
 	}
 	if s.journal, err = openJournal(s, found); err != nil {

@@ -9,7 +9,7 @@ import (
 // Logs that are due for a background flush at the same time take turns, and a batch with a waiting
 // producer goes ahead of them.
 func TestBackgroundWritesTakeTurns(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(1, 2, 3, 4, 5, 6)
 	for _, o := range owners {
 		o.append(1, 20<<10)
@@ -54,7 +54,7 @@ func TestBusyWriterSyncs(t *testing.T) {
 		"spread":      {LogOptions{FlushBytes: 1 << 30, FlushNanos: 3600e9}, earlySyncBytes + 1<<20},
 	} {
 		c.options.Durability = core.DurabilityBatch
-		r := newRig(t, func(o *rigOptions) { o.log = c.options })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.log = c.options })
 		o := r.serve(1)[0]
 		o.append(1, 100<<10)
 		r.settle()

@@ -10,8 +10,8 @@ import (
 )
 
 // positionRig returns a log whose records are only on disk and whose indexes are not in memory.
-func positionRig(t *testing.T) (*rig, *rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func positionFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.IdleNanos = 1e9
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 600 << 10}
 	})
@@ -39,7 +39,7 @@ func positionRig(t *testing.T) (*rig, *rigOwner) {
 // be neither in memory nor on disk, and rebuilding it scans the whole segment.
 func TestSequentialReadNeedsNoIndex(t *testing.T) {
 	for _, step := range []int{1, 3000, 100 << 10, 1 << 20} {
-		r, o := positionRig(t)
+		r, o := positionFixture(t)
 		r.workers.full = true // no worker is free to load an index
 		o.checkFrom(0, step)
 		for _, g := range o.log.segments {
@@ -59,7 +59,7 @@ func TestCorruptionFoundWithoutAnIndexHasItsRange(t *testing.T) {
 	for _, header := range []bool{true, false} {
 		ranges := make([]CorruptError, 0, 2)
 		for _, on := range []bool{false, true} {
-			r, o := positionRig(t)
+			r, o := positionFixture(t)
 			g := o.log.segments[0]
 			var sc format.Scanner
 			f, err := r.fs.Open(g.path)
@@ -120,7 +120,7 @@ func TestCorruptionFoundWithoutAnIndexHasItsRange(t *testing.T) {
 
 // A read never resumes from a cached position that a failed write rolled back.
 func TestCachedPositionIsDroppedAfterARollback(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	for range 3 {
 		o.append(1, 70<<10)

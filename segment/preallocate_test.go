@@ -9,23 +9,23 @@ import (
 
 // store appends a message, retrying like a client if it is rejected or rolled back. It returns the
 // number of attempts.
-func (o *rigOwner) store(bytes int) (tries int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) store(bytes int) (tries int) {
+	o.fixture.t.Helper()
 	end := o.log.DurableOffset()
 	for o.log.DurableOffset() == end {
 		if tries++; tries > 5 {
-			o.rig.t.Fatalf("after %d tries %d messages are stored, in %d segments, term %d", tries,
+			o.fixture.t.Fatalf("after %d tries %d messages are stored, in %d segments, term %d", tries,
 				end, len(o.log.segments), o.log.Term())
 		}
 		if o.log.EndOffset() == end {
 			_ = o.tryAppend(1, bytes, core.DurabilitySync)
 		}
 		for range 64 {
-			o.rig.turn()
+			o.fixture.turn()
 		}
 		if o.log.DurableOffset() == end {
-			o.rig.clock.advance(2e9) // wait out the failure backoff
-			o.rig.store.Tick(o.rig.clock.mono)
+			o.fixture.clock.advance(2e9) // wait out the failure backoff
+			o.fixture.store.Tick(o.fixture.clock.mono)
 		}
 	}
 	return tries
@@ -40,7 +40,7 @@ func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 		"by the journal":          {400, 30 << 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil)
+			r := newFixture(t, nil)
 			r.fs.SetFileBytes(limit)
 			o := r.serve(16)[0]
 			tries := 0
@@ -79,7 +79,7 @@ func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 
 // Any other preallocation failure also rolls the segment, since the file itself may be at fault.
 func TestSegmentEndsWhenItCannotBeReserved(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 900<<10)
 	r.settle()
@@ -97,7 +97,7 @@ func TestSegmentEndsWhenItCannotBeReserved(t *testing.T) {
 // Preallocation grows with the segment. A partition that has just outgrown its first extent
 // reserves less space than a busy one, and the busy one rarely needs to preallocate.
 func TestExtentsGrowWithTheirSegment(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	const bytes = 200 << 10
 	grown := 0

@@ -19,10 +19,10 @@ func TestPromiseIsDurableBeforeItsCallback(t *testing.T) {
 }
 
 func TestPromiseOfAnEmptyLogLasts(t *testing.T) {
-	for name, event := range map[string]func(*rigReplica){
-		"recycling":  func(r *rigReplica) { r.recycle(5) },
-		"clean stop": func(r *rigReplica) { r.restart(); r.recycle(5) },
-		"more shards": func(r *rigReplica) {
+	for name, event := range map[string]func(*fixtureReplica){
+		"recycling":  func(r *fixtureReplica) { r.recycle(5) },
+		"clean stop": func(r *fixtureReplica) { r.restart(); r.recycle(5) },
+		"more shards": func(r *fixtureReplica) {
 			r.options.dataDir.Shards, r.options.shard = 3, core.ShardOf(replicaID, 3)
 		},
 	} {
@@ -36,11 +36,11 @@ func TestPromiseOfAnEmptyLogLasts(t *testing.T) {
 }
 
 func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
-	for name, end := range map[string]func(*rigReplica){
-		"promise":    func(r *rigReplica) { r.promise(8) },
-		"resign":     func(r *rigReplica) { r.store.StepDown(r.log) },
-		"power cut":  (*rigReplica).powerCut,
-		"clean stop": (*rigReplica).restart,
+	for name, end := range map[string]func(*fixtureReplica){
+		"promise":    func(r *fixtureReplica) { r.promise(8) },
+		"resign":     func(r *fixtureReplica) { r.store.StepDown(r.log) },
+		"power cut":  (*fixtureReplica).powerCut,
+		"clean stop": (*fixtureReplica).restart,
 	} {
 		r := newReplica(t, nil)
 		r.lead(7)
@@ -56,7 +56,7 @@ func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
 }
 
 func TestReplicaWithoutFsyncIsSuspectIfItsDirectoryIsRemovedAfterACrash(t *testing.T) {
-	r := newReplica(t, func(o *rigOptions) {
+	r := newReplica(t, func(o *storeFixtureOptions) {
 		o.log.Durability, o.store.BootID = core.DurabilityBatch, "first"
 	})
 	r.lead(1)
@@ -74,7 +74,7 @@ func TestReplicaWithoutFsyncIsSuspectIfItsDirectoryIsRemovedAfterACrash(t *testi
 }
 
 func TestSuspectUntilTrusted(t *testing.T) {
-	r := newReplica(t, func(o *rigOptions) {
+	r := newReplica(t, func(o *storeFixtureOptions) {
 		o.log.Durability, o.store.BootID = core.DurabilityBatch, "first"
 	})
 	expect := func(after string, want bool) {

@@ -12,13 +12,13 @@ import (
 // A directory whose name parses as a known partition's but is not in canonical form would never be
 // opened. It is quarantined and reported instead of going unnoticed.
 func TestNonCanonicalDirectoryNamesAreQuarantined(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16)
 	owners[0].append(1, 100)
 	r.settle()
 	owners[0].append(1, 100<<10)
 	r.settle()
-	id := rigIdentity(16)
+	id := fixtureIdentity(16)
 	dir := id.dir()
 	topic := path.Dir(dir)
 	for _, name := range []string{"01", "00000001"} {
@@ -42,13 +42,13 @@ func TestNonCanonicalDirectoryNamesAreQuarantined(t *testing.T) {
 
 // A log that was opened without its files continues in a segment that does not begin at index 1.
 func TestLogWithoutFilesOpensAgainAfterAKill(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 64 << 20 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 64 << 20 })
 	owners := r.serve(16, 17)
 	owners[0].append(1, 100<<10)
 	r.settle()
 	r.recycleAll(owners[1]) // only the segment has the batch now
 	r.stop()
-	id := rigIdentity(16)
+	id := fixtureIdentity(16)
 	if err := r.fs.RemoveAll(id.dir()); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import "testing"
 
 // A store with unsynced data needs timely Tick calls; an idle store does not.
 func TestStoreIsQuietWhenNothingIsAtRisk(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	owners[0].append(1, 100)
 	r.settle()
 	if owners[0].log.UnsyncedBytes() == 0 {

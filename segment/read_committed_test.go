@@ -79,7 +79,7 @@ func (x *transactionLog) loadedIndexes() (n int) {
 
 func TestTheSearchStopsAtTheFirstStableOffsetAfterTheRead(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
-		x := newTransactionLog(t, 1, func(o *rigOptions) { tinySegments(o); o.log.Compact = compacted })
+		x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { tinySegments(o); o.log.Compact = compacted })
 		x.transact(1, "a", true)
 		x.roll(8)
 		x.transact(1, "b", false)
@@ -99,7 +99,7 @@ func TestTheSearchStopsAtTheFirstStableOffsetAfterTheRead(t *testing.T) {
 
 // abortedLongAgo returns a log that has just restarted. Its first record is aborted by a marker two
 // segments later, and the table has evicted that range.
-func abortedLongAgo(t *testing.T, change func(*rigOptions)) (x *transactionLog, marker []byte) {
+func abortedLongAgo(t *testing.T, change func(*storeFixtureOptions)) (x *transactionLog, marker []byte) {
 	x = newTransactionLog(t, 1, change)
 	x.end(0, true)
 	x.send(producerID(1), 1, 10, "aborted")
@@ -272,7 +272,7 @@ func (x *transactionLog) checkRangeLimit(when string) {
 }
 
 func TestRewritingASegmentAtStartupKeepsTheLimitOfAbortedRanges(t *testing.T) {
-	x := newTransactionLog(t, 1, func(o *rigOptions) { o.store.FlushBytes = 4 << 20 })
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { o.store.FlushBytes = 4 << 20 })
 	first := x.abortMany(12)
 	x.store.logs.requestFlush(x.log, x.log.index)
 	x.abortMany(8) // these are only in the journal
@@ -287,7 +287,7 @@ func TestRewritingASegmentAtStartupKeepsTheLimitOfAbortedRanges(t *testing.T) {
 }
 
 func TestNoSegmentExceedsTheLimitOfAbortedRanges(t *testing.T) {
-	x := newTransactionLog(t, 1, func(o *rigOptions) { o.log.Compact, o.log.RetentionNanos = true, -1 })
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { o.log.Compact, o.log.RetentionNanos = true, -1 })
 	x.abortMany(10)
 	x.reboot(true, func() {})
 	x.abortMany(40)
@@ -321,7 +321,7 @@ func benchmarkRead(b *testing.B, name string, fromDisk bool) {
 		}
 		x.end(producerID(1), name != "one-abort" || i != 50)
 	}
-	r := &rigRead{Read: Read{Log: x.log, Limit: x.log.end, BytesMax: 1 << 20}}
+	r := &fixtureRead{Read: Read{Log: x.log, Limit: x.log.end, BytesMax: 1 << 20}}
 	if r.Owner = r; name != "plain" {
 		r.Aborted = x.table
 	}

@@ -105,7 +105,7 @@ func (d *diskRead) locate() {
 
 // initialBytes returns how many bytes to read when starting at the first requested batch.
 func (d *diskRead) initialBytes() int {
-	return max(readBytesMin, min(d.read.BytesMax, core.AnswerChunkBytesMax)+2*core.DiskAlignment)
+	return max(readBytesMin, min(d.read.BytesMax, core.ResponseChunkBytesMax)+2*core.DiskAlignment)
 }
 
 // restartFromIndex restarts the read from the index. A read that started from a cached position

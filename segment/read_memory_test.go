@@ -20,7 +20,7 @@ func TestReadsHaveMemoryOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRig(t, func(o *rigOptions) { o.slabs = shared })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.slabs = shared })
 	o := r.serve(16)[0]
 	for range 8 {
 		o.append(1, 300<<10) // direct writes: in the segment

@@ -9,7 +9,7 @@ import (
 
 const (
 	// readSlicesMax bounds the slices of one read.
-	readSlicesMax = core.AnswerSlicesMax
+	readSlicesMax = core.ResponseSlicesMax
 	// readCopyBytesMax is the size below which consecutive batches are copied into a shared buffer,
 	// instead of being returned as a separate slice.
 	readCopyBytesMax = 2 << 10

@@ -15,7 +15,7 @@ import (
 // A disk read that copies small batches and returns large ones in place must retain the large ones'
 // slabs. Tests overwrite released slabs, so a missing reference shows up as bad data.
 func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
 	for _, size := range []int{100, 30 << 10, 100, 3 << 10, 20, 90 << 10, 100} {
 		if err := o.tryAppend(1, size, core.DurabilitySync); err != nil {
@@ -36,7 +36,7 @@ func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 // ReadCost predicts which of the two it will be. The broker's internal reads are not counted as
 // consumer reads.
 func TestReadReturnsTheAppendTime(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]
 	var stored []int64
 	for range 5 {
@@ -54,7 +54,7 @@ func TestReadReturnsTheAppendTime(t *testing.T) {
 			if cost := o.log.ReadCost(core.Offset(i)); (cost == 0) != memory {
 				t.Fatalf("offset %d costs %d bytes", i, cost)
 			}
-			read := &rigRead{Read: Read{Log: o.log, Offset: core.Offset(i),
+			read := &fixtureRead{Read: Read{Log: o.log, Offset: core.Offset(i),
 				Limit: o.log.EndOffset(), BytesMax: 1, RecordsMax: 1, Internal: true}}
 			read.Owner = read
 			if !r.store.Read(&read.Read) {
@@ -90,7 +90,7 @@ func TestReadReturnsTheAppendTime(t *testing.T) {
 // sorted and disjoint.
 func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 	var out bytes.Buffer
-	r, o := stateRig(t)
+	r, o := stateFixture(t)
 	r.tick(2e9)
 	r.stop()
 	r.options.said = slog.New(slog.NewTextHandler(&out, nil))
@@ -138,7 +138,7 @@ func TestRemovedSegmentsAreReportedOnce(t *testing.T) {
 // which readers can skip. The records become readable again when the segment does.
 func TestReadWithoutAnIndexNamesItsRange(t *testing.T) {
 	// Startup reads only the frames after the newest state.
-	r := newRig(t, func(o *rigOptions) { o.store.StateBytes = 64 << 10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.StateBytes = 64 << 10 })
 	o := r.serve(1)[0]
 	for range 12 {
 		o.append(1, 100<<10)

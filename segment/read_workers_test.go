@@ -10,7 +10,7 @@ import (
 // that producers generate. Otherwise those jobs would take every free slot and starve the read for
 // as long as producers keep sending.
 func TestReadsHavePriorityOverProducerJobs(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for range 8 {
 		o.append(1, 300<<10) // direct writes: in the segment
@@ -32,7 +32,7 @@ func TestReadsHavePriorityOverProducerJobs(t *testing.T) {
 	for range 3 {
 		r.store.jobs.submit(&countedJob{})
 	}
-	read := &rigRead{}
+	read := &fixtureRead{}
 	read.Read = Read{Log: o.log, Offset: 1, Limit: o.log.EndOffset(), BytesMax: 1 << 20,
 		Owner: read}
 	if r.store.Read(&read.Read) {

@@ -9,7 +9,7 @@ import (
 
 // A large batch does not wait for the segment file to be created; it goes to the journal instead.
 func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 1 << 20 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 1 << 20 })
 	o := r.serve(16)[0]
 	create := &mem.Fault{Kind: core.DiskCreate, Path: "topics/*.log", Action: mem.FaultDelay,
 		Delay: 1000, Count: -1}
@@ -65,7 +65,7 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 // partitions share. Otherwise they would block the recycling of the journal until they reached a
 // segment.
 func TestFailedFileCreationDoesNotPinTheJournal(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	r.fs.Inject(&mem.Fault{Kind: core.DiskCreate, Path: "topics/*.log", Count: -1})
 	o.append(1, 100<<10)

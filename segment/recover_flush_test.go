@@ -12,8 +12,8 @@ import (
 
 // tailRig returns a store that was killed and has not reopened its log. The log has one segment.
 // Its newer data exists only in the journal, and is more than the next startup can keep in memory.
-func tailRig(t *testing.T) (r *rig, want []rigBatch) {
-	r = newRig(t, func(o *rigOptions) { o.store.FlushBytes = 4 << 20 })
+func tailFixture(t *testing.T) (r *fixture, want []fixtureBatch) {
+	r = newFixture(t, func(o *storeFixtureOptions) { o.store.FlushBytes = 4 << 20 })
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()
@@ -35,9 +35,9 @@ func tailRig(t *testing.T) (r *rig, want []rigBatch) {
 
 // openSpoiled opens a log and calls spoil to inject a disk fault after recovery has read and synced
 // everything, but before it writes the tail.
-func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) {
-	o := &rigOwner{rig: r, id: id}
-	q := []LogRequest{{Identity: rigIdentity(id), Options: r.options.log, Owner: o}}
+func (r *fixture) openSpoiled(id core.PartitionID, spoil func()) (*storeFixtureOwner, error) {
+	o := &storeFixtureOwner{fixture: r, id: id}
+	q := []LogRequest{{Identity: fixtureIdentity(id), Options: r.options.log, Owner: o}}
 	r.store.beginOpen(&q[0])
 	q[0].recovery.scan()
 	r.store.reconcileOpen(&q[0])
@@ -54,7 +54,7 @@ func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) 
 
 // checkTail checks that all records are readable, both immediately and after the journal is
 // recycled and power is lost.
-func checkTail(r *rig, o *rigOwner, want []rigBatch) {
+func checkTail(r *fixture, o *storeFixtureOwner, want []fixtureBatch) {
 	r.t.Helper()
 	whole := func(message string) {
 		r.t.Helper()
@@ -67,7 +67,7 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	lose := mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}
 	whole("at the start")
 	again := r.branch(r.fs.Crash(3, lose)) // before the store even ran
-	again.owners = map[core.PartitionID]*rigOwner{}
+	again.owners = map[core.PartitionID]*storeFixtureOwner{}
 	if p := again.open(16); p.log.EndOffset() != want[len(want)-1].next ||
 		len(p.log.CorruptRanges()) > 0 {
 		r.t.Fatalf("after a power cut during the start: the log ends at %d, damage %v",
@@ -96,7 +96,7 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 // If the segment rejects a write while recovery flushes journal-only frames to it, the segment is
 // closed, the remaining frames go to a new one, and the partition is served.
 func TestStartupClosesASegmentThatRejectsWrites(t *testing.T) {
-	segment := rigIdentity(16).dir() + "/*.log"
+	segment := fixtureIdentity(16).dir() + "/*.log"
 	for name, f := range map[string]*mem.Fault{
 		"a write fails":               {Kind: core.DiskWrite},
 		"a later write fails":         {Kind: core.DiskWrite, Skip: 2},
@@ -112,7 +112,7 @@ func TestStartupClosesASegmentThatRejectsWrites(t *testing.T) {
 		"the file is as large as it may": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, want := tailRig(t)
+			r, want := tailFixture(t)
 			o, err := r.openSpoiled(16, func() {
 				if f == nil {
 					r.fs.SetFileBytes(250 << 10)
@@ -144,7 +144,7 @@ func TestStartupClosesASegmentThatRejectsWrites(t *testing.T) {
 // If the disk is full at startup, the partition's tail is served from memory and flushed once there
 // is space. Writing does not resume in the remains of a failed write.
 func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
-	segment := rigIdentity(16).dir() + "/*.log"
+	segment := fixtureIdentity(16).dir() + "/*.log"
 	for name, f := range map[string]*mem.Fault{
 		"a write":                  {Kind: core.DiskWrite},
 		"a torn write":             {Kind: core.DiskWrite, Action: mem.FaultTear, Bytes: 30 << 10},
@@ -155,7 +155,7 @@ func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 		"the sync of a new file":   {Kind: core.DiskSync},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, want := tailRig(t)
+			r, want := tailFixture(t)
 			f.Path, f.Err, f.Count = segment, syscall.ENOSPC, -1
 			o, err := r.openSpoiled(16, func() {
 				if strings.HasSuffix(name, "new file") || f.Kind == core.DiskCreate {
@@ -170,7 +170,7 @@ func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 				t.Fatal("the disk was not full")
 			}
 			r.fs.ClearFaults()
-			if list, err := r.fs.List(rigIdentity(16).dir()); err != nil || len(list) != 1 {
+			if list, err := r.fs.List(fixtureIdentity(16).dir()); err != nil || len(list) != 1 {
 				t.Fatalf("of a file that could not be made something is left: %v (%v)", list, err)
 			}
 			checkTail(r, o, want)
@@ -180,8 +180,8 @@ func TestStartOnAFullDiskKeepsTheTail(t *testing.T) {
 
 // If the first write to a new segment fails, the error is reported and no empty file is left.
 func TestStartupReportsAnUnwritableNewSegment(t *testing.T) {
-	r, want := tailRig(t)
-	own := rigIdentity(16).dir()
+	r, want := tailFixture(t)
+	own := fixtureIdentity(16).dir()
 	before, err := r.fs.List(own)
 	if err != nil {
 		t.Fatal(err)

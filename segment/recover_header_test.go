@@ -10,7 +10,7 @@ import (
 // A process crashes between writing a new segment's header and syncing it. The next process appends
 // to that segment, and then power is lost. The appended data must never survive without the header.
 func TestHeaderOfAnEmptySegmentIsDurable(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
 		o.store.FlushBytes = 16 << 10
 	})

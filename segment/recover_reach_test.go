@@ -48,7 +48,7 @@ func (f *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 // headers. In the segment where the state was taken, it skips from the header to the state's
 // position. This holds even if an index file is bad: that one index is rebuilt later, on demand.
 func TestStartupReadsOnlyFramesAfterTheStateFile(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 4 << 20
 		o.store.StateBytes = 1 << 20
 	})
@@ -62,7 +62,7 @@ func TestStartupReadsOnlyFramesAfterTheStateFile(t *testing.T) {
 	}
 	history, sum := o.history, o.sum
 	segments := len(o.log.segments)
-	dir := rigIdentity(16).dir()
+	dir := fixtureIdentity(16).dir()
 	base := r.fs.Kill(0)
 	for _, spoilt := range []bool{false, true} {
 		c := r.branch(base.Kill(0))
@@ -129,7 +129,7 @@ func TestStartupReadsOnlyFramesAfterTheStateFile(t *testing.T) {
 }
 
 // latestPosition returns the position in the segment file at which the newest state was taken.
-func latestPosition(r *rig, dir string, o *rigOwner) (int64, error) {
+func latestPosition(r *fixture, dir string, o *storeFixtureOwner) (int64, error) {
 	state, _, err := format.LatestValidState(r.fs, dir, &o.log.segments[0].header,
 		func(*format.State) bool {
 			return true

@@ -126,7 +126,7 @@ func (r *recovery) finishReplica() error {
 	if c.Vote != 0 {
 		l.replica.promise = Promise{Epoch: c.Term, Leader: core.NodeID(c.Vote)}
 	}
-	held := s.replay.held[l.id.Partition]
+	held := s.replay.quarantined[l.id.Partition]
 	boot := bootNumber(s.options.BootID)
 	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
 	// A gap before the journal's last frame is normally a write that was still in flight. But if the
@@ -145,11 +145,11 @@ func (r *recovery) finishReplica() error {
 	}
 	// Remove the log's files from format.HeldDir only after a checkpoint has put the replica's
 	// Promise (its epoch and leader) back in the journal.
-	remove := &removeFilesJob{environment: s.environment, dir: format.HeldDir}
+	remove := &removeFilesJob{environment: s.environment, dir: format.QuarantinedFramesDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)
 	}
-	delete(s.replay.held, l.id.Partition)
+	delete(s.replay.quarantined, l.id.Partition)
 	s.logs.checkpointFirst(l, func() { s.jobs.submit(remove) })
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 // Recovery reports everything it accepts as durable, so it has to fsync it: kill -9 leaves unsynced
 // data in the page cache. Each test kills the process, opens the log, and immediately simulates a
 // power failure.
-func acceptedIsDurable(t *testing.T, r *rig, end core.Offset) {
+func acceptedIsDurable(t *testing.T, r *fixture, end core.Offset) {
 	t.Helper()
 	c := r.branch(r.fs.Kill(1))
 	o := c.open(16)
@@ -26,7 +26,7 @@ func acceptedIsDurable(t *testing.T, r *rig, end core.Offset) {
 }
 
 func TestAcceptedJournalIsSyncedBeforeServing(t *testing.T) {
-	r, owners := batchRig(t, 16)
+	r, owners := batchFixture(t, 16)
 	o := owners[0]
 	for range 3 {
 		o.append(2, 100)
@@ -39,7 +39,7 @@ func TestAcceptedJournalIsSyncedBeforeServing(t *testing.T) {
 }
 
 func TestAcceptedSegmentsAreSyncedBeforeServing(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40,
 			SegmentBytes: 1 << 20}
 	})

@@ -12,7 +12,7 @@ import (
 func TestRecoveryLogsASummary(t *testing.T) {
 	const line = "recovered after an end that was not clean"
 	var out bytes.Buffer
-	r := newRig(t, func(o *rigOptions) { o.said = slog.New(slog.NewTextHandler(&out, nil)) })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.said = slog.New(slog.NewTextHandler(&out, nil)) })
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()

@@ -43,13 +43,13 @@ type fixtureLog struct {
 	start, end core.Offset
 	index      core.Index
 	batches    map[core.Offset][]byte
-	order      []rigBatch
-	places     []fixturePlace
+	order      []fixtureBatch
+	positions  []fixturePosition
 	points     []fixturePoint
 }
 
 // fixturePlace is a log frame or a write mark, and its location.
-type fixturePlace struct {
+type fixturePosition struct {
 	file      string
 	from, to  int64
 	header    format.FrameHeader
@@ -66,7 +66,7 @@ type fixturePoint struct {
 	journal bool
 }
 
-func fixtureOptions(o *rigOptions) {
+func fixtureOptions(o *storeFixtureOptions) {
 	o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 192 << 10}
 	o.store.CacheBytes = 256 << 10
 	o.store.StateBytes = 60 << 10
@@ -75,9 +75,9 @@ func fixtureOptions(o *rigOptions) {
 }
 
 // newDirFixture runs a workload on a store and then stops or crashes it as requested.
-func newDirFixture(t rigT, ending string) *dirFixture {
+func newDirFixture(t fixtureT, ending string) *dirFixture {
 	t.Helper()
-	r := newRig(t, fixtureOptions)
+	r := newFixture(t, fixtureOptions)
 	ids := []core.PartitionID{16, 17, 18}
 	owners := r.serve(ids...)
 	random := rand.New(rand.NewPCG(uint64(len(ending)), 5))
@@ -96,7 +96,7 @@ func newDirFixture(t rigT, ending string) *dirFixture {
 			}
 		}
 		if ending == "reopened" && round == 7 {
-			before := map[core.PartitionID][]rigBatch{}
+			before := map[core.PartitionID][]fixtureBatch{}
 			r.settle()
 			for _, id := range ids {
 				before[id] = r.owners[id].history
@@ -136,16 +136,16 @@ func newDirFixture(t rigT, ending string) *dirFixture {
 }
 
 // survey records what startup finds in the uncorrupted directory, and where.
-func (h *dirFixture) survey(t rigT, before *rig) {
+func (h *dirFixture) survey(t fixtureT, before *fixture) {
 	t.Helper()
-	r := newRigOn(t, h.fs.Kill(1), fixtureOptions)
+	r := newFixtureOn(t, h.fs.Kill(1), fixtureOptions)
 	frames := r.store.replay.Partitions
 	for _, id := range h.ids {
 		l := &fixtureLog{id: id, batches: map[core.Offset][]byte{}}
 		h.logs[id] = l
 		if found := frames[id]; found != nil {
 			for _, f := range found.Frames {
-				l.places = append(l.places, fixturePlace{
+				l.positions = append(l.positions, fixturePosition{
 					file: format.JournalPath(r.dataDir.Layout(), 0, f.File), from: f.Position,
 					to: f.Position + format.FrameHeaderBytes + int64(f.Bytes), inJournal: true,
 					header: format.FrameHeader{Kind: f.Kind, Index: f.Index,
@@ -165,7 +165,7 @@ func (h *dirFixture) survey(t rigT, before *rig) {
 				l.order = append(l.order, b)
 			}
 		}
-		dir := rigIdentity(id).dir()
+		dir := fixtureIdentity(id).dir()
 		for _, name := range h.files {
 			if path.Dir(name) != dir {
 				continue
@@ -178,10 +178,10 @@ func (h *dirFixture) survey(t rigT, before *rig) {
 					continue
 				}
 				for s.Next() {
-					p := fixturePlace{file: name, from: s.Position,
+					p := fixturePosition{file: name, from: s.Position,
 						to:     s.Position + format.FrameHeaderBytes + int64(s.Frame.Bytes),
 						header: s.Frame}
-					l.places = append(l.places, p)
+					l.positions = append(l.positions, p)
 					if s.Frame.Kind == format.FrameWriteMark && s.Frame.Index > 0 {
 						l.points = append(l.points, fixturePoint{file: name, from: p.from, to: p.to,
 							index: s.Frame.Index, next: s.Frame.BaseOffset})
@@ -200,8 +200,8 @@ func (h *dirFixture) survey(t rigT, before *rig) {
 	}
 }
 
-func (r *rig) readAllOf(fs *mem.FS, name string) []byte {
-	c := rig{t: r.t, fs: fs}
+func (r *fixture) readAllOf(fs *mem.FS, name string) []byte {
+	c := fixture{t: r.t, fs: fs}
 	return c.readAll(name)
 }
 
@@ -257,8 +257,8 @@ func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 	}
 	for found := true; found && index < l.index; {
 		found = false
-		for i := range l.places {
-			p := &l.places[i]
+		for i := range l.positions {
+			p := &l.positions[i]
 			if format.FrameIndexed(p.header.Kind) && p.header.Index == index+1 &&
 				(!p.inJournal || !w.journal) && w.spares(p.file, p.from, p.to) && l.reached(w, p) {
 				index, next, found = p.header.Index, p.header.Next(), true
@@ -271,12 +271,12 @@ func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 
 // reached reports whether a segment scan reaches a frame despite the corruption. The frame must
 // precede the corruption, or follow a write mark that comes after it.
-func (l *fixtureLog) reached(w *loss, p *fixturePlace) bool {
+func (l *fixtureLog) reached(w *loss, p *fixturePosition) bool {
 	if p.file != w.file || p.inJournal || w.first == w.last || p.to <= w.first {
 		return true
 	}
-	for i := range l.places {
-		m := &l.places[i]
+	for i := range l.positions {
+		m := &l.positions[i]
 		if m.file == p.file && m.header.Kind == format.FrameWriteMark && m.from >= w.last &&
 			m.from < p.from {
 			return true
@@ -310,12 +310,12 @@ func (o *fixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 }
 
 // start opens a corrupted directory. A log that fails to open is nil.
-func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[core.PartitionID]*Log,
+func (h *dirFixture) start(t fixtureT, fs *mem.FS, shards int) (r *fixture, logs map[core.PartitionID]*Log,
 	err error) {
-	o := rigOptions{dataDir: smallFolder(shards), log: LogOptions{Durability: core.DurabilitySync},
+	o := storeFixtureOptions{dataDir: smallDir(shards), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	fixtureOptions(&o)
-	r = &rig{t: t, fs: fs, options: o, clock: &rigClock{wall: 1_700_000_100e9, mono: 1e9}}
+	r = &fixture{t: t, fs: fs, options: o, clock: &fixtureClock{wall: 1_700_000_100e9, mono: 1e9}}
 	if err := r.tryStart(); err != nil {
 		return nil, nil, err
 	}
@@ -324,7 +324,7 @@ func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[cor
 		if core.ShardOf(id, shards) != r.options.shard {
 			continue
 		}
-		l, e := r.store.OpenLog(rigIdentity(id), r.options.log, &fixtureOwner{})
+		l, e := r.store.OpenLog(fixtureIdentity(id), r.options.log, &fixtureOwner{})
 		logs[id] = l
 		err = errors.Join(err, e)
 	}
@@ -337,7 +337,7 @@ func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[cor
 }
 
 // try corrupts the directory and starts it.
-func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
+func (h *dirFixture) try(t fixtureT, x *corruption, shards int) (outcome string) {
 	t.Helper()
 	fs := h.fs.Kill(1)
 	name, before, after := x.apply(t, fs, h.files)
@@ -362,7 +362,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 	outcome = "whole"
 	for _, id := range h.ids {
 		l, want := logs[id], h.logs[id]
-		own := path.Dir(name) == rigIdentity(id).dir()
+		own := path.Dir(name) == fixtureIdentity(id).dir()
 		if l == nil {
 			if core.ShardOf(id, shards) != r.options.shard {
 				continue
@@ -395,7 +395,7 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 		if l == nil || l.EndOffset() > 1<<40 || l.LastIndex() > 1<<40 {
 			continue
 		}
-		o := &rigOwner{rig: r, id: id, log: l}
+		o := &storeFixtureOwner{fixture: r, id: id, log: l}
 		at := l.EndOffset()
 		if err := o.tryAppend(2, 100, core.DurabilitySync); err != nil {
 			about("partition %d takes no append: %v", id, err)
@@ -418,13 +418,13 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 	}
 	for id, a := range fresh {
 		l := again[id]
-		if w.sealed && (w.journal || path.Dir(name) == rigIdentity(id).dir()) {
+		if w.sealed && (w.journal || path.Dir(name) == fixtureIdentity(id).dir()) {
 			continue // the forged data may claim that other frames come next
 		}
 		if l == nil {
 			about("partition %d refuses at the second start: %v", id, err)
 		}
-		read := &rigOwner{rig: r, id: id, log: l}
+		read := &storeFixtureOwner{fixture: r, id: id, log: l}
 		b, err := read.read(a.base, a.base+2, 1<<20)
 		if err != nil || proto.CRC(b) != a.sum {
 			about("partition %d: what was appended at %d after the start reads as %d bytes, %v", id,
@@ -442,13 +442,13 @@ func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 }
 
 // readAny reads the whole log without checking its contents.
-func (h *dirFixture) readAny(r *rig, l *Log) {
+func (h *dirFixture) readAny(r *fixture, l *Log) {
 	at := l.StartOffset()
 	for range 2000 {
 		if at >= l.EndOffset() {
 			return
 		}
-		x := &rigRead{Read: Read{Log: l, Offset: at, Limit: l.EndOffset(), BytesMax: 64 << 10}}
+		x := &fixtureRead{Read: Read{Log: l, Offset: at, Limit: l.EndOffset(), BytesMax: 64 << 10}}
 		x.Owner = x
 		if !r.store.Read(&x.Read) {
 			r.until("the read", func() bool { return x.done })
@@ -468,16 +468,16 @@ func (h *dirFixture) readAny(r *rig, l *Log) {
 
 // check reads a log from start to end and compares it with the fixture. The comparison stops at the
 // end argument, because records from that offset on differ from the fixture's.
-func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
+func (want *fixtureLog) check(r *fixture, l *Log, w *loss, end core.Offset,
 	about func(string, ...any)) (outcome string) {
 	index, known := want.known(w)
 	if l.EndOffset() < known {
 		about("partition %d ends at %d, but up to %d (index %d) was known", want.id, l.EndOffset(),
 			known, index)
 	}
-	served, told := map[core.Offset]bool{}, map[core.Offset]bool{}
+	served, reported := map[core.Offset]bool{}, map[core.Offset]bool{}
 	for at := l.StartOffset(); at < min(l.EndOffset(), end); {
-		x := &rigRead{Read: Read{Log: l, Offset: at, Limit: l.EndOffset(), BytesMax: 64 << 10}}
+		x := &fixtureRead{Read: Read{Log: l, Offset: at, Limit: l.EndOffset(), BytesMax: 64 << 10}}
 		x.Owner = x
 		if !r.store.Read(&x.Read) {
 			r.until("the read", func() bool { return x.done })
@@ -490,7 +490,7 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 			for _, b := range want.order {
 				if b.base < bad.Next && b.next > bad.Start {
 					// The log start or the end of a corrupt range may fall within a batch.
-					told[b.base] = true
+					reported[b.base] = true
 				}
 			}
 			at, outcome = bad.Next, "damaged"
@@ -522,7 +522,7 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 	}
 	for _, b := range want.order {
 		if b.base >= l.StartOffset() && b.next <= min(l.EndOffset(), end) && !served[b.base] &&
-			!told[b.base] {
+			!reported[b.base] {
 			about("partition %d: offsets [%d, %d) are neither served nor called damaged", want.id,
 				b.base, b.next)
 		}
@@ -536,8 +536,8 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 	if g := l.active(); g != nil { // earlier segments were synced before it was created
 		sealed = max(sealed, g.header.BaseIndex-1)
 	}
-	for i := range want.places {
-		p := &want.places[i]
+	for i := range want.positions {
+		p := &want.positions[i]
 		if p.inJournal && p.header.Index <= sealed {
 			continue
 		}
@@ -634,9 +634,9 @@ func TestRecoveryOfAnInvalidSealedSegment(t *testing.T) {
 	}
 	seen := map[core.PartitionID]int{}
 	for _, id := range h.ids {
-		places := h.logs[id].places
-		for i := len(places) - 1; i >= 0 && seen[id] < 2; i-- {
-			p := &places[i]
+		positions := h.logs[id].positions
+		for i := len(positions) - 1; i >= 0 && seen[id] < 2; i-- {
+			p := &positions[i]
 			if p.header.Kind != format.FrameData {
 				continue
 			}
@@ -690,10 +690,10 @@ func TestRecoveryOfAnyBytes(t *testing.T) {
 
 // FuzzRecovery lets the fuzzer choose the corruption.
 func FuzzRecovery(f *testing.F) {
-	var folders []*dirFixture
+	var dirs []*dirFixture
 	for i, ending := range fixtureEndings {
 		h := newDirFixture(f, ending)
-		folders = append(folders, h)
+		dirs = append(dirs, h)
 		random := rand.New(rand.NewPCG(uint64(i), 10))
 		for range 5 {
 			x := randomCorruption(random, h)
@@ -704,7 +704,7 @@ func FuzzRecovery(f *testing.F) {
 		if len(b) > 1<<20 {
 			return
 		}
-		h := folders[int(ending)%len(folders)]
-		h.try(t, &corruption{file: file, action: action, at: at, bytes: b}, 1+int(ending)/len(folders)%2)
+		h := dirs[int(ending)%len(dirs)]
+		h.try(t, &corruption{file: file, action: action, at: at, bytes: b}, 1+int(ending)/len(dirs)%2)
 	})
 }

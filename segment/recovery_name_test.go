@@ -15,7 +15,7 @@ var forgetAll = mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFl
 // syncs them before it stores anything in those files.
 func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 	for seed := range uint64(10) {
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		// The segment and its header exist, but its directory is not synced, so the first write
 		// waits.
@@ -56,7 +56,7 @@ func TestNamesOfAKilledProcessBecomeDurable(t *testing.T) {
 // A killed process can also leave unsynced the files in meta/ that select the current shard layout.
 // The next process syncs them before it relies on them.
 func TestLayoutOfAKilledProcessBecomesDurable(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(3, 100)
 	r.settle()
 	r.stop()

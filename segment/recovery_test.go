@@ -12,7 +12,7 @@ import (
 )
 
 // readAll reads a file as it is on the disk.
-func (r *rig) readAll(name string) []byte {
+func (r *fixture) readAll(name string) []byte {
 	r.t.Helper()
 	b, err := format.ReadFile(r.fs, name, 1<<30)
 	if err != nil {
@@ -22,7 +22,7 @@ func (r *rig) readAll(name string) []byte {
 }
 
 // patch changes bytes of a file and syncs it.
-func (r *rig) patch(name string, at int64, b []byte) {
+func (r *fixture) patch(name string, at int64, b []byte) {
 	r.t.Helper()
 	f, err := r.fs.Open(name)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *rig) patch(name string, at int64, b []byte) {
 // If the journal's last group is not known to be durable and is torn at any byte, it is truncated.
 // The next append reuses only offsets that were never acked.
 func TestDurablePointTornJournalTail(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(2, 100)
 	r.settle()
@@ -52,7 +52,7 @@ func TestDurablePointTornJournalTail(t *testing.T) {
 	name := r.store.journal.current.path
 	whole := r.fs.Crash(1, mem.CrashOptions{Data: mem.FateKeep, InFlight: mem.FateKeep,
 		Entries: mem.FateKeep})
-	full := (&rig{t: t, fs: whole}).readAll(name)
+	full := (&fixture{t: t, fs: whole}).readAll(name)
 	bytes := int(format.AlignUp(format.GroupHeaderBytes+format.FrameHeaderBytes+3200)) + 1
 	for cut := 0; cut < bytes; cut += 61 {
 		c := *r
@@ -83,7 +83,7 @@ func TestDurablePointTornJournalTail(t *testing.T) {
 // The last frame of a segment was written there directly, bypassing the journal, and is not known
 // to be durable. If it is torn at any byte, recovery truncates it.
 func TestDurablePointTornSegmentTail(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(2, 100)
 	r.settle()
@@ -104,7 +104,7 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 	}
 	whole := r.fs.Crash(1, mem.CrashOptions{Data: mem.FateKeep, InFlight: mem.FateDrop,
 		Entries: mem.FateKeep})
-	full := (&rig{t: t, fs: whole}).readAll(g.path)
+	full := (&fixture{t: t, fs: whole}).readAll(g.path)
 	for cut := int64(0); cut < 70<<10; cut += 1777 {
 		c := *r
 		c.ops = nil
@@ -128,7 +128,7 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 // Bad bytes in data that is known to be durable are corruption, not a torn write. They are never
 // truncated, their offsets are never reused, and the records around them stay readable.
 func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()
@@ -150,21 +150,21 @@ func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
 	if err := sc.Open(f, size, nil); err != nil {
 		t.Fatal(err)
 	}
-	type place struct {
+	type position struct {
 		at   int64
 		base core.Offset
 		mark bool
 	}
-	var places []place
+	var positions []position
 	for sc.Next() {
-		places = append(places, place{sc.Position + 20, sc.Frame.BaseOffset,
+		positions = append(positions, position{sc.Position + 20, sc.Frame.BaseOffset,
 			sc.Frame.Kind == format.FrameWriteMark})
 		if sc.Frame.Bytes > 100 {
-			places = append(places, place{sc.Position + format.FrameHeaderBytes +
+			positions = append(positions, position{sc.Position + format.FrameHeaderBytes +
 				int64(sc.Frame.Bytes)/2, sc.Frame.BaseOffset, false})
 		}
 	}
-	for i, p := range places {
+	for i, p := range positions {
 		for _, clean := range []bool{true, false} {
 			c := *r
 			c.ops = nil
@@ -183,7 +183,7 @@ func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
 			last := p.base == history[len(history)-1].base
 			if o.log.EndOffset() != 6 && !(last && !clean) {
 				t.Fatalf("place %d of %d, position %d, clean %v: the log ends at %d, want 6", i,
-					len(places), p.at, clean, o.log.EndOffset())
+					len(positions), p.at, clean, o.log.EndOffset())
 			}
 			for offset := core.Offset(0); offset < o.log.EndOffset(); offset++ {
 				got, err := o.read(offset, offset+1, 1<<20)
@@ -212,7 +212,7 @@ func TestCorruptionBelowTheDurablePointIsNeverTruncated(t *testing.T) {
 // A bit flip in a synced journal group is corruption, not the end of the journal, so later groups
 // are kept.
 func TestDurablePointJournalCorruption(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	owners[0].append(1, 100)
 	owners[1].append(1, 100)
@@ -260,8 +260,8 @@ func TestDurablePointJournalCorruption(t *testing.T) {
 }
 
 // stateRig makes a log of several segments with states.
-func stateRig(t *testing.T) (*rig, *rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func stateFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 128 << 10
 		o.store.StateBytes = 96 << 10
 	})
@@ -284,10 +284,10 @@ func stateRig(t *testing.T) (*rig, *rigOwner) {
 // one, and with no state it replays from the first frame. If that is gone too, the partition fails
 // to open.
 func TestStateFallback(t *testing.T) {
-	r, o := stateRig(t)
+	r, o := stateFixture(t)
 	history, sum := o.history, o.sum
 	base := r.fs.Kill(0)
-	dir := rigIdentity(16).dir()
+	dir := fixtureIdentity(16).dir()
 	states := func(fs *mem.FS) (names []string) {
 		list, err := fs.List(dir)
 		if err != nil {
@@ -344,8 +344,8 @@ func TestStateFallback(t *testing.T) {
 // Retention removes old segments by size and by age. It never removes the active segment, and
 // removes others only if a later state file lets the log recover without them.
 func TestRetention(t *testing.T) {
-	r, o := stateRig(t)
-	dir := rigIdentity(16).dir()
+	r, o := stateFixture(t)
+	dir := fixtureIdentity(16).dir()
 	before := len(o.log.segments)
 	lo := o.log.options
 	lo.RetentionBytes = 150 << 10
@@ -426,7 +426,7 @@ func TestRetention(t *testing.T) {
 
 // A wall clock that jumps a year ahead deletes nothing.
 func TestClockJumpStopsRetention(t *testing.T) {
-	r, o := stateRig(t)
+	r, o := stateFixture(t)
 	lo := o.log.options
 	lo.RetentionNanos = 3600e9
 	r.store.SetOptions(o.log, lo)
@@ -453,7 +453,7 @@ func TestClockJumpStopsRetention(t *testing.T) {
 
 // A trim is durable before it is acked, and emptying a log does not change its next offset.
 func TestTrim(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(5, 100)
 	r.settle()
@@ -486,7 +486,7 @@ func TestTrim(t *testing.T) {
 
 // A deleted partition leaves no files and does not pin the journal.
 func TestDropLog(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	for _, o := range owners {
 		o.append(1, 100)
@@ -501,10 +501,10 @@ func TestDropLog(t *testing.T) {
 	done := false
 	r.store.DropLog(owners[0].log, func() { done = true })
 	r.until("the deletion", func() bool { return done })
-	if _, err := r.fs.List(rigIdentity(16).dir()); err == nil {
+	if _, err := r.fs.List(fixtureIdentity(16).dir()); err == nil {
 		t.Fatal("the partition's folder is still there")
 	}
-	if _, err := r.fs.List(path.Dir(rigIdentity(16).dir())); err == nil {
+	if _, err := r.fs.List(path.Dir(fixtureIdentity(16).dir())); err == nil {
 		t.Fatal("the topic's empty folder is still there")
 	}
 	if r.store.stats.SegmentWrites > written+1 {
@@ -529,7 +529,7 @@ func TestDropLog(t *testing.T) {
 
 // Idle partitions hold no open file and no memory, and can still be read and written.
 func TestIdleLogHoldsNoResources(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	owners := r.serve(16, 17, 18)
 	for _, o := range owners {
 		o.append(3, 100)
@@ -558,7 +558,7 @@ func TestIdleLogHoldsNoResources(t *testing.T) {
 // An idle log with unlimited retention gets no periodic checks. A read schedules one, so that the
 // indexes and files that it opened are released.
 func TestIndexOfAnIdleLog(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.IdleNanos = 1e9
 		o.log.SegmentBytes, o.log.RetentionNanos, o.log.RetentionBytes = 512<<10, -1, -1
 	})
@@ -593,7 +593,7 @@ func TestIndexOfAnIdleLog(t *testing.T) {
 
 // After a clean shutdown, the next startup keeps the term and finds the log intact.
 func TestCleanStopKeepsTerm(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log = LogOptions{Durability: core.DurabilityNone} })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log = LogOptions{Durability: core.DurabilityNone} })
 	o := r.serve(16)[0]
 	for i := range 10 {
 		o.append(1, 100)
@@ -621,7 +621,7 @@ func TestCleanStopKeepsTerm(t *testing.T) {
 
 // A lookup by timestamp finds the exact record, in memory and on disk.
 func TestLookupTime(t *testing.T) {
-	r, o := stateRig(t)
+	r, o := stateFixture(t)
 	o.append(4, 10)
 	r.settle()
 	for pass := range 2 {
@@ -649,7 +649,7 @@ func TestLookupTime(t *testing.T) {
 		if got := r.lookup(o.log, last+5000); got.Offset != -1 {
 			t.Fatalf("behind all: %+v", got)
 		}
-		l := &rigLookup{}
+		l := &fixtureLookup{}
 		r.store.LookupMaxTimestamp(o.log, l)
 		r.until("the look-up", func() bool { return l.done })
 		if l.err != nil || l.found.Offset != o.log.EndOffset()-1 {
@@ -662,19 +662,19 @@ func TestLookupTime(t *testing.T) {
 	}
 }
 
-type rigLookup struct {
+type fixtureLookup struct {
 	found Lookup
 	err   error
 	done  bool
 }
 
-func (l *rigLookup) LookupDone(found Lookup, err error) {
+func (l *fixtureLookup) LookupDone(found Lookup, err error) {
 	l.found, l.err, l.done = found, err, true
 }
 
-func (r *rig) lookup(l *Log, ts int64) Lookup {
+func (r *fixture) lookup(l *Log, ts int64) Lookup {
 	r.t.Helper()
-	u := &rigLookup{}
+	u := &fixtureLookup{}
 	r.store.LookupTime(l, ts, u)
 	r.until("the look-up", func() bool { return u.done })
 	if u.err != nil {

@@ -12,7 +12,7 @@ import (
 // as the last valid frame. That block is durable and is never rewritten. A segment scan must stop
 // before the stale frame, because a newer frame has reused its index and offset.
 func TestRolledBackFrameIsNotRead(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(16)[0]
 	o.append(1, 130<<10)
 	r.settle()

@@ -10,7 +10,7 @@ import (
 // A bit flip in the header of a synced journal group, or of one of its frames, loses nothing,
 // because the checksum identifies the bad byte. A flip in a payload corrupts only that frame.
 func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	for range 2 {
 		owners[0].append(1, 100)
@@ -26,7 +26,7 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 	r.settle()
 	name := r.store.journal.current.path
 	base := r.fs.Kill(0)
-	raw := (&rig{t: t, fs: base}).readAll(name)
+	raw := (&fixture{t: t, fs: base}).readAll(name)
 	second := int64(0) // header of the second frame of the group
 	for position := at + format.GroupHeaderBytes; ; {
 		h, _, err := format.ParseFrame(raw[position:])
@@ -49,8 +49,8 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 			c := *r
 			c.ops = nil
 			c.fs = base.Kill(0)
-			place := header.at + bit/8
-			c.patch(name, place, []byte{raw[place] ^ 1<<(bit%8)})
+			position := header.at + bit/8
+			c.patch(name, position, []byte{raw[position] ^ 1<<(bit%8)})
 			c.start()
 			if c.store.stats.JournalCorruptions != 1 {
 				t.Fatalf("%s, bit %d: %d damages are counted", header.name, bit,
@@ -94,7 +94,7 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 // entries of any log, and their offsets may be reused. Recovery therefore raises the term, even
 // after a clean shutdown.
 func TestJournalCorruptionRaisesTheTerm(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100)
 	r.settle()

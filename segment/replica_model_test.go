@@ -37,8 +37,8 @@ func TestModelReplicas(t *testing.T) {
 type replicaModel struct {
 	t      *testing.T
 	dice   *rand.Rand
-	nodes  []*rigReplica
-	leader *rigReplica
+	nodes  []*fixtureReplica
+	leader *fixtureReplica
 	epoch  core.Term
 	// written maps each epoch to its leader's log. A replica's log must be a prefix of written[t],
 	// where t is the term of the replica's last entry.
@@ -61,7 +61,7 @@ func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
 		written: map[core.Term][]modelEntry{}}
 	level := []core.Durability{core.DurabilitySync, core.DurabilityBatch}[seed%2]
 	for range 3 {
-		n := newReplica(t, func(o *rigOptions) {
+		n := newReplica(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: level, SegmentBytes: 128 << 10 << m.dice.IntN(3),
 				FlushNanos: 50e6}
 			o.store.CacheBytes, o.store.StateBytes, o.store.IdleNanos = 512<<10, 60<<10, 3e9
@@ -78,7 +78,7 @@ func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
 	return m
 }
 
-func (m *replicaModel) wrote(e rigEntry) {
+func (m *replicaModel) wrote(e fixtureEntry) {
 	log := m.written[e.Term]
 	if int(e.Index) != len(log)+1 {
 		m.t.Fatalf("entry %d of term %d is closed behind entry %d", e.Index, e.Term, len(log))
@@ -101,7 +101,7 @@ func lastOf(log []modelEntry) modelEntry {
 
 // logOf returns a node's closed entries. Like a shard, it calls Flush until no callback is pending,
 // because a frame that the segment writer closes is reported by the next Flush.
-func (m *replicaModel) logOf(n *rigReplica) []modelEntry {
+func (m *replicaModel) logOf(n *fixtureReplica) []modelEntry {
 	n.store.Flush(n.clock.mono)
 	for n.store.HasPendingCallbacks() {
 		n.store.Flush(n.clock.mono)
@@ -122,7 +122,7 @@ func (m *replicaModel) logOf(n *rigReplica) []modelEntry {
 
 // hasOpenFrame reports whether a node is the leader and has accepted batches since its last closed
 // frame.
-func (m *replicaModel) hasOpenFrame(n *rigReplica) bool {
+func (m *replicaModel) hasOpenFrame(n *fixtureReplica) bool {
 	last := lastOf(m.written[m.epoch])
 	return n == m.leader && m.leads() && m.end > last.Next()
 }
@@ -136,7 +136,7 @@ func common(a, b []modelEntry) (n int) {
 
 func (m *replicaModel) leads() bool { return m.leader != nil && !m.leader.log.following }
 
-func (m *replicaModel) step(n *rigReplica) {
+func (m *replicaModel) step(n *fixtureReplica) {
 	switch action := m.dice.IntN(100); {
 	case action < 7 || !m.leads():
 		m.elect(n)
@@ -168,7 +168,7 @@ func (m *replicaModel) step(n *rigReplica) {
 }
 
 // elect makes a node the leader if it has every committed entry.
-func (m *replicaModel) elect(n *rigReplica) {
+func (m *replicaModel) elect(n *fixtureReplica) {
 	n.pass(1e9)
 	n.turn()
 	if common(m.logOf(n), m.committed) < len(m.committed) {
@@ -231,7 +231,7 @@ func (m *replicaModel) appendBatch(size int) {
 }
 
 // replicate brings a follower some way towards the leader's log.
-func (m *replicaModel) replicate(n *rigReplica) {
+func (m *replicaModel) replicate(n *fixtureReplica) {
 	same := common(m.logOf(n), m.logOf(m.leader))
 	if n == m.leader {
 		return
@@ -266,7 +266,7 @@ func (m *replicaModel) replicate(n *rigReplica) {
 
 // copyTo sends a follower the next few pieces of a full copy of the leader's log. It does not wait
 // for the last of them to be written.
-func (m *replicaModel) copyTo(n *rigReplica) {
+func (m *replicaModel) copyTo(n *fixtureReplica) {
 	c := n.log.replica.copy
 	if c == nil {
 		c, _ = n.store.BeginCopy(n.log)
@@ -291,7 +291,7 @@ func (m *replicaModel) copyTo(n *rigReplica) {
 }
 
 // commit finds the entries that are durable on two nodes, and notifies one node.
-func (m *replicaModel) commit(n *rigReplica) {
+func (m *replicaModel) commit(n *fixtureReplica) {
 	log := m.written[m.epoch]
 	var held []int
 	for _, n := range m.nodes {
@@ -300,13 +300,13 @@ func (m *replicaModel) commit(n *rigReplica) {
 	if slices.Sort(held); held[1] > len(m.committed) {
 		m.committed = log[:held[1]]
 	}
-	for _, n := range []*rigReplica{n, m.leader} {
+	for _, n := range []*fixtureReplica{n, m.leader} {
 		n.store.Commit(n.log, core.Index(common(m.logOf(n), m.committed)))
 	}
 }
 
 // recreate removes a replica and adds it back, if the others have every committed entry.
-func (m *replicaModel) recreate(n *rigReplica) {
+func (m *replicaModel) recreate(n *fixtureReplica) {
 	for _, o := range m.nodes {
 		if o != n && int(o.log.AppliedIndex()) < len(m.committed) {
 			return
@@ -316,7 +316,7 @@ func (m *replicaModel) recreate(n *rigReplica) {
 	n.createLog()
 }
 
-func (m *replicaModel) restart(n *rigReplica) {
+func (m *replicaModel) restart(n *fixtureReplica) {
 	n.fs.ClearFaults()
 	durable := m.logOf(n)[:n.log.DurableIndex()]
 	if n.log.replica.copy != nil && n.log.replica.paused { // may replace a stale tail
@@ -399,7 +399,7 @@ func (m *replicaModel) heal() {
 	for i, n := range m.nodes {
 		n.store.StepDown(n.log)
 		n.restart()
-		got, err := (&rigOwner{rig: n.rig, log: n.log}).read(last.start, last.Next(), 1<<20)
+		got, err := (&storeFixtureOwner{fixture: n.fixture, log: n.log}).read(last.start, last.Next(), 1<<20)
 		if err != nil || i > 0 && !slices.Equal(got, want) {
 			m.t.Fatalf("node %d reads %d bytes, the one before %d: %v", i, len(got), len(want), err)
 		}

@@ -16,62 +16,62 @@ const (
 )
 
 // rigReplica is a store with a replicated log. Its state is a sum over the applied entries.
-type rigReplica struct {
-	*rig
+type fixtureReplica struct {
+	*fixture
 	log    *Log
-	filler *rigOwner
+	filler *storeFixtureOwner
 
 	applied core.Index
 	sum     uint64
 	closed  func(frame []byte) // may be nil
 	rolled  int
 	hold    *core.Offset // nil for NoHold
-	rigTiering
+	fixtureTiering
 }
 
-func newReplica(t rigT, change func(*rigOptions)) *rigReplica {
-	r := &rigReplica{rig: newRig(t, change)}
+func newReplica(t fixtureT, change func(*storeFixtureOptions)) *fixtureReplica {
+	r := &fixtureReplica{fixture: newFixture(t, change)}
 	r.filler = r.serve(fillerID)[0]
 	r.createLog()
 	return r
 }
 
-func (r *rigReplica) logOptions() LogOptions {
+func (r *fixtureReplica) logOptions() LogOptions {
 	o := r.options.log
 	o.Replicated = true
 	return o
 }
 
-func (r *rigReplica) createLog() {
+func (r *fixtureReplica) createLog() {
 	r.applied, r.sum = 0, 0
-	r.log = r.store.CreateLog(rigIdentity(replicaID), r.logOptions(), r)
+	r.log = r.store.CreateLog(fixtureIdentity(replicaID), r.logOptions(), r)
 }
 
 // reopen opens the logs in a newly opened store, and then starts the store.
-func (r *rigReplica) reopen() {
+func (r *fixtureReplica) reopen() {
 	r.t.Helper()
 	var err error
-	if r.log, err = r.store.OpenLog(rigIdentity(replicaID), r.logOptions(), r); err != nil {
+	if r.log, err = r.store.OpenLog(fixtureIdentity(replicaID), r.logOptions(), r); err != nil {
 		r.t.Fatal(err)
 	}
 	r.filler = r.open(fillerID)
 	r.store.Start()
 }
 
-func (r *rigReplica) powerCut() {
+func (r *fixtureReplica) powerCut() {
 	r.t.Helper()
 	r.crash(1, dropAll)
 	r.reopen()
 }
 
-func (r *rigReplica) restart() {
+func (r *fixtureReplica) restart() {
 	r.t.Helper()
 	r.stop()
 	r.powerCut()
 }
 
 // recycle writes filler until the given number of journal files has been recycled.
-func (r *rigReplica) recycle(files uint64) {
+func (r *fixtureReplica) recycle(files uint64) {
 	r.t.Helper()
 	batch, want := valueBatch(make([]byte, 60_000)), r.store.stats.JournalRecycles+files
 	r.until("recycling", func() bool {
@@ -83,33 +83,33 @@ func (r *rigReplica) recycle(files uint64) {
 }
 
 // pass advances the clock without waiting for the disk.
-func (r *rigReplica) pass(nanos int64) {
+func (r *fixtureReplica) pass(nanos int64) {
 	r.clock.advance(nanos)
 	r.store.Tick(r.clock.mono)
 }
 
-func (r *rigReplica) Advanced(*Log)                       {}
-func (r *rigReplica) RolledBack(*Log, core.Offset, error) { r.rolled++ }
+func (r *fixtureReplica) Advanced(*Log)                       {}
+func (r *fixtureReplica) RolledBack(*Log, core.Offset, error) { r.rolled++ }
 
-func (r *rigReplica) FrameClosed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
+func (r *fixtureReplica) FrameClosed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
 	if r.closed != nil {
 		r.closed(frame)
 	}
 }
 
-func (r *rigReplica) Snapshot(b []byte) []byte {
+func (r *fixtureReplica) Snapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.applied)), r.sum)
 	return r.appendManifest(b)
 }
 
-func (r *rigReplica) RetentionHold() core.Offset {
+func (r *fixtureReplica) RetentionHold() core.Offset {
 	if r.hold == nil {
 		return NoHold
 	}
 	return *r.hold
 }
 
-func (r *rigReplica) Restore(state []byte) error {
+func (r *fixtureReplica) Restore(state []byte) error {
 	if r.applied, r.sum = 0, 0; state != nil {
 		r.applied = core.Index(binary.BigEndian.Uint64(state))
 		r.sum = binary.BigEndian.Uint64(state[8:])
@@ -118,14 +118,14 @@ func (r *rigReplica) Restore(state []byte) error {
 	return r.loadManifest(state)
 }
 
-func (r *rigReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+func (r *fixtureReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
 	if b = binary.BigEndian.AppendUint32(b, proto.CRC(payload)); h.Kind == format.FrameManifest {
 		b = append(b, payload...)
 	}
 	return b
 }
 
-func (r *rigReplica) Replay(h *format.FrameHeader, excerpt []byte) {
+func (r *fixtureReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	if h.Index <= r.applied {
 		r.t.Fatalf("entry %d is applied behind entry %d", h.Index, r.applied)
 	}
@@ -141,14 +141,14 @@ func sumWith(sum uint64, term core.Term, crc uint32) uint64 {
 	return sum*31 + uint64(term)<<32 + uint64(crc)
 }
 
-func (r *rigReplica) promise(epoch core.Term) {
+func (r *fixtureReplica) promise(epoch core.Term) {
 	r.t.Helper()
 	kept := false
 	r.store.Promise(r.log, Promise{Epoch: epoch, Leader: 1}, func(Promise) { kept = true })
 	r.until("the promise", func() bool { return kept })
 }
 
-func (r *rigReplica) lead(epoch core.Term) {
+func (r *fixtureReplica) lead(epoch core.Term) {
 	r.t.Helper()
 	r.promise(epoch)
 	if _, err := r.store.OpenEpoch(r.log, epoch, []byte{1}); err != nil {
@@ -157,17 +157,17 @@ func (r *rigReplica) lead(epoch core.Term) {
 	r.settle()
 }
 
-func (r *rigReplica) tryAppendBatch(b proto.Batch) error {
-	return (&rigOwner{rig: r.rig, log: r.log}).tryAppendBatch(b, int(b.Count()),
+func (r *fixtureReplica) tryAppendBatch(b proto.Batch) error {
+	return (&storeFixtureOwner{fixture: r.fixture, log: r.log}).tryAppendBatch(b, int(b.Count()),
 		r.options.log.Durability)
 }
 
-func (r *rigReplica) tryAppend(size int) error {
+func (r *fixtureReplica) tryAppend(size int) error {
 	return r.tryAppendBatch(valueBatch(make([]byte, size)))
 }
 
 // write appends entries of one record each, and waits for the disk.
-func (r *rigReplica) write(entries, size int) {
+func (r *fixtureReplica) write(entries, size int) {
 	r.t.Helper()
 	for range entries {
 		if err := r.tryAppend(size); err != nil {
@@ -177,27 +177,27 @@ func (r *rigReplica) write(entries, size int) {
 	}
 }
 
-func (r *rigReplica) commitAll() { r.store.Commit(r.log, r.log.LastIndex()) }
+func (r *fixtureReplica) commitAll() { r.store.Commit(r.log, r.log.LastIndex()) }
 
-type rigEntry struct {
+type fixtureEntry struct {
 	format.FrameHeader
 	payload []byte
 }
 
-func (r *rigReplica) parse(frames []byte) (entries []rigEntry) {
+func (r *fixtureReplica) parse(frames []byte) (entries []fixtureEntry) {
 	for len(frames) > 0 {
 		h, payload, err := format.ParseFrame(frames)
 		if err != nil {
 			r.t.Fatal(err)
 		}
 		h.Generation = 0
-		entries = append(entries, rigEntry{h, slices.Clone(payload)})
+		entries = append(entries, fixtureEntry{h, slices.Clone(payload)})
 		frames = frames[format.FrameHeaderBytes+len(payload):]
 	}
 	return entries
 }
 
-func (r *rigReplica) readFrames(from core.Index, bytesMax int) (entries []rigEntry, err error) {
+func (r *fixtureReplica) readFrames(from core.Index, bytesMax int) (entries []fixtureEntry, err error) {
 	r.t.Helper()
 	done := false
 	r.store.ReadFrames(r.log, from, bytesMax, func(frames []byte, slab *core.Slab, e error) {
@@ -217,7 +217,7 @@ func (r *rigReplica) readFrames(from core.Index, bytesMax int) (entries []rigEnt
 }
 
 // catchUp appends the leader's entries after this log's end.
-func (r *rigReplica) catchUp(leader *rigReplica) {
+func (r *fixtureReplica) catchUp(leader *fixtureReplica) {
 	r.t.Helper()
 	for r.log.LastIndex() < leader.log.LastIndex() {
 		entries, err := leader.readFrames(r.log.LastIndex()+1, 100<<10)
@@ -232,7 +232,7 @@ func (r *rigReplica) catchUp(leader *rigReplica) {
 }
 
 // readPiece returns a piece of a copy as it would arrive from the network.
-func (r *rigReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
+func (r *fixtureReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
 	r.t.Helper()
 	r.store.ReadPiece(r.log, from, bytesMax, func(read *transfer.Piece, e error) {
 		if err = e; e == nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-func smallSegments(o *rigOptions) { o.log.SegmentBytes, o.store.StateBytes = 256<<10, 100<<10 }
+func smallSegments(o *storeFixtureOptions) { o.log.SegmentBytes, o.store.StateBytes = 256<<10, 100<<10 }
 
 // fork returns an independent copy of the replica, restarted after a power failure.
-func (r *rigReplica) fork(seed uint64) *rigReplica {
+func (r *fixtureReplica) fork(seed uint64) *fixtureReplica {
 	r.t.Helper()
-	f := &rigReplica{rig: r.branch(r.fs.Crash(seed, mem.CrashOptions{}))}
+	f := &fixtureReplica{fixture: r.branch(r.fs.Crash(seed, mem.CrashOptions{}))}
 	f.reopen()
 	return f
 }
@@ -115,10 +115,10 @@ func TestUnappliedEntriesAreBounded(t *testing.T) {
 	r := newReplica(t, nil)
 	r.lead(1)
 	fill := func() {
-		for refused := 0; refused < 2; refused++ {
+		for rejected := 0; rejected < 2; rejected++ {
 			for r.store.AppendControl(r.log, format.FrameState, nil, core.DurabilitySync,
 				true) == nil && r.log.index < 3*unappliedFramesMax {
-				refused = 0
+				rejected = 0
 			}
 			r.settle()
 		}
@@ -138,7 +138,7 @@ func TestUnappliedEntriesAreBounded(t *testing.T) {
 }
 
 func TestLogOfASingleBrokerIsCommitted(t *testing.T) {
-	r := &rigReplica{rig: newRig(t, nil)}
+	r := &fixtureReplica{fixture: newFixture(t, nil)}
 	r.serve(replicaID)[0].append(3, 10)
 	r.settle()
 	for range 2 {
@@ -223,14 +223,14 @@ func TestRetainedFrameSurvivesTruncation(t *testing.T) {
 }
 
 func TestDroppedReplicaNeverReappears(t *testing.T) {
-	without := func(r *rigReplica) {
+	without := func(r *fixtureReplica) {
 		r.crash(1, dropAll)
 		r.filler = r.open(fillerID)
 		r.store.Start()
 	}
-	for name, leave := range map[string]func(*rigReplica){
-		"at once": func(r *rigReplica) { r.store.DropLog(r.log, nil) },
-		"behind a start": func(r *rigReplica) {
+	for name, leave := range map[string]func(*fixtureReplica){
+		"at once": func(r *fixtureReplica) { r.store.DropLog(r.log, nil) },
+		"behind a start": func(r *fixtureReplica) {
 			r.store.DropLog(r.log, nil)
 			r.turn()
 			without(r)

@@ -17,7 +17,7 @@ import (
 func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.GroupHeader,
 	frames ...format.FrameHeader) int64 {
 	t.Helper()
-	r := &rig{t: t, fs: fs}
+	r := &fixture{t: t, fs: fs}
 	name := format.JournalPath(1, 0, file)
 	h, err := format.ParseFileHeader(r.readAll(name))
 	if err != nil {
@@ -43,7 +43,7 @@ func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.Group
 // startup, they are still ignored, because newer entries have reused their indexes.
 func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 	fs := mem.New()
-	if _, err := datafolder.Open(fs, smallFolder(1)); err != nil {
+	if _, err := datafolder.Open(fs, smallDir(1)); err != nil {
 		t.Fatal(err)
 	}
 	at := putGroup(t, fs, 1, format.FileHeaderBytes, format.GroupHeader{Sequence: 1},
@@ -59,11 +59,11 @@ func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 		format.GroupHeader{Flags: format.GroupRestart, Sequence: 20, Synced: 2})
 	putGroup(t, fs, 3, at, format.GroupHeader{Sequence: 21, Synced: 20},
 		format.FrameHeader{Index: 3, Term: 2, Generation: 2})
-	folder, err := datafolder.Open(fs, smallFolder(1))
+	dir, err := datafolder.Open(fs, smallDir(1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	replay, err := replay.Read(folder.Journal(0), 0, slog.New(slog.DiscardHandler))
+	replay, err := replay.Read(dir.Journal(0), 0, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 // Durable frames missing from the very end of a file are corruption too. Zeros or a short file are
 // not a torn tail if the frames are recorded as durable, and the next append goes after them.
 func TestDurablePointMissingEnd(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()
@@ -95,9 +95,9 @@ func TestDurablePointMissingEnd(t *testing.T) {
 	r.stop()
 	g, end := o.log.active(), o.log.EndOffset()
 	last := g.position - format.AlignUp(70<<10) // somewhere in the last write
-	for what, spoil := range map[string]func(*rig){
-		"zeros": func(r *rig) { r.patch(g.path, last, make([]byte, g.position-last)) },
-		"too short": func(r *rig) {
+	for what, spoil := range map[string]func(*fixture){
+		"zeros": func(r *fixture) { r.patch(g.path, last, make([]byte, g.position-last)) },
+		"too short": func(r *fixture) {
 			f, err := r.fs.Open(g.path)
 			if err != nil {
 				t.Fatal(err)
@@ -135,7 +135,7 @@ func TestDurablePointMissingEnd(t *testing.T) {
 // shutdown, each log still reopens with a higher term.
 func TestShardCountChangeRemembersAnUncleanShutdown(t *testing.T) {
 	for _, clean := range []bool{false, true} {
-		r := newRig(t, nil)
+		r := newFixture(t, nil)
 		o := r.serve(16)[0]
 		o.append(1, 10)
 		r.settle()
@@ -144,8 +144,8 @@ func TestShardCountChangeRemembersAnUncleanShutdown(t *testing.T) {
 			r.stop()
 		}
 		fs := r.fs.Crash(1, dropAll)
-		c := newRigOn(t, fs, func(ro *rigOptions) {
-			ro.dataDir = smallFolder(2)
+		c := newFixtureOn(t, fs, func(ro *storeFixtureOptions) {
+			ro.dataDir = smallDir(2)
 			ro.shard = core.ShardOf(16, 2)
 		})
 		got := c.open(16)

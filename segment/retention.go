@@ -39,7 +39,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 	for _, g := range l.segments {
 		size += g.bytes()
 	}
-	cursors, counted, known := int64(0), false, false
+	stateFrames, counted, known := int64(0), false, false
 	first, sizeHold := 0, l.sizeHold()
 	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
 		next := l.segments[i+1].header.BaseOffset
@@ -50,10 +50,10 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		tooLarge := false
 		if left := size - g.bytes(); limit >= 0 && left >= limit && next <= sizeHold {
 			if !counted {
-				cursors, known = s.cursorBytes(l.segments[i:])
+				stateFrames, known = s.stateFrameBytes(l.segments[i:])
 				counted = true
 			}
-			tooLarge = left-limit >= limit || known && left-(cursors-g.cursorSize()) >= limit
+			tooLarge = left-limit >= limit || known && left-(stateFrames-g.stateFrameSize()) >= limit
 		}
 		tooOld := l.options.RetentionNanos >= 0 && g.appendLast != 0 && next <= hold &&
 			s.age(g.appendLast) > l.options.RetentionNanos
@@ -61,7 +61,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 			break
 		}
 		start, first = next, i+1
-		size, cursors = size-g.bytes(), cursors-g.cursorSize()
+		size, stateFrames = size-g.bytes(), stateFrames-g.stateFrameSize()
 	}
 	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit &&
 		l.segments[first].next <= sizeHold {
@@ -78,7 +78,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 // cursorBytes returns how many bytes of the segments are state frames, the entries that store
 // offset commits. If a segment's index is not loaded, it starts loading the index and returns known
 // = false.
-func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
+func (s *retention) stateFrameBytes(segments []*segment) (bytes int64, known bool) {
 	known = true
 	for _, g := range segments {
 		if !g.statsKnown && !g.indexComplete() {
@@ -86,7 +86,7 @@ func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 			s.indexes.load(g, noopIndexWaiter{})
 			continue
 		}
-		bytes += g.cursorSize()
+		bytes += g.stateFrameSize()
 	}
 	return bytes, known
 }

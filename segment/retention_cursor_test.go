@@ -8,8 +8,8 @@ import (
 )
 
 // cursorRig returns a log with a 200 KiB size limit and 60 KiB of records.
-func cursorRig(t *testing.T) (*rig, *rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func offsetCommitFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 64 << 10
 		o.log.RetentionBytes = 200 << 10
 		o.store.StateBytes = 16 << 10
@@ -24,28 +24,28 @@ func cursorRig(t *testing.T) (*rig, *rigOwner) {
 }
 
 // commits appends state frames, one at a time, that add up to the given size.
-func (o *rigOwner) commits(bytes int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) commits(bytes int) {
+	o.fixture.t.Helper()
 	payload := make([]byte, 500)
 	for n := 0; n < bytes; n += format.FrameHeaderBytes + len(payload) {
-		if err := o.rig.store.AppendControl(o.log, format.FrameState, payload, core.DurabilitySync,
+		if err := o.fixture.store.AppendControl(o.log, format.FrameState, payload, core.DurabilitySync,
 			true); err != nil {
-			o.rig.t.Fatal(err)
+			o.fixture.t.Fatal(err)
 		}
-		o.rig.settle()
+		o.fixture.settle()
 		if n%(16<<10) < format.FrameHeaderBytes+len(payload) {
-			o.rig.tick(1e6)
+			o.fixture.tick(1e6)
 		}
 	}
 	for range 5 {
-		o.rig.tick(1e6)
+		o.fixture.tick(1e6)
 	}
 }
 
 // Groups' offset commits do not count toward the retention size. This also applies after a restart,
 // when only the indexes record how many cursor bytes the sealed segments contain.
 func TestOffsetCommitsDoNotCountTowardRetentionSize(t *testing.T) {
-	r, o := cursorRig(t)
+	r, o := offsetCommitFixture(t)
 	o.commits(180 << 10)
 	if o.log.StartOffset() != 0 {
 		t.Fatalf("the log starts at %d: commits have removed records", o.log.StartOffset())
@@ -88,7 +88,7 @@ func TestOffsetCommitsDoNotCountTowardRetentionSize(t *testing.T) {
 // Endless offset commits cannot fill the disk: cursor bytes in excess of the retention size do
 // count toward it.
 func TestOffsetCommitsCannotFillTheDisk(t *testing.T) {
-	_, o := cursorRig(t)
+	_, o := offsetCommitFixture(t)
 	o.commits(600 << 10)
 	if o.log.StartOffset() == 0 {
 		t.Fatal("the first segment was never removed")

@@ -8,7 +8,7 @@ import (
 )
 
 type holdingOwner struct {
-	*rigOwner
+	*storeFixtureOwner
 	hold core.Offset
 }
 
@@ -21,7 +21,7 @@ func TestSizeLimitKeepsHeldRecordsThatFit(t *testing.T) {
 	const records, hold = 300, 5
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
-			r, o := agedRig(t, func(o *rigOptions) {
+			r, o := agedFixture(t, func(o *storeFixtureOptions) {
 				o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
 			})
 			for range records {

@@ -51,11 +51,11 @@ func (s *retention) recordBytesFrom(l *Log, offset core.Offset) int64 {
 	for first > 0 && l.segments[first-1].next >= offset {
 		first--
 	}
-	cursors, known := s.cursorBytes(l.segments[first:])
+	stateFrames, known := s.stateFrameBytes(l.segments[first:])
 	if !known {
-		cursors = all
+		stateFrames = all
 	}
-	return max(all-min(cursors, l.options.RetentionBytes), 0)
+	return max(all-min(stateFrames, l.options.RetentionBytes), 0)
 }
 
 // openedPage is a page of the manifest that retention has read.

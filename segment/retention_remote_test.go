@@ -89,7 +89,7 @@ func TestTrimMovesTheLogStartThroughTheBucket(t *testing.T) {
 }
 
 func TestCompactionStaysBelowTheRemoteEnd(t *testing.T) {
-	r := newTieredLeader(t, 0, func(o *rigOptions) {
+	r := newTieredLeader(t, 0, func(o *storeFixtureOptions) {
 		tiered(0, 0)(o)
 		o.log.Compact, o.store.CompactNanos = true, 1
 	})
@@ -107,12 +107,12 @@ func TestCompactionStaysBelowTheRemoteEnd(t *testing.T) {
 		}
 	}
 	want("before the first upload", 24)
-	r.store.HoldCompaction(r.log)
+	r.store.PauseCompaction(r.log)
 	r.upload(7)
 	if want("with a hold", 24); r.log.CompactionID() != 0 {
 		t.Fatalf("the compaction ID is %d before the first pass", r.log.CompactionID())
 	}
-	r.log.ReleaseCompaction()
+	r.log.ResumeCompaction()
 	r.configure(func(o *LogOptions) { o.Tiered = false }) // the manifest is not emptied yet
 	want("with two segments uploaded", 19)
 	id := r.log.CompactionID()
@@ -122,7 +122,7 @@ func TestCompactionStaysBelowTheRemoteEnd(t *testing.T) {
 }
 
 func TestLogThatOffloadsIsNotCompacted(t *testing.T) {
-	r := newTieredLeader(t, 0, func(o *rigOptions) { tiered(-1, -1)(o); o.store.CompactNanos = 1 })
+	r := newTieredLeader(t, 0, func(o *storeFixtureOptions) { tiered(-1, -1)(o); o.store.CompactNanos = 1 })
 	for range 15 {
 		r.reader().appendKeyed("key", make([]byte, tieredRecordBytes))
 		r.settle()

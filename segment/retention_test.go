@@ -12,8 +12,8 @@ import (
 const second = int64(1e9)
 
 // agedRig is a log that keeps records for 5 s.
-func agedRig(t *testing.T, change func(*rigOptions)) (*rig, *rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func agedFixture(t *testing.T, change func(*storeFixtureOptions)) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.RetentionNanos = 5 * second
 		if change != nil {
 			change(o)
@@ -23,11 +23,11 @@ func agedRig(t *testing.T, change func(*rigOptions)) (*rig, *rigOwner) {
 }
 
 // logBytes is what the segment files of a log take on the disk.
-func (o *rigOwner) logBytes() (bytes int64, files int) {
-	o.rig.t.Helper()
-	list, err := o.rig.fs.List(rigIdentity(o.id).dir())
+func (o *storeFixtureOwner) logBytes() (bytes int64, files int) {
+	o.fixture.t.Helper()
+	list, err := o.fixture.fs.List(fixtureIdentity(o.id).dir())
 	if err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 	for _, e := range list {
 		if strings.HasSuffix(e.Name, format.LogExtension) {
@@ -39,17 +39,17 @@ func (o *rigOwner) logBytes() (bytes int64, files int) {
 }
 
 // startsAt checks the log start, which may be off by one record.
-func (o *rigOwner) startsAt(want core.Offset) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) startsAt(want core.Offset) {
+	o.fixture.t.Helper()
 	if start := o.log.StartOffset(); start < want-1 || start > want+1 {
-		o.rig.t.Fatalf("the log starts at %d, want %d of %d", start, want, o.log.EndOffset())
+		o.fixture.t.Fatalf("the log starts at %d, want %d of %d", start, want, o.log.EndOffset())
 	}
 }
 
 // Expired records are removed from a log that gets one record per second, and their disk space is
 // freed, even though no segment fills up and the records start out only in the journal.
 func TestRetentionDeletesOldRecordsOfAnIdleLog(t *testing.T) {
-	r, o := agedRig(t, nil)
+	r, o := agedFixture(t, nil)
 	for range 40 {
 		o.append(1, 100)
 		r.tick(second)
@@ -95,7 +95,7 @@ func TestRetentionDeletesOldRecordsOfAnIdleLog(t *testing.T) {
 
 // The log start also advances within a single large segment that startup did not read.
 func TestRetentionDeletesOldRecordsOfALargeSegment(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) {
+	r, o := agedFixture(t, func(o *storeFixtureOptions) {
 		o.log.RetentionNanos = 300 * second
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
 	})
@@ -129,7 +129,7 @@ func TestRetentionDeletesOldRecordsOfALargeSegment(t *testing.T) {
 // Unexpired records are kept in every segment that startup did not read, including while the active
 // segment's age is still being determined.
 func TestRecentSegmentsSurviveARestart(t *testing.T) {
-	r, _ := stateRig(t)
+	r, _ := stateFixture(t)
 	r.stop()
 	r.options.log.RetentionNanos = 3600 * second
 	r.start()
@@ -152,7 +152,7 @@ func TestRecentSegmentsSurviveARestart(t *testing.T) {
 // Unsynced data, which a topic with weaker durability may have, does not keep earlier records from
 // expiring.
 func TestRetentionDeletesOldRecordsOfAnUnsyncedSegment(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) {
+	r, o := agedFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability, o.log.FlushNanos, o.log.FlushBytes = core.DurabilityNone, 1e18, 1<<40
 	})
 	o.append(1, 10)
@@ -182,7 +182,7 @@ func TestRetentionDeletesOldRecordsOfAnUnsyncedSegment(t *testing.T) {
 
 // Records whose age cannot be determined are kept.
 func TestUnreadableAgeKeepsRecords(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) {
+	r, o := agedFixture(t, func(o *storeFixtureOptions) {
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
 	})
 	for range 30 {
@@ -213,7 +213,7 @@ func TestUnreadableAgeKeepsRecords(t *testing.T) {
 // Frames that are temporarily unreadable may not have expired, so they are kept wherever the read
 // fails.
 func TestRetentionKeepsUnreadableFrames(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) {
+	r, o := agedFixture(t, func(o *storeFixtureOptions) {
 		o.log.RetentionNanos = 60 * second
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
 	})
@@ -261,7 +261,7 @@ func TestRetentionIsIndependentOfClockChanges(t *testing.T) {
 	for _, jump := range []int64{-30 * 24 * 3600 * second, 2 * 24 * 3600 * second,
 		-1_700_000_000 * second, 20 * 365 * 24 * 3600 * second} {
 		for _, restart := range []string{"no", "clean", "kill", "clock set meanwhile"} {
-			r := newRig(t, func(o *rigOptions) { o.log.RetentionNanos = 60 * second })
+			r := newFixture(t, func(o *storeFixtureOptions) { o.log.RetentionNanos = 60 * second })
 			r.clock.wall += jump
 			o := r.serve(16)[0]
 			for range 40 {
@@ -310,7 +310,7 @@ func TestRetentionIsIndependentOfClockChanges(t *testing.T) {
 
 // A compacted log with little traffic still rolls its segment in time to be compacted.
 func TestQuietCompactedLogIsSealed(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) { o.log.Compact, o.log.SegmentNanos = true, 10*second })
+	r, o := agedFixture(t, func(o *storeFixtureOptions) { o.log.Compact, o.log.SegmentNanos = true, 10*second })
 	for range 60 {
 		o.append(1, 100)
 		r.tick(second)
@@ -337,7 +337,7 @@ func TestQuietCompactedLogIsSealed(t *testing.T) {
 // A crash may leave some segments before the log start removed while older ones remain. That is not
 // corruption.
 func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes, o.store.StateBytes = 512<<10, 96<<10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes, o.store.StateBytes = 512<<10, 96<<10 })
 	o := r.serve(16)[0]
 	for range 40 {
 		o.append(1, 66<<10)
@@ -378,7 +378,7 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 func TestRetentionFreesSpaceOnAFullDisk(t *testing.T) {
 	for _, way := range []string{"retention.bytes", "trim", "trim of all", "retention.ms"} {
 		t.Run(way, func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) {
+			r := newFixture(t, func(o *storeFixtureOptions) {
 				o.store.FreeBytesLow, o.store.FreeBytesHigh = 2<<20, 4<<20
 				o.store.CompactNanos = 1
 			})
@@ -446,7 +446,7 @@ func TestRetentionFreesSpaceOnAFullDisk(t *testing.T) {
 // until it has certainly expired, because other replicas have an intact copy. After that, the entry
 // does not block retention.
 func TestCorruptFramesStayUntilTheyHaveExpired(t *testing.T) {
-	r, o := agedRig(t, func(o *rigOptions) {
+	r, o := agedFixture(t, func(o *storeFixtureOptions) {
 		o.log.RetentionNanos, o.log.SegmentBytes = 60*second, 32<<10
 		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
 	})

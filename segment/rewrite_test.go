@@ -16,7 +16,7 @@ func TestFailedSyncIsNotTrustedAfterARestart(t *testing.T) {
 		path string
 	}{"journal": {100, "*.jnl"}, "segment": {100 << 10, "topics/*.log"}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil)
+			r := newFixture(t, nil)
 			o := r.serve(16)[0]
 			o.append(1, 100)
 			r.settle()

@@ -21,20 +21,20 @@ import (
 
 // rig is the test fixture: a store on an in-memory disk. The test drives it one turn (event loop
 // iteration) at a time.
-type rig struct {
-	t       rigT
+type fixture struct {
+	t       fixtureT
 	fs      *mem.FS
 	driver  *mem.Driver
-	clock   *rigClock
-	workers rigWorkers
+	clock   *fixtureClock
+	workers fixtureWorkers
 	dataDir *datafolder.Dir
 	store   *Store
-	options rigOptions
-	owners  map[core.PartitionID]*rigOwner
+	options storeFixtureOptions
+	owners  map[core.PartitionID]*storeFixtureOwner
 	ops     []*core.DiskOp
 }
 
-type rigOptions struct {
+type storeFixtureOptions struct {
 	dataDir datafolder.Options
 	store   Options
 	log     LogOptions
@@ -48,19 +48,19 @@ type rigOptions struct {
 	limited  bool          // bulk I/O is always limited, as if another shard had a small producer
 }
 
-type rigClock struct{ wall, mono int64 }
+type fixtureClock struct{ wall, mono int64 }
 
-func (c *rigClock) Now() int64       { return c.wall }
-func (c *rigClock) Monotonic() int64 { return c.mono }
-func (c *rigClock) advance(n int64)  { c.wall += n; c.mono += n }
+func (c *fixtureClock) Now() int64       { return c.wall }
+func (c *fixtureClock) Monotonic() int64 { return c.mono }
+func (c *fixtureClock) advance(n int64)  { c.wall += n; c.mono += n }
 
 // rigWorkers runs jobs at the end of the turn in which they were submitted.
-type rigWorkers struct {
+type fixtureWorkers struct {
 	jobs []core.Job
 	full bool
 }
 
-func (w *rigWorkers) Submit(j core.Job) bool {
+func (w *fixtureWorkers) Submit(j core.Job) bool {
 	if w.full {
 		return false
 	}
@@ -80,20 +80,20 @@ func (s seeded) Read(p []byte) (int, error) {
 
 func newSeeded(seed uint64) io.Reader { return seeded{rand.New(rand.NewPCG(seed, 7))} }
 
-func smallFolder(shards int) datafolder.Options {
+func smallDir(shards int) datafolder.Options {
 	return datafolder.Options{Shards: shards, JournalFileBytes: datafolder.JournalFileBytesMin,
 		JournalBytes: 4 * datafolder.JournalFileBytesMin, Rand: newSeeded(1)}
 }
 
 // rigT is the subset of *testing.T and *rapid.T that the rig uses.
-type rigT interface {
+type fixtureT interface {
 	Helper()
 	Fatal(...any)
 	Fatalf(string, ...any)
 }
 
-func newRig(t rigT, change func(*rigOptions)) *rig {
-	o := rigOptions{dataDir: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
+func newFixture(t fixtureT, change func(*storeFixtureOptions)) *fixture {
+	o := storeFixtureOptions{dataDir: smallDir(1), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 	o.delayMax = 400 * time.Microsecond
@@ -101,34 +101,34 @@ func newRig(t rigT, change func(*rigOptions)) *rig {
 	if change != nil {
 		change(&o)
 	}
-	r := &rig{t: t, fs: mem.New(), options: o, clock: &rigClock{wall: 1_700_000_000e9, mono: 1e9}}
+	r := &fixture{t: t, fs: mem.New(), options: o, clock: &fixtureClock{wall: 1_700_000_000e9, mono: 1e9}}
 	r.start()
 	return r
 }
 
 // start opens the data directory and the store, but not the logs.
-func (r *rig) start() {
+func (r *fixture) start() {
 	r.t.Helper()
 	if err := r.tryStart(); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rig) tryStart() error {
-	r.owners = make(map[core.PartitionID]*rigOwner)
-	r.workers = rigWorkers{}
+func (r *fixture) tryStart() error {
+	r.owners = make(map[core.PartitionID]*storeFixtureOwner)
+	r.workers = fixtureWorkers{}
 	var files core.FS = r.fs
 	if r.options.files != nil {
 		files = r.options.files(r.fs)
 	}
-	folder, err := datafolder.Open(files, r.options.dataDir)
+	dir, err := datafolder.Open(files, r.options.dataDir)
 	if err != nil {
 		return err
 	}
-	r.dataDir = folder
+	r.dataDir = dir
 	r.driver = r.fs.Driver(r.options.driver)
-	r.store, err = OpenStore(folder, r.options.shard, Ports{
-		Replicas: rigReplicas{}, Disk: r.driver, FS: files, Clock: r.clock, Workers: &r.workers,
+	r.store, err = OpenStore(dir, r.options.shard, Ports{
+		Replicas: fixtureReplicas{}, Disk: r.driver, FS: files, Clock: r.clock, Workers: &r.workers,
 		Slabs: r.options.slabs,
 		Log:   r.options.said,
 
@@ -137,21 +137,21 @@ func (r *rig) tryStart() error {
 	return err
 }
 
-func rigIdentity(id core.PartitionID) LogIdentity {
+func fixtureIdentity(id core.PartitionID) LogIdentity {
 	return LogIdentity{Partition: id, Topic: core.TopicID{1, byte(id), byte(id >> 8)},
 		Number: core.PartitionNumber(id % 3)}
 }
 
-func (r *rig) create(id core.PartitionID) *rigOwner {
-	o := &rigOwner{rig: r, id: id}
+func (r *fixture) create(id core.PartitionID) *storeFixtureOwner {
+	o := &storeFixtureOwner{fixture: r, id: id}
 	r.owners[id] = o
-	o.log = r.store.CreateLog(rigIdentity(id), r.options.log, o)
+	o.log = r.store.CreateLog(fixtureIdentity(id), r.options.log, o)
 	return o
 }
 
-func (r *rig) tryOpen(id core.PartitionID) (*rigOwner, error) {
-	o := &rigOwner{rig: r, id: id}
-	l, err := r.store.OpenLog(rigIdentity(id), r.options.log, o)
+func (r *fixture) tryOpen(id core.PartitionID) (*storeFixtureOwner, error) {
+	o := &storeFixtureOwner{fixture: r, id: id}
+	l, err := r.store.OpenLog(fixtureIdentity(id), r.options.log, o)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (r *rig) tryOpen(id core.PartitionID) (*rigOwner, error) {
 	return o, nil
 }
 
-func (r *rig) open(id core.PartitionID) *rigOwner {
+func (r *fixture) open(id core.PartitionID) *storeFixtureOwner {
 	r.t.Helper()
 	o, err := r.tryOpen(id)
 	if err != nil {
@@ -170,8 +170,8 @@ func (r *rig) open(id core.PartitionID) *rigOwner {
 }
 
 // serve starts the store with new logs.
-func (r *rig) serve(ids ...core.PartitionID) []*rigOwner {
-	var owners []*rigOwner
+func (r *fixture) serve(ids ...core.PartitionID) []*storeFixtureOwner {
+	var owners []*storeFixtureOwner
 	for _, id := range ids {
 		owners = append(owners, r.create(id))
 	}
@@ -180,7 +180,7 @@ func (r *rig) serve(ids ...core.PartitionID) []*rigOwner {
 }
 
 // turn is one round of the loop that drives a shard.
-func (r *rig) turn() {
+func (r *fixture) turn() {
 	if r.options.limited {
 		r.store.ports.Device.Protect(r.clock.mono)
 	}
@@ -188,7 +188,7 @@ func (r *rig) turn() {
 	r.reap()
 }
 
-func (r *rig) reap() {
+func (r *fixture) reap() {
 	if r.ops == nil {
 		r.ops = make([]*core.DiskOp, 64)
 	}
@@ -206,7 +206,7 @@ func (r *rig) reap() {
 }
 
 // settle runs turns until nothing is in flight.
-func (r *rig) settle() {
+func (r *fixture) settle() {
 	r.t.Helper()
 	for quiet, turns := 0, 0; quiet < 3; turns++ {
 		if turns > 100_000 {
@@ -227,7 +227,7 @@ func (r *rig) settle() {
 }
 
 // until runs turns until the condition is true.
-func (r *rig) until(what string, ok func() bool) {
+func (r *fixture) until(what string, ok func() bool) {
 	r.t.Helper()
 	for range 10_000 {
 		if ok() {
@@ -239,14 +239,14 @@ func (r *rig) until(what string, ok func() bool) {
 }
 
 // tick advances the clocks and runs the store's periodic work.
-func (r *rig) tick(nanos int64) {
+func (r *fixture) tick(nanos int64) {
 	r.clock.advance(nanos)
 	r.store.Tick(r.clock.mono)
 	r.settle()
 }
 
 // branch returns an independent copy of the rig that continues from the given file system.
-func (r *rig) branch(fs *mem.FS) *rig {
+func (r *fixture) branch(fs *mem.FS) *fixture {
 	r.t.Helper()
 	c := *r
 	c.ops, c.fs = nil, fs
@@ -257,20 +257,20 @@ func (r *rig) branch(fs *mem.FS) *rig {
 }
 
 // crash simulates a power failure and restarts on the surviving data. The caller opens the logs.
-func (r *rig) crash(seed uint64, options mem.CrashOptions) {
+func (r *fixture) crash(seed uint64, options mem.CrashOptions) {
 	r.t.Helper()
 	r.fs = r.fs.Crash(seed, options)
 	r.start()
 }
 
-func (r *rig) kill(seed uint64) {
+func (r *fixture) kill(seed uint64) {
 	r.t.Helper()
 	r.fs = r.fs.Kill(seed)
 	r.start()
 }
 
 // stop shuts down cleanly and restarts.
-func (r *rig) stop() {
+func (r *fixture) stop() {
 	r.t.Helper()
 	r.store.Stop()
 	r.until("the clean stop", func() bool { r.store.Tick(r.clock.mono); return r.store.Stopped() })
@@ -278,14 +278,14 @@ func (r *rig) stop() {
 }
 
 // rigOwner is a partition: its state is a sum over its batches, in order.
-type rigOwner struct {
+type storeFixtureOwner struct {
 	flags   uint16 // of its entries
-	rig     *rig
+	fixture *fixture
 	id      core.PartitionID
 	log     *Log
 	sum     uint64
 	batches int
-	history []rigBatch // batches replayed, or appended and not rolled back
+	history []fixtureBatch // batches replayed, or appended and not rolled back
 
 	advanced int
 	hear     func() // called on each advance; may be nil
@@ -293,28 +293,28 @@ type rigOwner struct {
 	rolled   []core.Offset
 	rollErr  error
 	restored bool
-	rigTiering
+	fixtureTiering
 }
 
-type rigBatch struct {
+type fixtureBatch struct {
 	base  core.Offset
 	next  core.Offset
 	bytes []byte
 	sum   uint64 // state checksum after this batch
 }
 
-func (o *rigOwner) Advanced(l *Log) {
+func (o *storeFixtureOwner) Advanced(l *Log) {
 	o.advanced++
 	if o.hear != nil {
 		o.hear()
 	}
-	t := o.rig.t
+	t := o.fixture.t
 	if l.durable > l.written || l.written > l.end || l.durable > l.end {
 		t.Fatalf("durable %d, written %d, end %d are out of order", l.durable, l.written, l.end)
 	}
 }
 
-func (o *rigOwner) RolledBack(l *Log, next core.Offset, err error) {
+func (o *storeFixtureOwner) RolledBack(l *Log, next core.Offset, err error) {
 	o.rolled = append(o.rolled, next)
 	o.rollErr = err
 	for len(o.history) > 0 && o.history[len(o.history)-1].base >= next {
@@ -326,20 +326,20 @@ func (o *rigOwner) RolledBack(l *Log, next core.Offset, err error) {
 	}
 }
 
-func (o *rigOwner) apply(b []byte) {
+func (o *storeFixtureOwner) apply(b []byte) {
 	o.sum = o.sum*31 + uint64(proto.CRC(b)) + 1
 	o.batches++
 	batch := proto.Batch(b)
-	o.history = append(o.history, rigBatch{core.Offset(batch.BaseOffset()),
+	o.history = append(o.history, fixtureBatch{core.Offset(batch.BaseOffset()),
 		core.Offset(batch.NextOffset()), slices.Clone(b), o.sum})
 }
 
-func (o *rigOwner) Snapshot(b []byte) []byte {
+func (o *storeFixtureOwner) Snapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, o.sum)
 	return o.appendManifest(binary.BigEndian.AppendUint64(b, uint64(o.batches)))
 }
 
-func (o *rigOwner) Restore(state []byte) error {
+func (o *storeFixtureOwner) Restore(state []byte) error {
 	o.restored = state != nil
 	o.sum, o.batches, o.history, o.manifest = 0, 0, nil, nil // startup may retry
 	if state == nil {
@@ -353,14 +353,14 @@ func (o *rigOwner) Restore(state []byte) error {
 }
 
 // Excerpt implements LogOwner. It keeps the entry's whole payload for Replay.
-func (o *rigOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+func (o *storeFixtureOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
 
-func (o *rigOwner) Replay(h *format.FrameHeader, payload []byte) {
+func (o *storeFixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 	if h.Kind == format.FrameManifest {
 		if err := o.loadManifest(payload); err != nil {
-			o.rig.t.Fatal(err)
+			o.fixture.t.Fatal(err)
 		}
 	}
 	if h.Kind != format.FrameData {
@@ -368,7 +368,7 @@ func (o *rigOwner) Replay(h *format.FrameHeader, payload []byte) {
 	}
 	if err := format.EachBatch(payload,
 		func(_ int, b proto.Batch) error { o.apply(b); return nil }); err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 }
 
@@ -397,16 +397,16 @@ func makeBatch(count, size int, timestamp int64, seed uint64) proto.Batch {
 var batchSeed uint64
 
 // append appends a batch to the log and records it in the history.
-func (o *rigOwner) tryAppend(count, size int, level core.Durability) error {
+func (o *storeFixtureOwner) tryAppend(count, size int, level core.Durability) error {
 	batchSeed++
 	return o.tryAppendBatch(makeBatch(count, size, 1000*int64(batchSeed), batchSeed), count, level)
 }
 
-func (o *rigOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durability) error {
+func (o *storeFixtureOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durability) error {
 	l := o.log
 	batch.SetBaseOffset(int64(l.EndOffset()))
 	batch.SetLeaderEpoch(int32(l.Term()))
-	slab := o.rig.options.slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
+	slab := o.fixture.options.slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	if slab == nil {
 		return ErrStoreBusy
 	}
@@ -415,10 +415,10 @@ func (o *rigOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durab
 		Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
 		BaseOffset: l.EndOffset(), Span: uint32(count),
 		MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(), Level: level,
-		AppendTime: o.rig.store.Stamp(o.rig.clock.wall, o.rig.clock.mono), Reserve: o.reserve,
+		AppendTime: o.fixture.store.Stamp(o.fixture.clock.wall, o.fixture.clock.mono), Reserve: o.reserve,
 		Flags: o.flags,
 	}
-	if err := o.rig.store.Append(l, &e); err != nil {
+	if err := o.fixture.store.Append(l, &e); err != nil {
 		slab.Release()
 		return err
 	}
@@ -426,38 +426,38 @@ func (o *rigOwner) tryAppendBatch(batch proto.Batch, count int, level core.Durab
 	return nil
 }
 
-func (o *rigOwner) append(count, size int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) append(count, size int) {
+	o.fixture.t.Helper()
 	if err := o.tryAppend(count, size, o.log.options.Durability); err != nil {
-		o.rig.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
 }
 
 // ReadDone implements ReadOwner. It does nothing, because the rig polls the read.
-func (o *rigOwner) ReadDone(*Read) {}
+func (o *storeFixtureOwner) ReadDone(*Read) {}
 
-type rigRead struct {
+type fixtureRead struct {
 	Read
 	done bool
 }
 
-func (r *rigRead) ReadDone(*Read) { r.done = true }
+func (r *fixtureRead) ReadDone(*Read) { r.done = true }
 
 // read returns the batches in [from, limit), using as many reads as needed.
-func (o *rigOwner) read(from, limit core.Offset, bytesMax int) ([]byte, error) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) read(from, limit core.Offset, bytesMax int) ([]byte, error) {
+	o.fixture.t.Helper()
 	var all []byte
 	for from < limit {
-		r := &rigRead{Read: Read{Log: o.log, Offset: from, Limit: limit, BytesMax: bytesMax}}
+		r := &fixtureRead{Read: Read{Log: o.log, Offset: from, Limit: limit, BytesMax: bytesMax}}
 		r.Owner = r
-		if !o.rig.store.Read(&r.Read) {
-			o.rig.until("the read", func() bool { return r.done })
+		if !o.fixture.store.Read(&r.Read) {
+			o.fixture.until("the read", func() bool { return r.done })
 		}
 		if r.Err != nil {
 			return all, r.Err
 		}
 		if r.Next <= from {
-			o.rig.t.Fatalf("a read from %d of [%d, %d) came back without progress", from,
+			o.fixture.t.Fatalf("a read from %d of [%d, %d) came back without progress", from,
 				o.log.StartOffset(), limit)
 		}
 		var last proto.Batch
@@ -468,12 +468,12 @@ func (o *rigOwner) read(from, limit core.Offset, bytesMax int) ([]byte, error) {
 				last = b
 				return nil
 			}); err != nil {
-				o.rig.t.Fatal(err)
+				o.fixture.t.Fatal(err)
 			}
 		}
 		if last != nil && core.Offset(last.NextOffset()) == r.Next &&
 			r.Term != core.Term(last.LeaderEpoch()) {
-			o.rig.t.Fatalf("a read from %d is said to end in term %d, its last batch is of term %d",
+			o.fixture.t.Fatalf("a read from %d is said to end in term %d, its last batch is of term %d",
 				from, r.Term, last.LeaderEpoch())
 		}
 		from = r.Next
@@ -483,13 +483,13 @@ func (o *rigOwner) read(from, limit core.Offset, bytesMax int) ([]byte, error) {
 }
 
 // check compares the log with its history from an offset on.
-func (o *rigOwner) check(from core.Offset) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) check(from core.Offset) {
+	o.fixture.t.Helper()
 	o.checkFrom(from, 256<<10)
 }
 
-func (o *rigOwner) checkFrom(from core.Offset, bytesMax int) {
-	o.rig.t.Helper()
+func (o *storeFixtureOwner) checkFrom(from core.Offset, bytesMax int) {
+	o.fixture.t.Helper()
 	l := o.log
 	var want []byte
 	next := l.start
@@ -500,14 +500,14 @@ func (o *rigOwner) checkFrom(from core.Offset, bytesMax int) {
 		next = b.next
 	}
 	if len(o.history) > 0 && next != l.EndOffset() {
-		o.rig.t.Fatalf("the log ends at %d, its history at %d", l.EndOffset(), next)
+		o.fixture.t.Fatalf("the log ends at %d, its history at %d", l.EndOffset(), next)
 	}
 	got, err := o.read(from, l.EndOffset(), bytesMax)
 	if err != nil {
-		o.rig.t.Fatalf("read [%d, %d): %v", from, l.EndOffset(), err)
+		o.fixture.t.Fatalf("read [%d, %d): %v", from, l.EndOffset(), err)
 	}
 	if !bytes.Equal(got, want) {
-		o.rig.t.Fatalf("read %d bytes from %d on, want %d: %s", len(got), from, len(want),
+		o.fixture.t.Fatalf("read %d bytes from %d on, want %d: %s", len(got), from, len(want),
 			firstDifference(got, want))
 	}
 }
@@ -522,7 +522,7 @@ func firstDifference(a, b []byte) string {
 }
 
 // verify runs the offline verifier on the disk's current contents.
-func (r *rig) verify() {
+func (r *fixture) verify() {
 	r.t.Helper()
 	var out bytes.Buffer
 	sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false))
@@ -535,7 +535,7 @@ func (r *rig) verify() {
 }
 
 // batchTimestamp is the time of a batch's first record.
-func batchTimestamp(b rigBatch) int64 { return proto.Batch(b.bytes).BaseTimestamp() }
+func batchTimestamp(b fixtureBatch) int64 { return proto.Batch(b.bytes).BaseTimestamp() }
 
 // valueBatch is a batch of one record with a value.
 func valueBatch(value []byte) proto.Batch {
@@ -552,12 +552,12 @@ func valueBatch(value []byte) proto.Batch {
 }
 
 // rigReplicas stands in for the replication layer. It acts as if each partition had one replica.
-type rigReplicas struct{}
+type fixtureReplicas struct{}
 
-func (rigReplicas) Reopened(s *Store, l *Log) {
+func (fixtureReplicas) Reopened(s *Store, l *Log) {
 	s.SetTerm(l, l.Term()+1)
 }
 
-func (rigReplicas) Retain(s *Store, l *Log, start core.Offset) error {
+func (fixtureReplicas) Retain(s *Store, l *Log, start core.Offset) error {
 	return s.SetLogStart(l, start)
 }

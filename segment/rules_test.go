@@ -18,9 +18,9 @@ import (
 var dropAll = mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}
 
 // reopen opens logs after a crash and starts the store.
-func (r *rig) reopen(ids ...core.PartitionID) []*rigOwner {
+func (r *fixture) reopen(ids ...core.PartitionID) []*storeFixtureOwner {
 	r.t.Helper()
-	var owners []*rigOwner
+	var owners []*storeFixtureOwner
 	for _, id := range ids {
 		owners = append(owners, r.open(id))
 	}
@@ -32,7 +32,7 @@ func (r *rig) reopen(ids ...core.PartitionID) []*rigOwner {
 // entry is durable in the journal while an earlier large one is still being written directly to the
 // segment.
 func TestPrefixRule(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle()
@@ -58,7 +58,7 @@ func TestPrefixRule(t *testing.T) {
 // The prefix rule also applies at lower durability: a frame counts as written only once all earlier
 // frames are.
 func TestPrefixRuleWritten(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityBatch })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityBatch })
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle()
@@ -78,7 +78,7 @@ func TestPrefixRuleWritten(t *testing.T) {
 
 // Raising a topic's durability syncs what was written under the lower one.
 func TestRaisedDurabilitySyncs(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18}
 	})
 	o := r.serve(16)[0]
@@ -106,7 +106,7 @@ func TestRaisedDurabilitySyncs(t *testing.T) {
 // A batch topic is synced after flush.ms, and after flush.bytes.
 func TestBatchIsSyncedInTime(t *testing.T) {
 	for _, size := range []int{100, 100 << 10} {
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 10e6}
 		})
 		o := r.serve(16)[0]
@@ -132,7 +132,7 @@ func TestBatchIsSyncedInTime(t *testing.T) {
 			t.Fatalf("%d bytes are said to be at risk since %d", st.RiskBytes, st.RiskSince)
 		}
 	}
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 50 << 10}
 	})
 	o := r.serve(16)[0]
@@ -150,7 +150,7 @@ func TestBatchIsSyncedInTime(t *testing.T) {
 func TestFirstFrameOfTermIsSynced(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch,
 		core.DurabilitySync} {
-		r := newRig(t, func(o *rigOptions) { o.log.Durability = level })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = level })
 		o := r.serve(16)[0]
 		o.append(1, 100)
 		if o.log.ReachedOffset(level) != 0 {
@@ -181,7 +181,7 @@ func TestFirstFrameOfTermIsSynced(t *testing.T) {
 
 // With durability none, accepted records are visible immediately once the term is open.
 func TestNoneIsReachedInMemory(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityNone })
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()
@@ -228,7 +228,7 @@ func (d *recordingDisk) Submit(op *core.DiskOp) bool {
 
 // Every write ends on a 4 KiB boundary and no durable byte is written again.
 func TestDurableBytesAreNeverRewritten(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.log.SegmentBytes = 256 << 10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = 256 << 10 })
 	disk := &recordingDisk{Disk: r.store.ports.Disk, t: t, written: map[string]int64{}}
 	r.useDisk(disk)
 	owners := r.serve(16, 17, 18)
@@ -255,7 +255,7 @@ func TestDurableBytesAreNeverRewritten(t *testing.T) {
 // A group (one journal write) that needs an fsync is the only group in flight. The next group is
 // issued after that fsync, and its header records that the previous group was synced.
 func TestSyncGroupsFollowEachOther(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	j := r.store.journal
 	for i := range 50 {
@@ -292,7 +292,7 @@ func TestSyncGroupsFollowEachOther(t *testing.T) {
 
 // With durability batch, at most two groups are in flight.
 func TestUnsyncedGroupsInFlight(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18}
 	})
 	o := r.serve(16)[0]
@@ -313,7 +313,7 @@ func TestUnsyncedGroupsInFlight(t *testing.T) {
 
 // A segment's file and directory are durable before any frame in it is acked.
 func TestSegmentDirectoryIsSyncedBeforeAck(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle() // the segment now exists, so the next batch bypasses the journal
@@ -334,7 +334,7 @@ func TestSegmentDirectoryIsSyncedBeforeAck(t *testing.T) {
 // Entries that were rolled back stay dropped, even though they are synced in the journal. Their
 // offsets hold the records appended after the rollback, which belong to a newer generation.
 func TestGenerationDiscardsDroppedFrames(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle()
@@ -369,7 +369,7 @@ func TestGenerationDiscardsDroppedFrames(t *testing.T) {
 // has little data in a recycled file, that data is copied to the journal's head instead of being
 // flushed to a segment.
 func TestRecycling(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17, 18, 19)
 	quiet := owners[3]
 	quiet.append(3, 50)
@@ -432,7 +432,7 @@ func TestRecycling(t *testing.T) {
 // With no free journal file, ordinary frames wait, but a trim can use the journal's reserve. So can
 // a metadata command that frees space, such as the deletion of a topic.
 func TestJournalReserve(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17, core.MetadataPartition)
 	for _, o := range owners {
 		o.append(1, 100)
@@ -493,7 +493,7 @@ func TestJournalReserve(t *testing.T) {
 
 // A missing journal file that is listed in meta/ is treated as data loss, never as a fresh start.
 func TestMissingJournalFileIsLoss(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.serve(16)[0].append(1, 10)
 	r.settle()
 	r.fs = r.fs.Kill(1)
@@ -508,7 +508,7 @@ func TestMissingJournalFileIsLoss(t *testing.T) {
 
 // A data directory without meta/ is not mistaken for a new one.
 func TestLostMetaFileIsNotTreatedAsANewDirectory(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100<<10)
 	r.settle()
@@ -531,14 +531,14 @@ func TestDirectoryCreationCrashes(t *testing.T) {
 	for step := 0; ; step++ {
 		fs := mem.New()
 		f := fs.Inject(&mem.Fault{Skip: step, Count: -1})
-		_, err := datafolder.Open(fs, smallFolder(2))
+		_, err := datafolder.Open(fs, smallDir(2))
 		done := f.Hits() == 0
 		if done != (err == nil) {
 			t.Fatalf("step %d: %d hits, %v", step, f.Hits(), err)
 		}
 		for seed := range uint64(3) {
 			c := fs.Crash(seed, mem.CrashOptions{})
-			d, err := datafolder.Open(c, smallFolder(2))
+			d, err := datafolder.Open(c, smallDir(2))
 			if err != nil {
 				t.Fatalf("step %d, seed %d: %v", step, seed, err)
 			}
@@ -561,7 +561,7 @@ func TestDirectoryCreationCrashes(t *testing.T) {
 // A shard count change can crash at any step and be retried.
 func TestShardCountChangeCrashes(t *testing.T) {
 	long(t)
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	ids := []core.PartitionID{16, 17, 18, 19, 20}
 	for i, o := range r.serve(ids...) {
 		for n := range 5 {
@@ -577,12 +577,12 @@ func TestShardCountChangeCrashes(t *testing.T) {
 	for step := 0; ; step += 3 {
 		fs := base.Kill(0)
 		f := fs.Inject(&mem.Fault{Skip: step, Count: -1})
-		o := smallFolder(3)
+		o := smallDir(3)
 		_, err := datafolder.Open(fs, o)
 		fs = fs.Crash(uint64(step), mem.CrashOptions{})
 		found := 0
 		for shard := range 3 {
-			c := newRigOn(t, fs, func(ro *rigOptions) {
+			c := newFixtureOn(t, fs, func(ro *storeFixtureOptions) {
 				ro.dataDir = o
 				ro.shard = core.ShardID(shard)
 			})
@@ -628,19 +628,19 @@ func TestShardCountChangeCrashes(t *testing.T) {
 	}
 }
 
-func newRigOn(t rigT, fs *mem.FS, change func(*rigOptions)) *rig {
-	o := rigOptions{dataDir: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
+func newFixtureOn(t fixtureT, fs *mem.FS, change func(*storeFixtureOptions)) *fixture {
+	o := storeFixtureOptions{dataDir: smallDir(1), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 	change(&o)
-	r := &rig{t: t, fs: fs, options: o, clock: &rigClock{wall: 1_700_000_000e9, mono: 1e9}}
+	r := &fixture{t: t, fs: fs, options: o, clock: &fixtureClock{wall: 1_700_000_000e9, mono: 1e9}}
 	r.start()
 	return r
 }
 
 // Frames of an unknown partition are quarantined, never dropped.
 func TestQuarantine(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	owners[0].append(2, 100)
 	owners[1].append(3, 100)
@@ -675,7 +675,7 @@ func TestQuarantine(t *testing.T) {
 
 // A foreign segment file is rejected with an error that names it, and is never merged.
 func TestForeignSegmentIsRejected(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	for _, o := range owners {
 		o.append(1, 100)
@@ -684,8 +684,8 @@ func TestForeignSegmentIsRejected(t *testing.T) {
 		r.settle()
 	}
 	r.fs = r.fs.Kill(1)
-	from := path.Join(rigIdentity(16).dir(), format.SegmentName(0, 1)+format.LogExtension)
-	to := path.Join(rigIdentity(17).dir(), format.SegmentName(0, 9)+format.LogExtension)
+	from := path.Join(fixtureIdentity(16).dir(), format.SegmentName(0, 1)+format.LogExtension)
+	to := path.Join(fixtureIdentity(17).dir(), format.SegmentName(0, 9)+format.LogExtension)
 	if err := r.fs.Rename(from, to); err != nil {
 		t.Fatal(err)
 	}

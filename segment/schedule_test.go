@@ -11,15 +11,15 @@ import (
 )
 
 // useDisk makes an idle store submit its operations to another disk.
-func (r *rig) useDisk(disk core.Disk) {
+func (r *fixture) useDisk(disk core.Disk) {
 	r.store.ports.Disk = disk
 	r.store.bulk = bulk.NewQueue(r.store.ports.Device, disk, r.clock)
 }
 
 // slowRig returns a store on a disk that moves 200 MB per second.
-func slowRig(t *testing.T, delayMax time.Duration, journalFileBytes int64) (*rig, *mem.Device) {
+func slowFixture(t *testing.T, delayMax time.Duration, journalFileBytes int64) (*fixture, *mem.Device) {
 	device := &mem.Device{Bandwidth: 200e6, Latency: 30e3, SyncLatency: 50e3}
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.delayMax, o.store.CacheBytes = delayMax, 8<<20
 		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = journalFileBytes, 4*journalFileBytes
 	})
@@ -29,7 +29,7 @@ func slowRig(t *testing.T, delayMax time.Duration, journalFileBytes int64) (*rig
 }
 
 // runFor runs turns of 20 µs, and calls load before each.
-func (r *rig) runFor(d time.Duration, load func()) {
+func (r *fixture) runFor(d time.Duration, load func()) {
 	for end := r.clock.mono + int64(d); r.clock.mono < end; r.clock.advance(20e3) {
 		load()
 		r.turn()
@@ -37,7 +37,7 @@ func (r *rig) runFor(d time.Duration, load func()) {
 }
 
 // smallLatency returns the median latency of a small producer during 150 ms of another load.
-func (r *rig) smallLatency(small *rigOwner, load func()) time.Duration {
+func (r *fixture) smallLatency(small *storeFixtureOwner, load func()) time.Duration {
 	var latencies []int64
 	sentAt := int64(0)
 	r.runFor(150*time.Millisecond, func() {
@@ -55,7 +55,7 @@ func (r *rig) smallLatency(small *rigOwner, load func()) time.Duration {
 }
 
 // bulkWriter keeps a batch of 256 KiB in flight on each log.
-func bulkWriter(t *testing.T, logs []*rigOwner) func() {
+func bulkWriter(t *testing.T, logs []*storeFixtureOwner) func() {
 	batch := valueBatch(make([]byte, 256<<10))
 	return func() {
 		for _, o := range logs {
@@ -70,14 +70,14 @@ func bulkWriter(t *testing.T, logs []*rigOwner) func() {
 }
 
 // coldReader fills the logs beyond the cache, and then keeps reading the start of each.
-func coldReader(t *testing.T, r *rig, logs []*rigOwner) func() {
+func coldReader(t *testing.T, r *fixture, logs []*storeFixtureOwner) func() {
 	r.runFor(100*time.Millisecond, bulkWriter(t, logs))
-	reads := make([]rigRead, len(logs))
+	reads := make([]fixtureRead, len(logs))
 	return func() {
 		for i := range reads {
 			if read := &reads[i]; read.Log == nil || read.done {
 				read.Release()
-				*read = rigRead{Read: Read{Log: logs[i].log, Limit: 1, BytesMax: 1 << 20, Owner: read}}
+				*read = fixtureRead{Read: Read{Log: logs[i].log, Limit: 1, BytesMax: 1 << 20, Owner: read}}
 				if r.store.Read(&read.Read) {
 					t.Fatalf("the read did not go to the disk: %v", read.Err)
 				}
@@ -90,14 +90,14 @@ func TestBulkIODoesNotDecideASmallProducersLatency(t *testing.T) {
 	for _, c := range []struct {
 		name             string
 		journalFileBytes int64
-		start            func(*rig, []*rigOwner) func()
+		start            func(*fixture, []*storeFixtureOwner) func()
 	}{
-		{"segment writes", 1 << 20, func(_ *rig, logs []*rigOwner) func() { return bulkWriter(t, logs) }},
-		{"cold reads", 1 << 20, func(r *rig, logs []*rigOwner) func() { return coldReader(t, r, logs) }},
-		{"zeroing the journal", 16 << 20, func(*rig, []*rigOwner) func() { return func() {} }},
+		{"segment writes", 1 << 20, func(_ *fixture, logs []*storeFixtureOwner) func() { return bulkWriter(t, logs) }},
+		{"cold reads", 1 << 20, func(r *fixture, logs []*storeFixtureOwner) func() { return coldReader(t, r, logs) }},
+		{"zeroing the journal", 16 << 20, func(*fixture, []*storeFixtureOwner) func() { return func() {} }},
 	} {
 		measure := func(delayMax time.Duration) (time.Duration, int64) {
-			r, device := slowRig(t, delayMax, c.journalFileBytes)
+			r, device := slowFixture(t, delayMax, c.journalFileBytes)
 			logs := r.serve(2, 3, 4, 5, 6)
 			load := c.start(r, logs[1:])
 			before := device.BytesRead + device.BytesWritten
@@ -114,7 +114,7 @@ func TestBulkIODoesNotDecideASmallProducersLatency(t *testing.T) {
 
 func TestBulkWriterAloneIsNotLimited(t *testing.T) {
 	writes := func(delayMax time.Duration) int64 {
-		r, device := slowRig(t, delayMax, 1<<20)
+		r, device := slowFixture(t, delayMax, 1<<20)
 		r.runFor(50*time.Millisecond, bulkWriter(t, r.serve(2, 3, 4, 5)))
 		return device.Writes
 	}
@@ -130,7 +130,7 @@ func (journalView) List(string) ([]core.DirEntry, error) { return nil, nil }
 
 func TestJournalDirectoryTurnsSchedulingOff(t *testing.T) {
 	writes := func(delayMax time.Duration) int64 {
-		r, device := slowRig(t, delayMax, 16<<20)
+		r, device := slowFixture(t, delayMax, 16<<20)
 		r.fs = mem.New()
 		r.options.dataDir.JournalDir, r.options.dataDir.Path = "/journal", "/data"
 		r.options.dataDir.OpenJournalDir = func(string) (core.FS, error) { return journalView{r.fs}, nil }
@@ -145,7 +145,7 @@ func TestJournalDirectoryTurnsSchedulingOff(t *testing.T) {
 }
 
 func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
-	r, device := slowRig(t, 400*time.Microsecond, 1<<20)
+	r, device := slowFixture(t, 400*time.Microsecond, 1<<20)
 	write := bulkWriter(t, r.serve(2, 3, 4, 5))
 	r.runFor(50*time.Millisecond, write)
 	r.runFor(50*time.Millisecond, func() {})
@@ -164,7 +164,7 @@ func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
 }
 
 func TestReaderOfAnotherPartitionDoesNotMakeABulkWriterFillTheCache(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	logs := r.serve(1, 2)
 	logs[0].append(1, 256)
 	r.settle()

@@ -13,8 +13,8 @@ import (
 )
 
 // scrubRig returns two logs with several segments and states each. It scrubs only on request.
-func scrubRig(t *testing.T, change func(*rigOptions)) (*rig, []*rigOwner, *bytes.Buffer) {
-	r := newRig(t, func(o *rigOptions) {
+func scrubFixture(t *testing.T, change func(*storeFixtureOptions)) (*fixture, []*storeFixtureOwner, *bytes.Buffer) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
 		o.store.CacheBytes = 128 << 10
 		o.store.StateBytes = 32 << 10
@@ -43,27 +43,27 @@ func scrubRig(t *testing.T, change func(*rigOptions)) (*rig, []*rigOwner, *bytes
 }
 
 // logged captures the store's log output from now on.
-func logged(r *rig) *bytes.Buffer {
+func logged(r *fixture) *bytes.Buffer {
 	lines := &bytes.Buffer{}
 	r.store.log = slog.New(slog.NewTextHandler(lines, nil))
 	return lines
 }
 
 // verify requests a scrub of a log and waits for it to finish.
-func (o *rigOwner) verify() {
-	o.rig.t.Helper()
-	o.rig.store.Verify(o.log)
+func (o *storeFixtureOwner) verify() {
+	o.fixture.t.Helper()
+	o.fixture.store.Verify(o.log)
 	for range 10_000 {
-		if !o.rig.store.Verification(o.log).Requested {
+		if !o.fixture.store.Verification(o.log).Requested {
 			return
 		}
-		o.rig.tick(1e8)
+		o.fixture.tick(1e8)
 	}
-	o.rig.t.Fatal("the verification does not end")
+	o.fixture.t.Fatal("the verification does not end")
 }
 
 // flip changes one bit of a file.
-func (r *rig) flip(name string, at int64) {
+func (r *fixture) flip(name string, at int64) {
 	r.t.Helper()
 	f, err := r.fs.Open(name)
 	if err != nil {
@@ -80,7 +80,7 @@ func (r *rig) flip(name string, at int64) {
 	}
 }
 
-func (r *rig) holds(name string) bool {
+func (r *fixture) holds(name string) bool {
 	_, err := format.ReadFile(r.fs, name, 1<<30)
 	return err == nil
 }
@@ -90,7 +90,7 @@ func count(text, part string) int { return strings.Count(text, part) }
 // Each corruption is counted under its own kind and reported once, with its location, however many
 // passes find it.
 func TestScrubReportsEachCorruptionOnce(t *testing.T) {
-	r, owners, lines := scrubRig(t, nil)
+	r, owners, lines := scrubFixture(t, nil)
 	o := owners[1]
 	l := o.log
 	l.id.Name = "orders"
@@ -140,7 +140,7 @@ func TestScrubReportsEachCorruptionOnce(t *testing.T) {
 
 // A corrupt header is rewritten, and the frames after it stay readable.
 func TestScrubRepairsAHeader(t *testing.T) {
-	r, owners, lines := scrubRig(t, nil)
+	r, owners, lines := scrubFixture(t, nil)
 	o := owners[0]
 	for i, g := range []*segment{o.log.segments[1], o.log.active()} {
 		r.flip(g.path, 20)
@@ -166,7 +166,7 @@ func TestScrubRepairsAHeader(t *testing.T) {
 
 // If both the header and the first write are corrupt, the header is restored from the index.
 func TestStartupRepairsAHeaderFromTheIndex(t *testing.T) {
-	r, owners, _ := scrubRig(t, nil)
+	r, owners, _ := scrubFixture(t, nil)
 	g := owners[0].log.segments[1]
 	path, header, want := g.path, g.header, owners[0].log.EndOffset()
 	r.stop()
@@ -191,7 +191,7 @@ func TestStartupRepairsAHeaderFromTheIndex(t *testing.T) {
 
 // A missing segment file loses all of its records, but the other segments are still served.
 func TestScrubFindsAMissingFile(t *testing.T) {
-	r, owners, _ := scrubRig(t, nil)
+	r, owners, _ := scrubFixture(t, nil)
 	o := owners[0]
 	g := o.log.segments[1]
 	if err := r.fs.Remove(g.path); err != nil {
@@ -210,7 +210,7 @@ func TestScrubFindsAMissingFile(t *testing.T) {
 // The synced part of the active segment is scrubbed too, since a small topic may have no other
 // segment for a week.
 func TestScrubReadsTheActiveSegment(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.ScrubNanos = -1 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.ScrubNanos = -1 })
 	o := r.serve(16)[0]
 	for range 10 {
 		o.append(2, 2000)
@@ -233,7 +233,7 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 // The scrubber reads nothing between passes. A requested scrub still runs, and updates the time of
 // the last verification.
 func TestScrubPausesBetweenPasses(t *testing.T) {
-	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubNanos = 3600e9 })
+	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.store.ScrubNanos = 3600e9 })
 	for range 100 {
 		r.tick(1e8)
 	}
@@ -266,7 +266,7 @@ func TestScrubPausesBetweenPasses(t *testing.T) {
 
 // A scrub pass resumes where it left off after a restart, and a restart does not start one early.
 func TestScrubResumesAfterARestart(t *testing.T) {
-	r, _, _ := scrubRig(t, func(o *rigOptions) {
+	r, _, _ := scrubFixture(t, func(o *storeFixtureOptions) {
 		o.store.ScrubNanos = 3600e9
 		o.store.ScrubBytesPerSecond = 1 // one range at a time
 	})
@@ -317,7 +317,7 @@ func TestScrubResumesAfterARestart(t *testing.T) {
 
 // Deleting a topic does not wait for the scrubber to finish its segment.
 func TestScrubReleasesADroppedLog(t *testing.T) {
-	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.ScrubBytesPerSecond = 1 })
+	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.store.ScrubBytesPerSecond = 1 })
 	l := owners[0].log
 	r.store.Verify(l)
 	c := &r.store.scrubber
@@ -339,7 +339,7 @@ func TestScrubReleasesADroppedLog(t *testing.T) {
 
 // Tighter retention settings take effect on an idle log.
 func TestSettingsChangeWakesAnIdleLog(t *testing.T) {
-	r, owners, _ := scrubRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
+	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.store.IdleNanos = 1e9 })
 	o := owners[0]
 	for range 10 {
 		r.tick(10e9)
@@ -364,7 +364,7 @@ func TestSettingsChangeWakesAnIdleLog(t *testing.T) {
 // scrubber reports no more data as corrupt than a reader would, even if writes are large and the
 // marks at their starts are therefore far apart.
 func TestScrubReportsNoMoreCorruptionThanReadsDo(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 1 << 20}
 		o.store.ScrubNanos = -1
 		o.store.FlushBytes = 512 << 10
@@ -407,7 +407,7 @@ func TestScrubReportsNoMoreCorruptionThanReadsDo(t *testing.T) {
 // A transient read error is reported, but does not block readers once the device recovers. The next
 // pass clears it.
 func TestScrubClearsATransientReadError(t *testing.T) {
-	r, owners, lines := scrubRig(t, nil)
+	r, owners, lines := scrubFixture(t, nil)
 	o := owners[1]
 	l := o.log
 	g := l.segments[1]

@@ -10,7 +10,7 @@ import (
 // The store scrubs its sealed segments within its I/O budget, finds a bit flip that no reader has
 // hit, and reports only that range as corrupt.
 func TestStoreScrubs(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
 		o.store.CacheBytes = 128 << 10
 		o.store.ScrubBytesPerSecond = 10 << 20
@@ -51,12 +51,12 @@ func TestStoreScrubs(t *testing.T) {
 		t.Fatal(err)
 	}
 	round()
-	damaged := o.log.CorruptRanges()
-	if r.store.stats.ScrubRecords == 0 || len(damaged) != 1 ||
+	corrupted := o.log.CorruptRanges()
+	if r.store.stats.ScrubRecords == 0 || len(corrupted) != 1 ||
 		len(r.owners[16].log.CorruptRanges()) != 0 {
-		t.Fatalf("%+v %+v", r.store.stats, damaged)
+		t.Fatalf("%+v %+v", r.store.stats, corrupted)
 	}
-	d := damaged[0]
+	d := corrupted[0]
 	if d.Start < g.header.BaseOffset || d.Next > g.next || d.Start >= d.Next {
 		t.Fatalf("%+v in a segment of [%d, %d)", d, g.header.BaseOffset, g.next)
 	}
@@ -86,7 +86,7 @@ func TestStoreScrubs(t *testing.T) {
 }
 
 func TestStoreScrubCanBeDisabled(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
 		o.store.ScrubNanos = -1
 	})

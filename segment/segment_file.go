@@ -44,9 +44,9 @@ type segment struct {
 	appendLast   int64 // wall clock of its newest frame; 0 if unknown
 	// maxTimestamp is the greatest record timestamp, and cursorBytes the size of the state frames.
 	// If statsKnown is set, both came from a complete index and stay valid after it is dropped.
-	maxTimestamp int64
-	cursorBytes  int64
-	statsKnown   bool
+	maxTimestamp    int64
+	stateFrameBytes int64
+	statsKnown      bool
 
 	stateTempName   string     // cached result of format.StateTempPath
 	statePoint      core.Index // index of its .state file, or 0

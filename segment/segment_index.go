@@ -54,7 +54,7 @@ func (g *segment) indexChunk(c *chunk) {
 
 // cacheIndexStats saves the statistics of a complete index, so that they outlive it.
 func (g *segment) cacheIndexStats() {
-	g.statsKnown, g.maxTimestamp, g.cursorBytes = true, g.index.MaxTimestamp, g.index.CursorBytes
+	g.statsKnown, g.maxTimestamp, g.stateFrameBytes = true, g.index.MaxTimestamp, g.index.StateFrameBytes
 }
 
 // maxTime returns the segment's greatest timestamp, or an upper bound for it.
@@ -69,9 +69,9 @@ func (g *segment) maxTime() int64 {
 func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
 
 // cursorSize returns the size of the segment's state frames, if known.
-func (g *segment) cursorSize() int64 {
+func (g *segment) stateFrameSize() int64 {
 	if g.indexComplete() {
-		return g.index.CursorBytes
+		return g.index.StateFrameBytes
 	}
-	return g.cursorBytes
+	return g.stateFrameBytes
 }

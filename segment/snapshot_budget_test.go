@@ -12,7 +12,7 @@ import (
 func TestRecoveryReadsAtMostTheShardBudget(t *testing.T) {
 	const logs, rounds, stateBytes = 200, 60, 256 << 10
 	const budget = stateBudgetLogs * stateBytes
-	r, owners := wideRig(t, logs, func(o *rigOptions) { o.store.StateBytes = stateBytes })
+	r, owners := wideFixture(t, logs, func(o *storeFixtureOptions) { o.store.StateBytes = stateBytes })
 	batch := makeBatch(1, 2<<10, 1000, 1)
 	for round := 1; round <= rounds; round++ {
 		for i, o := range owners {
@@ -48,7 +48,7 @@ func TestRecoveryReadsAtMostTheShardBudget(t *testing.T) {
 
 // Logs that are no longer written must not keep the budget from those that are.
 func TestIdleAndDroppedLogsReturnTheirStateBudget(t *testing.T) {
-	r, owners := wideRig(t, 2, func(o *rigOptions) {
+	r, owners := wideFixture(t, 2, func(o *storeFixtureOptions) {
 		o.store.StateBytes, o.store.CacheBytes = 1<<20, 1
 	})
 	idle, dropped := owners[0], owners[1]

@@ -13,7 +13,7 @@ import (
 // and reads no more than the first did. Once space is freed, every partition accepts batches.
 func TestSecondKillDuringStartupOfManyPartitions(t *testing.T) {
 	const partitions = 2000
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 4<<20, 16<<20
 		o.store.FreeBytesLow, o.store.FreeBytesHigh = 1<<20, 2<<20
 	})
@@ -107,7 +107,7 @@ func TestSecondKillDuringStartupOfManyPartitions(t *testing.T) {
 // and nothing is kept too long once the clocks agree.
 func TestClockAYearAheadAndBackDeletesNothingEarly(t *testing.T) {
 	const day, year = 24 * 3600e9, 365 * 24 * 3600e9
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes, o.log.RetentionNanos = 128<<10, 7*day
 		o.store.StateBytes = 96 << 10
 	})

@@ -35,7 +35,7 @@ func (f *countedFile) ReadAt(p []byte, at int64) (int, error) {
 }
 
 // countReads reopens every partition and returns the bytes read, excluding journal replay.
-func (r *rig) countReads(ids []core.PartitionID, end func()) (perPartition int64) {
+func (r *fixture) countReads(ids []core.PartitionID, end func()) (perPartition int64) {
 	r.t.Helper()
 	count := &readCount{}
 	r.options.files = func(files core.FS) core.FS { count.FS = files; return count }
@@ -54,16 +54,16 @@ func TestStartupSkipsPreallocatedExtents(t *testing.T) {
 	const partitions = 60
 	for _, c := range []struct {
 		name string
-		end  func(r *rig)
+		end  func(r *fixture)
 		most int64 // Bytes per partition
 		rest bool
 	}{
-		{"clean stop", func(r *rig) { r.stop(); r.kill(0) }, 400 << 10, false},
-		{"clean stop after a rest", func(r *rig) { r.stop(); r.kill(0) }, 400 << 10, true},
-		{"kill after a rest", func(r *rig) { r.kill(1) }, 400 << 10, true},
+		{"clean stop", func(r *fixture) { r.stop(); r.kill(0) }, 400 << 10, false},
+		{"clean stop after a rest", func(r *fixture) { r.stop(); r.kill(0) }, 400 << 10, true},
+		{"kill after a rest", func(r *fixture) { r.kill(1) }, 400 << 10, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, func(o *rigOptions) {
+			r := newFixture(t, func(o *storeFixtureOptions) {
 				o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 8<<20, 32<<20
 			})
 			var ids []core.PartitionID
@@ -104,7 +104,7 @@ func TestStartupSkipsPreallocatedExtents(t *testing.T) {
 // A worker releases an idle log's preallocated space by truncating the file. Data that is appended
 // at the same time is not lost, and the log's next preallocation is small.
 func TestPreallocatedSpaceIsReleasedDuringAppends(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 80<<10) // creates the segment
 	r.settle()

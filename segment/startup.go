@@ -12,10 +12,10 @@ import (
 // resources shared by the logs' recoveries.
 type startup struct {
 	*replay.Journal
-	held     map[core.PartitionID][]*heldFile // set aside by earlier startups, oldest first
-	source   replay.Source                    // reads the logs' frames
-	excerpt  []byte                           // reusable buffer for a frame's excerpt
-	scanners scannerPool                      // for logs that are opened concurrently
+	quarantined map[core.PartitionID][]*quarantinedFile // set aside by earlier startups, oldest first
+	source      replay.Source                           // reads the logs' frames
+	excerpt     []byte                                  // reusable buffer for a frame's excerpt
+	scanners    scannerPool                             // for logs that are opened concurrently
 
 	suspectAll bool
 }

@@ -8,7 +8,7 @@ import (
 
 // eagerOwner appends from within Advanced.
 type eagerOwner struct {
-	rigOwner
+	storeFixtureOwner
 	more int
 }
 
@@ -23,10 +23,10 @@ func (o *eagerOwner) Advanced(l *Log) {
 // An append from the owner's durability callback may evict the chunk that just became durable. A
 // state snapshot that was waiting for that chunk is still written to its file.
 func TestStateOfAnEvictedChunk(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes, o.store.StateBytes = 256<<10, 1<<10 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.CacheBytes, o.store.StateBytes = 256<<10, 1<<10 })
 	r.serve()
-	o := &eagerOwner{rigOwner: rigOwner{rig: r, id: 1}}
-	o.log = r.store.CreateLog(rigIdentity(1), r.options.log, o)
+	o := &eagerOwner{storeFixtureOwner: storeFixtureOwner{fixture: r, id: 1}}
+	o.log = r.store.CreateLog(fixtureIdentity(1), r.options.log, o)
 	o.append(1, 100)
 	r.settle()
 	r.clock.advance(1e6)

@@ -14,7 +14,7 @@ func TestShutdownDuringTheBackoffAfterAFailure(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilitySync, core.DurabilityBatch,
 		core.DurabilityNone} {
 		for _, failing := range []bool{false, true} {
-			r := newRig(t, func(o *rigOptions) { o.log.Durability = level })
+			r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = level })
 			o := r.serve(16)[0]
 			o.append(1, 100<<10) // creates the segment
 			r.settle()
@@ -55,7 +55,7 @@ func TestShutdownDuringTheBackoffAfterAFailure(t *testing.T) {
 // The disk and the journal are full, and nothing can be flushed to segments. Shutdown rolls back
 // the unstored appends and completes with a clean shutdown mark.
 func TestStopOnAFullDisk(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.store.FlushBytes = 16 << 20 })
+	r := newFixture(t, func(o *storeFixtureOptions) { o.store.FlushBytes = 16 << 20 })
 	owners := r.serve(16, 17, 18)
 	for _, o := range owners {
 		o.append(1, 100)

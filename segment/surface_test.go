@@ -29,7 +29,7 @@ func (s *surface) Handle(_ context.Context, r slog.Record) error {
 }
 
 // answered records an error that was returned to a caller.
-func (s *surface) answered(err error) {
+func (s *surface) recordError(err error) {
 	if err != nil {
 		fmt.Fprintln(&s.text, "answered", err)
 	}
@@ -73,7 +73,7 @@ func TestEveryInjectedFaultSurfaces(t *testing.T) {
 
 func runSurface(t *testing.T, seed uint64) int {
 	heard := &surface{}
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.said = slog.New(heard)
 		o.log.SegmentBytes = 128 << 10
 		o.store.StateBytes = 64 << 10
@@ -104,23 +104,23 @@ func runSurface(t *testing.T, seed uint64) int {
 	for range 60 {
 		switch dice.IntN(6) {
 		case 0, 1:
-			heard.answered(o.tryAppend(1+dice.IntN(3), dice.IntN(3000), core.DurabilitySync))
+			heard.recordError(o.tryAppend(1+dice.IntN(3), dice.IntN(3000), core.DurabilitySync))
 		case 2:
-			heard.answered(o.tryAppend(1, 64<<10+dice.IntN(60<<10), core.DurabilitySync))
+			heard.recordError(o.tryAppend(1, 64<<10+dice.IntN(60<<10), core.DurabilitySync))
 		case 3:
 			r.settle()
 		case 4:
 			r.tick(1 + dice.Int64N(3e9))
 		case 5:
 			_, err := o.read(o.log.StartOffset(), o.log.DurableOffset(), 256<<10)
-			heard.answered(err)
+			heard.recordError(err)
 		}
-		heard.answered(o.rollErr)
+		heard.recordError(o.rollErr)
 	}
 	for range 6 {
 		r.tick(2e9)
 	}
-	heard.answered(r.store.Err())
+	heard.recordError(r.store.Err())
 	surfaced := heard.requireSurfaced(t, faults)
 	r.fs.ClearFaults()
 	r.tick(2e9)
@@ -130,7 +130,7 @@ func runSurface(t *testing.T, seed uint64) int {
 	r.settle()
 	start := o.log.StartOffset()
 	history := o.history
-	check := func(o *rigOwner) {
+	check := func(o *storeFixtureOwner) {
 		t.Helper()
 		o.history = nil
 		for _, b := range history {
@@ -171,7 +171,7 @@ func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 	total := 0
 	for seed := range uint64(40) {
 		heard := &surface{}
-		r := newRig(t, func(o *rigOptions) { o.said = slog.New(heard) })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.said = slog.New(heard) })
 		faults := mem.RandomFaults(seed, mem.FaultMix{
 			Count: 1, SkipMax: 9, Paths: []string{"*.jnl"}, // the first failure is fatal
 			Kinds: []core.DiskOpKind{core.DiskWrite, core.DiskSync, core.DiskAllocate,
@@ -183,7 +183,7 @@ func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 		}
 		o := r.serve(16)[0]
 		for i := 0; i < 120 && r.store.Err() == nil; i++ {
-			heard.answered(o.tryAppend(2, 3000, core.DurabilitySync))
+			heard.recordError(o.tryAppend(2, 3000, core.DurabilitySync))
 			r.turn()
 			if i%50 == 0 {
 				r.clock.advance(1e9)
@@ -194,7 +194,7 @@ func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
 			r.turn()
 		}
 		durable := o.log.DurableOffset()
-		heard.answered(r.store.Err())
+		heard.recordError(r.store.Err())
 		if err := r.store.Err(); err != nil && !errors.Is(err, ErrJournalFailed) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

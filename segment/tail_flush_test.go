@@ -11,7 +11,7 @@ import (
 // reject batches until something else flushed it.
 func TestTailIsFlushedToItsSegmentAutomatically(t *testing.T) {
 	long(t)
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.dataDir.JournalBytes, o.dataDir.JournalFileBytes = 256<<20, 64<<20
 		o.store.FlushBytes = 1 << 20
 	})

@@ -8,7 +8,7 @@ import (
 )
 
 func TestThreadAppendReadRecover(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	for range 10 {
 		o.append(3, 100)
@@ -38,7 +38,7 @@ func TestThreadAppendReadRecover(t *testing.T) {
 }
 
 func TestThreadDirect(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 10)
 	r.settle()

@@ -7,8 +7,8 @@ import (
 )
 
 // wideRig returns a store with n active logs, each with one durable batch.
-func wideRig(t rigT, n int, change func(*rigOptions)) (*rig, []*rigOwner) {
-	r := newRig(t, func(o *rigOptions) {
+func wideFixture(t fixtureT, n int, change func(*storeFixtureOptions)) (*fixture, []*storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.RetainNanos = retainNanosDefault
 		if change != nil {
 			change(o)
@@ -29,7 +29,7 @@ func wideRig(t rigT, n int, change func(*rigOptions)) (*rig, []*rigOwner) {
 
 func TestTickVisitsEachLogOncePerRound(t *testing.T) {
 	for _, step := range []int64{200e3, 1e6, 20e6} {
-		r, owners := wideRig(t, 1000, nil)
+		r, owners := wideFixture(t, 1000, nil)
 		visits := make([]int, len(owners))
 		for range 3 * int64(roundNanos) / step {
 			for _, o := range owners {
@@ -52,7 +52,7 @@ func TestTickVisitsEachLogOncePerRound(t *testing.T) {
 }
 
 func TestFlushIntervalIsExactAmongManyUnsyncedLogs(t *testing.T) {
-	r, owners := wideRig(t, 1000, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
+	r, owners := wideFixture(t, 1000, func(o *storeFixtureOptions) { o.log.Durability = core.DurabilityNone })
 	short := LogOptions{Durability: core.DurabilityBatch, FlushNanos: 5e6}
 	long := LogOptions{Durability: core.DurabilityBatch, FlushNanos: 60e9}
 	o := owners[500]
@@ -82,7 +82,7 @@ func TestFlushIntervalIsExactAmongManyUnsyncedLogs(t *testing.T) {
 }
 
 func TestStateFileDoesNotWaitForTheRound(t *testing.T) {
-	r, owners := wideRig(t, 1000, func(o *rigOptions) { o.store.StateBytes = 8 << 10 })
+	r, owners := wideFixture(t, 1000, func(o *storeFixtureOptions) { o.store.StateBytes = 8 << 10 })
 	owners[700].append(1, 8<<10)
 	r.tick(0)
 	if n := r.store.Stats().StatesWritten; n != 1 {
@@ -91,7 +91,7 @@ func TestStateFileDoesNotWaitForTheRound(t *testing.T) {
 }
 
 func TestRetentionRunsWithinItsInterval(t *testing.T) {
-	r, owners := wideRig(t, 730, nil)
+	r, owners := wideFixture(t, 730, nil)
 	r.tick(roundNanos)
 	due, checkedAt := make([]int64, len(owners)), make([]int64, len(owners))
 	for range 2500 {
@@ -110,7 +110,7 @@ func TestRetentionRunsWithinItsInterval(t *testing.T) {
 
 // BenchmarkTick reports the cost of one millisecond's tick on a busy shard with 1,000 logs.
 func BenchmarkTick(b *testing.B) {
-	r, owners := wideRig(b, 1000, func(o *rigOptions) { o.store.IdleNanos = 1 << 60 })
+	r, owners := wideFixture(b, 1000, func(o *storeFixtureOptions) { o.store.IdleNanos = 1 << 60 })
 	for b.Loop() {
 		r.clock.advance(1e6)
 		r.store.logs.activate(owners[0].log)

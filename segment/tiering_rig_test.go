@@ -8,29 +8,29 @@ import (
 
 // rigTiering makes the rig's owners TieredOwners. The manifest's objects don't exist: the store never
 // reads them.
-type rigTiering struct {
+type fixtureTiering struct {
 	manifest     *object.Manifest
 	bucketHidden bool
 	pages        map[object.Name]object.Entries
 	pageReads    int
 }
 
-func (t *rigTiering) Manifest() *object.Manifest { return t.manifest }
-func (t *rigTiering) BucketUsable() bool         { return !t.bucketHidden }
+func (t *fixtureTiering) Manifest() *object.Manifest { return t.manifest }
+func (t *fixtureTiering) BucketUsable() bool         { return !t.bucketHidden }
 
-func (t *rigTiering) RemotePage(page *object.Entry) (object.Entries, bool) {
+func (t *fixtureTiering) RemotePage(page *object.Entry) (object.Entries, bool) {
 	t.pageReads++
 	return t.pages[page.Name], !t.bucketHidden
 }
 
-func (t *rigTiering) appendManifest(state []byte) []byte {
+func (t *fixtureTiering) appendManifest(state []byte) []byte {
 	if t.manifest == nil {
 		return state
 	}
 	return t.manifest.Append(state)
 }
 
-func (t *rigTiering) loadManifest(b []byte) (err error) {
+func (t *fixtureTiering) loadManifest(b []byte) (err error) {
 	if t.manifest = nil; len(b) > 0 {
 		t.manifest, err = object.ParseManifest(b)
 	}
@@ -40,8 +40,8 @@ func (t *rigTiering) loadManifest(b []byte) (err error) {
 const tieredRecordBytes = 70 << 10
 
 // tiered returns the options of a tiered log with three records per segment.
-func tiered(localNanos, localBytes int64) func(*rigOptions) {
-	return func(o *rigOptions) {
+func tiered(localNanos, localBytes int64) func(*storeFixtureOptions) {
+	return func(o *storeFixtureOptions) {
 		o.log.SegmentBytes, o.store.ScrubNanos = 256<<10, -1
 		o.log.Tiered, o.log.LocalRetentionNanos, o.log.LocalRetentionBytes = true, localNanos, localBytes
 	}
@@ -49,14 +49,14 @@ func tiered(localNanos, localBytes int64) func(*rigOptions) {
 
 // tieredLeader is a leader whose records are one entry and one object each. A page has two entries.
 type tieredLeader struct {
-	*rigReplica
+	*fixtureReplica
 	records []object.Entry
 	indexes []core.Index
 	nonce   uint64
 }
 
-func newTieredLeader(t rigT, records int, change func(*rigOptions)) *tieredLeader {
-	r := &tieredLeader{rigReplica: newReplica(t, change)}
+func newTieredLeader(t fixtureT, records int, change func(*storeFixtureOptions)) *tieredLeader {
+	r := &tieredLeader{fixtureReplica: newReplica(t, change)}
 	r.pages = map[object.Name]object.Entries{}
 	r.lead(1)
 	r.produce(records)
@@ -110,7 +110,7 @@ func (r *tieredLeader) upload(next core.Offset) {
 }
 
 // idle runs enough retention checks for their work to finish. Everything gets committed.
-func (r *rigReplica) idle() {
+func (r *fixtureReplica) idle() {
 	r.t.Helper()
 	for range 8 {
 		r.commitAll()
@@ -119,13 +119,13 @@ func (r *rigReplica) idle() {
 	r.commitAll()
 }
 
-func (r *rigReplica) configure(change func(*LogOptions)) {
+func (r *fixtureReplica) configure(change func(*LogOptions)) {
 	change(&r.options.log)
 	r.store.SetOptions(r.log, r.logOptions())
 }
 
 // wantStarts checks the log start and the local start, and that the local records are readable.
-func (r *rigReplica) wantStarts(when string, start, local core.Offset) {
+func (r *fixtureReplica) wantStarts(when string, start, local core.Offset) {
 	r.t.Helper()
 	if l := r.log; l.StartOffset() != start || l.LocalStart() != local {
 		r.t.Fatalf("%s: the log starts at %d and locally at %d, want %d and %d", when, l.StartOffset(),

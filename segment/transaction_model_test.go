@@ -28,7 +28,7 @@ func TestCommittedReadsMatchAModel(t *testing.T) {
 func runTransactionModel(t *testing.T, seed uint64, total *Stats) {
 	random := rand.New(rand.NewPCG(seed, 5))
 	dropsTombstones := seed%4 == 3
-	x := newTransactionLog(t, 1+random.IntN(3), func(o *rigOptions) {
+	x := newTransactionLog(t, 1+random.IntN(3), func(o *storeFixtureOptions) {
 		tinySegments(o)
 		o.log.Compact, o.store.FlushBytes = seed%2 == 1, 1<<10<<random.IntN(5)
 		o.log.SegmentBytes = 12 << 10 << random.IntN(2)

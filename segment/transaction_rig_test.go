@@ -17,7 +17,7 @@ import (
 // transactionLog is a replicated log with transactions. As the log's owner, it builds a table of
 // aborted ranges from the markers.
 type transactionLog struct {
-	*rigReplica
+	*fixtureReplica
 	*history
 	table  *aborted.Table // nil before the first transaction
 	stable core.Offset
@@ -39,27 +39,27 @@ type writtenRecord struct {
 	tombstone bool
 }
 
-func compactedSegments(o *rigOptions) {
+func compactedSegments(o *storeFixtureOptions) {
 	tinySegments(o)
 	o.log.Compact = true
 }
 
-func tinySegments(o *rigOptions) {
+func tinySegments(o *storeFixtureOptions) {
 	o.log.SegmentBytes, o.store.FlushBytes = 32<<10, 8<<10
 	o.log.RetentionNanos, o.log.RetentionBytes, o.store.ScrubNanos = -1, -1, -1
 }
 
 // newTransactionLog returns a leader whose table keeps the given number of ranges.
-func newTransactionLog(t rigT, tableSize int, change func(*rigOptions)) *transactionLog {
+func newTransactionLog(t fixtureT, tableSize int, change func(*storeFixtureOptions)) *transactionLog {
 	x := (&history{runs: map[core.ProducerID]format.AbortedRange{}, tableSize: tableSize}).newReplica(t, change)
 	x.takeOver()
 	return x
 }
 
-func (h *history) newReplica(t rigT, change func(*rigOptions)) *transactionLog {
-	x := &transactionLog{rigReplica: &rigReplica{rig: newRig(t, change)}, history: h}
+func (h *history) newReplica(t fixtureT, change func(*storeFixtureOptions)) *transactionLog {
+	x := &transactionLog{fixtureReplica: &fixtureReplica{fixture: newFixture(t, change)}, history: h}
 	x.filler = x.serve(fillerID)[0]
-	x.log = x.store.CreateLog(rigIdentity(replicaID), x.logOptions(), x)
+	x.log = x.store.CreateLog(fixtureIdentity(replicaID), x.logOptions(), x)
 	return x
 }
 
@@ -84,7 +84,7 @@ func (x *transactionLog) reopen() {
 	x.t.Helper()
 	x.start()
 	var err error
-	if x.log, err = x.store.OpenLog(rigIdentity(replicaID), x.logOptions(), x); err != nil {
+	if x.log, err = x.store.OpenLog(fixtureIdentity(replicaID), x.logOptions(), x); err != nil {
 		x.t.Fatal(err)
 	}
 	x.filler = x.open(fillerID)
@@ -168,7 +168,7 @@ func (x *transactionLog) putFlagged(flags uint16, producer core.ProducerID, time
 		batch.SetProducer(int64(producer), 0, 0)
 	}
 	if err == nil {
-		owner := rigOwner{rig: x.rig, log: x.log, flags: flags}
+		owner := storeFixtureOwner{fixture: x.fixture, log: x.log, flags: flags}
 		err = owner.tryAppendBatch(batch, len(keys), x.options.log.Durability)
 	}
 	if err != nil {
@@ -248,8 +248,8 @@ func (x *transactionLog) compact() {
 }
 
 // startRead starts a read of committed records.
-func (x *transactionLog) startRead(from core.Offset, bytesMax int) *rigRead {
-	r := &rigRead{Read: Read{Log: x.log, Offset: from, Limit: x.stable, BytesMax: bytesMax, Aborted: x.table}}
+func (x *transactionLog) startRead(from core.Offset, bytesMax int) *fixtureRead {
+	r := &fixtureRead{Read: Read{Log: x.log, Offset: from, Limit: x.stable, BytesMax: bytesMax, Aborted: x.table}}
 	r.Owner = r
 	if x.store.Read(&r.Read) {
 		r.done = true
@@ -388,7 +388,7 @@ func (x *transactionLog) copyInto(to *transactionLog, pieceBytes int, between fu
 // copy returns a new replica that has copied the log.
 func (x *transactionLog) copy(pieceBytes int, between func()) *transactionLog {
 	x.t.Helper()
-	to := x.newReplica(x.t, func(o *rigOptions) { o.log, o.store = x.options.log, x.options.store })
+	to := x.newReplica(x.t, func(o *storeFixtureOptions) { o.log, o.store = x.options.log, x.options.store })
 	x.copyInto(to, pieceBytes, between)
 	return to
 }

@@ -10,7 +10,7 @@ import (
 // A trim whose frame was rolled back has no effect. The log start stays put, even after other
 // frames reuse its index.
 func TestRolledBackTrimMovesNothing(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(1)[0]
 	for range 4 {
 		o.append(1, 200<<10)
@@ -48,7 +48,7 @@ func TestRolledBackTrimMovesNothing(t *testing.T) {
 // otherwise do one.
 func TestTrimOfUnsyncedLog(t *testing.T) {
 	for _, level := range []core.Durability{core.DurabilityNone, core.DurabilityBatch} {
-		r := newRig(t, func(o *rigOptions) { o.log.Durability = level })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.log.Durability = level })
 		o := r.serve(1)[0]
 		o.append(1, 100)
 		r.settle()
@@ -71,7 +71,7 @@ func TestTrimOfUnsyncedLog(t *testing.T) {
 // The fsync that a trim requests covers unsynced large batches, both those in flight to the segment
 // and those still waiting for the writer.
 func TestRaisedDurabilityCoversQueuedWrites(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability = core.DurabilityNone
 		o.log.FlushNanos = 3600e9
 	})
@@ -93,7 +93,7 @@ func TestRaisedDurabilityCoversQueuedWrites(t *testing.T) {
 // A state file that covers a trim's log entry must include the new log start, because a restart
 // does not replay the entries that the state file covers.
 func TestStateFileIncludesATrimInItsChunk(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(1)[0]
 	o.append(1, 100)
 	r.settle()

@@ -20,7 +20,7 @@ func TestVerifyAfterCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		level := rapid.SampledFrom([]core.Durability{core.DurabilitySync, core.DurabilityBatch,
 			core.DurabilityNone}).Draw(t, "level")
-		r := newRig(t, func(o *rigOptions) {
+		r := newFixture(t, func(o *storeFixtureOptions) {
 			o.log = LogOptions{Durability: level, SegmentBytes: 128 << 10, FlushNanos: 50e6,
 				FlushBytes: 64 << 10}
 			o.store.StateBytes = 50 << 10
@@ -85,7 +85,7 @@ func TestVerifyAfterCrashes(t *testing.T) {
 // Verify counts records that exist only in the journal, and reports the partitions and offsets lost
 // to a hole in the journal.
 func TestVerifyReportsJournalLosses(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	owners := r.serve(16, 17)
 	for range 3 {
 		for _, o := range owners {

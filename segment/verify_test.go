@@ -24,7 +24,7 @@ func verify(t testing.TB, files core.FS) (inspect.VerifySummary, string) {
 }
 
 func TestVerifyHealthyDirectory(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	sum, text := verify(t, d.files)
 	want := inspect.VerifySummary{Line: "summary", Partitions: 1, Segments: 2, Indexes: 2,
 		States: 2, JournalFiles: 2, Groups: 4, JournalFrames: 2, Frames: 5,
@@ -39,7 +39,7 @@ func TestVerifyHealthyDirectory(t *testing.T) {
 
 // Verify performs no mutating operation.
 func TestVerifyIsReadOnly(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	d.files.FailAt = 1
 	verify(t, d.files)
 	for _, name := range d.files.Names() {
@@ -57,7 +57,7 @@ func TestVerifyIsReadOnly(t *testing.T) {
 // the journal's tail, which is not recorded as synced, is a torn write.
 func TestVerifyFindsFlips(t *testing.T) {
 	long(t)
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	last := format.JournalPath(1, 0, 2)
 	for _, name := range d.files.Names() {
 		b := d.files.Get(t, name)
@@ -70,7 +70,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 			b[at] ^= 0x20
 			inGroup := false // journal padding is no part of any group
 			for _, j := range d.journals {
-				for _, p := range j.Places {
+				for _, p := range j.Positions {
 					inGroup = inGroup || name == format.JournalPath(1, 0, j.Header.FileNumber) &&
 						int64(at) >= p.Position && int64(at) < p.Position+format.GroupHeaderBytes+int64(len(p.Body))
 				}
@@ -80,7 +80,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 				continue
 			case strings.Contains(text, format.ErrPadding.Error()):
 				continue // the flip is reported, and nothing is lost
-			case name == last && int64(at) >= d.journals[1].Places[1].Position:
+			case name == last && int64(at) >= d.journals[1].Positions[1].Position:
 				if sum.Torn == 0 {
 					t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 				}
@@ -104,23 +104,23 @@ func TestVerifyFindsFlips(t *testing.T) {
 // Verify detects missing, duplicate and foreign files, and frames that are out of sequence.
 func TestVerifyFindsMistakes(t *testing.T) {
 	for name, c := range map[string]struct {
-		change   func(d *dataFolder)
-		damages  bool
+		change   func(d *dataDir)
+		corrupts bool
 		says     string
 		warnings bool
 	}{
-		"first segment lost": {func(d *dataFolder) {
+		"first segment lost": {func(d *dataDir) {
 			delete(d.files.Live,
 				d.stem(0)+format.LogExtension)
 		}, false, "the recorded log start is 0", true},
-		"middle segment lost": {func(d *dataFolder) {
+		"middle segment lost": {func(d *dataDir) {
 			third := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 8, 7))
 			third.Write(5, func() { third.Records(formattest.Record(50, "k", "v")) })
 			d.files.Put(d.dir+"/"+format.SegmentName(8, 6)+format.LogExtension, third.Bytes)
 			delete(d.files.Live, d.stem(1)+format.LogExtension)
 			delete(d.files.Live, format.JournalPath(1, 0, 1))
 		}, true, "indexes [4, 6)", true},
-		"last segment lost": {func(d *dataFolder) {
+		"last segment lost": {func(d *dataDir) {
 			delete(d.files.Live, d.stem(1)+format.LogExtension)
 			delete(d.files.Live, format.JournalPath(1, 0, 1))
 			delete(d.files.Live, format.JournalPath(1, 0, 2))
@@ -129,43 +129,43 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			third.Write(5, func() {})
 			d.files.Put(d.dir+"/"+format.SegmentName(4, 6)+format.LogExtension, third.Bytes)
 		}, true, "indexes [4, 6)", true},
-		"journal file lost": {func(d *dataFolder) {
+		"journal file lost": {func(d *dataDir) {
 			delete(d.files.Live,
 				format.JournalPath(1, 0, 1))
 		}, true, "is missing, although meta/layout lists it", false},
-		"list of journals lost": {func(d *dataFolder) { delete(d.files.Live, format.LayoutPath) },
+		"list of journals lost": {func(d *dataDir) { delete(d.files.Live, format.LayoutPath) },
 			true, "meta/layout: is missing", false},
-		"identity lost": {func(d *dataFolder) { delete(d.files.Live, format.IdentityPath) },
+		"identity lost": {func(d *dataDir) { delete(d.files.Live, format.IdentityPath) },
 			true, "meta/identity: is missing", false},
-		"middle of the journal lost": {func(d *dataFolder) {
+		"middle of the journal lost": {func(d *dataDir) {
 			j := formattest.NewJournalWriter(d.journals[1].Header, 14)
 			j.Header.FileNumber = 3
 			j.Header.Put(j.Bytes)
 			j.Group(13, 1)
 			d.files.Put(format.JournalPath(1, 0, 3), j.Bytes)
 		}, true, "journal writes [12, 14) are missing", false},
-		"segment under another name": {func(d *dataFolder) {
+		"segment under another name": {func(d *dataDir) {
 			d.files.Put(d.dir+"/"+format.SegmentName(77, 9)+format.LogExtension, d.logs[0].Bytes)
 		}, true, "foreign file", false},
-		"segment of another partition": {func(d *dataFolder) {
+		"segment of another partition": {func(d *dataDir) {
 			h := formattest.SegmentHeader(9, 400, 400)
 			h.Partition++
 			w := formattest.NewSegmentWriter(t, h)
 			d.files.Put(d.dir+"/"+format.SegmentName(400, 9)+format.LogExtension, w.Bytes)
 		}, true, "foreign file", false},
-		"segment of another broker": {func(d *dataFolder) {
+		"segment of another broker": {func(d *dataDir) {
 			h := formattest.SegmentHeader(9, 400, 400)
 			h.DirectoryID[0]++
 			w := formattest.NewSegmentWriter(t, h)
 			d.files.Put(d.dir+"/"+format.SegmentName(400, 9)+format.LogExtension, w.Bytes)
 		}, true, "foreign file: it has directory ID", false},
-		"offsets that do not follow": {func(d *dataFolder) {
+		"offsets that do not follow": {func(d *dataDir) {
 			w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(9, 100, 7))
 			w.Gen = 2
 			w.Write(6, func() { w.Records(formattest.Record(1, "k", "v")) })
 			d.files.Put(d.dir+"/"+format.SegmentName(100, 9)+format.LogExtension, w.Bytes)
 		}, true, "log entry 7 begins at offset 100", false},
-		"frames missing inside a segment": {func(d *dataFolder) {
+		"frames missing inside a segment": {func(d *dataDir) {
 			w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 5, 6))
 			w.Term, w.Gen = 2, 2
 			w.Write(5, func() { w.Records(formattest.Record(1, "k", "v")) })
@@ -173,30 +173,30 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			w.Write(8, func() { w.Records(formattest.Record(1, "k", "v")) })
 			d.files.Put(d.dir+"/"+format.SegmentName(5, 6)+format.LogExtension, w.Bytes)
 		}, true, "indexes [7, 9)", false},
-		"a state of another point": {func(d *dataFolder) {
+		"a state of another point": {func(d *dataDir) {
 			s := format.State{Index: 3, Segment: 5, Position: format.FileHeaderBytes, NextOffset: 3}
 			d.files.Put(d.stem(1)+format.StateExtension,
 				format.AppendStateFile(nil, &d.logs[1].Header, &s))
 		}, true, "expects index 3 and next offset 3", false},
-		"an index of another segment": {func(d *dataFolder) {
+		"an index of another segment": {func(d *dataDir) {
 			x := format.NewIndex(4, 4)
 			x.Add(&format.FrameHeader{Kind: format.FrameData, Index: 4, BaseOffset: 4, Span: 1,
 				Bytes: 90}, format.FileHeaderBytes+128, 5)
 			d.files.Put(d.stem(1)+format.IndexExtension,
 				format.AppendIndexFile(nil, &d.logs[1].Header, x))
 		}, false, "does not match its segment", true},
-		"an unfinished file": {func(d *dataFolder) {
+		"an unfinished file": {func(d *dataDir) {
 			d.files.Put(d.stem(0)+".log.new",
 				[]byte("x"))
 		}, false, "is incomplete", true},
-		"a stray file": {func(d *dataFolder) { d.files.Put(d.dir+"/notes.txt", []byte("x")) },
+		"a stray file": {func(d *dataDir) { d.files.Put(d.dir+"/notes.txt", []byte("x")) },
 			false, "is not a partition file", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := newDataFolder(t)
+			d := newDataDir(t)
 			c.change(d)
 			sum, text := verify(t, d.files)
-			if (sum.Corruptions > 0) != c.damages || (sum.Warnings > 0) != c.warnings ||
+			if (sum.Corruptions > 0) != c.corrupts || (sum.Warnings > 0) != c.warnings ||
 				!strings.Contains(text, c.says) {
 				t.Fatalf("%+v\n%s", sum, text)
 			}
@@ -206,7 +206,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 
 // Frames replaced by a later generation are not corruption.
 func TestVerifyVoidGenerations(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	// Write the entries from index 5 onward again, under a new generation.
 	w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 5, 5))
 	w.Term, w.Gen = 3, 3
@@ -222,7 +222,7 @@ func TestVerifyVoidGenerations(t *testing.T) {
 }
 
 func TestReportJSONLines(t *testing.T) {
-	d := newDataFolder(t)
+	d := newDataDir(t)
 	d.files.Get(t,
 		d.stem(0)+format.LogExtension)[format.FileHeaderBytes+format.FrameHeaderBytes+format.FrameHeaderBytes+10] ^= 1
 	var out bytes.Buffer
@@ -231,11 +231,11 @@ func TestReportJSONLines(t *testing.T) {
 		t.Fatal(err, out.String())
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	var damage inspect.CorruptionLine
-	if err := json.Unmarshal([]byte(lines[0]), &damage); err != nil || damage.Line != "damage" ||
-		damage.File != d.stem(0)+format.LogExtension ||
-		damage.IndexFirst != 1 || damage.IndexNext != 2 || *damage.OffsetFirst != 0 ||
-		*damage.OffsetNext != 2 || damage.Torn {
+	var corruption inspect.CorruptionLine
+	if err := json.Unmarshal([]byte(lines[0]), &corruption); err != nil || corruption.Line != "damage" ||
+		corruption.File != d.stem(0)+format.LogExtension ||
+		corruption.IndexFirst != 1 || corruption.IndexNext != 2 || *corruption.OffsetFirst != 0 ||
+		*corruption.OffsetNext != 2 || corruption.Torn {
 		t.Fatal(err, lines[0])
 	}
 	var summary inspect.VerifySummary
@@ -246,7 +246,7 @@ func TestReportJSONLines(t *testing.T) {
 
 // Verify recognizes every file that a broker creates.
 func TestVerifyRecognizesEveryBrokerFile(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(3, 100<<10)
 	r.settle()
@@ -266,13 +266,13 @@ func TestVerifyRecognizesEveryBrokerFile(t *testing.T) {
 // Files left in the data directory by a storage device or file manager are listed, but are not
 // corruption.
 func TestVerifyNamesForeignFiles(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	o := r.serve(16)[0]
 	o.append(3, 100<<10)
 	r.settle()
 	r.stop()
 	for _, dir := range []string{".", format.MetaDir, format.LayoutDir(1), format.ShardDir(1, 0),
-		format.TopicsDir, rigIdentity(16).dir()} {
+		format.TopicsDir, fixtureIdentity(16).dir()} {
 		if err := r.fs.MakeDir(path.Join(dir, "@eaDir")); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 // When more partitions write at once than the disk queue can hold, the remainder wait for a later
 // turn. The current turn must end instead of spinning.
 func TestWritersWaitForABusyDisk(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.driver.OpsMax = 16
 		o.driver.LatencyMin, o.driver.LatencyMax = 1, 3
 	})

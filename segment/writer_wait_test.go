@@ -13,7 +13,7 @@ import (
 // If the disk queue is full, the turn still ends, and the chain is submitted in a later one.
 func TestFullDiskQueueEndsTheTurn(t *testing.T) {
 	for _, closed := range []bool{false, true} {
-		r := newRig(t, func(o *rigOptions) { o.driver.OpsMax = 16 })
+		r := newFixture(t, func(o *storeFixtureOptions) { o.driver.OpsMax = 16 })
 		o := r.serve(1)[0]
 		o.append(1, 100)
 		r.settle()
@@ -52,7 +52,7 @@ func (ignored) Complete(*core.DiskOp) {}
 // resume as soon as that write completes. They must not wait for another append to wake them,
 // because a partition at its memory limit accepts no appends.
 func TestSegmentWritesResumeAfterTheFirstEntryOfATerm(t *testing.T) {
-	r := newRig(t, nil)
+	r := newFixture(t, nil)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 50})
 	o := r.serve(1)[0]
 	for o.log.dirtyBytes < r.store.options.FlushBytes {

@@ -87,7 +87,7 @@ func (p *acker) wait(r *mail.Request, b *port.Batch) {
 		a.bytes = b.Bytes
 	}
 	if b.Source == port.FromTransaction { // the ack only accounts for the batch's memory
-		a.acks, a.Answered = acksNone, true
+		a.acks, a.Responded = acksNone, true
 	}
 	p.acks.add(a)
 	p.addPendingBytes(a.bytes)
@@ -108,7 +108,7 @@ func (p *acker) releaseAcks() {
 	level := p.Topic.Config.Durability
 	reached := p.Replica.CommittedOffset(level)
 	for a := p.acks.first; a != nil && a.nextOffset <= reached; a = p.acks.first {
-		if a.acks != acksNone && !a.Answered {
+		if a.acks != acksNone && !a.Responded {
 			p.Acknowledge(&a.Ack, level)
 		}
 		p.releaseAck(a)
@@ -132,17 +132,17 @@ func (p *acker) Acknowledge(a *port.Ack, level core.Durability) {
 	if a.Received != 0 {
 		p.counts.Total.record(m.Now - a.Received)
 	}
-	answer := &m.Answer // already zero; filled in place
-	answer.Kind, answer.Durability, answer.Duplicate = mail.AnswerProduce, level, a.Duplicate
-	answer.Conn, answer.ID, answer.Received = a.Conn, a.ID, a.Received
-	answer.Partition, answer.LeaderEpoch = p.ID, p.LeaderEpoch()
-	answer.Offset, answer.Timestamp = a.Base, a.AppendTime
-	answer.LogStartOffset, answer.HighWatermark, answer.LogEndOffset = p.Replica.LogStartOffset(),
+	response := &m.Response // already zero; filled in place
+	response.Kind, response.Durability, response.Duplicate = mail.ResponseProduce, level, a.Duplicate
+	response.Conn, response.ID, response.Received = a.Conn, a.ID, a.Received
+	response.Partition, response.LeaderEpoch = p.ID, p.LeaderEpoch()
+	response.Offset, response.Timestamp = a.Base, a.AppendTime
+	response.LogStartOffset, response.HighWatermark, response.LogEndOffset = p.Replica.LogStartOffset(),
 		p.HighWatermark(), p.Replica.LogEndOffset()
 	if a.Dropped != nil {
-		answer.Body = a.Dropped
+		response.Body = a.Dropped
 	} else if a.Mirrored {
-		answer.Body = mail.Mirrored{}
+		response.Body = mail.Mirrored{}
 	}
 	m.Send(a.Reactor)
 }
@@ -179,7 +179,7 @@ func (w *ackTimeout) Expire() {
 	m := w.partition.Shard
 	for a := w.partition.acks.first; a != nil; a = a.next {
 		switch {
-		case a.acks == acksNone || a.Answered:
+		case a.acks == acksNone || a.Responded:
 		case m.Wheel.Passed(a.deadline):
 			w.partition.FailAck(&a.Ack, errTimedOut)
 		default:

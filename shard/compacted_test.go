@@ -61,7 +61,7 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 	}
 	n.ReturnBatches(id, a.Batches)
 	n.RunUntilIdle()
-	n.Answers() // further chunks
+	n.Responses() // further chunks
 	n.Ask(mail.Request{Kind: mail.RequestSubscribe, ID: shardtest.Subscription, Partition: id,
 		Offset: end - 1, LeaderEpoch: -1, LastEpoch: 1})
 	pushed := 0
@@ -69,7 +69,7 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 		if a.Err != nil {
 			t.Errorf("a push behind epoch 1: %v", a.Err)
 		}
-		if a.Kind == mail.AnswerDeliver {
+		if a.Kind == mail.ResponseDeliver {
 			pushed += len(shardtest.RecordsIn(t, a.Batches))
 		}
 	}

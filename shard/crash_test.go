@@ -119,7 +119,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 		t.Fatalf("end %d, %d bytes, %d acks", p.Replica.LogEndOffset(), p.PendingBytes,
 			p.Acks().Count())
 	}
-	var got []mail.Answer
+	var got []mail.Response
 	for range 5 { // the retry is stored once
 		n.Clock.Advance(1e9)
 		got = append(got, n.Ask(n.ProduceRequest(id,
@@ -130,7 +130,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 	}
 	stored := 0
 	for _, a := range got {
-		if a.Kind == mail.AnswerProduce && a.Err == nil && !a.Duplicate && a.Offset == 1 {
+		if a.Kind == mail.ResponseProduce && a.Err == nil && !a.Duplicate && a.Offset == 1 {
 			stored++
 		}
 	}
@@ -177,7 +177,7 @@ func TestRollbackBetweenChunksIsReported(t *testing.T) {
 		shardtest.ProduceN(n, id, again, 1, 400<<10)
 		n.ReturnBatches(id, chunk.Batches)
 		n.RunUntilIdle()
-		got := n.Answers()
+		got := n.Responses()
 		if len(got) != 1 || got[0].Err == nil || got[0].Err.Code != proto.CodeLogTruncated ||
 			got[0].Err.Truncation.EndOffset != 1 {
 			t.Errorf("with %d batches since, the reader at %d is answered %+v", again, chunk.Offset,

@@ -147,7 +147,7 @@ func (d *delays) run() bool {
 		r := d.queue.Pop().request
 		if err != nil {
 			r.Slab.Release()
-			m.Refuse(&r, err)
+			m.Reject(&r, err)
 		}
 	}
 	m.Wheel.Disarm(&d.timer)
@@ -168,6 +168,6 @@ func (p *delayer) failDelayed(err *proto.Error) {
 	for d.queue.Len() > 0 {
 		r := d.queue.Pop().request
 		r.Slab.Release()
-		p.Shard.Refuse(&r, err)
+		p.Shard.Reject(&r, err)
 	}
 }

@@ -36,7 +36,7 @@ func TestRejectPolicyRespondsImmediately(t *testing.T) {
 	produce()
 	produce()
 	last := produce()
-	got := n.Answers()
+	got := n.Responses()
 	if len(got) != 1 || got[0].ID != last.ID || got[0].Err == nil ||
 		got[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("answers %+v", got)
@@ -51,7 +51,7 @@ func TestDelayWaitsForRoom(t *testing.T) {
 		ids = append(ids, produce().ID)
 	}
 	n.Turn()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("answered while the disk stands: %+v", got)
 	}
 	if m := n.Machines[0].Memory; m.Pending > 2<<20 {
@@ -59,7 +59,7 @@ func TestDelayWaitsForRoom(t *testing.T) {
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	got := n.Answers()
+	got := n.Responses()
 	if len(got) != len(ids) {
 		t.Fatalf("%d answers for %d batches", len(got), len(ids))
 	}
@@ -82,7 +82,7 @@ func TestDelayEndsWithTheRequest(t *testing.T) {
 	n.Clock.Advance(31 * time.Second)
 	n.Turn()
 	codes := map[proto.Code]int{}
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err != nil {
 			codes[a.Err.Code]++
 		}
@@ -100,25 +100,25 @@ func TestThrottleSlowsDown(t *testing.T) {
 	produce()
 	third := produce()
 	n.Turn()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("answered before its wait is over: %+v", got)
 	}
 	n.Clock.Advance(shard.ThrottleNanosMax + 10*time.Millisecond)
 	n.Turn()
-	got := n.Answers()
+	got := n.Responses()
 	if len(got) != 1 || got[0].ID != third.ID || got[0].Err == nil ||
 		got[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("answers %+v", got)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil {
+	if got := n.Responses(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil {
 		t.Fatalf("answers %+v", got)
 	}
 }
 
 // answersBefore sends a request after a flood of batches, and counts those answered before it.
-func answersBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r mail.Request) int {
+func responsesBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r mail.Request) int {
 	t.Helper()
 	for range floodBatches {
 		batch := n.ProduceRequest(flooded, floodBatch)
@@ -126,8 +126,8 @@ func answersBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r 
 	}
 	n.Send(&r)
 	n.RunUntilIdle()
-	got := n.Answers()
-	at := slices.IndexFunc(got, func(a mail.Answer) bool { return a.ID == r.ID && a.Err == nil })
+	got := n.Responses()
+	at := slices.IndexFunc(got, func(a mail.Response) bool { return a.ID == r.ID && a.Err == nil })
 	if at < 0 {
 		t.Fatal("the request has failed")
 	}
@@ -142,7 +142,7 @@ func TestDelayedPartitionsTakeTurns(t *testing.T) {
 	n := shardtest.NewWithStore(t, segment.Options{CacheBytes: 256 << 10})
 	p := n.Create("t", 2, "producer.overload", "delay").Partitions
 	shardtest.ProduceN(n, p[1].ID, 1, 1, 1)
-	if at := answersBefore(t, n, p[0].ID,
+	if at := responsesBefore(t, n, p[0].ID,
 		n.ProduceRequest(p[1].ID, floodBatch)); at > floodBatches/2 {
 		t.Errorf("a batch has waited for %d of another partition", at)
 	}
@@ -153,9 +153,9 @@ func TestCommitPassesDelayedBatches(t *testing.T) {
 	id := n.Create("t", 1, "producer.overload", "delay").Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 1)
 	n.Own(id, "g", 1)
-	commit := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1, LastEpoch: -1}}
-	if at := answersBefore(t, n, id, commit); at > floodBatches/2 {
+	commit := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 1, LastEpoch: -1}}
+	if at := responsesBefore(t, n, id, commit); at > floodBatches/2 {
 		t.Errorf("a commit has waited for %d batches", at)
 	}
 }
@@ -169,13 +169,13 @@ func TestUnacknowledgedBatchesLeaveMemoryToOthers(t *testing.T) {
 	n, produce := delayNode(t, "delay")
 	produce()
 	id := produce().Partition
-	for acks, refusals := range map[proto.Acks]int{proto.AcksDurable: 0, proto.AcksNone: 1} {
+	for acks, rejections := range map[proto.Acks]int{proto.AcksDurable: 0, proto.AcksNone: 1} {
 		r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: delayedValue,
 			Producer: -1})
 		r.Acks, r.Slab = uint8(acks), core.NewSlab(r.Slab.Bytes, scarceSlabs{}).Issue()
 		n.Send(&r)
-		if got := n.Answers(); len(got) != refusals {
-			t.Errorf("acks %v: %d refusals, want %d", acks, len(got), refusals)
+		if got := n.Responses(); len(got) != rejections {
+			t.Errorf("acks %v: %d refusals, want %d", acks, len(got), rejections)
 		}
 	}
 }

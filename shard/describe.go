@@ -23,7 +23,7 @@ func (p *partition) describe(r *mail.Request) {
 	storage := partitionStorage(m.Store, p.Log)
 	storage.Verifying = p.local.followersScrubbing() || storage.Verifying
 	storage.Followers = p.local.followerResults()
-	a := p.NewAnswer(mail.AnswerDescribe, r.Conn, r.ID, r.Received)
+	a := p.NewResponse(mail.ResponseDescribe, r.Conn, r.ID, r.Received)
 	a.SizeBytes, a.Body = p.Log.SizeBytes(), storage
 	m.Send(r.Reactor)
 }

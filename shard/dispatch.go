@@ -27,11 +27,11 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 }
 
 // refuse fails a partition request and frees its batch.
-func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
+func (m *Machine) reject(r *mail.Request, err *proto.Error) {
 	if r.Kind == mail.RequestProduce {
 		r.Slab.Release()
 	}
-	m.Refuse(r, err)
+	m.Reject(r, err)
 }
 
 // addressee returns the partition that an RPC is for. If that partition cannot serve or is not of one
@@ -45,7 +45,7 @@ func (m *Machine) addressee(r *mail.Message, kinds partitionKind) *partition {
 	} else if p.kind&kinds != 0 {
 		return p
 	}
-	m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: code})
+	m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: code})
 	return nil
 }
 

@@ -16,8 +16,8 @@ import (
 func (s *partitionState) coordinator() *group.Coordinator { return existing[*group.Coordinator](s) }
 
 // cursors returns the progress log of a data partition, and creates it on first use.
-func (s *partitionState) cursors() *progress.Log {
-	return s.partBySection(sectionCursors).(*progress.Log)
+func (s *partitionState) committedOffsets() *progress.Log {
+	return s.partBySection(sectionCommittedOffsets).(*progress.Log)
 }
 
 // coordinate passes a group command to the coordinator. A command that would create a group may
@@ -43,7 +43,7 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		m.groups.CountGroups(p.coordinator(), r)
 	case p.coordinator().ByName[r.Group] == nil:
 		// Confirm leadership first, because the sender deletes an unknown group's offsets.
-		p.answerConfirmed(r, findGroup)
+		p.respondConfirmed(r, findGroup)
 	default:
 		findGroup(p, r)
 	}
@@ -57,13 +57,13 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 	switch p := m.addressee(r, kindData); {
 	case p == nil:
 	case core.TopicReserved(p.Topic.Name):
-		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeInvalidRequest})
+		m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeInvalidRequest})
 	case r.Kind == mail.MessageSetOffset:
-		p.cursors().SetOffset(r)
+		p.committedOffsets().SetOffset(r)
 	case r.Kind == mail.MessageStageOffset:
-		p.cursors().StageOffset(r)
+		p.committedOffsets().StageOffset(r)
 	default:
-		p.answerConfirmed(r, func(p *partition, r *mail.Message) { p.cursors().GetOffset(r) })
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.committedOffsets().GetOffset(r) })
 	}
 }
 

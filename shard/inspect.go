@@ -16,7 +16,7 @@ import (
 // Invariant: only the first request can be at the worker.
 type inspection struct {
 	partition *inspector
-	held      core.Queue[mail.Request]
+	parked    core.Queue[mail.Request]
 	job       inspectJob
 	submitted bool
 }
@@ -127,11 +127,11 @@ func checkKeys(it *proto.RecordIterator, batch proto.Batch, bytesMax int) error 
 func (p *inspector) reject(r *mail.Request, err error) {
 	r.Slab.Release()
 	if keyless, ok := err.(keylessError); ok {
-		p.Shard.RefuseWith(r, proto.CodeInvalidRequest.Errorf("topic %s: %v", p.TopicLabel(), err),
+		p.Shard.RejectWith(r, proto.CodeInvalidRequest.Errorf("topic %s: %v", p.TopicLabel(), err),
 			mail.Keyless(keyless))
 		return
 	}
-	p.Shard.Refuse(r, p.inspectError(err))
+	p.Shard.Reject(r, p.inspectError(err))
 }
 
 func (p *inspector) inspectError(err error) *proto.Error {
@@ -182,7 +182,7 @@ func (j *inspectJob) check(bytesMax int) error {
 func (j *inspectJob) Done() {
 	in := j.inspection
 	p := in.partition
-	r := in.held.Pop()
+	r := in.parked.Pop()
 	in.submitted = false
 	p.acker.addPendingBytes(-int64(r.Bytes))
 	if j.repair && j.err == nil {
@@ -190,7 +190,7 @@ func (j *inspectJob) Done() {
 	}
 	p.finish(&r, j.err)
 	j.err, j.batch = nil, nil
-	p.runHeld()
+	p.runParked()
 }
 
 // finish appends a batch that was waiting for a record check. It rejects the batch instead if its
@@ -206,7 +206,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 	}
 	if err != nil {
 		r.Slab.Release()
-		p.Shard.Refuse(r, err)
+		p.Shard.Reject(r, err)
 	}
 }
 
@@ -218,30 +218,30 @@ func (p *inspector) startInspection(r *mail.Request) *proto.Error {
 		p.inspect = nil
 		return err
 	}
-	p.runHeld()
+	p.runParked()
 	return nil
 }
 
 // hold queues a produce until the earlier ones have been checked.
 func (p *inspector) hold(r *mail.Request) *proto.Error {
-	if p.inspect.held.Len() >= heldPerPartitionMax {
+	if p.inspect.parked.Len() >= parkedPerPartitionMax {
 		return errOverloadedCheck
 	}
 	if err := p.Shard.Admit(p.PendingBytes, int64(r.Bytes)); err != nil &&
 		p.Topic.Config.Overload != core.OverloadDelay {
 		return err
 	}
-	p.inspect.held.Push(*r)
+	p.inspect.parked.Push(*r)
 	p.acker.addPendingBytes(int64(r.Bytes))
 	return nil
 }
 
 // runHeld processes held produces until one needs a worker. If the pool is full, the partition
 // retries in the next turn.
-func (p *inspector) runHeld() {
+func (p *inspector) runParked() {
 	in := p.inspect
-	for in != nil && !in.submitted && in.held.Len() > 0 {
-		front := in.held.Front()
+	for in != nil && !in.submitted && in.parked.Len() > 0 {
+		front := in.parked.Front()
 		needed, err := p.inspectionNeeded(front)
 		if needed && err == nil {
 			config := &p.Topic.Config
@@ -253,17 +253,17 @@ func (p *inspector) runHeld() {
 			}
 			return
 		}
-		r := in.held.Pop()
+		r := in.parked.Pop()
 		p.acker.addPendingBytes(-int64(r.Bytes))
 		p.finish(&r, err)
 	}
-	if in != nil && in.held.Len() == 0 {
+	if in != nil && in.parked.Len() == 0 {
 		p.inspect = nil
 	}
 }
 
 // failHeld rejects the held produces. The one at the worker is rejected when it comes back.
-func (p *inspector) failHeld(err *proto.Error) {
+func (p *inspector) failParked(err *proto.Error) {
 	p.delayer.failDelayed(err)
 	if p.inspect == nil {
 		return
@@ -272,19 +272,19 @@ func (p *inspector) failHeld(err *proto.Error) {
 	if p.inspect.submitted {
 		keep = 1
 	}
-	held := &p.inspect.held
-	for n := held.Len(); n > 0; n-- {
-		r := held.Pop()
+	parked := &p.inspect.parked
+	for n := parked.Len(); n > 0; n-- {
+		r := parked.Pop()
 		if keep > 0 {
 			keep--
-			held.Push(r)
+			parked.Push(r)
 			continue
 		}
 		p.acker.addPendingBytes(-int64(r.Bytes))
 		r.Slab.Release()
-		p.Shard.Refuse(&r, err)
+		p.Shard.Reject(&r, err)
 	}
-	if held.Len() == 0 {
+	if parked.Len() == 0 {
 		p.inspect = nil
 	}
 }

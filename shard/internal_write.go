@@ -34,7 +34,7 @@ type internalWrite struct {
 func (m *Machine) appendInternal(r *mail.Message) {
 	if p := m.addressee(r, kindData); p != nil {
 		if err := p.storeInternal(r); err != nil {
-			m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 		}
 	}
 }
@@ -88,13 +88,13 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 }
 
 // Committed tells the sender how many records are stored.
-func (w *internalWrite) Committed() { w.answer(proto.CodeNone) }
+func (w *internalWrite) Committed() { w.respond(proto.CodeNone) }
 
 // Failed tells the sender to retry.
-func (w *internalWrite) Failed(err *proto.Error) { w.answer(err.Code) }
+func (w *internalWrite) Failed(err *proto.Error) { w.respond(err.Code) }
 
-func (w *internalWrite) answer(code proto.Code) {
+func (w *internalWrite) respond(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
-	p.Shard.AnswerRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Code: code})
+	p.Shard.RespondToRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Code: code})
 }

@@ -30,7 +30,7 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 	replicas, logs := make([]*localReplica, len(placements)), make([]segment.LogRequest, len(placements))
 	for i, at := range placements {
 		r := m.replicas.add(at)
-		r.appointment = at.appointment()
+		r.assignment = at.leaderAssignment()
 		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
 			Options: r.logOptions(), Owner: r.newLogOwner()}
 	}
@@ -100,5 +100,5 @@ func (m *Machine) Stopped() bool {
 	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
-	return !m.HasPendingAnswers() && !m.reads.Fetching()
+	return !m.HasPendingResponses() && !m.reads.Fetching()
 }

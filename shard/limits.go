@@ -9,7 +9,7 @@ import (
 const (
 	// heldPerPartitionMax limits a partition's produces that are queued while an earlier one's
 	// compressed records are being checked.
-	heldPerPartitionMax = 4096
+	parkedPerPartitionMax = 4096
 
 	// trimsPerPartitionMax limits the trims that wait for their new log start to be durable.
 	trimsPerPartitionMax = 64

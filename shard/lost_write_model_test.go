@@ -24,16 +24,16 @@ type lossyQueue struct {
 	leasing  bool
 	messages int
 	requests uint64
-	pending  map[uint64]func(mail.Answer) // by request ID
-	slabs    int                          // of produces, not released yet
-	finished map[int64]bool               // offsets whose ack or reject was confirmed
+	pending  map[uint64]func(mail.Response) // by request ID
+	slabs    int                            // of produces, not released yet
+	finished map[int64]bool                 // offsets whose ack or reject was confirmed
 }
 
 // Put counts a released slab.
 func (q *lossyQueue) Put(*core.Slab) { q.slabs-- }
 
 // send sends a request, which must get exactly one response.
-func (q *lossyQueue) send(r mail.Request, then func(mail.Answer)) {
+func (q *lossyQueue) send(r mail.Request, then func(mail.Response)) {
 	q.requests++
 	r.ID = shardtest.LeaseID + q.requests
 	q.pending[r.ID] = then
@@ -50,7 +50,7 @@ func (q *lossyQueue) produce(number, size int) {
 	r := q.ProduceBatch(q.id, batch)
 	r.Slab = core.NewSlab(r.Slab.Bytes, q).Issue()
 	q.slabs++
-	q.send(r, func(a mail.Answer) {
+	q.send(r, func(a mail.Response) {
 		if a.Err != nil {
 			q.produce(number, 8)
 		}
@@ -78,7 +78,7 @@ func (q *lossyQueue) work() {
 		r := w.Request(mail.RequestSettle)
 		r.Body = &mail.Settle{Group: "g", Member: w.Name,
 			Ranges: []proto.SettledRange{shardtest.Outcome(outcome, d.Attempt, d.Offset, d.Offset+1)}}
-		q.send(r, func(a mail.Answer) {
+		q.send(r, func(a mail.Response) {
 			if a.Err == nil && a.Body.(*proto.SettleResponse).Ranges[0].Settled == 1 {
 				q.finished[d.Offset] = true
 			}
@@ -91,13 +91,13 @@ func (q *lossyQueue) turn(elapsed time.Duration) {
 	q.Clock.Advance(elapsed)
 	q.Turn()
 	known := len(q.worker.Got)
-	answers := q.worker.Take(q.Answers())
+	responses := q.worker.Take(q.Responses())
 	for _, d := range q.worker.Got[known:] {
 		if q.finished[d.Offset] {
 			q.T.Fatalf("offset %d is delivered after it was finished", d.Offset)
 		}
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		then := q.pending[a.ID]
 		switch {
 		case a.ID == shardtest.LeaseID:
@@ -122,9 +122,9 @@ func (q *lossyQueue) step() {
 		q.produce(q.messages, 8)
 		q.messages++
 	case 4:
-		q.send(mail.Request{Kind: mail.RequestCursor, Partition: q.id, LeaderEpoch: -1,
-			Body: &mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1,
-				Offset: int64(q.Owner(q.id).Parts(q.id).HighWatermark())}}, func(mail.Answer) {})
+		q.send(mail.Request{Kind: mail.RequestGroupOffset, Partition: q.id, LeaderEpoch: -1,
+			Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 1,
+				Offset: int64(q.Owner(q.id).Parts(q.id).HighWatermark())}}, func(mail.Response) {})
 	case 5, 6, 7:
 		q.work()
 	default:
@@ -146,7 +146,7 @@ func TestLostWritesUnderLoad(t *testing.T) {
 				"dead.letter.topic", "dead", "dedup.window.ms", "3600000").Partitions[0].ID
 			n.Own(id, "readers", 1)
 			q := &lossyQueue{Node: n, id: id, dice: rand.New(rand.NewPCG(seed, 0)), worker: n.Worker(id, 1),
-				pending: map[uint64]func(mail.Answer){}, finished: map[int64]bool{}}
+				pending: map[uint64]func(mail.Response){}, finished: map[int64]bool{}}
 			for range 150 {
 				q.step()
 			}
@@ -166,7 +166,7 @@ func (q *lossyQueue) check(dead core.PartitionID, lossless bool) {
 	if m.Counts().RolledBack == 0 {
 		t.Fatal("no write has failed")
 	}
-	if len(q.pending) > 0 || m.Memory.Pending != 0 || m.Memory.Answers != 0 {
+	if len(q.pending) > 0 || m.Memory.Pending != 0 || m.Memory.Responses != 0 {
 		t.Fatalf("%d requests have no response, and the memory in use is %+v", len(q.pending), m.Memory)
 	}
 	served := m.Partitions()[q.id].AppendState(nil)

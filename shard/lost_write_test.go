@@ -28,25 +28,25 @@ func TestLostWriteForgetsOnlyUncommittedState(t *testing.T) {
 			shardtest.BatchSpec{Records: 1, Value: 8, Producer: 3, Sequence: sequence})
 	}
 	commit := func(offset int64) mail.Request {
-		return mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-			Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: offset}}
+		return mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+			Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: offset}}
 	}
 	n.One(sequence(0))
 	n.One(n.ProduceBatch(id, batchWithID("kept")))
 	n.Own(id, "g", 1)
 	n.One(commit(1))
 
-	answers := n.LoseWrite(id, sequence(1), n.ProduceBatch(id, batchWithID("lost")), commit(2),
+	responses := n.LoseWrite(id, sequence(1), n.ProduceBatch(id, batchWithID("lost")), commit(2),
 		mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 1})
-	for _, a := range answers {
+	for _, a := range responses {
 		if a.Err == nil || !a.Err.Retriable() {
 			t.Errorf("a lost request gets %+v, want a retriable error", a)
 		}
 	}
-	if len(answers) != 4 {
-		t.Fatalf("%d of 4 lost requests got a response", len(answers))
+	if len(responses) != 4 {
+		t.Fatalf("%d of 4 lost requests got a response", len(responses))
 	}
-	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorRead, Group: "g"}); s.Offset != 1 {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetRead, Group: "g"}); s.Offset != 1 {
 		t.Errorf("the committed offset is %d, want 1", s.Offset)
 	}
 	for i, want := range []bool{true, false} {
@@ -70,7 +70,7 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 		t.Fatalf("the subscriber gets %+v, want nothing", got)
 	}
 	got := n.Ask(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 8, Producer: -1}))
-	if len(got) != 2 || got[1].Kind != mail.AnswerDeliver || got[1].Err != nil {
+	if len(got) != 2 || got[1].Kind != mail.ResponseDeliver || got[1].Err != nil {
 		t.Errorf("a produce causes %+v, want its ack and a push", got)
 	}
 }
@@ -204,7 +204,7 @@ func TestDiskThatStaysFullCausesOneRebuild(t *testing.T) {
 		for offset := range int64(60) {
 			shardtest.WantRecords(t, durability, w.Credit(1), shardtest.Records(1, offset, offset+1))
 			w.Ack(1, offset, offset+1)
-			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: offset})
+			n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 1, Offset: offset})
 			w.Wait(time.Second)
 		}
 		if now := n.Machines[0].Counts().RolledBack; now != rollbacks || len(w.Errors) != 1 {

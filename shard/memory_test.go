@@ -15,14 +15,14 @@ func TestFetchWaitsForMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 4 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 900<<10)
-	var out []mail.Answer
+	var out []mail.Response
 	for i := range 4 {
 		f := n.FetchRequest(id, 0)
 		f.Conn.Slot = uint32(i)
 		f.BytesMax = 1 << 20
 		n.Send(&f)
 		n.RunUntilIdle()
-		out = append(out, n.Answers()...)
+		out = append(out, n.Responses()...)
 	}
 	if len(out) != 2 || n.Machines[0].Stats.MemoryWaits == 0 {
 		t.Fatalf("%d answers with memory for two, %d waits", len(out),
@@ -30,12 +30,12 @@ func TestFetchWaitsForMemory(t *testing.T) {
 	}
 	n.ReturnBatches(id, out[0].Batches)
 	n.RunUntilIdle()
-	if more := n.Answers(); len(more) != 1 {
+	if more := n.Responses(); len(more) != 1 {
 		t.Fatalf("%d answers after one answer came back", len(more))
 	}
 	n.Clock.Advance(2 * time.Second)
 	n.RunUntilIdle()
-	if more := n.Answers(); len(more) != 1 || more[0].Err == nil ||
+	if more := n.Responses(); len(more) != 1 || more[0].Err == nil ||
 		more[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("the last one: %+v", more)
 	}
@@ -53,7 +53,7 @@ func TestOneConnectionCannotTakeAllMemory(t *testing.T) {
 		n.Send(&f)
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 4 { // 4 MiB hold four answers of 900 KiB
+	if got := n.Responses(); len(got) != 4 { // 4 MiB hold four answers of 900 KiB
 		t.Errorf("%d answers for one connection", len(got))
 	}
 	f := n.FetchRequest(id, 0)
@@ -79,15 +79,15 @@ func TestStuckConnectionDoesNotStarveOthers(t *testing.T) {
 		n.RunUntilIdle()
 	}
 	send(1, 100)
-	if got := n.Answers(); len(got) != 4 {
+	if got := n.Responses(); len(got) != 4 {
 		t.Fatalf("%d answers for the stuck connection", len(got))
 	}
 	send(2, 6)
-	out := n.Answers()
+	out := n.Responses()
 	for served := len(out); len(out) > 0; {
 		n.ReturnBatches(id, out[0].Batches)
 		n.RunUntilIdle()
-		more := n.Answers()
+		more := n.Responses()
 		out = append(out[1:], more...)
 		if served += len(more); len(out) == 0 && served != 6 {
 			t.Errorf("%d of 6 fetches were served", served)
@@ -112,19 +112,19 @@ func TestStuckSubscriptionsDoNotStarveOthers(t *testing.T) {
 		subscribe(1, subscription)
 	}
 	n.RunUntilIdle()
-	n.Answers()
+	n.Responses()
 	subscribe(2, 1)
 	subscribe(2, 2)
 	n.RunUntilIdle()
 	pushed := 0
-	for out := n.Answers(); len(out) > 0; out = out[1:] {
+	for out := n.Responses(); len(out) > 0; out = out[1:] {
 		if out[0].Batches == nil {
 			continue
 		}
 		pushed++
 		n.ReturnBatches(id, out[0].Batches)
 		n.RunUntilIdle()
-		out = append(out, n.Answers()...)
+		out = append(out, n.Responses()...)
 	}
 	if pushed != 16 {
 		t.Errorf("%d of 16 batches were pushed to the connection that takes them", pushed)
@@ -149,21 +149,21 @@ func TestReleasedMemoryIsSharedByAll(t *testing.T) {
 	}
 	n.RunUntilIdle()
 	fetched, pushed := 0, 0
-	for out := n.Answers(); len(out) > 0; out = out[1:] {
+	for out := n.Responses(); len(out) > 0; out = out[1:] {
 		switch {
-		case out[0].Kind == mail.AnswerFetch && out[0].Batches != nil:
+		case out[0].Kind == mail.ResponseFetch && out[0].Batches != nil:
 			fetched++
-		case out[0].Kind == mail.AnswerDeliver:
+		case out[0].Kind == mail.ResponseDeliver:
 			pushed++
 		default:
 			continue
 		}
 		n.ReturnBatches(id, out[0].Batches)
 		n.RunUntilIdle()
-		out = append(out, n.Answers()...)
+		out = append(out, n.Responses()...)
 	}
-	if fetched != 60 || pushed != 60 || m.Memory.Answers != 0 {
+	if fetched != 60 || pushed != 60 || m.Memory.Responses != 0 {
 		t.Errorf("%d fetches and %d pushes of 60 each, %d bytes held", fetched, pushed,
-			m.Memory.Answers)
+			m.Memory.Responses)
 	}
 }

@@ -39,7 +39,7 @@ func (m *Machine) metadataService() port.Service {
 	messages := make(map[mail.MessageKind]func(*mail.Message))
 	for _, kind := range []mail.MessageKind{mail.MessageAwaitMetadata, mail.MessageConsensus,
 		mail.MessageNodeStart, mail.MessageBootstrap, mail.MessageJoin, mail.MessageNodeExited,
-		mail.MessageReplicaReport, mail.MessageAlive, mail.MessageRefused, mail.MessageExpelled,
+		mail.MessageReplicaReport, mail.MessageAlive, mail.MessageRejected, mail.MessageExpelled,
 		mail.MessageWrote} {
 		messages[kind] = func(r *mail.Message) {
 			if m.metadata != nil { // another node may have picked the wrong shard
@@ -64,7 +64,7 @@ func (m *Machine) metadataService() port.Service {
 
 // applyOrder applies a metadata change on this shard. A change is sent only after every shard has
 // applied the previous one, so an order from an older epoch is a duplicate.
-func (m *Machine) applyOrder(r *mail.Message) {
+func (m *Machine) applyCommand(r *mail.Message) {
 	if r.Epoch < m.metadataEpoch {
 		return
 	}
@@ -85,8 +85,8 @@ func (m *Machine) applyOrder(r *mail.Message) {
 // metadataHost implements metadata.Host.
 type metadataHost struct{ machine *Machine }
 
-func (h metadataHost) ApplyOrder(order mail.Message) { h.machine.applyOrder(&order) }
-func (h metadataHost) Fail(err error)                { h.machine.fatal = err }
+func (h metadataHost) ApplyCommand(command mail.Message) { h.machine.applyCommand(&command) }
+func (h metadataHost) Fail(err error)                    { h.machine.fatal = err }
 
 func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, bool)) {
 	h.machine.gatherLagging(wait, done)

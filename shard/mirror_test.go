@@ -26,7 +26,7 @@ func batchAt(n *shardtest.Node, base int64, records int) proto.Batch {
 	return b
 }
 
-func mustMirror(n *shardtest.Node, id core.PartitionID, batch proto.Batch) mail.Answer {
+func mustMirror(n *shardtest.Node, id core.PartitionID, batch proto.Batch) mail.Response {
 	n.T.Helper()
 	a := n.One(mirrorRequest(n, id, batch))
 	if a.Err != nil || a.Body != (mail.Mirrored{}) {
@@ -78,11 +78,11 @@ func TestMirroredDuplicateIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 	original, duplicate := mirrorRequest(n, id, batchAt(n, 0, 3)), mirrorRequest(n, id, batchAt(n, 0, 3))
 	n.Send(&original)
 	n.Send(&duplicate)
-	if early := n.Answers(); len(early) > 0 {
+	if early := n.Responses(); len(early) > 0 {
 		t.Fatalf("got a response before the fsync: %+v", early)
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil || !got[1].Duplicate {
+	if got := n.Responses(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil || !got[1].Duplicate {
 		t.Fatalf("want an ack and a duplicate's ack, got %+v", got)
 	}
 }
@@ -98,7 +98,7 @@ func TestMirrorSkipsTrillionsOfOffsets(t *testing.T) {
 		next += math.MaxInt32
 	}
 	n.RunUntilIdle()
-	n.Answers()
+	n.Responses()
 	mustMirror(n, id, batchAt(n, next, 2))
 	shardtest.PowerLoss(n)
 	for _, from := range []int64{next / 2, next} {

@@ -51,15 +51,15 @@ func kindOf(topic *core.Topic) partitionKind {
 type section uint8
 
 const (
-	sectionCoordinator  section = 0 // never stored, because it is the only part of its kind
-	sectionProducers    section = 1
-	sectionCursors      section = 2
-	sectionQueues       section = 3
-	sectionIDs          section = 4
-	sectionSchedule     section = 5
-	sectionIntents      section = 6
-	sectionTransactions section = 7
-	sectionManifest     section = object.ManifestSection
+	sectionCoordinator      section = 0 // never stored, because it is the only part of its kind
+	sectionProducers        section = 1
+	sectionCommittedOffsets section = 2
+	sectionQueues           section = 3
+	sectionIDs              section = 4
+	sectionSchedule         section = 5
+	sectionIntents          section = 6
+	sectionTransactions     section = 7
+	sectionManifest         section = object.ManifestSection
 )
 
 // rank orders the sections. The message IDs come last, because they use all the space that is left in
@@ -122,7 +122,7 @@ func (m *Machine) partTypes() []partType {
 		},
 	}, {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
-		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.cursors()) },
+		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
 		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue},
 		service: port.Service{
 			Requests: requests{
@@ -155,13 +155,13 @@ func (m *Machine) partTypes() []partType {
 	}, {
 		service: m.metadataService(),
 	}, {
-		section: sectionCursors, kinds: kindData, frame: format.FrameState, point: pointEditable,
+		section: sectionCommittedOffsets, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create: func(s *partitionState) port.Part {
 			return m.progress.NewLog(&s.Partition, func() port.Intents { return s.transactions() })
 		},
-		requests: []mail.RequestKind{mail.RequestCursor},
+		requests: []mail.RequestKind{mail.RequestGroupOffset},
 		service: port.Service{
-			Requests: requests{mail.RequestCursors: m.withCoverage(m.progress.Committed)},
+			Requests: requests{mail.RequestGroupOffsets: m.withCoverage(m.progress.Committed)},
 			Messages: messages{
 				mail.MessageFindOffsets:     m.onceAllServe(m.progress.FindOffsets),
 				mail.MessageDeleteOffsets:   m.onceAllServe(m.progress.DeleteOffsets),
@@ -320,7 +320,7 @@ type Parts struct {
 	Progress    *progress.Shard // shard-wide, like Queues
 	Queues      *queue.Shard
 	Coordinator *group.Coordinator  // nil except on core.GroupsTopic
-	Cursors     *progress.Log       // nil while no group reads the partition
+	Offsets     *progress.Log       // nil while no group reads the partition
 	Queue       *queue.Partition    // nil while no group reads the partition
 	Scheduler   *schedule.Scheduler // nil except on a schedule topic
 	Remote      *remote.Part        // nil unless the partition is, was or may become tiered
@@ -332,7 +332,7 @@ func (m *Machine) Parts(id core.PartitionID) Parts {
 	if p := m.partitions[id]; p != nil {
 		s := &p.partitionState
 		parts.Partition, parts.Log, parts.Readers = &s.Partition, s.Log, p.readers
-		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*progress.Log](s)
+		parts.Coordinator, parts.Offsets = existing[*group.Coordinator](s), existing[*progress.Log](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
 		parts.Remote = existing[*remote.Part](s)
 	}

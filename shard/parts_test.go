@@ -46,9 +46,9 @@ func TestANewPartNeedsOnlyItsRegistration(t *testing.T) {
 	increment("loading a state file")
 
 	epoch := n.Owner(id).Parts(id).LeaderEpoch()
-	if answers := n.LoseWrite(id, request); len(answers) != 1 || answers[0].Err == nil ||
-		!answers[0].Err.Retriable() {
-		t.Fatalf("a lost increment gets %+v, want a retriable error", answers)
+	if responses := n.LoseWrite(id, request); len(responses) != 1 || responses[0].Err == nil ||
+		!responses[0].Err.Retriable() {
+		t.Fatalf("a lost increment gets %+v, want a retriable error", responses)
 	}
 	if now := n.Owner(id).Parts(id).LeaderEpoch(); now <= epoch {
 		t.Errorf("the leader epoch went from %d to %d, want a higher one", epoch, now)
@@ -65,9 +65,9 @@ func TestANewPartGetsBatchesAndMessages(t *testing.T) {
 		var call rpc
 		n.Machines[1-n.Owner(id).Options.Shard].SendRPC(&call.RPC, &call,
 			&mail.Message{Kind: counter.MessageOffsets, Partition: id, To: n.Owner(id).Address()})
-		if n.RunUntilIdle(); call.answer.Records != want {
-			t.Fatalf("%s, the part has counted %d offsets (%v), want %d", when, call.answer.Records,
-				call.answer.Code, want)
+		if n.RunUntilIdle(); call.response.Records != want {
+			t.Fatalf("%s, the part has counted %d offsets (%v), want %d", when, call.response.Records,
+				call.response.Code, want)
 		}
 	}
 	shardtest.ProduceN(n, id, 2, 3, 10)
@@ -83,10 +83,10 @@ func TestANewPartGetsBatchesAndMessages(t *testing.T) {
 // rpc keeps the response to an RPC.
 type rpc struct {
 	port.RPC
-	answer mail.Message
+	response mail.Message
 }
 
-func (r *rpc) Answered(answer *mail.Message) { r.answer = *answer }
+func (r *rpc) OnResponse(response *mail.Message) { r.response = *response }
 
 func TestANewPartHoldsBackRetentionAndReportsItsMemory(t *testing.T) {
 	shard.RegisterCounter(t)

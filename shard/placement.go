@@ -11,9 +11,9 @@ import (
 // Placement identifies a partition of a topic, and the nodes that its replicas are moving between.
 type Placement metadata.Placement
 
-func (at Placement) appointment() replica.Appointment {
+func (at Placement) leaderAssignment() replica.LeaderAssignment {
 	p := &at.Topic.Partitions[at.Number]
-	a := replica.Appointment{Epoch: core.Term(max(p.LeaderEpoch, 0)), Leader: p.Leader,
+	a := replica.LeaderAssignment{Epoch: core.Term(max(p.LeaderEpoch, 0)), Leader: p.Leader,
 		Voters: replica.Voters{p.Leader}, Active: at.Base == nil}
 	copy(a.Voters[:], p.Voters)
 	copy(a.Base[:], at.Base)
@@ -40,7 +40,7 @@ func (m *Machine) Placements(state *cluster.Metadata) (placements []Placement) {
 		// node. Newer metadata may assign it here again, and the leader epoch stored with the
 		// replica shows whether that has happened.
 		at := Placement(metadata.PlacementOf(state, id))
-		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
+		if a := at.leaderAssignment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Exists(at.identity()) {
 			placements = append(placements, at)
 		}

@@ -29,13 +29,13 @@ func TestProduceIsAckedWhenDurable(t *testing.T) {
 	n.Send(&r)
 	n.Turn()
 	n.Turn()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("acked before the disk was done: %+v", got)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	got := n.Answers()
-	if len(got) == 1 && (got[0].Kind != mail.AnswerProduce ||
+	got := n.Responses()
+	if len(got) == 1 && (got[0].Kind != mail.ResponseProduce ||
 		got[0].Durability != core.DurabilitySync || got[0].Offset != 1 || got[0].Timestamp != -1) {
 		t.Fatalf("answer %+v", got)
 	}
@@ -60,7 +60,7 @@ func TestAckWaitsForItsOwnSync(t *testing.T) {
 	for range 100 {
 		n.Disks[0].Reap(m)
 		m.Settle()
-		if got := n.Answers(); len(got) > 0 {
+		if got := n.Responses(); len(got) > 0 {
 			if len(got) != 1 || got[0].ID != first.ID {
 				t.Fatalf("acked together: %+v", got)
 			}
@@ -143,7 +143,7 @@ func TestInvalidProducesAreRejected(t *testing.T) {
 		r := n.ProduceRequest(c.partition, c.batch)
 		r.LeaderEpoch = c.epoch
 		a := n.One(r)
-		if a.Kind != mail.AnswerError || a.Err.Code != c.code ||
+		if a.Kind != mail.ResponseError || a.Err.Code != c.code ||
 			!strings.Contains(a.Err.Text, c.says) {
 			t.Errorf("%s: %v", c.name, a.Err)
 		}
@@ -168,9 +168,9 @@ func TestTimestampBounds(t *testing.T) {
 		shardtest.Config.TimestampAheadMax.Milliseconds()
 	stored := core.Offset(0)
 	for _, c := range []struct {
-		name    string
-		ms      int64
-		refused bool
+		name     string
+		ms       int64
+		rejected bool
 	}{
 		{"now", now, false},
 		{"in seconds", now / 1000, false},
@@ -182,11 +182,11 @@ func TestTimestampBounds(t *testing.T) {
 	} {
 		a := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Timestamp: c.ms,
 			Producer: -1}))
-		if !c.refused {
+		if !c.rejected {
 			stored++
 		}
-		if refused := a.Err != nil && a.Err.Code == proto.CodeInvalidTimestamp; refused != c.refused ||
-			!refused && a.Err != nil {
+		if rejected := a.Err != nil && a.Err.Code == proto.CodeInvalidTimestamp; rejected != c.rejected ||
+			!rejected && a.Err != nil {
 			t.Errorf("%s, %d ms: %v", c.name, c.ms, a.Err)
 		}
 		if end := n.Machines[0].Partitions()[id].Log.EndOffset(); end != stored {
@@ -239,7 +239,7 @@ func TestDuplicateWaitsForTheOriginal(t *testing.T) {
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 3 || !got[1].Duplicate || got[1].Offset != 0 ||
+	if got := n.Responses(); len(got) != 3 || !got[1].Duplicate || got[1].Offset != 0 ||
 		got[2].Offset != 3 {
 		t.Errorf("answers %+v", got)
 	}
@@ -249,31 +249,31 @@ func TestOnePartitionCannotUseAllMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })
 	topic := n.Create("t", 2)
 	n.Held = true
-	refused := 0
+	rejected := 0
 	for i := 0; i < 8; i++ {
 		r := n.ProduceRequest(topic.Partitions[0].ID,
 			shardtest.BatchSpec{Records: 1, Value: 900 << 10, Producer: -1})
 		n.Send(&r)
 	}
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err == nil || a.Err.Code != proto.CodeOverloaded || a.Err.WaitMs == 0 {
 			t.Fatalf("answer %+v", a)
 		}
-		refused++
+		rejected++
 	}
 	// An eighth of 32 MiB holds four batches of 900 KiB.
-	if refused != 4 {
-		t.Errorf("%d of 8 refused", refused)
+	if rejected != 4 {
+		t.Errorf("%d of 8 refused", rejected)
 	}
 	r := n.ProduceRequest(topic.Partitions[1].ID,
 		shardtest.BatchSpec{Records: 1, Value: 900 << 10, Producer: -1})
 	n.Send(&r)
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Errorf("the other partition suffers: %v", got[0].Err)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 5 {
+	if got := n.Responses(); len(got) != 5 {
 		t.Errorf("%d acks", len(got))
 	}
 	if m := n.Machines[0].Memory; m.Pending != 0 {
@@ -297,13 +297,13 @@ func TestProducesKeepTheirOrderDuringValidation(t *testing.T) {
 		n.Send(r)
 	}
 	n.Turn()
-	if got := n.Answers(); len(got) != 0 || !n.Machines[0].Busy() {
+	if got := n.Responses(); len(got) != 0 || !n.Machines[0].Busy() {
 		t.Fatalf("answers %+v before the check", got)
 	}
 	n.Workers[0].Full = false
 	n.RunUntilIdle()
-	got := map[uint64]mail.Answer{}
-	for _, a := range n.Answers() {
+	got := map[uint64]mail.Response{}
+	for _, a := range n.Responses() {
 		got[a.ID] = a
 	}
 	if got[compressed.ID].Offset != 0 || got[plain.ID].Offset != 100 || got[bad.ID].Err == nil ||
@@ -324,12 +324,12 @@ func TestProduceTimesOutAndKeepsItsPosition(t *testing.T) {
 	n.Send(&r)
 	n.Clock.Advance(40 * time.Millisecond)
 	n.Machines[0].Tick()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("too early: %+v", got)
 	}
 	n.Clock.Advance(20 * time.Millisecond)
 	n.Machines[0].Tick()
-	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
+	if got := n.Responses(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("answers %+v", got)
 	}
 	n.Held = false
@@ -368,15 +368,15 @@ func TestProducesTimeOutIndependently(t *testing.T) {
 	for _, want := range [][]uint64{nil, {2}, {3, 5}, {1}, nil} {
 		n.Clock.Advance(25 * time.Millisecond)
 		m.Tick()
-		var told []uint64
-		for _, a := range n.Answers() {
+		var reported []uint64
+		for _, a := range n.Responses() {
 			if a.Err == nil || a.Err.Code != proto.CodeTimedOut {
 				t.Fatalf("answer %+v", a)
 			}
-			told = append(told, a.ID)
+			reported = append(reported, a.ID)
 		}
-		if !slices.Equal(told, want) {
-			t.Errorf("told are %v, not %v", told, want)
+		if !slices.Equal(reported, want) {
+			t.Errorf("told are %v, not %v", reported, want)
 		}
 	}
 	if p := m.Partitions()[id]; p.Acks().Count() != 5 || n.Timers() != 0 {
@@ -392,7 +392,7 @@ func TestProducesTimeOutIndependently(t *testing.T) {
 func TestResponsesWaitForRoomInTheRing(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
-	n.Outs[0].AnswersFull = true
+	n.Outs[0].ResponsesFull = true
 	for range 3 {
 		r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: -1})
 		n.Send(&r)
@@ -403,9 +403,9 @@ func TestResponsesWaitForRoomInTheRing(t *testing.T) {
 	if !n.Machines[0].Busy() {
 		t.Error("the loop may park with answers that nobody got")
 	}
-	n.Outs[0].AnswersFull = false
+	n.Outs[0].ResponsesFull = false
 	n.RunUntilIdle()
-	got := n.Answers()
+	got := n.Responses()
 	if len(got) != 3 || got[0].Offset != 0 || got[2].Offset != 2 || n.Machines[0].Busy() {
 		t.Errorf("answers %+v", got)
 	}
@@ -511,7 +511,7 @@ func TestBatchesAfterARejectedBatchAlsoFail(t *testing.T) {
 	n.Held = false
 	n.RunUntilIdle()
 	codes := map[proto.Code]int{}
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err != nil {
 			codes[a.Err.Code]++
 		}

@@ -63,7 +63,7 @@ type producerModel struct {
 }
 
 type producerModelCounts struct {
-	stored, duplicates, refused, failures, unknown, states, badStates, wrapped int
+	stored, duplicates, rejected, failures, unknown, states, badStates, wrapped int
 }
 
 const producerModelExpiry = time.Hour // of the harness
@@ -108,7 +108,7 @@ func (m *producerModel) step() {
 	case action == 8: // a gap
 		s := m.draw(p)
 		s.Sequence = proto.SequenceAdd(s.Sequence, int32(rapid.IntRange(1, 9).Draw(t, "gap")))
-		m.refused(p, s)
+		m.rejected(p, s)
 	case action == 9 && len(p.batches) > 0: // a new epoch begins with 0
 		s := m.draw(p)
 		s.Epoch, s.Sequence = p.epoch+1, 0
@@ -116,7 +116,7 @@ func (m *producerModel) step() {
 	case action == 10 && p.epoch > 0: // an old epoch is fenced
 		s := m.draw(p)
 		s.Epoch--
-		m.refused(p, s)
+		m.rejected(p, s)
 	case action == 11:
 		m.fail(p)
 	case action == 12:
@@ -159,7 +159,7 @@ func (m *producerModel) silent(p *idempotent) bool {
 
 // forgotten reports whether a response says that the broker has expired the producer. If so, it
 // removes the producer from the model.
-func (m *producerModel) forgotten(p *idempotent, a *mail.Answer) bool {
+func (m *producerModel) forgotten(p *idempotent, a *mail.Response) bool {
 	if a.Err == nil || a.Err.Code != proto.CodeUnknownProducer || !m.silent(p) {
 		return false
 	}
@@ -169,7 +169,7 @@ func (m *producerModel) forgotten(p *idempotent, a *mail.Answer) bool {
 }
 
 // ask sends a batch and waits for its response, which takes a while after a failed write.
-func (m *producerModel) ask(s shardtest.BatchSpec) mail.Answer {
+func (m *producerModel) ask(s shardtest.BatchSpec) mail.Response {
 	got := m.n.Ask(m.n.ProduceRequest(m.partition, s))
 	for range 20 {
 		if len(got) == 1 {
@@ -177,10 +177,10 @@ func (m *producerModel) ask(s shardtest.BatchSpec) mail.Answer {
 		}
 		m.n.Clock.Advance(time.Second)
 		m.n.RunUntilIdle()
-		got = append(got, m.n.Answers()...)
+		got = append(got, m.n.Responses()...)
 	}
 	m.t.Fatalf("%d answers to %+v", len(got), s)
-	return mail.Answer{}
+	return mail.Response{}
 }
 
 func (m *producerModel) store(p *idempotent, s shardtest.BatchSpec) {
@@ -233,7 +233,7 @@ func (m *producerModel) again(p *idempotent, which int) {
 	}
 }
 
-func (m *producerModel) refused(p *idempotent, s shardtest.BatchSpec) {
+func (m *producerModel) rejected(p *idempotent, s shardtest.BatchSpec) {
 	m.prime(p)
 	a := m.ask(s)
 	if m.forgotten(p, &a) {
@@ -247,7 +247,7 @@ func (m *producerModel) refused(p *idempotent, s shardtest.BatchSpec) {
 	if a.Err == nil {
 		m.t.Fatalf("%+v was taken, sequence %d of epoch %d is next", s, p.next(), p.epoch)
 	}
-	m.counts.refused++
+	m.counts.rejected++
 }
 
 // fail makes a batch's write fail. The batch gets a retriable error, and the retry is stored once.
@@ -307,7 +307,7 @@ func (m *producerModel) unheard(p *idempotent) {
 	for range rapid.IntRange(0, 4).Draw(m.t, "turns") {
 		m.n.Turn()
 	}
-	m.n.Answers()
+	m.n.Responses()
 	m.n.Crash(rapid.Uint64().Draw(m.t, "seed"), mem.CrashOptions{})
 	m.retry(p, s)
 }
@@ -348,7 +348,7 @@ func (m *producerModel) stop() {
 	n.Machines[0].Stop()
 	for range 5000 {
 		if n.Turn(); n.Machines[0].Stopped() {
-			n.Answers()
+			n.Responses()
 			return
 		}
 		n.Clock.Advance(time.Millisecond)

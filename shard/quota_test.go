@@ -25,7 +25,7 @@ func TestTopicAndPartitionQuotas(t *testing.T) {
 			Body: limited(&proto.CreateTopicRequest{Name: fmt.Sprint("shop.", i), Partitions: 1})})
 	}
 	n.RunUntilIdle()
-	n.Answers()
+	n.Responses()
 	n.Admin(limited(&proto.MetadataRequest{Names: []string{"shop.auto"}}))
 	if got := n.View.Topics(); got != 4 {
 		t.Fatalf("there are %d topics, want 3 of the shop and 1 other", got)
@@ -63,7 +63,7 @@ func TestGroupQuotaCoversAllCoordinators(t *testing.T) {
 	}
 	n.RunUntilIdle()
 	created := 0
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err == nil {
 			created++
 		}

@@ -23,8 +23,8 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestFetchSet:
 		m.counts.Fetches++
 		m.reads.FetchSet(r)
-	case mail.RequestAlarm:
-		m.reads.SetAlarm(r)
+	case mail.RequestTimer:
+		m.reads.SetTimer(r)
 	case mail.RequestUnwatch:
 		m.reads.Unwatch(r)
 	case mail.RequestUnsubscribe:
@@ -64,27 +64,27 @@ func (m *Machine) receiveForPartition(r *mail.Request) {
 		err = m.dispatch(p, r)
 	}
 	if err != nil {
-		m.refuse(r, err)
+		m.reject(r, err)
 	}
 }
 
 // Message handles a request or response from another shard, which may be duplicated or late.
 func (m *Machine) Message(r *mail.Message) {
 	switch r.Kind {
-	case mail.MessageAnswer:
-		m.Answered(r)
+	case mail.MessageResponse:
+		m.OnResponse(r)
 	case mail.MessageAppendInternal:
 		m.appendInternal(r)
 	case mail.MessageScrubReplica:
 		m.replicas.scrub(r)
 	case mail.MessageListLagging:
 		m.listLagging(r)
-	case mail.MessageReplicaOrder:
-		m.replicas.handleOrders(r)
+	case mail.MessageReplicaCommand:
+		m.replicas.handleCommands(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
 		mail.MessageAssignPartition:
-		m.applyOrder(r)
-		m.AnswerRPC(r.From, r.RequestID, mail.Message{})
+		m.applyCommand(r)
+		m.RespondToRPC(r.From, r.RequestID, mail.Message{})
 	default:
 		handle := m.registry.messages[r.Kind]
 		core.Assert(handle != nil, "shards send messages of known kinds")

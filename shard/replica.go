@@ -24,7 +24,7 @@ type localReplica struct {
 	// The remaining fields are used only in a cluster.
 	log              *replica.Replicated // nil while it recovers, and when it could not be opened
 	followerReads    *partition          // serves follower reads; nil while the replica leads
-	appointment      replica.Appointment
+	assignment       replica.LeaderAssignment
 	resigned         bool // resigned from the current appointment
 	epochEstablished bool // a majority has the first entry of the appointment's epoch
 
@@ -32,8 +32,8 @@ type localReplica struct {
 	transfereeCaughtUp bool        // the transferee has all entries
 	transferDeadline   int64       // monotonic
 
-	held       core.Queue[heldRequest] // requests that wait for the replica to serve
-	confirming core.Queue[heldRequest] // requests that wait for a quorum to confirm the leader
+	parked     core.Queue[parkedRequest] // requests that wait for the replica to serve
+	confirming core.Queue[parkedRequest] // requests that wait for a quorum to confirm the leader
 	// confirmRound is the round of leadership confirmation (as in Raft's ReadIndex) that must
 	// complete before any request is served. It is 0 if there is none.
 	confirmRound uint32
@@ -56,14 +56,14 @@ type localReplica struct {
 func (r *localReplica) machine() *Machine { return r.replicas.machine }
 
 // appointed reports whether the metadata names this node as the leader.
-func (r *localReplica) appointed() bool {
-	return r.appointment.Leader == r.machine().Options.Rules.Node
+func (r *localReplica) isAssignedLeader() bool {
+	return r.assignment.Leader == r.machine().Options.Rules.Node
 }
 
 func (r *localReplica) logOptions() segment.LogOptions {
 	o := logOptions(r.applied.Topic.Config)
 	if m := r.machine(); m.clustered() {
-		o.Replicated, o.OnlyReplica = true, r.appointment.IsOnlyReplica(m.Options.Rules.Node)
+		o.Replicated, o.OnlyReplica = true, r.assignment.IsOnlyReplica(m.Options.Rules.Node)
 	}
 	o.ReplayDurable = true
 	o.Tiered = r.applied.kind == kindData && r.applied.Topic.Config.Remote.Enabled
@@ -128,14 +128,14 @@ func (r *localReplica) scheduleAdvance() {
 // notLeader returns the error for a replica that is not serving, with a leader hint if known.
 func (r *localReplica) notLeader() *proto.Error {
 	m, p := r.machine(), r.applied
-	if p.Unavailable != nil && r.appointed() {
+	if p.Unavailable != nil && r.isAssignedLeader() {
 		return p.CheckServable(-1)
 	}
-	if r.refill != nil && r.appointed() && r.applied.Log.LastIndex() == 0 {
+	if r.refill != nil && r.isAssignedLeader() && r.applied.Log.LastIndex() == 0 {
 		return proto.CodeNotLeader.Errorf("partition %d of topic %s has no data on any replica, and %s",
 			p.Number, p.TopicLabel(), r.refill.status())
 	}
-	leader, epoch := r.appointment.Leader, r.appointment.Epoch
+	leader, epoch := r.assignment.Leader, r.assignment.Epoch
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {
 		leader, epoch = r.log.State().Promise.Leader, r.log.State().Promise.Epoch
 	}
@@ -150,7 +150,7 @@ func (r *localReplica) notLeader() *proto.Error {
 		}
 	}
 	return proto.CodeNotLeader.Errorf("partition %d of topic %s has no leader: a majority of its %d replicas must be up; try again",
-		p.Number, p.TopicLabel(), r.appointment.Voters.Count())
+		p.Number, p.TopicLabel(), r.assignment.Voters.Count())
 }
 
 // Advanced is called when entries were written, committed or applied.

@@ -23,15 +23,15 @@ const (
 
 	// heldMax limits the held requests on a shard. Their batches are bounded by their connections'
 	// flow-control windows.
-	heldMax = 16_384
+	parkedMax = 16_384
 )
 
-var errOverloadedHeld = port.Overloaded("too many requests are waiting for a partition leader")
+var errOverloadedParked = port.Overloaded("too many requests are waiting for a partition leader")
 
 var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
 	Text: "this node lost contact with the cluster and has not yet confirmed that it is still the leader; try again"}
 
-type heldRequest struct {
+type parkedRequest struct {
 	mail.Request
 	deadline int64  // monotonic
 	round    uint32 // the confirmation round that it waits for
@@ -39,8 +39,8 @@ type heldRequest struct {
 	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
 	// query is set instead of Request if what is held is another shard's query (see answerConfirmed).
-	query  *mail.Message
-	answer func(*partition, *mail.Message)
+	query   *mail.Message
+	respond func(*partition, *mail.Message)
 }
 
 // paused reports whether requests should be held, because the replica is about to serve or to learn
@@ -64,8 +64,8 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	case q.Kind == mail.RequestReplicas: // reports the current status, so it is never held
 	case r.readsFromFollower(q):
 		return r.serveFollowerRead(q)
-	case !streams && (r.held.Len() > 0 || r.paused()):
-		return r.hold(&r.held, q, 0)
+	case !streams && (r.parked.Len() > 0 || r.paused()):
+		return r.hold(&r.parked, q, 0)
 	case r.confirmRound != 0 && (q.Kind == mail.RequestLease || q.Offset > r.serving.HighWatermark()):
 		return errUnconfirmed
 	case r.needsConfirmation(q):
@@ -80,7 +80,7 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 // groups and leases.
 func (s *replicas) reconfirmLeaders() {
 	for _, r := range s.bySlot {
-		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
+		if r != nil && r.serving != nil && r.assignment.Voters.Count() > 1 {
 			r.confirmRound = s.replicator.ConfirmLeadership(r.log.Slot)
 		}
 	}
@@ -94,7 +94,7 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 		q.Kind == mail.RequestSchedule ||
 		q.Kind == mail.RequestGroup && r.serving.kind == kindGroups &&
 			r.serving.coordinator().NeedsConfirmation(q) ||
-		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
+		q.Kind == mail.RequestGroupOffset && q.Body.(*mail.CommittedOffset).Op != mail.OffsetCommit)
 }
 
 // deferError delays an error until a quorum has confirmed the leader, if stale state may have
@@ -112,53 +112,53 @@ func (s *replicas) deferError(q mail.Request, err *proto.Error) bool {
 		return false
 	}
 	if s.machine.Stopping || r.hold(&r.confirming, &q, s.replicator.ConfirmLeadership(r.log.Slot)) != nil {
-		s.machine.RefuseNow(&q, errUnconfirmed)
+		s.machine.RejectNow(&q, errUnconfirmed)
 	} else {
 		r.confirming.At(r.confirming.Len() - 1).err = err
 	}
 	return true
 }
 
-func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
+func (r *localReplica) hold(in *core.Queue[parkedRequest], q *mail.Request,
 	round uint32) *proto.Error {
-	if r.replicas.held >= heldMax {
-		return errOverloadedHeld
+	if r.replicas.parked >= parkedMax {
+		return errOverloadedParked
 	}
-	r.replicas.held++
-	in.Push(heldRequest{Request: *q, deadline: r.machine().Now + holdTimeout, round: round})
+	r.replicas.parked++
+	in.Push(parkedRequest{Request: *q, deadline: r.machine().Now + holdTimeout, round: round})
 	r.watch()
 	return nil
 }
 
 // answerConfirmed calls answer for another shard's query once a majority has confirmed the leader. A
 // deposed leader would not know the changes that its successor has made.
-func (p *partition) answerConfirmed(msg *mail.Message, answer func(*partition, *mail.Message)) {
+func (p *partition) respondConfirmed(msg *mail.Message, respond func(*partition, *mail.Message)) {
 	r := p.local
 	if r == nil {
-		answer(p, msg)
+		respond(p, msg)
 		return
 	}
 	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	if err != nil {
-		r.machine().AnswerRPC(msg.From, msg.RequestID, mail.Message{Code: err.Code})
+		r.machine().RespondToRPC(msg.From, msg.RequestID, mail.Message{Code: err.Code})
 		return
 	}
-	held := r.confirming.At(r.confirming.Len() - 1)
-	held.query, held.answer = new(*msg), answer
+	parked := r.confirming.At(r.confirming.Len() - 1)
+	parked.query, parked.respond = new(*msg), respond
 }
 
 // release processes the due requests in order. Each is served or redirected to the leader.
-func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequest) bool) {
+func (r *localReplica) release(from *core.Queue[parkedRequest], due func(*parkedRequest) bool) {
 	m := r.machine()
 	for from.Len() > 0 && due(from.Front()) {
 		h := from.Pop()
-		r.replicas.held--
+		r.replicas.parked--
 		var err *proto.Error
 		switch {
 		case h.query != nil && r.serving == nil:
 			err = r.notLeader()
 		case h.query != nil:
-			h.answer(r.serving, h.query)
+			h.respond(r.serving, h.query)
 		case h.err != nil && r.serving != nil:
 			err = h.err
 		case h.round == 0 && r.needsConfirmation(&h.Request):
@@ -167,7 +167,7 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 			err = m.dispatch(r.serving, &h.Request)
 		}
 		if err != nil {
-			h.refuse(m, err)
+			h.reject(m, err)
 		}
 	}
 	from.Shrink()
@@ -179,26 +179,26 @@ func (r *localReplica) awaitsDiskSpace() bool {
 }
 
 // expire fails the requests that have timed out.
-func (r *localReplica) expire(from *core.Queue[heldRequest]) {
+func (r *localReplica) expire(from *core.Queue[parkedRequest]) {
 	m := r.machine()
 	for from.Len() > 0 && (from.Front().deadline <= m.Now || m.Stopping) {
 		h := from.Pop()
-		r.replicas.held--
+		r.replicas.parked--
 		if h.Kind == mail.RequestProduce && h.err == nil && r.awaitsDiskSpace() {
-			h.refuse(m, port.StorageError(replica.ErrFollowersFull))
+			h.reject(m, port.StorageError(replica.ErrFollowersFull))
 		} else {
-			h.refuse(m, r.notLeader())
+			h.reject(m, r.notLeader())
 		}
 	}
 }
 
-func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
+func (h *parkedRequest) reject(m *Machine, err *proto.Error) {
 	switch {
 	case h.query != nil:
-		m.AnswerRPC(h.query.From, h.query.RequestID, mail.Message{Code: err.Code})
+		m.RespondToRPC(h.query.From, h.query.RequestID, mail.Message{Code: err.Code})
 	case h.err != nil:
-		m.RefuseNow(&h.Request, err)
+		m.RejectNow(&h.Request, err)
 	default:
-		m.refuse(&h.Request, err)
+		m.reject(&h.Request, err)
 	}
 }

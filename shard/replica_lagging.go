@@ -52,8 +52,8 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 }
 
 // Answered adds one shard's response.
-func (c *laggingCall) Answered(answer *mail.Message) {
-	for b := answer.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
+func (c *laggingCall) OnResponse(response *mail.Message) {
+	for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
 		id := core.PartitionID(binary.BigEndian.Uint64(b))
 		c.found[id] = append(c.found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
 	}
@@ -79,24 +79,24 @@ func (m *Machine) listLagging(msg *mail.Message) {
 		if r == nil || r.serving == nil {
 			continue
 		}
-		for _, node := range r.appointment.Voters[:r.appointment.Voters.Count()] {
+		for _, node := range r.assignment.Voters[:r.assignment.Voters.Count()] {
 			if !r.log.InSync(node) {
 				body = binary.BigEndian.AppendUint64(body, uint64(r.applied.ID))
 				body = binary.BigEndian.AppendUint32(body, uint32(node))
 			}
 		}
 	}
-	m.AnswerRPC(msg.From, msg.RequestID, mail.Message{Body: body})
+	m.RespondToRPC(msg.From, msg.RequestID, mail.Message{Body: body})
 }
 
 // describeReplicas responds with the lag of each of a partition's followers.
 func (p *partition) describeReplicas(r *mail.Request) {
-	answer := &proto.PartitionReplicas{Served: true, LeaderEpoch: int32(p.LeaderEpoch()),
+	response := &proto.PartitionReplicas{Served: true, LeaderEpoch: int32(p.LeaderEpoch()),
 		SizeBytes: uint64(max(0, p.Log.SizeBytes()))}
 	for _, f := range p.Replica.Followers() {
-		answer.Followers = append(answer.Followers, proto.FollowerLag{NodeID: uint32(f.Node),
+		response.Followers = append(response.Followers, proto.FollowerLag{NodeID: uint32(f.Node),
 			Voter: f.Voter, InSync: f.InSync, LagRecords: uint64(f.LagRecords),
 			LagBytes: uint64(f.LagBytes), LagMs: uint64(time.Duration(f.LagNanos).Milliseconds())})
 	}
-	p.machine.Reply(r, answer)
+	p.machine.Reply(r, response)
 }

@@ -25,7 +25,7 @@ func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 // old leader is still up and simply has nothing to send.
 func (r *localReplica) caughtUp() bool {
 	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
-		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {
+		!slices.ContainsFunc(r.assignment.Voters[:], func(node core.NodeID) bool {
 			return node != 0 && !r.log.IsReachable(node)
 		})
 }

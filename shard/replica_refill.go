@@ -86,7 +86,7 @@ func (r *localReplica) Refilling(epoch core.Term) bool {
 // mayHaveLostLog reports whether an empty log may have had committed entries before an epoch. With
 // several voters, that takes a forced recovery, so their ordinary elections never wait for the bucket.
 func (r *localReplica) mayHaveLostLog(epoch core.Term) bool {
-	return epoch >= core.LeaderEpochGap/2 || epoch > 1 && r.appointment.Voters.Count() == 1
+	return epoch >= core.LeaderEpochGap/2 || epoch > 1 && r.assignment.Voters.Count() == 1
 }
 
 // start begins queued attempts while there is capacity.

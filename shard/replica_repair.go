@@ -38,8 +38,8 @@ func (r *localReplica) transferIfCorrupt() {
 		return
 	}
 	intact := func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.CorruptOn(node) }
-	if i := slices.IndexFunc(r.appointment.Voters[:], intact); i >= 0 {
+	if i := slices.IndexFunc(r.assignment.Voters[:], intact); i >= 0 {
 		r.corruptTransferAt = now + corruptTransferInterval
-		r.transferLeadership(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
+		r.transferLeadership(core.LeaderEpoch(r.assignment.Epoch), r.assignment.Voters[i])
 	}
 }

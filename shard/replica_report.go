@@ -29,46 +29,46 @@ func (r *localReplica) tick() bool {
 	if !r.caughtUp() {
 		r.stopFollowerReads()
 	}
-	r.expire(&r.held)
+	r.expire(&r.parked)
 	r.expire(&r.confirming)
 	r.report()
-	a := &r.appointment
+	a := &r.assignment
 	return r.watchOwnScrub() || r.followersScrubbing() ||
-		r.held.Len()+r.confirming.Len() > 0 || r.transferee != 0 || r.followerReads != nil ||
-		r.appointed() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
+		r.parked.Len()+r.confirming.Len() > 0 || r.transferee != 0 || r.followerReads != nil ||
+		r.isAssignedLeader() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
 }
 
 // report notifies the controller if the replica needs it to act.
 func (r *localReplica) report() {
-	a := &r.appointment
-	note := controller.Note{Partition: r.applied.ID, Epoch: core.LeaderEpoch(a.Epoch), Node: r.transferee}
+	a := &r.assignment
+	report := controller.Report{Partition: r.applied.ID, Epoch: core.LeaderEpoch(a.Epoch), Node: r.transferee}
 	switch {
 	case r.resigned:
-		note.Kind = controller.NoteResigned
+		report.Kind = controller.ReportResigned
 	case r.transfereeCaughtUp:
-		note.Kind = controller.NoteTransferReady
+		report.Kind = controller.ReportTransferReady
 	case r.epochEstablished && !a.Active:
-		note.Kind = controller.NoteActive
+		report.Kind = controller.ReportActive
 	case r.targetsInSync():
-		note.Kind = controller.NoteCaughtUp
+		report.Kind = controller.ReportCaughtUp
 	default:
 		return
 	}
-	r.replicas.queueReport(note)
+	r.replicas.queueReport(report)
 }
 
 // targetsInSync reports whether all target replicas of a reassignment are in sync and could take
 // over.
 func (r *localReplica) targetsInSync() bool {
-	target := r.appointment.Target[:r.appointment.Target.Count()]
-	return r.serving != nil && r.appointment.Active && len(target) > 0 &&
+	target := r.assignment.Target[:r.assignment.Target.Count()]
+	return r.serving != nil && r.assignment.Active && len(target) > 0 &&
 		!slices.ContainsFunc(target, func(node core.NodeID) bool { return !r.log.InSync(node) })
 }
 
 // position describes the replica's log position for the controller.
-func (r *localReplica) position() controller.Note {
+func (r *localReplica) position() controller.Report {
 	state, last := r.log.State(), r.log.Last()
-	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
+	return controller.Report{Kind: controller.ReportPosition, Partition: r.applied.ID,
 		// Take the higher of the log's term and the epoch that this replica voted for. A former
 		// standalone broker has raised its term without storing a vote.
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term(), r.epochMin)),
@@ -78,14 +78,14 @@ func (r *localReplica) position() controller.Note {
 
 // canTransferTo reports whether a node could take over leadership without a pause.
 func (r *localReplica) canTransferTo(node core.NodeID) bool {
-	return r.log != nil && r.log.State().IsLeader() && node != r.appointment.Leader &&
-		r.appointment.Voters.Has(node) && r.log.InSync(node) && !r.log.IsCopying(node)
+	return r.log != nil && r.log.State().IsLeader() && node != r.assignment.Leader &&
+		r.assignment.Voters.Has(node) && r.log.InSync(node) && !r.log.IsCopying(node)
 }
 
 // transferLeadership pauses new requests until another voter has all entries and is appointed
 // leader.
 func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID) {
-	if r.transferee != 0 || core.Term(epoch) != r.appointment.Epoch || !r.canTransferTo(to) {
+	if r.transferee != 0 || core.Term(epoch) != r.assignment.Epoch || !r.canTransferTo(to) {
 		return
 	}
 	r.transferee, r.transferDeadline = to, r.machine().Now+transferTimeout
@@ -94,7 +94,7 @@ func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID
 }
 
 // queueReport queues a report for the controller.
-func (s *replicas) queueReport(n controller.Note) { s.reports = n.Append(s.reports) }
+func (s *replicas) queueReport(n controller.Report) { s.reports = n.Append(s.reports) }
 
 // sendReport passes the turn's reports to this node's metadata service, which forwards them to the
 // controller.
@@ -109,29 +109,29 @@ func (s *replicas) sendReport() {
 }
 
 // handleOrders carries out the controller's orders.
-func (s *replicas) handleOrders(message *mail.Message) {
-	for _, n := range s.machine.parseNotes(message) {
+func (s *replicas) handleCommands(message *mail.Message) {
+	for _, n := range s.machine.parseReports(message) {
 		r := s.byID[n.Partition]
 		switch {
-		case n.Kind == controller.NoteTransfer && r != nil:
+		case n.Kind == controller.ReportTransfer && r != nil:
 			r.transferLeadership(n.Epoch, n.Node)
-		case n.Kind != controller.NotePositionRequest:
+		case n.Kind != controller.ReportPositionRequest:
 		case r == nil || r.log == nil || r.applied.replayErr != nil:
-			s.queueReport(controller.Note{Kind: controller.NoteAbsent, Partition: n.Partition})
+			s.queueReport(controller.Report{Kind: controller.ReportAbsent, Partition: n.Partition})
 		default:
 			s.queueReport(r.position())
 		}
 	}
 }
 
-func (m *Machine) parseNotes(message *mail.Message) []controller.Note {
-	notes, err := controller.ParseNotes(message.Body)
+func (m *Machine) parseReports(message *mail.Message) []controller.Report {
+	reports, err := controller.ParseReports(message.Body)
 	if err != nil {
 		m.Ports.Log.Warn("received an invalid message from another node", "node",
 			int(message.From.Node),
 			"error", err)
 	}
-	return notes
+	return reports
 }
 
 // TransferLeaderships asks for this shard's leaderships to move to other nodes before shutdown. It
@@ -143,9 +143,9 @@ func (m *Machine) TransferLeaderships() bool {
 	}
 	if !s.shuttingDown {
 		s.shuttingDown = true
-		s.queueReport(controller.Note{Kind: controller.NoteUnfit})
+		s.queueReport(controller.Report{Kind: controller.ReportIneligible})
 	}
 	return !slices.ContainsFunc(s.bySlot, func(r *localReplica) bool {
-		return r != nil && slices.ContainsFunc(r.appointment.Voters[:], r.canTransferTo)
+		return r != nil && slices.ContainsFunc(r.assignment.Voters[:], r.canTransferTo)
 	})
 }

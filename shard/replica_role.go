@@ -8,18 +8,18 @@ import (
 // This file covers how a replica becomes leader, steps down and is removed.
 
 // appoint applies the leader and voters that the metadata names.
-func (r *localReplica) appoint(a replica.Appointment) {
-	if a.Epoch != r.appointment.Epoch {
+func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
+	if a.Epoch != r.assignment.Epoch {
 		r.resigned, r.epochEstablished = false, false
 	}
-	if r.appointed() && a.Leader != r.appointment.Leader {
+	if r.isAssignedLeader() && a.Leader != r.assignment.Leader {
 		r.replicas.deposedAt = r.machine().metadataEpoch
 	}
-	r.appointment = a
+	r.assignment = a
 	if r.log == nil {
-		r.resigned = r.appointed()
+		r.resigned = r.isAssignedLeader()
 	} else {
-		r.replicas.replicator.Appointed(r.log.Slot, a)
+		r.replicas.replicator.ApplyLeaderAssignment(r.log.Slot, a)
 	}
 	r.scheduleAdvance()
 	r.watch()
@@ -35,7 +35,7 @@ func (r *localReplica) advance() {
 		r.report()
 	}
 	if !r.paused() {
-		r.release(&r.held, func(*heldRequest) bool { return true })
+		r.release(&r.parked, func(*parkedRequest) bool { return true })
 	}
 }
 
@@ -62,7 +62,7 @@ func (r *localReplica) stepDown() {
 		p.acker.failAcks(port.ErrDeposed)
 		r.stopServing(r.notLeader())
 	}
-	r.release(&r.confirming, func(*heldRequest) bool { return true })
+	r.release(&r.confirming, func(*parkedRequest) bool { return true })
 	r.scheduleAdvance()
 }
 

@@ -30,12 +30,12 @@ type followerScrub struct {
 }
 
 // Answered records what the follower has found.
-func (s *followerScrub) Answered(answer *mail.Message) {
-	if s.done = true; len(answer.Body) == 0 {
+func (s *followerScrub) OnResponse(response *mail.Message) {
+	if s.done = true; len(response.Body) == 0 {
 		return
 	}
 	s.result = &proto.FollowerScrub{NodeID: uint32(s.node)}
-	for b := answer.Body[1:]; len(b) >= scrubRangeBytes; b = b[scrubRangeBytes:] {
+	for b := response.Body[1:]; len(b) >= scrubRangeBytes; b = b[scrubRangeBytes:] {
 		s.result.Damages = append(s.result.Damages, proto.DamagedRange{
 			BaseOffset: int64(binary.BigEndian.Uint64(b)),
 			NextOffset: int64(binary.BigEndian.Uint64(b[8:]))})
@@ -47,7 +47,7 @@ func (s *followerScrub) Answered(answer *mail.Message) {
 type ownScrub struct {
 	requestID uint64
 	running   bool
-	answer    []byte
+	response  []byte
 }
 
 // scrubFollowers asks the followers that are in sync to scrub their replicas. r is nil on a
@@ -60,7 +60,7 @@ func (r *localReplica) scrubFollowers() {
 	if !r.followersScrubbing() {
 		r.scrubs = nil // the results of the previous scrub
 	}
-	for _, node := range r.appointment.Voters[:r.appointment.Voters.Count()] {
+	for _, node := range r.assignment.Voters[:r.assignment.Voters.Count()] {
 		if node == m.Options.Rules.Node || !r.log.InSync(node) ||
 			slices.ContainsFunc(r.scrubs, func(s *followerScrub) bool { return s.node == node }) {
 			continue
@@ -103,11 +103,11 @@ func (r *localReplica) watchOwnScrub() bool {
 	}
 	storage := partitionStorage(r.machine().Store, r.applied.Log)
 	if len(storage.Damages) > 0 {
-		own.answer = []byte{1}
+		own.response = []byte{1}
 	}
 	for _, d := range storage.Damages {
-		own.answer = binary.BigEndian.AppendUint64(own.answer, uint64(d.Range.BaseOffset))
-		own.answer = binary.BigEndian.AppendUint64(own.answer, uint64(d.Range.NextOffset))
+		own.response = binary.BigEndian.AppendUint64(own.response, uint64(d.Range.BaseOffset))
+		own.response = binary.BigEndian.AppendUint64(own.response, uint64(d.Range.NextOffset))
 	}
 	own.running = storage.Verifying
 	return own.running
@@ -130,17 +130,17 @@ func (s *replicas) scrub(msg *mail.Message) {
 	if len(msg.Body) != 8 {
 		return
 	}
-	var answer mail.Message
+	var response mail.Message
 	if r := s.byID[core.PartitionID(binary.BigEndian.Uint64(msg.Body))]; r != nil && r.log != nil {
 		if r.ownScrub == nil || r.ownScrub.requestID != msg.RequestID {
-			r.ownScrub = &ownScrub{requestID: msg.RequestID, running: true, answer: []byte{1}}
+			r.ownScrub = &ownScrub{requestID: msg.RequestID, running: true, response: []byte{1}}
 			m.Store.Verify(r.applied.Log)
 			r.watch()
 		}
 		if r.watchOwnScrub() {
 			return
 		}
-		answer.Body = r.ownScrub.answer
+		response.Body = r.ownScrub.response
 	}
-	m.AnswerRPC(msg.From, msg.RequestID, answer)
+	m.RespondToRPC(msg.From, msg.RequestID, response)
 }

@@ -52,7 +52,7 @@ func (r *localReplica) rebuild(cause error) {
 	old.AdvanceConfirmations()
 	why := port.StorageError(cause)
 	old.acker.failAcks(why)
-	old.inspector.failHeld(why)
+	old.inspector.failParked(why)
 	if why.Code != proto.CodeStorageError { // the protocol allows STORAGE_FULL only for produces
 		why = proto.CodeStorageError.Errorf("a write to the partition failed: %v; try again", cause)
 	}

@@ -62,7 +62,7 @@ func (s *replicas) addReplication(to *Snapshot) {
 			p.NoFailover = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
 				!core.TopicReserved(p.Topic)
 			to.Replication.addLeader(r.serving)
-		} else if r.appointed() {
+		} else if r.isAssignedLeader() {
 			to.Leaderless++
 		}
 	}

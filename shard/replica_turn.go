@@ -30,7 +30,7 @@ func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
 	s.readLevel()
 	for _, r := range sortedByID(s.byID) {
-		r.appoint(r.appointment)
+		r.assignLeader(r.assignment)
 	}
 	s.Expire()
 }
@@ -41,7 +41,7 @@ func (s *replicas) readLevel() {
 
 // assign updates this shard's replica of a partition to match the metadata.
 func (s *replicas) assign(at Placement) {
-	m, a := s.machine, at.appointment()
+	m, a := s.machine, at.leaderAssignment()
 	r := s.byID[at.Topic.Partitions[at.Number].ID]
 	if m.Stopping || r == nil && !a.Includes(m.Options.Rules.Node) {
 		return
@@ -51,7 +51,7 @@ func (s *replicas) assign(at Placement) {
 	}
 	s.readLevel()
 	r.configure(at.Topic)
-	r.appoint(a)
+	r.assignLeader(a)
 }
 
 // delete removes the replica of a deleted topic.
@@ -113,10 +113,10 @@ func (s *replicas) Expire() {
 	s.tickedAt = m.Now
 	s.tickWatched()
 	if s.shuttingDown || m.Store.Full() || s.replicator.Stalled() {
-		s.queueReport(controller.Note{Kind: controller.NoteUnfit})
+		s.queueReport(controller.Report{Kind: controller.ReportIneligible})
 	}
 	if m.Ports.ClusterClock.Correction() != 0 {
-		s.queueReport(controller.Note{Kind: controller.NoteClockSkewed})
+		s.queueReport(controller.Report{Kind: controller.ReportClockSkewed})
 	}
 }
 
@@ -137,7 +137,7 @@ func (s *replicas) LeadershipChanged(slot replica.Slot, leads bool) {
 
 // Resigned asks the controller to appoint a new leader.
 func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
-	if r := s.bySlot[slot]; epoch == r.appointment.Epoch && !r.resigned {
+	if r := s.bySlot[slot]; epoch == r.assignment.Epoch && !r.resigned {
 		r.resigned = true
 		r.report()
 		r.scheduleAdvance()
@@ -156,7 +156,7 @@ func (s *replicas) Committed(slot replica.Slot) {
 // EpochEstablished is called when a quorum has stored a new leader epoch's first entry. It asks the
 // controller to activate the epoch.
 func (s *replicas) EpochEstablished(slot replica.Slot, epoch core.Term) {
-	if r := s.bySlot[slot]; epoch == r.appointment.Epoch {
+	if r := s.bySlot[slot]; epoch == r.assignment.Epoch {
 		r.epochEstablished = true
 		r.report()
 	}
@@ -173,7 +173,7 @@ func (s *replicas) LeadershipConfirmed(slot replica.Slot, round uint32) {
 		r.confirmRound = 0
 		r.scheduleAdvance()
 	}
-	r.release(&r.confirming, func(h *heldRequest) bool { return h.round <= round })
+	r.release(&r.confirming, func(h *parkedRequest) bool { return h.round <= round })
 }
 
 // Left removes a replica that has moved to another node.

@@ -20,7 +20,7 @@ type replicas struct {
 	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
 	transferring []*localReplica           // waiting for their transferees' acks; checked every turn
 	watched      []*localReplica           // checked every tick
-	held         int                       // held requests, across all replicas
+	parked       int                       // held requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller
 	refills      refills
 	timer        port.Timer
@@ -56,7 +56,7 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 	view := s.machine.Ports.View()
 	return view != nil && view.Epoch() >= r.Epoch && s.deposedAt <= r.Epoch &&
 		!slices.ContainsFunc(s.watched, func(r *localReplica) bool {
-			return r.log != nil && r.appointed() && r.serving == nil
+			return r.log != nil && r.isAssignedLeader() && r.serving == nil
 		})
 }
 
@@ -91,14 +91,14 @@ func (s *replicas) Discarded(slot replica.Slot) {
 // until the metadata has the epoch that the old replica voted for.
 func (s *replicas) Outdated(slot replica.Slot) {
 	old := s.bySlot[slot]
-	p, a := old.applied, old.appointment
+	p, a := old.applied, old.assignment
 	if s.machine.Stopping || a.Epoch != old.log.State().Promise.Epoch || !a.Active {
 		return
 	}
 	s.machine.Ports.Log.Warn("deleting an outdated replica to free disk space; it will be copied from its leader",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 	old.remove()
-	s.create(Placement{Topic: p.Topic, Number: p.Number}).appoint(a)
+	s.create(Placement{Topic: p.Topic, Number: p.Number}).assignLeader(a)
 }
 
 // create makes a replica with an empty log.

@@ -18,7 +18,7 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 		"__pulsemq.scheduled.later": func(p *partition) uint64 {
 			return uint64(existing[*schedule.Scheduler](&p.partitionState).Table.Sequence)
 		},
-		"jobs": func(p *partition) uint64 { return p.cursors().Table.Window("workers").Identity() },
+		"jobs": func(p *partition) uint64 { return p.committedOffsets().Table.Window("workers").Identity() },
 	} {
 		seen := map[uint64]core.Term{}
 		for _, epoch := range []core.Term{3, 3 + core.LeaderEpochGap, 3 + 2*core.LeaderEpochGap} {
@@ -26,7 +26,7 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 			before, after := newPartition(m, 2, &core.Topic{Name: topic}, 0), newPartition(m, 2, &core.Topic{Name: topic}, 0)
 			if topic == "jobs" {
 				before.partBySection(sectionQueues)
-				before.cursors().Table.ApplyQueue("workers", window.Header{Owner: 1},
+				before.committedOffsets().Table.ApplyQueue("workers", window.Header{Owner: 1},
 					[]window.Op{{Kind: window.Begin, Identity: 7}})
 			}
 			before.Replay(&format.FrameHeader{Kind: format.FrameMembership, Term: epoch},

@@ -44,12 +44,12 @@ func TestScenarios(t *testing.T) {
 
 type scenario struct {
 	*shardtest.Node
-	unreturned []mail.Answer
+	unreturned []mail.Response
 }
 
 func (s *scenario) output() string {
 	var b strings.Builder
-	for _, a := range s.Answers() {
+	for _, a := range s.Responses() {
 		if a.Batches != nil {
 			s.unreturned = append(s.unreturned, a)
 		}
@@ -61,16 +61,16 @@ func (s *scenario) output() string {
 	return b.String()
 }
 
-var answerNames = map[mail.AnswerKind]string{
-	mail.AnswerError: "error", mail.AnswerProduce: "produced", mail.AnswerFetch: "fetched",
-	mail.AnswerSubscribe: "subscribed",
-	mail.AnswerDeliver:   "pushed", mail.AnswerListOffset: "offset",
-	mail.AnswerDescribe: "described",
-	mail.AnswerTrim:     "trimmed", mail.AnswerAdmin: "done",
+var responseNames = map[mail.ResponseKind]string{
+	mail.ResponseError: "error", mail.ResponseProduce: "produced", mail.ResponseFetch: "fetched",
+	mail.ResponseSubscribe: "subscribed",
+	mail.ResponseDeliver:   "pushed", mail.ResponseListOffset: "offset",
+	mail.ResponseDescribe: "described",
+	mail.ResponseTrim:     "trimmed", mail.ResponseAdmin: "done",
 }
 
-func (s *scenario) describe(a *mail.Answer) string {
-	out := fmt.Sprintf("#%d %s", a.ID, answerNames[a.Kind])
+func (s *scenario) describe(a *mail.Response) string {
+	out := fmt.Sprintf("#%d %s", a.ID, responseNames[a.Kind])
 	if a.Err != nil {
 		out += " " + a.Err.Code.String()
 		switch {
@@ -86,7 +86,7 @@ func (s *scenario) describe(a *mail.Answer) string {
 		return out
 	}
 	switch a.Kind {
-	case mail.AnswerProduce:
+	case mail.ResponseProduce:
 		out += fmt.Sprintf(" offset=%d durability=%v epoch=%d", a.Offset, a.Durability,
 			a.LeaderEpoch)
 		if a.Duplicate {
@@ -95,7 +95,7 @@ func (s *scenario) describe(a *mail.Answer) string {
 		if a.Timestamp >= 0 {
 			out += " append-time"
 		}
-	case mail.AnswerFetch, mail.AnswerDeliver:
+	case mail.ResponseFetch, mail.ResponseDeliver:
 		records := shardtest.RecordsIn(s.T, a.Batches)
 		if len(records) == 0 {
 			out += " nothing"
@@ -106,15 +106,15 @@ func (s *scenario) describe(a *mail.Answer) string {
 		if a.More {
 			out += " more"
 		}
-	case mail.AnswerListOffset:
+	case mail.ResponseListOffset:
 		out += fmt.Sprintf(" %d", a.Offset)
 		if a.Timestamp >= 0 {
 			out += " with a time"
 		}
-	case mail.AnswerTrim, mail.AnswerDescribe:
+	case mail.ResponseTrim, mail.ResponseDescribe:
 		out += fmt.Sprintf(" start=%d hw=%d end=%d", a.LogStartOffset, a.HighWatermark,
 			a.LogEndOffset)
-	case mail.AnswerAdmin:
+	case mail.ResponseAdmin:
 		if body, ok := a.Body.(*proto.InitProducerResponse); ok {
 			out += fmt.Sprintf(" producer=%d", body.ProducerID)
 		}
@@ -256,8 +256,8 @@ func (s *scenario) command(d *datadriven.TestData) {
 		s.RunUntilIdle()
 		return
 	case "return":
-		for _, answer := range s.unreturned {
-			s.ReturnBatches(answer.Partition, answer.Batches)
+		for _, response := range s.unreturned {
+			s.ReturnBatches(response.Partition, response.Batches)
 		}
 		s.unreturned = nil
 		s.RunUntilIdle()
@@ -288,8 +288,8 @@ func TestSameSeedSameTrace(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		topic := n.Create("t", 12, "durability", []string{"sync", "batch", "none"}[random.IntN(3)])
 		trace := fnv.New64a()
-		answers := 0
-		var unreturned []mail.Answer
+		responses := 0
+		var unreturned []mail.Response
 		for range 400 {
 			id := topic.Partitions[random.IntN(12)].ID
 			conn := mail.ConnRef{Slot: uint32(random.IntN(5))}
@@ -330,21 +330,21 @@ func TestSameSeedSameTrace(t *testing.T) {
 			for range random.IntN(3) {
 				n.Turn()
 			}
-			for _, a := range n.Answers() {
-				answers++
+			for _, a := range n.Responses() {
+				responses++
 				fmt.Fprintln(trace, s.describe(&a), a.Partition, a.Conn)
 				if a.Batches != nil {
 					unreturned = append(unreturned, a)
 				}
 			}
 		}
-		return trace.Sum64(), answers
+		return trace.Sum64(), responses
 	}
 	for seed := range uint64(2) {
-		first, answers := run(seed)
+		first, responses := run(seed)
 		second, _ := run(seed)
-		if first != second || answers < 100 {
-			t.Errorf("seed %d: traces %x and %x of %d answers", seed, first, second, answers)
+		if first != second || responses < 100 {
+			t.Errorf("seed %d: traces %x and %x of %d answers", seed, first, second, responses)
 		}
 	}
 }

@@ -62,13 +62,13 @@ type Snapshot struct {
 	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
-	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
-	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`
-	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
-	UnsyncedNanos int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
-	ScrubAgeNanos int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
-	Connections   int   // connections with state on this shard
-	Waiters       int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
+	MemoryPending   int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
+	MemoryResponses int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`
+	MemoryLimit     int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
+	UnsyncedNanos   int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
+	ScrubAgeNanos   int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
+	Connections     int   // connections with state on this shard
+	Waiters         int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
 }
 
 // Snapshot copies the counters. It allocates, so the loop calls it only on request, normally at
@@ -81,7 +81,7 @@ func (m *Machine) Snapshot() *Snapshot {
 		Totals:        m.schedules.Counts,
 		TakenAt:       m.Now,
 		Store:         m.Store.Stats(),
-		MemoryPending: m.Memory.Pending, MemoryAnswers: m.Memory.Answers,
+		MemoryPending: m.Memory.Pending, MemoryResponses: m.Memory.Responses,
 		MemoryLimit: m.Options.MemoryBytes,
 		Connections: m.ConnectionCount(), Waiters: m.Wheel.Armed,
 	}

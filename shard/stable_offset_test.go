@@ -24,7 +24,7 @@ func blockedPartition(t *testing.T, settings ...string) (*shardtest.Node, core.P
 	return n, id, tx
 }
 
-func wantOffsets(t *testing.T, what string, a mail.Answer, want ...int64) {
+func wantOffsets(t *testing.T, what string, a mail.Response, want ...int64) {
 	t.Helper()
 	var got []int64
 	for _, r := range shardtest.RecordsIn(t, a.Batches) {
@@ -35,9 +35,9 @@ func wantOffsets(t *testing.T, what string, a mail.Answer, want ...int64) {
 	}
 }
 
-func onlyAnswer(n *shardtest.Node) mail.Answer {
+func onlyResponse(n *shardtest.Node) mail.Response {
 	n.T.Helper()
-	got := n.Answers()
+	got := n.Responses()
 	if len(got) != 1 {
 		n.T.Fatalf("got %d responses, want 1: %+v", len(got), got)
 	}
@@ -78,7 +78,7 @@ func TestMarkerWakesAWaitingFetch(t *testing.T) {
 				t.Errorf("blocked records caused %d reads", more)
 			}
 			tx.Commit()
-			wantOffsets(t, durability, onlyAnswer(n), want...)
+			wantOffsets(t, durability, onlyResponse(n), want...)
 		}
 	}
 }
@@ -92,12 +92,12 @@ func TestFirstTransactionWakesAnEarlierFetch(t *testing.T) {
 		f.BytesMin, f.Wait, f.Uncommitted = 100, int64(10*time.Second), uncommitted
 		n.Ask(f)
 		if tx.Produce(id, 2); !uncommitted {
-			if got := n.Answers(); len(got) != 0 {
+			if got := n.Responses(); len(got) != 0 {
 				t.Fatalf("got %+v before the commit", got)
 			}
 			tx.Commit()
 		}
-		wantOffsets(t, "the waiting fetch", onlyAnswer(n), 0, 1)
+		wantOffsets(t, "the waiting fetch", onlyResponse(n), 0, 1)
 	}
 }
 
@@ -109,12 +109,12 @@ func TestSubscriptionStopsAtTheStableOffset(t *testing.T) {
 	}
 	n.Send(&mail.Request{Kind: mail.RequestCredit, ID: 7, Bytes: 1 << 20})
 	n.RunUntilIdle()
-	wantOffsets(t, "open", onlyAnswer(n), 0, 1)
+	wantOffsets(t, "open", onlyResponse(n), 0, 1)
 	tx.Commit()
-	wantOffsets(t, "committed", onlyAnswer(n), 2, 3, 4, 5)
+	wantOffsets(t, "committed", onlyResponse(n), 2, 3, 4, 5)
 	tx.Produce(id, 2)
 	tx.Abort()
-	a = onlyAnswer(n)
+	a = onlyResponse(n)
 	if wantOffsets(t, "aborted", a); a.Offset != 8 || a.HighWatermark != 8 {
 		t.Errorf("the push ends at %d of %d, want 8", a.Offset, a.HighWatermark)
 	}
@@ -161,7 +161,7 @@ func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
 	n.Own(id, "g", 1)
 	wantLag := func(committed, want int64) {
 		t.Helper()
-		s := n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: committed, LastEpoch: -1})
+		s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: committed, LastEpoch: -1})
 		metric := n.Owner(id).Snapshot().Lags[0].Records
 		if got := int64(s.HighWatermark) - s.Offset; s.Offset != committed || got != want || metric != want {
 			t.Errorf("at offset %d, clients compute a lag of %d and the metric is %d, want %d", s.Offset, got, metric, want)
@@ -180,7 +180,7 @@ func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
 	for committed := int64(7); committed <= 13; committed++ { // the last record is at offset 7
 		wantLag(committed, max(0, 8-committed))
 	}
-	_, err := n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 14})
+	_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 14})
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
 }
 
@@ -200,7 +200,7 @@ func TestReadersPassAFinalGapThatCompactionHasEmptied(t *testing.T) {
 		n.Clock.Advance(10 * time.Minute)
 		n.RunUntilIdle()
 	}
-	wantEnd := func(reader string, a mail.Answer) {
+	wantEnd := func(reader string, a mail.Response) {
 		t.Helper()
 		if a.Batches == nil || proto.Batch(a.Batches.Slices[0]).NextOffset() != 5 {
 			t.Errorf("%s: got %+v, want a batch that ends at offset 5", reader, a)

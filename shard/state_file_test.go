@@ -63,7 +63,7 @@ func writeStateFiles(t *testing.T, n *shardtest.Node) string {
 	id = create("offsets")
 	shardtest.ProduceN(n, id, 1, 5, 8)
 	n.Own(id, "readers", 4)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 4, Offset: 3,
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 4, Offset: 3,
 		Metadata: "note"})
 
 	id = create("everything", "dedup.window.ms", "3600000")

@@ -17,7 +17,7 @@ func TestSurveyCoversOnlyServedPartitions(t *testing.T) {
 		n.Depose(topic, 1)
 		want = want[:1]
 	}
-	for _, kind := range []mail.RequestKind{mail.RequestCursors, mail.RequestQueues} {
+	for _, kind := range []mail.RequestKind{mail.RequestGroupOffsets, mail.RequestQueues} {
 		survey := &mail.Survey{Group: "unused"}
 		n.One(mail.Request{Kind: kind, Version: 1, LeaderEpoch: -1, Body: survey})
 		slices.SortFunc(survey.Served, func(a, b proto.TopicPartition) int { return int(a.Partition) - int(b.Partition) })

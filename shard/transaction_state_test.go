@@ -20,7 +20,7 @@ func TestFollowerReadsStopOnlyAtUnappliedOrOpenTransactions(t *testing.T) {
 	p := n.NewTransactionalProducer("billing")
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	follower := n.Owner(id).FollowerReads(id)
-	n.Answers()
+	n.Responses()
 	expect := func(when string, stable, high core.Offset) {
 		t.Helper()
 		if follower.StableOffset() != stable || follower.HighWatermark() != high {

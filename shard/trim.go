@@ -22,7 +22,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 		return p.OutOfRange(before)
 	}
 	if before <= p.Replica.LogStartOffset() {
-		p.answerTrim(r)
+		p.respondToTrim(r)
 		return nil
 	}
 	if p.trims >= trimsPerPartitionMax {
@@ -42,18 +42,18 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 // Committed responds once the log start has moved.
 func (t *trim) Committed() {
 	if t.partition.trims--; t.Stop() {
-		t.partition.answerTrim(&t.Request)
+		t.partition.respondToTrim(&t.Request)
 	}
 }
 
 // Failed responds with an error.
 func (t *trim) Failed(err *proto.Error) {
 	if t.partition.trims--; t.Stop() {
-		t.Shard.Refuse(&t.Request, err)
+		t.Shard.Reject(&t.Request, err)
 	}
 }
 
-func (p *partition) answerTrim(r *mail.Request) {
-	p.NewAnswer(mail.AnswerTrim, r.Conn, r.ID, r.Received).SizeBytes = p.Log.SizeBytes()
+func (p *partition) respondToTrim(r *mail.Request) {
+	p.NewResponse(mail.ResponseTrim, r.Conn, r.ID, r.Received).SizeBytes = p.Log.SizeBytes()
 	p.Shard.Send(r.Reactor)
 }

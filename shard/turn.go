@@ -81,7 +81,7 @@ func (m *Machine) runReads() {
 	m.BeginReads()
 	m.registry.run(port.BeforeReads)
 	for n := m.awaitingWorker.Len(); n > 0; n-- {
-		m.awaitingWorker.Pop().runHeld()
+		m.awaitingWorker.Pop().runParked()
 	}
 	m.ResumeReaders(m.MayReadMore)
 	m.reads.Run()
@@ -98,7 +98,7 @@ func (m *Machine) Busy() bool {
 	}
 	return m.reads.Busy() || m.CanResumeReader() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
-		m.HasPendingMessages() || m.HasPendingAnswers() || m.clustered() && m.replicas.busy()
+		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }
 
 // ParkTimeout is how long the loop may park, in nanoseconds, at most limit.

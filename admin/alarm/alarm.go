@@ -44,7 +44,7 @@ const ReplayGroupPrefix = "dlq-replay."
 const Others = "(others)"
 
 // Alarm defines one alert.
-type Alarm struct {
+type Alert struct {
 	Name     string
 	Severity Severity
 	Scope    Scope
@@ -63,7 +63,7 @@ type Alarm struct {
 
 // Finding is a firing alert.
 type Finding struct {
-	Alarm    string   `json:"alarm"`
+	Alert    string   `json:"alarm"`
 	Severity Severity `json:"severity" enum:"act,watch"`
 	Scope    Scope    `json:"scope" enum:"cluster,node,topic,group"`
 	Subject  string   `json:"subject"`
@@ -97,7 +97,7 @@ func Urgent(findings []Finding) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == Act })
 }
 
-func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
+func (a *Alert) judge(brokers []report.Status) (findings []Finding) {
 	values := map[string][]float64{} // by subject, then by condition
 	for i, c := range a.when {
 		for _, s := range brokers {
@@ -127,7 +127,7 @@ func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
 }
 
 // causeOf returns the first cause that a broker knows, as a suffix for the detail.
-func (a *Alarm) causeOf(brokers []report.Status, subject string) string {
+func (a *Alert) causeOf(brokers []report.Status, subject string) string {
 	for i := 0; i < len(brokers) && a.cause != nil; i++ {
 		if cause := a.cause(&brokers[i], subject); cause != "" {
 			return ": " + cause
@@ -136,19 +136,19 @@ func (a *Alarm) causeOf(brokers []report.Status, subject string) string {
 	return ""
 }
 
-func (a *Alarm) finding(subject, detail string) Finding {
-	return Finding{Alarm: a.Name, Severity: a.Severity, Scope: a.Scope, Subject: subject,
+func (a *Alert) finding(subject, detail string) Finding {
+	return Finding{Alert: a.Name, Severity: a.Severity, Scope: a.Scope, Subject: subject,
 		Summary: a.SummaryOf(subject), Detail: detail, Next: a.NextOf(subject),
 		Page: "docs/" + a.Page}
 }
 
 // SummaryOf returns Summary formatted for a subject.
-func (a *Alarm) SummaryOf(subject string) string {
+func (a *Alert) SummaryOf(subject string) string {
 	return strings.Replace(a.Summary, "%s", subject, 1)
 }
 
 // NextOf returns Next formatted for a subject.
-func (a *Alarm) NextOf(subject string) string {
+func (a *Alert) NextOf(subject string) string {
 	if subject == Others && a.others != "" {
 		return a.others
 	}
@@ -163,7 +163,7 @@ func (a *Alarm) NextOf(subject string) string {
 var shellWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
 
 // Label returns the Prometheus label that identifies the alert's subject.
-func (a *Alarm) Label() string {
+func (a *Alert) Label() string {
 	if a.Scope == Node {
 		return "instance"
 	}
@@ -171,7 +171,7 @@ func (a *Alarm) Label() string {
 }
 
 // PromQL returns the alert's expression. Each Prometheus job is treated as one cluster.
-func (a *Alarm) PromQL() string {
+func (a *Alert) PromQL() string {
 	if a == down {
 		return "max by (job, instance) (max_over_time(up[1m])) == 0\n" +
 			"and max by (job, instance) (last_over_time(pulsemq_info[1d]))"

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAdviceNamesOnlyGroupsThatAreSafeInAShell(t *testing.T) {
-	a := &Alarm{Scope: Group, Next: "Run `pulsectl queue resume %s`."}
+	a := &Alert{Scope: Group, Next: "Run `pulsectl queue resume %s`."}
 	for group, shown := range map[string]string{
 		"billing.eu-1": "billing.eu-1",
 		"two words":    "GROUP",

@@ -9,7 +9,7 @@ import (
 )
 
 // down has no condition, because an unreachable broker reports no signals.
-var down = &Alarm{
+var down = &Alert{
 	Name: "NodeDown", Severity: Act, Scope: Node, Page: "operations/recovery.md",
 	Summary: "Node %s is down",
 	Meaning: "the node is not responding",
@@ -18,7 +18,7 @@ var down = &Alarm{
 }
 
 // Table lists all alerts. After a change, run make generate to update the rules and the manual.
-var Table = []*Alarm{down, {
+var Table = []*Alert{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s is full",
 	Meaning: "free space is below storage.min-free, so producers are rejected",

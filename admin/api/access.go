@@ -31,11 +31,11 @@ type Principal struct {
 
 // Grant is a permission on a topic, a group, a transactional ID or the cluster.
 type Grant struct {
-	Right    string `json:"right"`
-	Resource string `json:"resource"`
-	Name     string `json:"name"`
-	Prefix   bool   `json:"prefix"`
-	Text     string `json:"text" doc:"The permission in the form that grant and revoke accept."`
+	Permission string `json:"right"`
+	Resource   string `json:"resource"`
+	Name       string `json:"name"`
+	Prefix     bool   `json:"prefix"`
+	Text       string `json:"text" doc:"The permission in the form that grant and revoke accept."`
 }
 
 // NewUser is a user to create.
@@ -98,7 +98,7 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	told := Access{d.Caller, d.Complete, []Principal{}, nil}
+	reported := Access{d.Caller, d.Complete, []Principal{}, nil}
 	for _, p := range d.Principals {
 		if p.Name == access.Default { // see GET /quotas
 			continue
@@ -107,7 +107,7 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 		for _, g := range p.Grants {
 			one.Grants = append(one.Grants, grantOf(&g))
 		}
-		told.Principals = append(told.Principals, one)
+		reported.Principals = append(reported.Principals, one)
 	}
 	policy, err := access.NewPolicy(d.Principals)
 	if err != nil {
@@ -115,10 +115,10 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	}
 	for _, p := range policy.Sources(&access.Identity{Name: d.Caller, Groups: d.CallerGroups}) {
 		for _, g := range p.Grants {
-			told.CallerGrants = append(told.CallerGrants, grantOf(&g))
+			reported.CallerGrants = append(reported.CallerGrants, grantOf(&g))
 		}
 	}
-	return told, nil
+	return reported, nil
 }
 
 func grantOf(g *access.Grant) Grant {
@@ -127,15 +127,15 @@ func grantOf(g *access.Grant) Grant {
 
 // findPrincipal serves as the dry run of a change: it fails if the caller lacks permission.
 func findPrincipal(ctx context.Context, c *caller, name string) (Principal, error) {
-	told, err := getAccess(ctx, c, nil)
-	if err == nil && !told.Complete {
+	reported, err := getAccess(ctx, c, nil)
+	if err == nil && !reported.Complete {
 		err = pulsemq.ErrNotAllowed.Errorf(
-			"%s does not have the secure permission on the cluster", told.Caller)
+			"%s does not have the secure permission on the cluster", reported.Caller)
 	}
 	if err != nil {
 		return Principal{}, err
 	}
-	for _, p := range told.Principals {
+	for _, p := range reported.Principals {
 		if p.Name == name {
 			return p, nil
 		}
@@ -190,7 +190,7 @@ func alterPrincipal(ctx context.Context, c *caller, in *struct {
 	return nil, c.Admin().AlterAccess(ctx, changes...)
 }
 
-func grantChanges(texts []string, ofRight, ofRole proto.AccessOp) ([]pulsemq.AccessChange, error) {
+func grantChanges(texts []string, withPermission, ofRole proto.AccessOp) ([]pulsemq.AccessChange, error) {
 	var changes []pulsemq.AccessChange
 	for _, text := range texts {
 		if access.Kind(text) == access.Role {
@@ -201,7 +201,7 @@ func grantChanges(texts []string, ofRight, ofRole proto.AccessOp) ([]pulsemq.Acc
 		if err != nil {
 			return nil, operate.Inputf("%w", err)
 		}
-		changes = append(changes, pulsemq.AccessChange{Op: ofRight, Grant: g})
+		changes = append(changes, pulsemq.AccessChange{Op: withPermission, Grant: g})
 	}
 	return changes, nil
 }

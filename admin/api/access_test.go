@@ -193,9 +193,9 @@ func TestAuthenticatedCallersUseTheirOwnPermissions(t *testing.T) {
 
 func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	files := secure.FilesOf(folder, "broker")
-	must(0, must(secure.OpenCA(folder)).Issue(files, []string{"mq.test"}, 10*time.Minute,
+	dir := t.TempDir()
+	files := secure.FilesOf(dir, "broker")
+	must(0, must(secure.OpenCA(dir)).Issue(files, []string{"mq.test"}, 10*time.Minute,
 		x509.ExtKeyUsageServerAuth))
 	_, outside, _ := net.SplitHostPort(must(process.FreeAddress()))
 	u := userOf(t, processtest.Start(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,

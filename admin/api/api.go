@@ -221,18 +221,18 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 		e := exchangeOf(ctx.Context())
 		deadlines := http.NewResponseController(e.w)
 		_ = deadlines.SetReadDeadline(time.Time{}) // the waits below are not the client's fault
-		refuse := func(err error) {
+		reject := func(err error) {
 			_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
 			WriteProblem(e.w, err)
 		}
 		c, err := a.admit(ctx.Context(), e.r, needs)
 		if err != nil {
-			refuse(err)
+			reject(err)
 			return
 		}
 		defer c.release()
 		if err := a.admitted.enterAs(ctx.Context(), c); err != nil {
-			refuse(err)
+			reject(err)
 			return
 		}
 		defer a.admitted.leave(c.principal)
@@ -244,7 +244,7 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 			return
 		}
 		if err := account.charge(ctx.Context(), bodyCost(r.ContentLength), memoryWait); err != nil {
-			refuse(err)
+			reject(err)
 			return
 		}
 		_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
@@ -302,7 +302,7 @@ func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 }
 
 // alsoAnswers documents another status with a body of type T.
-func alsoAnswers[T any](a *API, op huma.Operation, status int, mediaType string) huma.Operation {
+func alsoReturns[T any](a *API, op huma.Operation, status int, mediaType string) huma.Operation {
 	describe := func(text, mediaType string, t reflect.Type) *huma.Response {
 		return &huma.Response{Description: text, Content: map[string]*huma.MediaType{
 			mediaType: {Schema: a.routes.OpenAPI().Components.Schemas.Schema(t, true, "")}}}

@@ -24,7 +24,7 @@ type Closed struct {
 func (a *API) brokerRoutes() {
 	route(a, view, operation("GET /overview", "getOverview",
 		"Get node, topic and group metrics, along with alerts"), getOverview)
-	register(a, view, alsoAnswers[Health](a, operation("GET /health", "getHealth",
+	register(a, view, alsoReturns[Health](a, operation("GET /health", "getHealth",
 		"Get the active alerts (503 if any is critical)"), 503, "application/json"), getHealth)
 	route(a, view, operation("GET /history", "getHistory", "Get the recent history of metrics"),
 		getHistory)

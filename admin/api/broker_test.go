@@ -92,11 +92,11 @@ func (u *user) try(request string) process.Response {
 // expect sends a request once. The status, a space and the body must begin with the pattern.
 func (u *user) expect(request, pattern string) string {
 	u.Helper()
-	answer := u.try(request).String()
-	if !regexp.MustCompile("^" + pattern).MatchString(answer) {
-		u.Fatalf("%.200s\nanswers %.2000s\nwant %s", request, answer, pattern)
+	response := u.try(request).String()
+	if !regexp.MustCompile("^" + pattern).MatchString(response) {
+		u.Fatalf("%.200s\nanswers %.2000s\nwant %s", request, response, pattern)
 	}
-	return answer
+	return response
 }
 
 // await polls with a GET request; see processtest.API.Await.

@@ -81,7 +81,7 @@ func (a *API) nodeRoute(verb, summary string, change func(uint32) pulsemq.Cluste
 			Node uint32 `path:"node"`
 			Body Confirmation
 		}) (Order, error) {
-			return order(ctx, c, change(in.Node), in.Body.Execute)
+			return sendCommand(ctx, c, change(in.Node), in.Body.Execute)
 		})
 }
 
@@ -112,14 +112,14 @@ func listReplicas(ctx context.Context, c *caller, in *struct {
 }
 
 func balance(ctx context.Context, c *caller, in *struct{ Body Confirmation }) (Order, error) {
-	return order(ctx, c, pulsemq.Balance(), in.Body.Execute)
+	return sendCommand(ctx, c, pulsemq.Balance(), in.Body.Execute)
 }
 
 func setReplicas(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body NewFactor
 }) (Order, error) {
-	return order(ctx, c, pulsemq.SetReplicas(in.Topic, in.Body.Replicas), in.Body.Execute)
+	return sendCommand(ctx, c, pulsemq.SetReplicas(in.Topic, in.Body.Replicas), in.Body.Execute)
 }
 
 func movePartition(ctx context.Context, c *caller, in *struct {
@@ -127,21 +127,21 @@ func movePartition(ctx context.Context, c *caller, in *struct {
 	Body NewReplicas
 }) (Order, error) {
 	slices.Sort(in.Body.To)
-	return order(ctx, c, pulsemq.MovePartition(in.Topic, in.Partition, in.Body.To), in.Body.Execute)
+	return sendCommand(ctx, c, pulsemq.MovePartition(in.Topic, in.Partition, in.Body.To), in.Body.Execute)
 }
 
 func transferLeader(ctx context.Context, c *caller, in *struct {
 	PartitionPath
 	Body NewLeader
 }) (Order, error) {
-	o, err := order(ctx, c, pulsemq.TransferLeader(in.Topic, in.Partition, in.Body.To), false)
+	o, err := sendCommand(ctx, c, pulsemq.TransferLeader(in.Topic, in.Partition, in.Body.To), false)
 	if o.Executed = in.Body.Execute; err == nil && o.Executed {
 		err = operate.TransferLeader(ctx, c.Admin(), in.Topic, in.Partition, in.Body.To)
 	}
 	return o, err
 }
 
-func order(ctx context.Context, c *caller, change pulsemq.ClusterChange,
+func sendCommand(ctx context.Context, c *caller, change pulsemq.ClusterChange,
 	execute bool) (Order, error) {
 	state, err := operate.LookAtCluster(ctx, c.Admin()) // for the sizes
 	if err != nil {

@@ -42,12 +42,12 @@ type NewDiscard struct {
 
 // Replay is the progress of a replay.
 type Replay struct {
-	ID      string            `json:"id" doc:"Identifies the replay by its topic, destination and filters."`
-	State   string            `json:"state" enum:"running,done,failed"`
-	Passed  int64             `json:"passed" doc:"The number of messages scanned so far."`
-	Letters int64             `json:"letters" doc:"The total number of messages to scan."`
-	Result  *operate.Replayed `json:"result,omitempty"`
-	Error   string            `json:"error,omitempty"`
+	ID          string            `json:"id" doc:"Identifies the replay by its topic, destination and filters."`
+	State       string            `json:"state" enum:"running,done,failed"`
+	Passed      int64             `json:"passed" doc:"The number of messages scanned so far."`
+	DeadLetters int64             `json:"letters" doc:"The total number of messages to scan."`
+	Result      *operate.Replayed `json:"result,omitempty"`
+	Error       string            `json:"error,omitempty"`
 }
 
 // replays tracks running and recently finished replays.
@@ -68,7 +68,7 @@ func (a *API) deadLetterRoutes() {
 		"List the dead-letter topics"), listDeadLetterTopics)
 	route(a, all, operation("GET /dead-letters/{topic}", "countReasons",
 		"Count dead-lettered messages by failure reason"), a.countReasons)
-	register(a, all, alsoAnswers[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
+	register(a, all, alsoReturns[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
 		"Replay dead-lettered messages in the background"), 202, "application/json"), a.replay)
 	route(a, all, operation("GET /dead-letters/{topic}/messages", "listDeadLetters",
 		"List dead-lettered messages with their states"), a.listDeadLetters)
@@ -114,13 +114,13 @@ func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {
 	After   string   `query:"after" doc:"The value of the next field in the previous page. A page can be short or empty, and still have a next one."`
 	Limit   int      `query:"limit" default:"50" minimum:"1" maximum:"200"`
 }) (list List[operate.ListedLetter], err error) {
-	filters := make([]operate.LetterFilter, len(in.Filters))
+	filters := make([]operate.DeadLetterFilter, len(in.Filters))
 	for i, text := range in.Filters {
 		name, value, found := strings.Cut(text, "=")
 		if !found {
 			return list, operate.Inputf("filter %q: must be NAME=VALUE", text)
 		}
-		if filters[i], err = operate.NewLetterFilter(name, value); err != nil {
+		if filters[i], err = operate.NewDeadLetterFilter(name, value); err != nil {
 			return list, operate.Inputf("filter %q: %w", name, err)
 		}
 	}
@@ -128,7 +128,7 @@ func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {
 		return list, err
 	}
 	defer a.reads.leave(c.principal)
-	items, next, err := operate.ListLetters(ctx, c.Client, in.Topic, filters, in.After, in.Limit)
+	items, next, err := operate.ListDeadLetters(ctx, c.Client, in.Topic, filters, in.After, in.Limit)
 	list = listOf(items)
 	list.Next = next
 	return list, err
@@ -138,7 +138,7 @@ func (a *API) discardDeadLetters(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body NewDiscard
 }) (Effect, error) {
-	filters, err := letterFilters(in.Body.Filters)
+	filters, err := deadLetterFilters(in.Body.Filters)
 	if err != nil {
 		return Effect{}, err
 	}
@@ -155,9 +155,9 @@ func (a *API) discardDeadLetters(ctx context.Context, c *caller, in *struct {
 	return Effect{Records: done.Records, Executed: done.Executed}, err
 }
 
-func letterFilters(values map[string]string) (filters []operate.LetterFilter, _ error) {
+func deadLetterFilters(values map[string]string) (filters []operate.DeadLetterFilter, _ error) {
 	for name, value := range values {
-		filter, err := operate.NewLetterFilter(name, value)
+		filter, err := operate.NewDeadLetterFilter(name, value)
 		if err != nil {
 			return nil, operate.Inputf("filter %q: %w", name, err)
 		}
@@ -178,7 +178,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body NewReplay
 }) (*response[Replay], error) {
-	filters, err := letterFilters(in.Body.Filters)
+	filters, err := deadLetterFilters(in.Body.Filters)
 	if err != nil {
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func (a *API) getReplay(ctx context.Context, c *caller, in *struct {
 
 func (r *replay) describe() Replay {
 	d := Replay{ID: r.Group(), State: "running", Result: r.result, Error: textOf(r.err)}
-	switch d.Passed, d.Letters = r.Progress(); {
+	switch d.Passed, d.DeadLetters = r.Progress(); {
 	case r.err != nil:
 		d.State = "failed"
 	case r.result != nil:

@@ -56,12 +56,12 @@ type GroupPartition struct {
 
 // Queue counts the jobs of a queue group by state.
 type Queue struct {
-	Available uint64    `json:"available" doc:"Jobs that are ready for delivery."`
-	Leased    uint64    `json:"leased" doc:"Jobs that are in flight: delivered to a worker and not yet acknowledged."`
-	Delayed   uint64    `json:"delayed" doc:"Jobs that are waiting for a retry."`
-	Dying     uint64    `json:"dying" doc:"Jobs that are being moved to the dead-letter topic."`
-	Dead      uint64    `json:"dead" doc:"Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted."`
-	Blockers  []Blocker `json:"blockers" doc:"The oldest unfinished jobs."`
+	Available     uint64    `json:"available" doc:"Jobs that are ready for delivery."`
+	Leased        uint64    `json:"leased" doc:"Jobs that are in flight: delivered to a worker and not yet acknowledged."`
+	Delayed       uint64    `json:"delayed" doc:"Jobs that are waiting for a retry."`
+	DeadLettering uint64    `json:"dying" doc:"Jobs that are being moved to the dead-letter topic."`
+	Dead          uint64    `json:"dead" doc:"Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted."`
+	Blockers      []Blocker `json:"blockers" doc:"The oldest unfinished jobs."`
 
 	Ready      int64  `json:"ready" doc:"All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."`
 	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
@@ -159,7 +159,7 @@ func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, erro
 		q.Available += p.Available
 		q.Leased += p.Leased
 		q.Delayed += p.Delayed
-		q.Dying += p.Dying
+		q.DeadLettering += p.Dying
 		q.Dead += p.Dead
 		q.KeyWaiting += p.KeyWaiting
 		if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
@@ -203,7 +203,7 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 		return Effect{}, operate.Inputf(`set exactly one of "to" and "shift"`)
 	}
 	if b.To != "" {
-		to, err := operate.ParsePlace("to", b.To, time.Now())
+		to, err := operate.ParsePosition("to", b.To, time.Now())
 		if err != nil {
 			return Effect{}, err
 		}

@@ -55,10 +55,10 @@ func (a *API) messageRoutes() {
 		"List the most frequent keys in about 20,000 recent messages"), a.countKeys)
 	route(a, all, operation("POST /topics/{topic}/messages", "produce",
 		"Send messages"), produce)
-	register(a, all, alsoAnswers[string](a,
+	register(a, all, alsoReturns[string](a,
 		operation("GET /topics/{topic}/messages/{partition}/{offset}", "getValue",
 			"Download a message's raw value"), 200, "application/octet-stream"), a.getValue)
-	register(a, all, alsoAnswers[operate.Arrivals](a, operation("GET /topics/{topic}/tail", "tail",
+	register(a, all, alsoReturns[operate.Arrivals](a, operation("GET /topics/{topic}/tail", "tail",
 		"Stream new messages as server-sent events"), 200,
 		"text/event-stream"), a.tail)
 }
@@ -69,7 +69,7 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 	After string `query:"after" doc:"The value of the next field in the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (operate.Found, error) {
-	from, fromErr := operate.ParsePlace("from", in.From, time.Now())
+	from, fromErr := operate.ParsePosition("from", in.From, time.Now())
 	filter, filterErr := operate.ParseFilter(in.Filter)
 	if err := errors.Join(fromErr, filterErr); err != nil {
 		return operate.Found{}, err

@@ -33,16 +33,16 @@ type Topic struct {
 
 // Partition is a partition of a Topic.
 type Partition struct {
-	Partition uint32    `json:"partition"`
-	Leader    uint32    `json:"leader"`
-	Replicas  []uint32  `json:"replicas,omitempty"`
-	Start     int64     `json:"start"`
-	End       int64     `json:"end"`
-	SizeBytes uint64    `json:"size_bytes"`
-	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"Every segment that was closed before this time has since been checked for corruption."`
-	Verifying bool      `json:"verifying,omitempty"`
-	Damages   []Damage  `json:"damages,omitempty"`
-	Error     string    `json:"error,omitempty" doc:"Why the partition is unavailable."`
+	Partition   uint32    `json:"partition"`
+	Leader      uint32    `json:"leader"`
+	Replicas    []uint32  `json:"replicas,omitempty"`
+	Start       int64     `json:"start"`
+	End         int64     `json:"end"`
+	SizeBytes   uint64    `json:"size_bytes"`
+	Verified    time.Time `json:"verified,omitzero" required:"false" doc:"Every segment that was closed before this time has since been checked for corruption."`
+	Verifying   bool      `json:"verifying,omitempty"`
+	Corruptions []Damage  `json:"damages,omitempty"`
+	Error       string    `json:"error,omitempty" doc:"Why the partition is unavailable."`
 }
 
 // Damage is a range of corrupt records.
@@ -135,8 +135,8 @@ func getTopic(ctx context.Context, c *caller, in *TopicPath) (Topic, error) {
 			Error: textOf(p.Err)}
 		if s := p.Storage; s != nil {
 			one.Verified, one.Verifying = s.VerifiedSince.UTC(), s.Verifying
-			for _, damage := range s.Damages {
-				one.Damages = append(one.Damages, Damage{damage.Base, damage.Next, damage.Text})
+			for _, corruption := range s.Damages {
+				one.Corruptions = append(one.Corruptions, Damage{corruption.Base, corruption.Next, corruption.Text})
 			}
 		}
 		t.Records += one.End - one.Start
@@ -205,7 +205,7 @@ func trimTopic(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body Trim
 }) (Effect, error) {
-	before, err := operate.ParsePlace("before", in.Body.Before, time.Now())
+	before, err := operate.ParsePosition("before", in.Body.Before, time.Now())
 	if err != nil {
 		return Effect{}, err
 	}

@@ -20,9 +20,9 @@ func TestTopicLifecycle(t *testing.T) {
 	u.expect(`POST /topics {"name":"b"}`, "201")
 	u.expect(`POST /topics {"name":"a"}`, `409 .*"code":"TOPIC_EXISTS"`)
 	u.expect(`POST /topics {"name":"a/b"}`, `422 .*"code":"INVALID_NAME"`)
-	if answer := u.expect(`POST /topics {"name":"c","partitions":"hush"}`,
-		`422 .*body.partitions`); strings.Contains(answer, "hush") {
-		t.Errorf("what was given is repeated: %s", answer)
+	if response := u.expect(`POST /topics {"name":"c","partitions":"hush"}`,
+		`422 .*body.partitions`); strings.Contains(response, "hush") {
+		t.Errorf("what was given is repeated: %s", response)
 	}
 	u.expect("GET /topics?limit=1", `200 {"items":\[{"name":"a","partitions":1}\],"next":"a"}`)
 	u.expect("GET /topics?limit=1&after=a", `200 {"items":\[{"name":"b","partitions":1}\]}`)

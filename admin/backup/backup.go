@@ -20,12 +20,12 @@ import (
 // Job is a backup or a restore.
 type Job struct {
 	Client  *pulsemq.Client
-	Folder  string
+	Dir     string
 	Topics  []string      // empty means all topics
 	Timeout time.Duration // per step
 
 	// SkipDamaged makes a backup continue past records that are corrupt on the broker's disk.
-	SkipDamaged bool
+	SkipCorrupt bool
 
 	// Copied counts the records so far; any goroutine may read it.
 	Copied atomic.Int64
@@ -47,18 +47,18 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
 			core.TransactionsTopic)
 	}
-	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
+	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	locked, err := lock(j.Folder)
+	locked, err := lock(j.Dir)
 	if err != nil {
 		return nil, err
 	}
 	defer locked.Close()
-	m, err := readManifest(j.Folder)
+	m, err := readManifest(j.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		m = &Manifest{Format: 1}
-		err = m.write(j.Folder)
+		err = m.write(j.Dir)
 	}
 	if err != nil {
 		return nil, err
@@ -88,11 +88,11 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 			t = &Topic{Name: d.Name, ID: d.ID.String()}
 			m.Topics = append(m.Topics, t)
 		}
-		replaced := t.Scheduled.file(j.Folder, t.ID)
+		replaced := t.Scheduled.file(j.Dir, t.ID)
 		t.Time, t.Groups, t.Scheduled = began, groups[d.ID], scheduled[d.ID]
 		s, err := j.backUpTopic(ctx, t, &d)
 		if err == nil {
-			err = m.write(j.Folder)
+			err = m.write(j.Dir)
 		}
 		if err != nil {
 			return done, fmt.Errorf("topic %s: %w", d.Name, err)
@@ -190,8 +190,8 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 			t.Settings[c.Key] = c.Value
 		}
 	}
-	folder := filepath.Join(j.Folder, t.ID)
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	dir := filepath.Join(j.Dir, t.ID)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Summary{}, err
 	}
 	before, missed := t.summary().Records, int64(0)
@@ -203,7 +203,7 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 		if err := awaitTransactions(&p, j.Timeout, describe); err != nil {
 			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
 		}
-		w, err := newWriter(t.file(j.Folder, i), &t.Partitions[i])
+		w, err := newWriter(t.file(j.Dir, i), &t.Partitions[i])
 		if err != nil {
 			return Summary{}, err
 		}
@@ -219,7 +219,7 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 	}
 	s := t.summary()
 	s.Copied, s.Missed = s.Records-before, missed
-	return s, syncFolder(folder)
+	return s, syncDir(dir)
 }
 
 // copyPartition copies a partition and returns the number of offsets that were no longer readable.
@@ -234,7 +234,7 @@ func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 			w.Next)
 	}
 	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReuse(),
-		pulsemq.ConsumerSkipCorrupt(j.SkipDamaged),
+		pulsemq.ConsumerSkipCorrupt(j.SkipCorrupt),
 		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
 	if err != nil {
 		return 0, err

@@ -11,20 +11,20 @@ import (
 )
 
 // lock locks a directory against other backups until the file is closed or the process exits.
-func lock(folder string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(folder, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+func lock(dir string) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("another backup is writing to %s: %w", folder, err)
+		return nil, fmt.Errorf("another backup is writing to %s: %w", dir, err)
 	}
 	return f, nil
 }
 
-func syncFolder(folder string) error {
-	f, err := os.Open(folder)
+func syncDir(dir string) error {
+	f, err := os.Open(dir)
 	if err != nil {
 		return err
 	}

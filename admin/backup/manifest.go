@@ -100,8 +100,8 @@ func (t *Topic) hasAttributes() bool {
 	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Attributes })
 }
 
-func (t *Topic) file(folder string, partition int) string {
-	return filepath.Join(folder, t.ID, strconv.Itoa(partition)+".batches")
+func (t *Topic) file(dir string, partition int) string {
+	return filepath.Join(dir, t.ID, strconv.Itoa(partition)+".batches")
 }
 
 func (m *Manifest) topic(name string) *Topic {
@@ -113,8 +113,8 @@ func (m *Manifest) topic(name string) *Topic {
 
 var topicID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
-func readManifest(folder string) (*Manifest, error) {
-	name := filepath.Join(folder, manifestName)
+func readManifest(dir string) (*Manifest, error) {
+	name := filepath.Join(dir, manifestName)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
@@ -134,18 +134,18 @@ func readManifest(folder string) (*Manifest, error) {
 	return &m, nil
 }
 
-func (m *Manifest) write(folder string) error {
+func (m *Manifest) write(dir string) error {
 	if len(m.Queues) > 0 || slices.ContainsFunc(m.Topics, func(t *Topic) bool {
 		return t.hasAttributes() || t.Scheduled.Run > 0
 	}) {
 		m.Format = Format
 	}
-	return replaceJSON(folder, manifestName, m)
+	return replaceJSON(dir, manifestName, m)
 }
 
 // replaceJSON atomically replaces a file, which only its owner can read.
-func replaceJSON(folder, name string, value any) error {
-	name = filepath.Join(folder, name)
+func replaceJSON(dir, name string, value any) error {
+	name = filepath.Join(dir, name)
 	_ = os.Remove(name + ".new") // a leftover would keep its own mode
 	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -156,5 +156,5 @@ func replaceJSON(folder, name string, value any) error {
 	if err := errors.Join(encoder.Encode(value), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(f.Name(), name), syncFolder(folder))
+	return errors.Join(os.Rename(f.Name(), name), syncDir(dir))
 }

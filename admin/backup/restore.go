@@ -35,13 +35,13 @@ func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
 
 // verified verifies the backup and returns its manifest, reduced to the job's topics.
 func (j *Job) verified(ctx context.Context) (*Manifest, error) {
-	m, err := readManifest(j.Folder)
+	m, err := readManifest(j.Dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range j.Topics {
 		if m.topic(name) == nil {
-			return nil, fmt.Errorf("the backup in %s does not contain topic %q", j.Folder, name)
+			return nil, fmt.Errorf("the backup in %s does not contain topic %q", j.Dir, name)
 		}
 	}
 	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool {
@@ -50,10 +50,10 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	pass := func(proto.Batch) error { return ctx.Err() }
 	for _, t := range m.Topics {
 		if t.Scheduled.Run > 0 {
-			err = readBatches(t.Scheduled.file(j.Folder, t.ID), &t.Scheduled.File, pass)
+			err = readBatches(t.Scheduled.file(j.Dir, t.ID), &t.Scheduled.File, pass)
 		}
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
-			err = readBatches(t.file(j.Folder, i), &t.Partitions[i], pass)
+			err = readBatches(t.file(j.Dir, i), &t.Partitions[i], pass)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
@@ -201,13 +201,13 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 // restorePartition restores a partition and translates committed offsets. Restored offsets start at
 // 0 and have no gaps, so a committed offset becomes the number of records before it.
 func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
-	places, next := make([]int64, len(t.Groups)), int64(0)
+	positions, next := make([]int64, len(t.Groups)), int64(0)
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
-	err := readBatches(t.file(j.Folder, int(number)), &t.Partitions[number],
+	err := readBatches(t.file(j.Dir, int(number)), &t.Partitions[number],
 		func(b proto.Batch) error {
 			count := int64(b.Count())
 			for i, g := range t.Groups {
-				places[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)
+				positions[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)
 			}
 			states.add(b.BaseOffset(), next, count)
 			b.SetBaseOffset(0)
@@ -231,7 +231,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 		})
 	for i, g := range t.Groups {
 		if _, has := g.Committed[number]; has {
-			g.Committed[number] = places[i]
+			g.Committed[number] = positions[i]
 		}
 	}
 	if err != nil {

@@ -36,8 +36,8 @@ type Schedule struct {
 	Message  operate.Content `json:"message"`
 }
 
-func (s *Scheduled) file(folder, topicID string) string {
-	return filepath.Join(folder, topicID, fmt.Sprintf("scheduled-%d.batches", s.Run))
+func (s *Scheduled) file(dir, topicID string) string {
+	return filepath.Join(dir, topicID, fmt.Sprintf("scheduled-%d.batches", s.Run))
 }
 
 // recordOf encodes a message's attributes and fixed partition as headers, as the protocol does.
@@ -139,7 +139,7 @@ func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicD
 		s.Schedules = append(s.Schedules, Schedule{one.Name, one.Cron, one.TimeZone, one.CatchUp,
 			operate.NewMessage(recordOf(&one.Message), math.MaxInt).Content})
 	}
-	name := s.file(j.Folder, d.ID.String())
+	name := s.file(j.Dir, d.ID.String())
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (j *Job) restoreScheduled(ctx context.Context, t *Topic) error {
 	}
 	var records proto.RecordIterator
 	s := &t.Scheduled
-	err = readBatches(s.file(j.Folder, t.ID), &s.File, func(b proto.Batch) error {
+	err = readBatches(s.file(j.Dir, t.ID), &s.File, func(b proto.Batch) error {
 		for records.Reset(b, core.DecompressedBytesMax); records.Next(); {
 			m, err := messageOf(t.Name, records.Record())
 			if err == nil {

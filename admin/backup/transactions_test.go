@@ -10,7 +10,7 @@ import (
 )
 
 func TestBackupRejectsTheTransactionsTopic(t *testing.T) {
-	j := Job{Folder: t.TempDir(), Topics: []string{"orders", core.TransactionsTopic}}
+	j := Job{Dir: t.TempDir(), Topics: []string{"orders", core.TransactionsTopic}}
 	if _, err := j.Backup(t.Context()); err == nil || !strings.Contains(err.Error(), "is internal") {
 		t.Errorf("got %v, want an error about the internal topic", err)
 	}

@@ -54,10 +54,10 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	}) {
 		return UsersSummary{}, errors.New("the broker did not return password verifiers: upgrade it to release 0.3 or later")
 	}
-	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
+	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
 		return UsersSummary{}, err
 	}
-	locked, err := lock(j.Folder)
+	locked, err := lock(j.Dir)
 	if err != nil {
 		return UsersSummary{}, err
 	}
@@ -65,7 +65,7 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	encoded := (&proto.DescribeAccessResponse{Principals: principals}).AppendTo(nil)
 	file := usersFile{usersFormat, time.Now().UTC(), encoded, crc32.ChecksumIEEE(encoded)}
 	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals)},
-		replaceJSON(j.Folder, usersName, file)
+		replaceJSON(j.Dir, usersName, file)
 }
 
 // VerifyUsers checks the backup's users. It needs no client.
@@ -75,10 +75,10 @@ func (j *Job) VerifyUsers(context.Context) (UsersSummary, error) {
 }
 
 func (j *Job) readUsers() (_ []pulsemq.Principal, s UsersSummary, _ error) {
-	name := filepath.Join(j.Folder, usersName)
+	name := filepath.Join(j.Dir, usersName)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("the backup in %s has no users: to include them, create the backup with pulsectl backup --users", j.Folder)
+		err = fmt.Errorf("the backup in %s has no users: to include them, create the backup with pulsectl backup --users", j.Dir)
 	}
 	if err != nil {
 		return nil, s, err

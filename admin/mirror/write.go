@@ -50,9 +50,9 @@ func (m *Mirror) write(ctx context.Context, p *partition, batches []proto.Batch)
 }
 
 // halve splits a batch that is too large for the destination.
-func halve(b proto.Batch, refusal error) ([]proto.Batch, error) {
+func halve(b proto.Batch, rejection error) ([]proto.Batch, error) {
 	if b.Count() <= 1 {
-		return nil, fmt.Errorf("the message at offset %d is too large for the destination: %w", b.BaseOffset(), refusal)
+		return nil, fmt.Errorf("the message at offset %d is too large for the destination: %w", b.BaseOffset(), rejection)
 	}
 	middle := b.BaseOffset() + (b.NextOffset()-b.BaseOffset())/2
 	first, err := cut(b, b.BaseOffset(), middle)

@@ -20,14 +20,14 @@ import (
 const stragglerWait = 3 * time.Second
 
 // answer is one broker's report or error.
-type answer[T any] struct {
+type response[T any] struct {
 	pulsemq.Broker
 	document T
 	err      error
 }
 
 // askAll requests a report from every broker. It fails only if no broker returns one.
-func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any) ([]answer[T],
+func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any) ([]response[T],
 	error) {
 	brokers, err := a.Brokers(ctx)
 	if err != nil {
@@ -39,7 +39,7 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make([]answer[T], len(brokers))
+	responses := make([]response[T], len(brokers))
 	var asking sync.WaitGroup
 	for i, b := range brokers {
 		asking.Go(func() {
@@ -48,39 +48,39 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 				time.AfterFunc(stragglerWait, cancel)
 			}
 			if err == nil {
-				err = json.Unmarshal(document, &answers[i].document)
+				err = json.Unmarshal(document, &responses[i].document)
 			}
-			answers[i].Broker, answers[i].err = b, err
+			responses[i].Broker, responses[i].err = b, err
 		})
 	}
 	asking.Wait()
-	if !slices.ContainsFunc(answers, func(one answer[T]) bool { return one.err == nil }) {
+	if !slices.ContainsFunc(responses, func(one response[T]) bool { return one.err == nil }) {
 		err = pulsemq.ErrUnreachable
-		for _, one := range answers {
-			if _, refusal := proto.CodeOf(err); !refusal {
+		for _, one := range responses {
+			if _, rejection := proto.CodeOf(err); !rejection {
 				err = one.err
 			}
 		}
 		return nil, err
 	}
-	for i := range answers {
-		if errors.Is(answers[i].err, context.Canceled) {
-			answers[i].err = fmt.Errorf("no response within %v after the first node responded", stragglerWait)
+	for i := range responses {
+		if errors.Is(responses[i].err, context.Canceled) {
+			responses[i].err = fmt.Errorf("no response within %v after the first node responded", stragglerWait)
 		}
 	}
-	return answers, nil
+	return responses, nil
 }
 
 // GetHistory returns the history of one node, or if node is 0, the sum over all brokers that
 // respond.
 func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 	q report.HistoryQuery) (report.History, error) {
-	answers, err := askAll[report.History](ctx, a, report.OfHistory, q)
+	responses, err := askAll[report.History](ctx, a, report.OfHistory, q)
 	sum := report.History{Series: make([]report.Series, len(q.Series))}
 	for i, name := range q.Series {
 		metric, _, _ := strings.Cut(name, ":")
 		long := report.Series{Values: []float32{}}
-		for _, one := range answers {
+		for _, one := range responses {
 			if i >= len(one.document.Series) || node != 0 && node != one.NodeID {
 				continue
 			}
@@ -100,8 +100,8 @@ func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 
 // ListEvents returns the events of the brokers that respond, newest first.
 func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, err error) {
-	answers, err := askAll[[]report.Event](ctx, a, report.OfEvents, nil)
-	for _, one := range answers {
+	responses, err := askAll[[]report.Event](ctx, a, report.OfEvents, nil)
+	for _, one := range responses {
 		for _, event := range one.document {
 			event.Node = one.NodeID
 			events = append(events, event)
@@ -113,9 +113,9 @@ func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, e
 
 // ListSettings returns the settings of the brokers that respond, by node.
 func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Setting, error) {
-	answers, err := askAll[[]report.Setting](ctx, a, report.OfSettings, nil)
+	responses, err := askAll[[]report.Setting](ctx, a, report.OfSettings, nil)
 	settings := map[uint32][]report.Setting{}
-	for _, one := range answers {
+	for _, one := range responses {
 		if one.err == nil {
 			settings[one.NodeID] = one.document
 		}
@@ -126,9 +126,9 @@ func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Se
 // ListConnections returns the busiest connections of the brokers that respond.
 func ListConnections(ctx context.Context, a *pulsemq.Admin,
 	q report.ConnectionQuery) (report.Connections, error) {
-	answers, err := askAll[report.Connections](ctx, a, report.OfConnections, q)
+	responses, err := askAll[report.Connections](ctx, a, report.OfConnections, q)
 	list := report.Connections{Items: []report.Connection{}}
-	for _, one := range answers {
+	for _, one := range responses {
 		list.Items = append(list.Items, one.document.Items...)
 		list.Total += one.document.Total
 	}
@@ -142,9 +142,9 @@ var ErrNoConnection = errors.New("no such connection")
 // CloseConnection finds a connection, and closes it when execute is set.
 func CloseConnection(ctx context.Context, a *pulsemq.Admin, id string,
 	execute bool) (report.Connection, error) {
-	answers, err := askAll[report.Connections](ctx, a, report.OfConnections,
+	responses, err := askAll[report.Connections](ctx, a, report.OfConnections,
 		report.ConnectionQuery{Text: id})
-	for _, one := range answers {
+	for _, one := range responses {
 		for _, c := range one.document.Items {
 			if c.ID != id {
 				continue

@@ -12,20 +12,20 @@ import (
 const (
 	// reasonLettersMax limits how many of the newest dead-lettered messages are read to count
 	// reasons.
-	reasonLettersMax = 20_000
-	reasonsMax       = 50
+	reasonDeadLettersMax = 20_000
+	reasonsMax           = 50
 )
 
 // Reason is a failure reason shared by dead-lettered messages.
 type Reason struct {
-	Topic   string    `json:"topic" doc:"The topic in which the messages failed."`
-	Group   string    `json:"group"`
-	Reason  string    `json:"reason"`
-	Text    string    `json:"text" doc:"The error text that the worker reported. With by=shape, this is one example."`
-	Shape   string    `json:"shape,omitempty" doc:"With by=shape, the text with * for each address, number and ID. Use it as the shape filter."`
-	Letters int64     `json:"letters"`
-	First   time.Time `json:"first"`
-	Newest  time.Time `json:"newest"`
+	Topic       string    `json:"topic" doc:"The topic in which the messages failed."`
+	Group       string    `json:"group"`
+	Reason      string    `json:"reason"`
+	Text        string    `json:"text" doc:"The error text that the worker reported. With by=shape, this is one example."`
+	Shape       string    `json:"shape,omitempty" doc:"With by=shape, the text with * for each address, number and ID. Use it as the shape filter."`
+	DeadLetters int64     `json:"letters"`
+	First       time.Time `json:"first"`
+	Newest      time.Time `json:"newest"`
 
 	Replayed  *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed."`
 	Discarded int64  `json:"discarded,omitempty" doc:"How many of these messages were discarded."`
@@ -42,12 +42,12 @@ type Reasons struct {
 // CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
 func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape bool) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
-	partitions, err := ReadLetterStates(ctx, c.Admin(), topic, AllPartitions)
+	partitions, err := ReadDeadLetterStates(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
 		return all, err
 	}
-	places, read := map[Reason]int{}, 0
-	count := func(l *Letter) bool {
+	positions, read := map[Reason]int{}, 0
+	count := func(l *DeadLetter) bool {
 		all.Looked++
 		read += recordBytes(l.Record)
 		if l.Foreign == nil {
@@ -56,16 +56,16 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape 
 			if byShape {
 				key.Text, key.Shape = "", l.field("shape")
 			}
-			if _, known := places[key]; !known {
-				places[key] = len(all.Items)
+			if _, known := positions[key]; !known {
+				positions[key] = len(all.Items)
 				all.Items = append(all.Items, key)
-				all.Items[places[key]].Text, all.Items[places[key]].Replayed = p.Text, new(int64)
+				all.Items[positions[key]].Text, all.Items[positions[key]].Replayed = p.Text, new(int64)
 			}
-			all.Items[places[key]].add(at, l.State)
+			all.Items[positions[key]].add(at, l.State)
 		}
 		return read < searchBytes
 	}
-	share := int64(reasonLettersMax/len(partitions) + 1)
+	share := int64(reasonDeadLettersMax/len(partitions) + 1)
 	for _, p := range partitions {
 		all.Records += p.end - p.start
 		if p.start = max(p.start, p.end-share); read >= searchBytes {
@@ -76,7 +76,7 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape 
 		}
 	}
 	slices.SortStableFunc(all.Items, func(a, b Reason) int {
-		return cmp.Compare(b.Letters, a.Letters)
+		return cmp.Compare(b.DeadLetters, a.DeadLetters)
 	})
 	all.Reasons, all.Items = len(all.Items), all.Items[:min(len(all.Items), reasonsMax)]
 	return all, nil
@@ -89,7 +89,7 @@ func (r *Reason) add(at time.Time, state pulsemq.DeadLetterState) {
 	case pulsemq.DeadLetterDiscarded:
 		r.Discarded++
 	}
-	if r.Letters++; r.Letters == 1 || at.Before(r.First) {
+	if r.DeadLetters++; r.DeadLetters == 1 || at.Before(r.First) {
 		r.First = at
 	}
 	if at.After(r.Newest) {

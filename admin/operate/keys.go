@@ -262,24 +262,24 @@ func (s KeySample) rank(stretches []stretch) Keys {
 		in       *stretch
 		messages int64
 	}
-	answer := Keys{Topic: s.Topic, Items: []KeyShare{}}
+	response := Keys{Topic: s.Topic, Items: []KeyShare{}}
 	var list []counted
 	var all float64
 	for i := range stretches {
 		p := &stretches[i]
 		if p.keys == nil {
-			answer.Unread++
+			response.Unread++
 			p.messages = float64(p.next - p.base)
 		}
 		if all += p.messages; p.looked == 0 {
 			continue
 		}
-		answer.Looked += p.looked
-		if answer.Oldest == nil || p.oldest.Before(*answer.Oldest) {
-			answer.Oldest = &p.oldest
+		response.Looked += p.looked
+		if response.Oldest == nil || p.oldest.Before(*response.Oldest) {
+			response.Oldest = &p.oldest
 		}
-		if answer.Newest == nil || p.newest.After(*answer.Newest) {
-			answer.Newest = &p.newest
+		if response.Newest == nil || p.newest.After(*response.Newest) {
+			response.Newest = &p.newest
 		}
 		if p.keyless > 0 {
 			list = append(list, counted{nil, p, p.keyless})
@@ -288,8 +288,8 @@ func (s KeySample) rank(stretches []stretch) Keys {
 			list = append(list, counted{&key, p, messages})
 		}
 	}
-	answer.Of = int64(math.Round(all))
-	answer.Ahead = answer.Newest != nil && time.Until(*answer.Newest) > time.Second
+	response.Of = int64(math.Round(all))
+	response.Ahead = response.Newest != nil && time.Until(*response.Newest) > time.Second
 	share := func(k counted) float64 {
 		return float64(k.messages) * (k.in.messages / float64(k.in.looked)) / all
 	}
@@ -303,9 +303,9 @@ func (s KeySample) rank(stretches []stretch) Keys {
 		if k.key != nil {
 			m = NewMessage(&pulsemq.Record{Key: append([]byte{}, *k.key...)}, keyShownBytesMax)
 		}
-		answer.Items = append(answer.Items, KeyShare{Key: m.Key, KeyBase64: m.KeyBase64,
+		response.Items = append(response.Items, KeyShare{Key: m.Key, KeyBase64: m.KeyBase64,
 			Cut: m.Cut, Partition: k.in.partition, Messages: k.messages, Share: share(k),
 			PartitionShare: float64(k.messages) / float64(k.in.looked)})
 	}
-	return answer
+	return response
 }

@@ -13,7 +13,7 @@ import (
 
 // Letter is a record in a dead-letter topic. A record without provenance was not written by a queue
 // group.
-type Letter struct {
+type DeadLetter struct {
 	*pulsemq.Record
 	Provenance deadletter.Provenance
 	Foreign    error // why the record is not a dead-lettered message
@@ -21,18 +21,18 @@ type Letter struct {
 }
 
 // NewLetter parses a record's provenance.
-func NewLetter(r *pulsemq.Record) Letter {
+func NewDeadLetter(r *pulsemq.Record) DeadLetter {
 	headers := make([]proto.Header, len(r.Headers))
 	for i, h := range r.Headers {
 		headers[i] = proto.Header{Key: []byte(h.Key), Value: h.Value}
 	}
-	l := Letter{Record: r}
+	l := DeadLetter{Record: r}
 	l.Provenance, l.Foreign = deadletter.ParseProvenance(headers)
 	return l
 }
 
 // own returns the headers that the record had before it was dead-lettered.
-func (l *Letter) own() (headers []pulsemq.Header) {
+func (l *DeadLetter) own() (headers []pulsemq.Header) {
 	for _, h := range l.Headers {
 		if !strings.HasPrefix(h.Key, deadletter.HeaderPrefix) {
 			headers = append(headers, h)
@@ -42,44 +42,44 @@ func (l *Letter) own() (headers []pulsemq.Header) {
 }
 
 // LetterFilter matches dead-lettered messages in which a field equals a value.
-type LetterFilter struct{ name, value string }
+type DeadLetterFilter struct{ name, value string }
 
 // letterFields lists the fields that a filter can use, in addition to header.NAME.
-var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
+var deadLetterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
 	"id", "text", "shape", "state", messageFilter}
 
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
 
-func positionFilter(partition uint32, offset int64) LetterFilter {
-	return LetterFilter{messageFilter, fmt.Sprintf("%d@%d", partition, offset)}
+func positionFilter(partition uint32, offset int64) DeadLetterFilter {
+	return DeadLetterFilter{messageFilter, fmt.Sprintf("%d@%d", partition, offset)}
 }
 
 // position returns the message that a messageFilter selects.
-func (f *LetterFilter) position() (partition uint32, offset int64, ok bool) {
+func (f *DeadLetterFilter) position() (partition uint32, offset int64, ok bool) {
 	_, err := fmt.Sscanf(f.value, "%d@%d", &partition, &offset)
 	return partition, offset, err == nil && offset >= 0 && *f == positionFilter(partition, offset)
 }
 
 // NewLetterFilter validates the field name and returns a filter.
-func NewLetterFilter(name, value string) (LetterFilter, error) {
+func NewDeadLetterFilter(name, value string) (DeadLetterFilter, error) {
 	if header, is := strings.CutPrefix(name, "header."); (!is || header == "") &&
-		!slices.Contains(letterFields, name) {
-		return LetterFilter{}, Inputf("the filter name must be header.NAME or one of: %s",
-			strings.Join(letterFields, ", "))
+		!slices.Contains(deadLetterFields, name) {
+		return DeadLetterFilter{}, Inputf("the filter name must be header.NAME or one of: %s",
+			strings.Join(deadLetterFields, ", "))
 	}
-	f := LetterFilter{name, value}
+	f := DeadLetterFilter{name, value}
 	if _, _, ok := f.position(); name == messageFilter && !ok {
-		return LetterFilter{}, Inputf("a message must be PARTITION@OFFSET, such as 0@17")
+		return DeadLetterFilter{}, Inputf("a message must be PARTITION@OFFSET, such as 0@17")
 	}
 	if name == "state" && !slices.Contains([]string{"waiting", "replayed", "discarded"}, value) {
-		return LetterFilter{}, Inputf("a state must be waiting, replayed or discarded")
+		return DeadLetterFilter{}, Inputf("a state must be waiting, replayed or discarded")
 	}
 	return f, nil
 }
 
 // holds reports whether a message matches. A record without provenance has no provenance fields.
-func (f *LetterFilter) holds(l *Letter) bool {
+func (f *DeadLetterFilter) holds(l *DeadLetter) bool {
 	if header, is := strings.CutPrefix(f.name, "header."); is {
 		for _, h := range l.Headers {
 			if h.Key == header && string(h.Value) == f.value {
@@ -104,7 +104,7 @@ func (f *LetterFilter) holds(l *Letter) bool {
 }
 
 // field returns the value that a filter on the provenance or the ID compares.
-func (l *Letter) field(name string) string {
+func (l *DeadLetter) field(name string) string {
 	switch p := &l.Provenance; name {
 	case "topic":
 		return p.Topic
@@ -128,7 +128,7 @@ func (l *Letter) field(name string) string {
 }
 
 // AllHold reports whether a dead-lettered message matches all filters.
-func AllHold(filters []LetterFilter, l *Letter) bool {
+func AllHold(filters []DeadLetterFilter, l *DeadLetter) bool {
 	for i := range filters {
 		if !filters[i].holds(l) {
 			return false

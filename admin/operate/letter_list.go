@@ -9,7 +9,7 @@ import (
 )
 
 // listedLetterBytes is how much of each message a list shows.
-const listedLetterBytes = 4 << 10
+const listedDeadLetterBytes = 4 << 10
 
 // ListedLetter is a message in a dead-letter topic. The fields about its failure are absent if it has no valid
 // dead-letter headers.
@@ -28,20 +28,20 @@ type ListedLetter struct {
 
 // ListLetters returns up to limit matching messages by partition and offset, from the position after. If the
 // list may continue, it also returns the position of the last message that it has read.
-func ListLetters(ctx context.Context, c *pulsemq.Client, topic string, filters []LetterFilter, after string,
+func ListDeadLetters(ctx context.Context, c *pulsemq.Client, topic string, filters []DeadLetterFilter, after string,
 	limit int) (list []ListedLetter, next string, _ error) {
-	partition, offset, ok := (&LetterFilter{messageFilter, after}).position()
+	partition, offset, ok := (&DeadLetterFilter{messageFilter, after}).position()
 	if after == "" {
 		offset = -1
 	} else if !ok {
 		return nil, "", Inputf("after must be PARTITION@OFFSET, such as 0@17")
 	}
-	states, err := ReadLetterStates(ctx, c.Admin(), topic, AllPartitions)
-	waitingOnly, bytes := slices.Contains(filters, LetterFilter{"state", "waiting"}), 0
+	states, err := ReadDeadLetterStates(ctx, c.Admin(), topic, AllPartitions)
+	waitingOnly, bytes := slices.Contains(filters, DeadLetterFilter{"state", "waiting"}), 0
 	for i := int64(partition); i < int64(len(states)) && err == nil && next == ""; i, offset = i+1, -1 {
 		s := states[i]
 		s.start = max(s.start, min(offset, s.end)+1)
-		err = s.read(ctx, c, waitingOnly, nil, func(l *Letter) bool {
+		err = s.read(ctx, c, waitingOnly, nil, func(l *DeadLetter) bool {
 			position := fmt.Sprintf("%d@%d", l.Partition, l.Offset)
 			if AllHold(filters, l) {
 				list = append(list, listed(l, position))
@@ -55,10 +55,10 @@ func ListLetters(ctx context.Context, c *pulsemq.Client, topic string, filters [
 	return list, next, err
 }
 
-func listed(l *Letter, position string) ListedLetter {
-	one := ListedLetter{Position: position, State: l.State.String(), Message: NewMessage(l.Record, listedLetterBytes)}
+func listed(l *DeadLetter, position string) ListedLetter {
+	one := ListedLetter{Position: position, State: l.State.String(), Message: NewMessage(l.Record, listedDeadLetterBytes)}
 	if p := &l.Provenance; l.Foreign == nil {
-		cut := func(text string) string { return fmt.Sprintf("%.*s", listedLetterBytes, text) } // it may be forged
+		cut := func(text string) string { return fmt.Sprintf("%.*s", listedDeadLetterBytes, text) } // it may be forged
 		one.Origin, one.Attempts = &JobRef{cut(p.Topic), p.Partition, p.Offset}, p.Attempts
 		one.Group, one.ID, one.Reason, one.Text = cut(p.Group), cut(l.ID()), cut(p.Reason), cut(p.Text)
 		one.Stack = cut(p.Stack)

@@ -15,7 +15,7 @@ import (
 const ReplayCountTime = 10 * time.Second
 
 // LetterStates are the states of the messages in one partition of a dead-letter topic.
-type LetterStates struct {
+type DeadLetterStates struct {
 	topic      string
 	partition  uint32
 	start, end int64
@@ -25,17 +25,17 @@ type LetterStates struct {
 }
 
 // ReadLetterStates returns the states of one partition, or of AllPartitions in order.
-func ReadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, partition int64) ([]*LetterStates, error) {
+func ReadDeadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, partition int64) ([]*DeadLetterStates, error) {
 	partitions, err := partitionsOf(ctx, a, topic, partition)
 	if err != nil {
 		return nil, err
 	}
-	all, errs := inParallel(partitions, func(p pulsemq.PartitionDescription) (*LetterStates, error) {
+	all, errs := inParallel(partitions, func(p pulsemq.PartitionDescription) (*DeadLetterStates, error) {
 		d, err := a.DescribeDeadLetters(ctx, topic, p.Number)
 		if errors.Is(err, pulsemq.ErrUnknownCommand) {
 			d, err = describeFromGroups(ctx, a, topic, &p)
 		}
-		s := &LetterStates{topic, p.Number, d.LogStartOffset, d.HighWatermark, d.Ranges, map[string]int64{}, d.CanMark}
+		s := &DeadLetterStates{topic, p.Number, d.LogStartOffset, d.HighWatermark, d.Ranges, map[string]int64{}, d.CanMark}
 		for _, g := range d.ReplayGroups {
 			s.groups[g.Group] = g.Committed
 		}
@@ -48,15 +48,15 @@ func ReadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, parti
 }
 
 // Letter parses a record of the partition, and adds its state.
-func (s *LetterStates) Letter(r *pulsemq.Record) Letter {
-	l := NewLetter(r)
+func (s *DeadLetterStates) CountDeadLetter(r *pulsemq.Record) DeadLetter {
+	l := NewDeadLetter(r)
 	if l.State = s.marks.State(r.Offset); l.State == pulsemq.DeadLetterWaiting && s.sentByFilteredReplay(&l) {
 		l.State = pulsemq.DeadLetterReplayed
 	}
 	return l
 }
 
-func (s *LetterStates) count(state pulsemq.DeadLetterState) int64 {
+func (s *DeadLetterStates) count(state pulsemq.DeadLetterState) int64 {
 	if state == pulsemq.DeadLetterWaiting {
 		return s.end - s.start - s.count(pulsemq.DeadLetterReplayed) - s.count(pulsemq.DeadLetterDiscarded)
 	}
@@ -68,8 +68,8 @@ const readGapMax = 1000
 
 // read calls each for the partition's messages, until it returns false. With waitingOnly, it leaves out those
 // that marks includes. It calls skipped, unless that is nil, for messages that are corrupt or deleted.
-func (s *LetterStates) read(ctx context.Context, c *pulsemq.Client, waitingOnly bool, skipped func(error),
-	each func(*Letter) bool) error {
+func (s *DeadLetterStates) read(ctx context.Context, c *pulsemq.Client, waitingOnly bool, skipped func(error),
+	each func(*DeadLetter) bool) error {
 	var taken deadletter.Marks
 	if waitingOnly {
 		taken = s.marks
@@ -82,7 +82,7 @@ func (s *LetterStates) read(ctx context.Context, c *pulsemq.Client, waitingOnly 
 		}
 		err := readRangeReporting(ctx, c, s.topic, s.partition, base, next, skipped, func(r *pulsemq.Record) bool {
 			if taken.State(r.Offset) == pulsemq.DeadLetterWaiting {
-				more = each(new(s.Letter(r)))
+				more = each(new(s.CountDeadLetter(r)))
 			}
 			return more
 		})
@@ -105,7 +105,7 @@ type ReplayCount struct {
 // empty. It updates the topics' totals, so that the counts add up.
 func CountReplayed(ctx context.Context, a *pulsemq.Admin, topics []*DeadLetterTopic) ([]ReplayCount, error) {
 	counts, errs := inParallel(topics, func(d *DeadLetterTopic) (ReplayCount, error) {
-		states, err := ReadLetterStates(ctx, a, d.Topic, AllPartitions)
+		states, err := ReadDeadLetterStates(ctx, a, d.Topic, AllPartitions)
 		if err != nil {
 			return ReplayCount{}, fmt.Errorf("topic %s: %w", d.Topic, err)
 		}
@@ -117,7 +117,7 @@ func CountReplayed(ctx context.Context, a *pulsemq.Admin, topics []*DeadLetterTo
 	return counts, cmp.Or(errs...)
 }
 
-func countState(states []*LetterStates, state pulsemq.DeadLetterState) (n int64) {
+func countState(states []*DeadLetterStates, state pulsemq.DeadLetterState) (n int64) {
 	for _, s := range states {
 		n += s.count(state)
 	}
@@ -125,17 +125,17 @@ func countState(states []*LetterStates, state pulsemq.DeadLetterState) (n int64)
 }
 
 // groupCountLettersMax limits the waiting messages that are read to find their queue groups.
-const groupCountLettersMax = 50_000
+const groupCountDeadLettersMax = 50_000
 
 // countWaitingByGroup reads the waiting messages, and counts them by the queue group in which they failed. It
 // returns nil if they are too many or cannot be read.
-func countWaitingByGroup(ctx context.Context, c *pulsemq.Client, states []*LetterStates) map[string]int64 {
-	if countState(states, pulsemq.DeadLetterWaiting) > groupCountLettersMax {
+func countWaitingByGroup(ctx context.Context, c *pulsemq.Client, states []*DeadLetterStates) map[string]int64 {
+	if countState(states, pulsemq.DeadLetterWaiting) > groupCountDeadLettersMax {
 		return nil
 	}
 	counts, bytes := map[string]int64{}, 0
 	for _, s := range states {
-		err := s.read(ctx, c, true, nil, func(l *Letter) bool {
+		err := s.read(ctx, c, true, nil, func(l *DeadLetter) bool {
 			if l.Foreign == nil && l.State == pulsemq.DeadLetterWaiting {
 				counts[l.Provenance.Group]++
 			}

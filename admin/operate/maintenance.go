@@ -55,7 +55,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	}
 	whole := v.OK
 	for _, f := range m.Findings {
-		if f.Severity == alarm.Act && f.Scope != alarm.Group && (whole || f.Alarm != "NodeDown") {
+		if f.Severity == alarm.Act && f.Scope != alarm.Group && (whole || f.Alert != "NodeDown") {
 			v.object("%s: %s.", f.Summary, f.Detail)
 		}
 	}
@@ -142,12 +142,12 @@ func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.
 		v.note("%s does not support %s. Clients that connect later and use these commands will fail.",
 			to.Version, strings.Join(dropped, ", "))
 	}
-	answers, err := askAll[[]report.CommandUse](ctx, a, report.OfCommands, nil)
+	responses, err := askAll[[]report.CommandUse](ctx, a, report.OfCommands, nil)
 	if errors.Is(err, pulsemq.ErrInvalidRequest) {
 		v.note("These brokers do not report which commands their clients use.")
 		return nil
 	}
-	for _, one := range answers {
+	for _, one := range responses {
 		if one.err != nil {
 			v.note("Node %d does not report which commands its clients use.", one.NodeID)
 		}

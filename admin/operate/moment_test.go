@@ -71,12 +71,12 @@ func TestParsePosition(t *testing.T) {
 		"2023-11-14":           pulsemq.StartTime(time.UnixMilli(1_699_920_000_000)),
 		"2023-11-14T22:13:20Z": pulsemq.StartTime(time.Unix(1_700_000_000, 0)),
 	} {
-		if got, err := ParsePlace("--from", text, now); err != nil || got.Start() != want {
+		if got, err := ParsePosition("--from", text, now); err != nil || got.Start() != want {
 			t.Errorf("%q is %v (%v), want %v", text, got.Start(), err, want)
 		}
 	}
 	for _, text := range []string{"", "-1", "middle", "@", "1.5", "@middle"} {
-		if _, err := ParsePlace("--from", text, now); !errors.As(err, &InputError{}) {
+		if _, err := ParsePosition("--from", text, now); !errors.As(err, &InputError{}) {
 			t.Errorf("%q: %v, want a usage error", text, err)
 		}
 	}

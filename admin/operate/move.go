@@ -17,8 +17,8 @@ type Move struct {
 // Seek resets a group's offsets in a topic.
 type Seek struct {
 	Group, Topic string
-	Partition    int64  // or AllPartitions
-	To           *Place // if nil, Shift is used
+	Partition    int64     // or AllPartitions
+	To           *Position // if nil, Shift is used
 	Shift        int64
 	Force        bool // remove the members
 	Execute      bool
@@ -68,7 +68,7 @@ func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 
 // Trim returns how each partition's start offset changes if the records before a position are
 // deleted, and deletes them if execute is set. On error, it returns the changes already made.
-func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, before Place,
+func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, before Position,
 	execute bool) ([]Move, error) {
 	partitions, err := partitionsOf(ctx, a, topic, partition)
 	if err != nil {
@@ -108,10 +108,10 @@ func Distance(moves []Move) (sum int64) {
 }
 
 // resolve finds the position in each partition, clamped to the partition's range.
-func (p Place) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
+func (p Position) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
 	partitions []pulsemq.PartitionDescription) (map[uint32]int64, error) {
 	var timed []pulsemq.PartitionOffset
-	if p.kind == placeMoment {
+	if p.kind == positionMoment {
 		var err error
 		if timed, err = a.ListOffsets(ctx, topic, p.Spec()); err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func (p Place) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
 	for _, d := range partitions {
 		offset := d.HighWatermark
 		switch {
-		case p.kind == placeStart, p.kind == placeOffset:
+		case p.kind == positionStart, p.kind == positionOffset:
 			offset = p.offset
 		case int(d.Number) >= len(timed):
 		case timed[d.Number].Err != nil:

@@ -28,12 +28,12 @@ type Overview struct {
 
 // GetOverview queries every broker, sums their metrics and evaluates the alerts.
 func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
-	answers, err := askAll[report.Status](ctx, a, report.OfStatus, nil)
+	responses, err := askAll[report.Status](ctx, a, report.OfStatus, nil)
 	if err != nil {
 		return Overview{}, err
 	}
 	var all []report.Status
-	for _, one := range answers {
+	for _, one := range responses {
 		b := &one.document.Broker
 		if one.err != nil {
 			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{},

@@ -9,66 +9,66 @@ import (
 )
 
 // Place is a position in a log, as specified by a user.
-type Place struct {
-	kind   placeKind
+type Position struct {
+	kind   positionKind
 	offset int64
 	moment time.Time
 }
 
-type placeKind uint8
+type positionKind uint8
 
 const (
-	placeStart placeKind = iota
-	placeEnd
-	placeOffset
-	placeMoment
+	positionStart positionKind = iota
+	positionEnd
+	positionOffset
+	positionMoment
 )
 
 // End is the position after the last record.
-var End = Place{kind: placeEnd}
+var End = Position{kind: positionEnd}
 
 // ParsePlace parses start, end, OFFSET or @TIME. The @ is optional unless TIME is a plain number.
-func ParsePlace(flag, text string, now time.Time) (Place, error) {
+func ParsePosition(flag, text string, now time.Time) (Position, error) {
 	switch text {
 	case "start":
-		return Place{kind: placeStart}, nil
+		return Position{kind: positionStart}, nil
 	case "end":
-		return Place{kind: placeEnd}, nil
+		return Position{kind: positionEnd}, nil
 	}
 	if offset, err := strconv.ParseInt(text, 10, 64); err == nil && offset >= 0 {
-		return Place{kind: placeOffset, offset: offset}, nil
+		return Position{kind: positionOffset, offset: offset}, nil
 	}
 	moment, err := ParseMoment(flag, text, now)
 	if err != nil && !strings.HasPrefix(text, "@") && !strings.Contains(text, ":") {
 		err = Inputf("%s %q: must be start, end, an offset of 0 or more, or @TIME, such as @-1h",
 			flag, text)
 	}
-	return Place{kind: placeMoment, moment: moment}, err
+	return Position{kind: positionMoment, moment: moment}, err
 }
 
 // Start returns the position as a consumer's starting point.
-func (p Place) Start() pulsemq.Start {
+func (p Position) Start() pulsemq.Start {
 	switch p.kind {
-	case placeStart:
+	case positionStart:
 		return pulsemq.StartEarliest()
-	case placeEnd:
+	case positionEnd:
 		return pulsemq.StartLatest()
-	case placeOffset:
+	case positionOffset:
 		return pulsemq.StartOffset(p.offset)
 	}
 	return pulsemq.StartTime(p.moment)
 }
 
 // Spec returns the offset lookup for a position that is not a literal offset.
-func (p Place) Spec() pulsemq.OffsetSpec {
+func (p Position) Spec() pulsemq.OffsetSpec {
 	switch p.kind {
-	case placeStart:
+	case positionStart:
 		return pulsemq.OffsetEarliest()
-	case placeEnd:
+	case positionEnd:
 		return pulsemq.OffsetLatest()
 	}
 	return pulsemq.OffsetAtTime(p.moment)
 }
 
 // Offset returns the offset, and reports whether the position was given as an offset.
-func (p Place) Offset() (int64, bool) { return p.offset, p.kind == placeOffset }
+func (p Position) Offset() (int64, bool) { return p.offset, p.kind == positionOffset }

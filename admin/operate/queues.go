@@ -120,7 +120,7 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
 	names := distinct(queues, func(q QueueSummary) []string { return q.DeadLetterTopics })
 	counts, errs := inParallel(names, func(name string) (map[string]int64, error) {
-		states, err := ReadLetterStates(ctx, a, name, AllPartitions)
+		states, err := ReadDeadLetterStates(ctx, a, name, AllPartitions)
 		if err != nil {
 			return nil, err
 		}

@@ -75,11 +75,11 @@ func GetRemoteStatus(ctx context.Context, a *pulsemq.Admin, topic string) (Remot
 // remoteNodes returns each node's view of the bucket, or nothing if the caller may not see that.
 func remoteNodes(ctx context.Context, a *pulsemq.Admin) ([]report.Remote, error) {
 	nodes := []report.Remote{}
-	answers, err := askAll[report.Remote](ctx, a, report.OfRemote, nil)
+	responses, err := askAll[report.Remote](ctx, a, report.OfRemote, nil)
 	if errors.Is(err, pulsemq.ErrNotAllowed) {
 		return nodes, nil
 	}
-	for _, one := range answers {
+	for _, one := range responses {
 		switch {
 		case errors.Is(one.err, pulsemq.ErrInvalidRequest):
 			one.document.Error = "the node runs a release without tiered storage"

@@ -25,7 +25,7 @@ const (
 type ReplayOptions struct {
 	Topic   string
 	To      string // if empty, the topic in which each message failed
-	Filters []LetterFilter
+	Filters []DeadLetterFilter
 	Rate    int // maximum records per second; 0 is unlimited
 	Execute bool
 	Timeout time.Duration // per step
@@ -58,7 +58,7 @@ type Replayed struct {
 	Discarded int64 `json:"discarded,omitempty" doc:"Messages skipped because they were discarded."`
 	Blocked   int64 `json:"blocked,omitempty" doc:"Messages that stay waiting because their topic or queue group cannot take them. The replay sends the others, and then fails."`
 
-	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. They count as blocked."`
+	Rejected   []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. They count as blocked."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
@@ -66,15 +66,15 @@ type Replayed struct {
 type Replay struct {
 	options      ReplayOptions
 	client       *pulsemq.Client
-	states       []*LetterStates
+	states       []*DeadLetterStates
 	topics       map[string]int // partition counts of all topics
 	destinations map[string]*destination
 	done         Replayed
 	blockedBy    error // the first reason
 
-	letters int64        // total messages to process
-	passed  atomic.Int64 // messages processed
-	begun   time.Time
+	deadLetters int64        // total messages to process
+	passed      atomic.Int64 // messages processed
+	begun       time.Time
 
 	round      map[int64]*pulsemq.Message // by offset; the messages are nil if they are to be discarded
 	roundBytes int
@@ -105,10 +105,10 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 	}
 	for _, s := range r.states {
 		if o.Again {
-			r.letters += s.end - s.start
+			r.deadLetters += s.end - s.start
 			continue
 		}
-		r.letters += s.count(pulsemq.DeadLetterWaiting)
+		r.deadLetters += s.count(pulsemq.DeadLetterWaiting)
 		r.done.Before += s.count(pulsemq.DeadLetterReplayed)
 		r.done.Discarded += s.count(pulsemq.DeadLetterDiscarded)
 	}
@@ -124,7 +124,7 @@ func (r *Replay) readStates(ctx context.Context) (err error) {
 			continue
 		}
 		if count, known := r.topics[topic]; !known || int64(partition) < int64(count) {
-			if r.states, err = ReadLetterStates(ctx, r.client.Admin(), topic, int64(partition)); err != nil {
+			if r.states, err = ReadDeadLetterStates(ctx, r.client.Admin(), topic, int64(partition)); err != nil {
 				return err
 			}
 		}
@@ -134,7 +134,7 @@ func (r *Replay) readStates(ctx context.Context) (err error) {
 		r.states[0].start, r.states[0].end = offset, offset+1
 		return nil
 	}
-	r.states, err = ReadLetterStates(ctx, r.client.Admin(), topic, AllPartitions)
+	r.states, err = ReadDeadLetterStates(ctx, r.client.Admin(), topic, AllPartitions)
 	return err
 }
 
@@ -143,7 +143,7 @@ func (r *Replay) readStates(ctx context.Context) (err error) {
 func (r *Replay) Group() string { return r.done.Group }
 
 // Progress returns the processed and total message counts. It may be called from any goroutine.
-func (r *Replay) Progress() (passed, letters int64) { return r.passed.Load(), r.letters }
+func (r *Replay) Progress() (passed, deadLetters int64) { return r.passed.Load(), r.deadLetters }
 
 // Run sends the messages, or counts them in a dry run. It returns its progress even on error.
 func (r *Replay) Run(ctx context.Context) (_ *Replayed, err error) {
@@ -158,12 +158,12 @@ func (r *Replay) Run(ctx context.Context) (_ *Replayed, err error) {
 	return &r.done, err
 }
 
-func (r *Replay) runPartition(ctx context.Context, s *LetterStates) (err error) {
+func (r *Replay) runPartition(ctx context.Context, s *DeadLetterStates) (err error) {
 	size := replayRoundMax
 	if r.options.Rate > 0 {
 		size = min(size, max(1, r.options.Rate/replayRoundsPerSecond))
 	}
-	readErr := s.read(ctx, r.client, !r.options.Again, r.options.PassedOver, func(l *Letter) bool {
+	readErr := s.read(ctx, r.client, !r.options.Again, r.options.PassedOver, func(l *DeadLetter) bool {
 		r.passed.Add(1)
 		blocked := r.done.Blocked
 		err = r.add(ctx, s, l)
@@ -182,7 +182,7 @@ func (r *Replay) runPartition(ctx context.Context, s *LetterStates) (err error) 
 }
 
 // add puts a message into the round, or counts why it is skipped.
-func (r *Replay) add(ctx context.Context, s *LetterStates, l *Letter) error {
+func (r *Replay) add(ctx context.Context, s *DeadLetterStates, l *DeadLetter) error {
 	o := &r.options
 	matches := AllHold(o.Filters, l)
 	if matches && l.State == pulsemq.DeadLetterWaiting && l.Offset < s.groups[r.done.Group] && l.Foreign == nil {
@@ -213,7 +213,7 @@ func (r *Replay) add(ctx context.Context, s *LetterStates, l *Letter) error {
 
 // finishRound sends or discards the round's messages. Once it has begun, it ignores cancellation, so that the
 // outcome is known.
-func (r *Replay) finishRound(ctx context.Context, s *LetterStates) (err error) {
+func (r *Replay) finishRound(ctx context.Context, s *DeadLetterStates) (err error) {
 	if len(r.round) == 0 {
 		return nil
 	}
@@ -247,7 +247,7 @@ func (r *Replay) finishRound(ctx context.Context, s *LetterStates) (err error) {
 	return nil
 }
 
-func (r *Replay) discard(ctx context.Context, s *LetterStates, offsets []int64) (err error) {
+func (r *Replay) discard(ctx context.Context, s *DeadLetterStates, offsets []int64) (err error) {
 	n := int64(len(offsets))
 	if r.options.Execute {
 		var ranges []pulsemq.DeadLetterRange
@@ -263,7 +263,7 @@ func (r *Replay) discard(ctx context.Context, s *LetterStates, offsets []int64) 
 
 // sendAndCommit sends a round below feature level 9, and then commits its end as the offset of the replay's
 // group. A replay that is killed in between sends the round again.
-func (r *Replay) sendAndCommit(ctx context.Context, s *LetterStates, offsets []int64) error {
+func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, offsets []int64) error {
 	producer, err := r.client.NewProducer()
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 // that progress.
 
 // replayGroup returns the name of a replay's group.
-func replayGroup(topic, to string, filters []LetterFilter) string {
+func replayGroup(topic, to string, filters []DeadLetterFilter) string {
 	var pairs [][2]string
 	for _, f := range filters {
 		pairs = append(pairs, [2]string{f.name, f.value})
@@ -25,8 +25,8 @@ func replayGroup(topic, to string, filters []LetterFilter) string {
 }
 
 // addReplaysToTopics marks the messages that were replayed without filters to another topic.
-func addReplaysToTopics(ctx context.Context, a *pulsemq.Admin, topic string, all []*LetterStates) error {
-	if !slices.ContainsFunc(all, func(s *LetterStates) bool { return len(s.groups) > 0 }) {
+func addReplaysToTopics(ctx context.Context, a *pulsemq.Admin, topic string, all []*DeadLetterStates) error {
+	if !slices.ContainsFunc(all, func(s *DeadLetterStates) bool { return len(s.groups) > 0 }) {
 		return nil
 	}
 	topics, err := a.ListTopics(ctx)
@@ -43,17 +43,17 @@ func addReplaysToTopics(ctx context.Context, a *pulsemq.Admin, topic string, all
 
 // sentByFilteredReplay reports whether a replay with filters has sent a message. A group's name has only a
 // hash of the filters, so this tries each single filter, and the combinations that the console uses.
-func (s *LetterStates) sentByFilteredReplay(l *Letter) bool {
+func (s *DeadLetterStates) sentByFilteredReplay(l *DeadLetter) bool {
 	if len(s.groups) == 0 || l.Foreign != nil {
 		return false
 	}
-	var filters []LetterFilter
+	var filters []DeadLetterFilter
 	for _, name := range []string{"shape", "topic", "group", "reason", "text", "partition", "offset", "attempts", "id"} {
-		filters = append(filters, LetterFilter{name, l.field(name)})
+		filters = append(filters, DeadLetterFilter{name, l.field(name)})
 	}
-	sent := func(filters ...LetterFilter) bool { return l.Offset < s.groups[replayGroup(l.Topic, "", filters)] }
-	return sent(filters[:4]...) || sent(filters[1:5]...) || l.Key != nil && sent(LetterFilter{"key", string(l.Key)}) ||
-		slices.ContainsFunc(filters, func(f LetterFilter) bool { return sent(f) })
+	sent := func(filters ...DeadLetterFilter) bool { return l.Offset < s.groups[replayGroup(l.Topic, "", filters)] }
+	return sent(filters[:4]...) || sent(filters[1:5]...) || l.Key != nil && sent(DeadLetterFilter{"key", string(l.Key)}) ||
+		slices.ContainsFunc(filters, func(f DeadLetterFilter) bool { return sent(f) })
 }
 
 // describeFromGroups is like Admin.DescribeDeadLetters for a broker before 0.4.

@@ -30,11 +30,11 @@ func failJobs(t *testing.T, client *pulsemq.Client, partitions uint32, count int
 		job.Reject("no")
 	}
 	processtest.Must(t, worker.Close(ctx))
-	processtest.Eventually(t, func() bool { return countLetters(t, client, pulsemq.DeadLetterWaiting) == count })
+	processtest.Eventually(t, func() bool { return countDeadLetters(t, client, pulsemq.DeadLetterWaiting) == count })
 }
 
-func countLetters(t *testing.T, client *pulsemq.Client, state pulsemq.DeadLetterState) int {
-	states, err := ReadLetterStates(processtest.Context(t), client.Admin(), "jobs.dead", AllPartitions)
+func countDeadLetters(t *testing.T, client *pulsemq.Client, state pulsemq.DeadLetterState) int {
+	states, err := ReadDeadLetterStates(processtest.Context(t), client.Admin(), "jobs.dead", AllPartitions)
 	processtest.Must(t, err)
 	return int(countState(states, state))
 }
@@ -69,10 +69,10 @@ func TestReplaysSendEachDeadLetterOnceThroughCrashes(t *testing.T) {
 		processtest.Must(t, cmd.Start())
 		replays = append(replays, cmd)
 	}
-	processtest.Eventually(t, func() bool { return countLetters(t, client, pulsemq.DeadLetterReplayed) >= 60 })
+	processtest.Eventually(t, func() bool { return countDeadLetters(t, client, pulsemq.DeadLetterReplayed) >= 60 })
 	processtest.Must(t, replays[2].Process.Kill())
 	c.Nodes[0].Crash()
-	if countLetters(t, client, pulsemq.DeadLetterWaiting) == 0 {
+	if countDeadLetters(t, client, pulsemq.DeadLetterWaiting) == 0 {
 		t.Fatal("the replays finished before the crashes")
 	}
 	processtest.Must(t, replays[0].Wait())
@@ -123,7 +123,7 @@ func TestAReplaySkipsWhatFilteredReplaysSentBeforeLevel9(t *testing.T) {
 	client := n.Connect()
 	failJobs(t, client, 1, 8)
 	for group, next := range map[string]int64{replayGroup("jobs.dead", "jobs", nil): 2,
-		replayGroup("jobs.dead", "", []LetterFilter{{"key", "1"}}): 6} {
+		replayGroup("jobs.dead", "", []DeadLetterFilter{{"key", "1"}}): 6} {
 		processtest.Must(t, client.Admin().SeekGroup(processtest.Context(t), group, "jobs.dead", map[uint32]int64{0: next}, false))
 	}
 	n.Ctl.Expect("dlq replay jobs.dead --execute -o json", `"before":4,"records":4`)

@@ -28,14 +28,14 @@ type ReplayTarget struct {
 // destination is what a replay knows about a topic that messages name or are sent to.
 type destination struct {
 	records   int64
-	refused   bool // it does not use this dead-letter topic
+	rejected  bool // it does not use this dead-letter topic
 	blocked   int64
 	allGroups bool
 	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
 }
 
 // message returns the message that replays a dead letter, or nil if it is blocked.
-func (r *Replay) message(ctx context.Context, l *Letter) (*pulsemq.Message, error) {
+func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, error) {
 	o, p := &r.options, &l.Provenance
 	m := &pulsemq.Message{Topic: cmp.Or(o.To, p.Topic), Key: l.Key, Value: l.Value, Headers: l.own(),
 		Timestamp: time.UnixMilli(p.Timestamp), Priority: min(l.Priority(), proto.PriorityMax)}
@@ -55,7 +55,7 @@ func (r *Replay) message(ctx context.Context, l *Letter) (*pulsemq.Message, erro
 	case !known:
 		return block("came from topic %q, which does not exist; create that topic with dead.letter.topic=%s, replay to another topic, or discard the message",
 			m.Topic, o.Topic)
-	case to.refused:
+	case to.rejected:
 		return block("came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[2]s on that topic, name a destination with --to, or discard the message",
 			m.Topic, o.Topic)
 	}
@@ -112,7 +112,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		if err != nil {
 			return nil, err
 		}
-		to.refused = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
+		to.rejected = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 		to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
 	}
 	r.destinations[topic] = to
@@ -145,9 +145,9 @@ func (r *Replay) summarize(ctx context.Context) {
 		t := ReplayTarget{Topic: topic, Records: to.records, Missing: r.topics[topic] == 0}
 		switch {
 		case to.records == 0 && (r.options.Execute || to.blocked == 0):
-		case to.refused:
+		case to.rejected:
 			t.Records = to.blocked
-			r.done.Refused = append(r.done.Refused, t)
+			r.done.Rejected = append(r.done.Rejected, t)
 		case t.Missing:
 			t.Records = to.blocked
 			r.done.Targets = append(r.done.Targets, t)

@@ -118,7 +118,7 @@ func (l jobLimits) starts(ctx context.Context, a *pulsemq.Admin,
 	d *pulsemq.TopicDescription) (moves []Move, err error) {
 	var byAge map[uint32]int64
 	if now := time.Now(); l.age < now.Sub(time.Unix(0, 0)) {
-		oldest := Place{kind: placeMoment, moment: now.Add(-l.age)}
+		oldest := Position{kind: positionMoment, moment: now.Add(-l.age)}
 		byAge, err = oldest.resolve(ctx, a, d.Name, d.Partitions)
 	}
 	for _, p := range d.Partitions {

@@ -25,7 +25,7 @@ const (
 type Search struct {
 	Topic     string
 	Partition int64 // or AllPartitions
-	From      Place
+	From      Position
 	Backward  bool
 	Cursor    string // from an earlier result; overrides From
 	Filter    Filter
@@ -113,13 +113,13 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 		return nil, Inputf("topic %s has %d partitions, but a search can cover at most %d; choose one partition", s.Topic,
 			len(partitions), searchPartitionsMax)
 	}
-	places, err := s.From.resolve(ctx, a, s.Topic, partitions)
+	positions, err := s.From.resolve(ctx, a, s.Topic, partitions)
 	if err != nil {
 		return nil, err
 	}
 	cursor := strings.Split(s.Cursor, ".")
 	for i, p := range partitions {
-		at, end := min(places[p.Number], p.HighWatermark), p.HighWatermark
+		at, end := min(positions[p.Number], p.HighWatermark), p.HighWatermark
 		if s.Cursor != "" && i < len(cursor) { // later partitions are newer than the cursor
 			if at, err = strconv.ParseInt(cursor[i], 36, 64); err != nil {
 				return nil, Inputf("%.40q is not a valid cursor; use the value of next from the previous response", s.Cursor)
@@ -175,16 +175,16 @@ func (s *Search) fill(ctx context.Context, c *pulsemq.Client, p *scan) (read int
 }
 
 func cursorOf(scans []*scan) (cursor string, left int64) {
-	var places []string
+	var positions []string
 	for _, p := range scans {
 		if len(p.ahead) == 0 {
 			p.done = p.read
 		}
 		left += max(p.end-p.done, p.done-p.end)
-		places = append(places, strconv.FormatInt(p.done, 36))
+		positions = append(positions, strconv.FormatInt(p.done, 36))
 	}
 	if left == 0 {
 		return "", 0
 	}
-	return strings.Join(places, "."), left
+	return strings.Join(positions, "."), left
 }

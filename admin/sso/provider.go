@@ -142,13 +142,13 @@ func (p *Provider) explain(err error) error {
 		return p.unavailable(fmt.Errorf("the token endpoint returned HTTP status %d",
 			e.Response.StatusCode))
 	}
-	return &refusal{e.ErrorCode, e.ErrorDescription}
+	return &rejection{e.ErrorCode, e.ErrorDescription}
 }
 
 // refusal is an OAuth error response. Never log its description, which can quote a token.
-type refusal struct{ code, description string }
+type rejection struct{ code, description string }
 
-func (r *refusal) Error() string {
+func (r *rejection) Error() string {
 	return fmt.Sprintf("the identity provider returned the error %.60q: %.200q", r.code, r.description)
 }
 

@@ -144,8 +144,8 @@ func (s *Session) renew(refresh string) {
 	defer s.mu.Unlock()
 	defer close(s.renewing) // once the outcome is stored
 	s.renewing = nil
-	switch r, refused := errors.AsType[*refusal](err); {
-	case refused: // the user has signed out at the provider, or was removed
+	switch r, rejected := errors.AsType[*rejection](err); {
+	case rejected: // the user has signed out at the provider, or was removed
 		p.log.Info("the identity provider ended a console session", "reason", core.Quote(r.code))
 		s.refresh, s.expiry = "", time.Time{}
 	case err != nil:

@@ -152,14 +152,14 @@ func (c *echoConn) flush() {
 
 // echoConn is one connection. It belongs to its event loop.
 type echoConn struct {
-	echo   *Echo
-	head   []byte // of a partially received frame
-	header proto.FrameHeader
-	body   []byte // of a request other than PRODUCE
-	left   int    // remaining bytes of the frame
-	inside bool   // header belongs to an incomplete frame
-	out    []byte
-	answer proto.ProduceResponse
+	echo     *Echo
+	head     []byte // of a partially received frame
+	header   proto.FrameHeader
+	body     []byte // of a request other than PRODUCE
+	left     int    // remaining bytes of the frame
+	inside   bool   // header belongs to an incomplete frame
+	out      []byte
+	response proto.ProduceResponse
 
 	conn  gnet.Conn
 	fetch proto.FetchRequest
@@ -194,7 +194,7 @@ func (c *echoConn) take(b []byte) error {
 		b = b[n:]
 		if c.left == 0 {
 			c.inside = false
-			if err := c.answerFrame(); err != nil {
+			if err := c.responseFrame(); err != nil {
 				return err
 			}
 		}
@@ -203,12 +203,12 @@ func (c *echoConn) take(b []byte) error {
 }
 
 // answerFrame responds to a complete request.
-func (c *echoConn) answerFrame() error {
+func (c *echoConn) responseFrame() error {
 	id := c.header.RequestID
 	if c.header.Command == proto.CommandProduce {
-		c.answer.BaseOffset = c.echo.offset.Add(1)
-		c.answer.AppendTimeMs = -1
-		c.out = proto.AppendFrame(c.out, id, &c.answer)
+		c.response.BaseOffset = c.echo.offset.Add(1)
+		c.response.AppendTimeMs = -1
+		c.out = proto.AppendFrame(c.out, id, &c.response)
 		return nil
 	}
 	if c.header.Answer {
@@ -219,15 +219,15 @@ func (c *echoConn) answerFrame() error {
 			return err
 		}
 		c.flush() // responses stay in request order
-		c.heads, c.parts = c.echo.log.answer(id, &c.fetch, c.heads, c.parts)
+		c.heads, c.parts = c.echo.log.respond(id, &c.fetch, c.heads, c.parts)
 		_, _ = c.conn.Writev(c.parts)
 		return nil
 	}
-	answer, err := c.echo.reply(c.header.Command, c.body)
+	response, err := c.echo.reply(c.header.Command, c.body)
 	if err != nil {
-		answer = proto.AsError(err)
+		response = proto.AsError(err)
 	}
-	c.out = proto.AppendFrame(c.out, id, answer)
+	c.out = proto.AppendFrame(c.out, id, response)
 	return nil
 }
 
@@ -249,14 +249,14 @@ func (e *Echo) reply(command proto.Command, body []byte) (proto.Message, error) 
 		if err := request.Decode(body); err != nil {
 			return nil, err
 		}
-		answer := &proto.ListOffsetsResponse{Items: make([]proto.ListOffsetsResult,
+		response := &proto.ListOffsetsResponse{Items: make([]proto.ListOffsetsResult,
 			len(request.Items))}
 		for i, item := range request.Items {
 			if item.Kind == proto.OffsetKindLatest {
-				answer.Items[i].Offset = e.log.records
+				response.Items[i].Offset = e.log.records
 			}
 		}
-		return answer, nil
+		return response, nil
 	case proto.CommandInitProducer:
 		return &proto.InitProducerResponse{ProducerID: e.producers.Add(1)}, nil
 	case proto.CommandPing:
@@ -291,7 +291,7 @@ func (e *Echo) metadata(body []byte) (proto.Message, error) {
 	}
 	host, port, _ := net.SplitHostPort(e.Address())
 	number, _ := strconv.Atoi(port)
-	answer := &proto.MetadataResponse{MetadataEpoch: 1, ClusterID: "echo",
+	response := &proto.MetadataResponse{MetadataEpoch: 1, ClusterID: "echo",
 		Brokers: []proto.MetadataBroker{{NodeID: 1, Host: host, Port: uint16(number)}}}
 	for _, name := range request.Names {
 		topic := proto.MetadataTopic{Name: name, TopicID: [16]byte{1}}
@@ -299,9 +299,9 @@ func (e *Echo) metadata(body []byte) (proto.Message, error) {
 			topic.Partitions = append(topic.Partitions,
 				proto.MetadataPartition{Leader: 1, LeaderEpoch: 1, Replicas: []uint32{1}})
 		}
-		answer.Topics = append(answer.Topics, topic)
+		response.Topics = append(response.Topics, topic)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // silentLog discards gnet's log, which only reports connects and disconnects.

@@ -13,7 +13,7 @@ import (
 )
 
 // answers decodes what the echo has sent.
-func answers(t *testing.T, b []byte) (ids []uint64) {
+func responses(t *testing.T, b []byte) (ids []uint64) {
 	t.Helper()
 	for len(b) > 0 {
 		h, ok, err := proto.DecodeFrameHeader(b, echoFrameBytesMax)
@@ -52,12 +52,12 @@ func TestEchoRespondsToFragmentedRequests(t *testing.T) {
 					whole++
 				}
 			}
-			if ids := answers(t, c.out); len(ids) != whole {
+			if ids := responses(t, c.out); len(ids) != whole {
 				t.Fatalf("pieces of %d: %d answers after %d bytes, want %d", piece, len(ids), upTo,
 					whole)
 			}
 		}
-		for i, id := range answers(t, c.out) {
+		for i, id := range responses(t, c.out) {
 			if id != uint64(i+1) {
 				t.Errorf("answer %d is to request %d", i, id)
 			}

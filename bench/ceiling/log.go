@@ -33,7 +33,7 @@ func newShownLog(records int64) (*shownLog, error) {
 }
 
 // answer returns a complete frame in parts, which are valid until heads is reused.
-func (l *shownLog) answer(id uint64, request *proto.FetchRequest, heads []byte,
+func (l *shownLog) respond(id uint64, request *proto.FetchRequest, heads []byte,
 	parts [][]byte) ([]byte, [][]byte) {
 	from := max(request.Offset, 0) / logBatchRecords
 	batches := min(max(int64(request.MaxBytes)/int64(l.template.BatchBytes()), 1), logBatchesMax,

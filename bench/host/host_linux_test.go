@@ -28,13 +28,13 @@ func TestProcessResourceUsage(t *testing.T) {
 }
 
 func TestReadBrokerSettings(t *testing.T) {
-	answers := map[string]string{"/config": `{"broker.shards":"2"}`}
+	responses := map[string]string{"/config": `{"broker.shards":"2"}`}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if answers[r.URL.Path] == "" {
+		if responses[r.URL.Path] == "" {
 			http.NotFound(w, r)
 			return
 		}
-		fmt.Fprint(w, answers[r.URL.Path])
+		fmt.Fprint(w, responses[r.URL.Path])
 	}))
 	defer server.Close()
 	address := strings.TrimPrefix(server.URL, "http://")
@@ -42,7 +42,7 @@ func TestReadBrokerSettings(t *testing.T) {
 	if err != nil || settings["broker.shards"] != "2" {
 		t.Errorf("%v, %v", settings, err)
 	}
-	delete(answers, "/config")
+	delete(responses, "/config")
 	if _, err := ReadSettings(t.Context(), address); err == nil {
 		t.Error("a broker that does not tell has settings")
 	}

@@ -6,25 +6,25 @@ import (
 )
 
 // damageListMax limits the number of locations that are remembered.
-const damageListMax = 16
+const corruptionListMax = 16
 
 // damage records where a log differs from what was sent, to help with debugging.
-type damage struct {
-	mu      sync.Mutex
-	damaged uint64 // batches
-	holes   uint64 // offsets
-	again   uint64 // repeated offsets
-	places  []string
+type corruption struct {
+	mu        sync.Mutex
+	corrupt   uint64 // batches
+	holes     uint64 // offsets
+	again     uint64 // repeated offsets
+	positions []string
 }
 
-func (d *damage) add(at Place, problem string) {
+func (d *corruption) add(at Position, problem string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.damaged++
+	d.corrupt++
 	d.note("partition %d, offset %d: %s", at.Partition, at.BaseOffset, problem)
 }
 
-func (d *damage) hole(at Place, offsets int64) {
+func (d *corruption) hole(at Position, offsets int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.holes += uint64(offsets)
@@ -32,7 +32,7 @@ func (d *damage) hole(at Place, offsets int64) {
 		at.BaseOffset-1)
 }
 
-func (d *damage) repeat(at Place, offsets int64) {
+func (d *corruption) repeat(at Position, offsets int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.again += uint64(offsets)
@@ -40,20 +40,20 @@ func (d *damage) repeat(at Place, offsets int64) {
 		at.BaseOffset+offsets-1)
 }
 
-func (d *damage) note(format string, args ...any) {
-	if len(d.places) < damageListMax {
-		d.places = append(d.places, fmt.Sprintf(format, args...))
+func (d *corruption) note(format string, args ...any) {
+	if len(d.positions) < corruptionListMax {
+		d.positions = append(d.positions, fmt.Sprintf(format, args...))
 	}
 }
 
-func (d *damage) list() []string {
+func (d *corruption) list() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return append([]string(nil), d.places...)
+	return append([]string(nil), d.positions...)
 }
 
-func (d *damage) verdict() Verdict {
+func (d *corruption) verdict() Verdict {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Verdict{Damaged: d.damaged, Holes: d.holes, Duplicated: d.again}
+	return Verdict{Corrupt: d.corrupt, Holes: d.holes, Duplicated: d.again}
 }

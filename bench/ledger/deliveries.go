@@ -20,13 +20,13 @@ func NewDeliveries(from []int64) *Deliveries {
 }
 
 // Knows reports whether a position is in the tracked range.
-func (d *Deliveries) Knows(at Place) bool {
+func (d *Deliveries) Knows(at Position) bool {
 	return int(at.Partition) < len(d.parts) && at.BaseOffset >= d.from[at.Partition]
 }
 
 // Deliver records an offset, and returns false for a duplicate. The position must be in the tracked
 // range.
-func (d *Deliveries) Deliver(at Place) bool {
+func (d *Deliveries) Deliver(at Position) bool {
 	p := &d.parts[at.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -35,7 +35,7 @@ func (d *Deliveries) Deliver(at Place) bool {
 
 // Holes calls hole for every undelivered range below each partition's given end, with the position
 // that follows the range.
-func (d *Deliveries) Holes(to []int64, hole func(behind Place, offsets int64)) {
+func (d *Deliveries) Holes(to []int64, hole func(behind Position, offsets int64)) {
 	for i := range d.parts {
 		p := &d.parts[i]
 		p.mu.Lock()
@@ -44,7 +44,7 @@ func (d *Deliveries) Holes(to []int64, hole func(behind Place, offsets int64)) {
 			if offset < to[i] && !p.seen.has(uint64(offset-d.from[i])) {
 				missing++
 			} else if missing > 0 {
-				hole(Place{Partition: uint32(i), BaseOffset: offset}, missing)
+				hole(Position{Partition: uint32(i), BaseOffset: offset}, missing)
 				missing = 0
 			}
 		}

@@ -15,8 +15,8 @@ type Ledger struct {
 	partitions uint32
 	streams    []*Stream // by producer
 
-	found  atomic.Uint64 // marks of this run, including duplicates
-	damage damage
+	found      atomic.Uint64 // marks of this run, including duplicates
+	corruption corruption
 }
 
 // Shape describes the size of a run.
@@ -43,12 +43,12 @@ func New(shape Shape) *Ledger {
 func (l *Ledger) Stream(producer int) *Stream { return l.streams[producer] }
 
 // Find records a mark that was read. It returns false for a mark from another run.
-func (l *Ledger) Find(mark payload.Mark, at Place) bool {
+func (l *Ledger) Find(mark payload.Mark, at Position) bool {
 	if mark.Run != l.run {
 		return false
 	}
 	if int(mark.Producer) >= len(l.streams) || at.Partition >= l.partitions {
-		l.Damage(at, fmt.Sprintf("producer %d was never started", mark.Producer))
+		l.RecordCorruption(at, fmt.Sprintf("producer %d was never started", mark.Producer))
 		return true
 	}
 	l.found.Add(1)
@@ -57,16 +57,16 @@ func (l *Ledger) Find(mark payload.Mark, at Place) bool {
 }
 
 // Damage records a batch of this run that differs from what was sent.
-func (l *Ledger) Damage(at Place, problem string) { l.damage.add(at, problem) }
+func (l *Ledger) RecordCorruption(at Position, problem string) { l.corruption.add(at, problem) }
 
 // Hole records offsets that are missing before a batch.
-func (l *Ledger) Hole(at Place, offsets int64) { l.damage.hole(at, offsets) }
+func (l *Ledger) Hole(at Position, offsets int64) { l.corruption.hole(at, offsets) }
 
 // Again records a range of offsets that were read again.
-func (l *Ledger) Again(at Place, offsets int64) { l.damage.repeat(at, offsets) }
+func (l *Ledger) Again(at Position, offsets int64) { l.corruption.repeat(at, offsets) }
 
 // Damages returns the first locations of corrupt or missing data.
-func (l *Ledger) Damages() []string { return l.damage.list() }
+func (l *Ledger) Corruptions() []string { return l.corruption.list() }
 
 // Found is the number of marks read so far.
 func (l *Ledger) Found() uint64 { return l.found.Load() }
@@ -102,13 +102,13 @@ type Verdict struct {
 	// producers that have records at different offsets than were acknowledged
 	Misplaced uint64 `json:"misplaced"`
 	Unknown   uint64 `json:"unknown"`
-	Damaged   uint64 `json:"damaged"` // batches that differ from what was sent
+	Corrupt   uint64 `json:"damaged"` // batches that differ from what was sent
 	Holes     uint64 `json:"holes"`   // offsets without a record
 }
 
 // Verdict returns the final result. Marks that have not been found count as lost.
 func (l *Ledger) Verdict() Verdict {
-	v := l.damage.verdict()
+	v := l.corruption.verdict()
 	for _, s := range l.streams {
 		s.mu.Lock()
 		v.Lost += s.missing * l.records
@@ -139,7 +139,7 @@ func (v Verdict) String() string {
 	}{
 		{v.Misplaced, "producers with misplaced records"},
 		{v.Unknown, "that were never sent"},
-		{v.Damaged, "batches damaged"},
+		{v.Corrupt, "batches damaged"},
 		{v.Holes, "offsets without a record"},
 	} {
 		if more.n > 0 {

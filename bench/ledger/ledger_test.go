@@ -21,17 +21,17 @@ func newLog(producers int) *log {
 
 // acked sends n marks and acknowledges each at the next offset of its partition.
 func (l *log) acked(producer, n int, partition func(i int) uint32) (marks []payload.Mark,
-	places []Place) {
+	positions []Position) {
 	for i := range n {
 		p := partition(i)
-		at := Place{p, l.offset[p]}
+		at := Position{p, l.offset[p]}
 		l.offset[p] += 10
 		counter := l.ledger.Stream(producer).Send()
 		l.ledger.Stream(producer).Ack(counter, at)
 		marks = append(marks, payload.Mark{Run: 1, Producer: uint32(producer), Counter: counter})
-		places = append(places, at)
+		positions = append(positions, at)
 	}
-	return marks, places
+	return marks, positions
 }
 
 func one(int) uint32 { return 1 }
@@ -39,70 +39,70 @@ func one(int) uint32 { return 1 }
 func TestEveryFaultIsFound(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		read func(l *log, marks []payload.Mark, places []Place)
+		read func(l *log, marks []payload.Mark, positions []Position)
 		want Verdict
 	}{
-		{"nothing wrong", func(l *log, marks []payload.Mark, places []Place) {
+		{"nothing wrong", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
 		}, Verdict{}},
-		{"a lost record", func(l *log, marks []payload.Mark, places []Place) {
+		{"a lost record", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
 				if i != 3 {
-					l.ledger.Find(marks[i], places[i])
+					l.ledger.Find(marks[i], positions[i])
 				}
 			}
 		}, Verdict{Lost: 10}},
-		{"the last one lost", func(l *log, marks []payload.Mark, places []Place) {
+		{"the last one lost", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range len(marks) - 1 {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
 		}, Verdict{Lost: 10}},
-		{"a duplicated record", func(l *log, marks []payload.Mark, places []Place) {
+		{"a duplicated record", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
-			l.ledger.Find(marks[2], Place{1, 1000})
+			l.ledger.Find(marks[2], Position{1, 1000})
 		}, Verdict{Duplicated: 10}},
-		{"two records swapped", func(l *log, marks []payload.Mark, places []Place) {
+		{"two records swapped", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i^1], places[i])
+				l.ledger.Find(marks[i^1], positions[i])
 			}
 		}, Verdict{Reordered: 40, Misplaced: 1}},
-		{"a record in another partition", func(l *log, marks []payload.Mark, places []Place) {
+		{"a record in another partition", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
 				if i == 4 {
-					places[i].Partition = 2
+					positions[i].Partition = 2
 				}
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
 		}, Verdict{Misplaced: 1}},
-		{"a record that nobody sent", func(l *log, marks []payload.Mark, places []Place) {
+		{"a record that nobody sent", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
-			l.ledger.Find(payload.Mark{Run: 1, Counter: 8}, Place{1, 80})
+			l.ledger.Find(payload.Mark{Run: 1, Counter: 8}, Position{1, 80})
 		}, Verdict{Unknown: 10}},
-		{"a producer there is none of", func(l *log, marks []payload.Mark, places []Place) {
+		{"a producer there is none of", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
-			l.ledger.Find(payload.Mark{Run: 1, Producer: 7}, Place{1, 80})
-		}, Verdict{Damaged: 1}},
-		{"another run's record", func(l *log, marks []payload.Mark, places []Place) {
+			l.ledger.Find(payload.Mark{Run: 1, Producer: 7}, Position{1, 80})
+		}, Verdict{Corrupt: 1}},
+		{"another run's record", func(l *log, marks []payload.Mark, positions []Position) {
 			for i := range marks {
-				l.ledger.Find(marks[i], places[i])
+				l.ledger.Find(marks[i], positions[i])
 			}
-			if l.ledger.Find(payload.Mark{Run: 2, Counter: 1}, Place{1, 80}) {
+			if l.ledger.Find(payload.Mark{Run: 2, Counter: 1}, Position{1, 80}) {
 				panic("another run's mark was taken for ours")
 			}
 		}, Verdict{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := newLog(1)
-			marks, places := l.acked(0, 8, one)
-			c.read(l, marks, places)
+			marks, positions := l.acked(0, 8, one)
+			c.read(l, marks, positions)
 			if got := l.ledger.Verdict(); got != c.want {
 				t.Errorf("the verdict is %+v, want %+v", got, c.want)
 			}
@@ -122,10 +122,10 @@ func TestUnacknowledgedRecordsMayBePresentOrAbsent(t *testing.T) {
 	}
 	s.Send() // never answered, not found
 	s.Send() // never answered, found
-	s.Refuse(1)
-	s.Refuse(2)
+	s.Reject(1)
+	s.Reject(2)
 	for _, counter := range []uint64{0, 2, 5} {
-		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Place{0, int64(counter) * 10})
+		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Position{0, int64(counter) * 10})
 	}
 	if got, want := l.ledger.Verdict(), (Verdict{Lost: 10}); got != want {
 		t.Errorf("the verdict is %+v, want %+v: only mark 3 is lost", got, want)
@@ -142,7 +142,7 @@ func TestAckAndReadMayArriveInEitherOrder(t *testing.T) {
 		type event struct {
 			producer int
 			counter  uint64
-			at       Place
+			at       Position
 			find     bool
 		}
 		var events []event
@@ -150,7 +150,7 @@ func TestAckAndReadMayArriveInEitherOrder(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "marks") {
 			producer := rapid.IntRange(0, 1).Draw(t, "producer")
 			p := rapid.Uint32Range(0, 3).Draw(t, "partition")
-			at := Place{p, l.offset[p]}
+			at := Position{p, l.offset[p]}
 			l.offset[p] += 10
 			counter := l.ledger.Stream(producer).Send()
 			events = append(events, event{producer, counter, at, false})
@@ -195,15 +195,15 @@ func TestAccountAllocatesNothing(t *testing.T) {
 	l := newLog(1)
 	s := l.ledger.Stream(0)
 	for range 5000 {
-		s.Ack(s.Send(), Place{})
+		s.Ack(s.Send(), Position{})
 	}
 	for counter := range uint64(4000) {
-		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Place{})
+		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Position{})
 	}
 	counter := uint64(4000)
 	if n := testing.AllocsPerRun(500, func() {
-		s.Ack(s.Send(), Place{})
-		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Place{})
+		s.Ack(s.Send(), Position{})
+		l.ledger.Find(payload.Mark{Run: 1, Counter: counter}, Position{})
 		counter++
 	}); n > 0 {
 		t.Errorf("a mark costs %v allocations", n)

@@ -3,7 +3,7 @@ package ledger
 import "sync"
 
 // Place is the position of a mark's first record.
-type Place struct {
+type Position struct {
 	Partition  uint32
 	BaseOffset int64
 }
@@ -29,10 +29,10 @@ type Stream struct {
 
 	// Summing a hash of each mark and its position shows whether all marks were found where they
 	// were acknowledged, without storing every position.
-	ackedPlaces uint64
-	seenPlaces  uint64
-	placed      bool // some acknowledgments had a position
-	unplaced    bool // some marks have no known position
+	ackedPositions uint64
+	seenPositions  uint64
+	placed         bool // some acknowledgments had a position
+	unplaced       bool // some marks have no known position
 }
 
 // Send returns the next counter.
@@ -44,11 +44,11 @@ func (s *Stream) Send() uint64 {
 }
 
 // Ack records that a mark was acknowledged.
-func (s *Stream) Ack(counter uint64, at Place) {
+func (s *Stream) Ack(counter uint64, at Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.placed = true
-	s.ackedPlaces += placeHash(counter, at)
+	s.ackedPositions += positionHash(counter, at)
 	s.expect(counter)
 }
 
@@ -71,7 +71,7 @@ func (s *Stream) expect(counter uint64) {
 }
 
 // Refuse undoes an Expect.
-func (s *Stream) Refuse(counter uint64) {
+func (s *Stream) Reject(counter uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.acked.remove(counter) {
@@ -83,7 +83,7 @@ func (s *Stream) Refuse(counter uint64) {
 }
 
 // find records that a mark was found.
-func (s *Stream) find(counter uint64, at Place) {
+func (s *Stream) find(counter uint64, at Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if counter >= s.sent {
@@ -95,7 +95,7 @@ func (s *Stream) find(counter uint64, at Place) {
 		return
 	}
 	s.seenCount++
-	s.seenPlaces += placeHash(counter, at)
+	s.seenPositions += positionHash(counter, at)
 	if s.acked.has(counter) {
 		s.missing--
 	}
@@ -113,12 +113,12 @@ func (s *Stream) find(counter uint64, at Place) {
 // has already been counted, or a mark has no known position.
 func (s *Stream) misplaced() bool {
 	comparable := s.placed && !s.unplaced && s.missing == 0 && s.seenCount == s.ackedCount
-	return comparable && s.ackedPlaces != s.seenPlaces
+	return comparable && s.ackedPositions != s.seenPositions
 }
 
 // placeHash hashes a mark and its position. Collisions are very unlikely, even between sums of
 // hashes.
-func placeHash(counter uint64, at Place) uint64 {
+func positionHash(counter uint64, at Position) uint64 {
 	h := counter*0x9e3779b97f4a7c15 ^ uint64(at.Partition)*0xc2b2ae3d27d4eb4f ^ uint64(at.BaseOffset)*0x165667b19e3779f9
 	h ^= h >> 32
 	h *= 0xd6e8feb86659fd93

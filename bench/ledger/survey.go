@@ -20,7 +20,7 @@ type Survey struct {
 	streams map[surveyKey]*surveyStream
 
 	duplicated, reordered uint64 // records
-	damage                damage
+	corruption            corruption
 }
 
 type surveyKey struct {
@@ -37,9 +37,9 @@ type surveyStream struct {
 func NewSurvey() *Survey { return &Survey{streams: make(map[surveyKey]*surveyStream)} }
 
 // Find records a mark from any run.
-func (v *Survey) Find(mark payload.Mark, at Place) bool {
+func (v *Survey) Find(mark payload.Mark, at Position) bool {
 	if mark.Counter > surveyCounterMax {
-		v.Damage(at, fmt.Sprintf("the record's counter (%d) is too large to come from a benchmark run", mark.Counter))
+		v.RecordCorruption(at, fmt.Sprintf("the record's counter (%d) is too large to come from a benchmark run", mark.Counter))
 		return true
 	}
 	v.mu.Lock()
@@ -63,22 +63,22 @@ func (v *Survey) Find(mark payload.Mark, at Place) bool {
 }
 
 // Damage records a corrupt batch.
-func (v *Survey) Damage(at Place, problem string) { v.damage.add(at, problem) }
+func (v *Survey) RecordCorruption(at Position, problem string) { v.corruption.add(at, problem) }
 
 // Hole records offsets that are missing before a batch.
-func (v *Survey) Hole(at Place, offsets int64) { v.damage.hole(at, offsets) }
+func (v *Survey) Hole(at Position, offsets int64) { v.corruption.hole(at, offsets) }
 
 // Again records a range of offsets that were read again.
-func (v *Survey) Again(at Place, offsets int64) { v.damage.repeat(at, offsets) }
+func (v *Survey) Again(at Position, offsets int64) { v.corruption.repeat(at, offsets) }
 
 // Damages returns the first locations of corrupt or missing data.
-func (v *Survey) Damages() []string { return v.damage.list() }
+func (v *Survey) Corruptions() []string { return v.corruption.list() }
 
 // Verdict returns the result. An offset without a record counts as a lost record.
 func (v *Survey) Verdict() Verdict {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	verdict := v.damage.verdict()
+	verdict := v.corruption.verdict()
 	verdict.Lost, verdict.Reordered = verdict.Holes, v.reordered
 	verdict.Duplicated += v.duplicated
 	return verdict

@@ -236,15 +236,15 @@ func (l *Link) control(f *Frame) (bool, error) {
 
 // DecodeError reads the payload of an ERROR.
 func DecodeError(payload []byte) error {
-	refusal := new(proto.Error)
-	if err := refusal.Decode(payload); err != nil {
+	rejection := new(proto.Error)
+	if err := rejection.Decode(payload); err != nil {
 		return err
 	}
-	return refusal
+	return rejection
 }
 
 // Call sends a request and waits for its response. No other request may be in flight.
-func (l *Link) Call(ctx context.Context, request, answer proto.Message) error {
+func (l *Link) Call(ctx context.Context, request, response proto.Message) error {
 	stop := context.AfterFunc(ctx, func() { l.conn.SetReadDeadline(time.Unix(1, 0)) })
 	defer func() {
 		if stop() {
@@ -282,6 +282,6 @@ func (l *Link) Call(ctx context.Context, request, answer proto.Message) error {
 		case f.Command != request.Command() || !f.Answer:
 			return fmt.Errorf("%v got an unexpected %v response", request.Command(), f.Command)
 		}
-		return answer.Decode(f.Payload)
+		return response.Decode(f.Payload)
 	}
 }

@@ -55,14 +55,14 @@ func (p *peer) send(id uint64, m proto.Message) { p.conn.Write(proto.AppendFrame
 
 func (p *peer) hello(magic uint32, commands []proto.CommandInfo) {
 	h, _ := p.receive()
-	answer := &proto.HelloResponse{Magic: magic, WindowBytes: 1000, WindowRequests: 3,
+	response := &proto.HelloResponse{Magic: magic, WindowBytes: 1000, WindowRequests: 3,
 		Limits: proto.Limits{FrameBytesMax: 8 << 20}}
 	for _, c := range commands {
-		answer.Commands = append(answer.Commands,
+		response.Commands = append(response.Commands,
 			proto.CommandRange{Command: c.Command, VersionMin: c.VersionMin,
 				VersionMax: c.VersionMax})
 	}
-	p.send(h.RequestID, answer)
+	p.send(h.RequestID, response)
 }
 
 func TestServerThatIsNotABrokerIsRejected(t *testing.T) {
@@ -138,11 +138,11 @@ func TestFragmentedFramesAreReassembled(t *testing.T) {
 				}
 				continue
 			}
-			var answer proto.FetchResponse
-			if err := answer.Decode(f.Payload); err != nil {
+			var response proto.FetchResponse
+			if err := response.Decode(f.Payload); err != nil {
 				t.Fatal(err)
 			}
-			if f.RequestID == 6 && !bytes.Equal(answer.Batches, large) {
+			if f.RequestID == 6 && !bytes.Equal(response.Batches, large) {
 				t.Errorf("pieces of %d: the large frame came out wrong", piece)
 			}
 			got = append(got, f.RequestID)

@@ -50,8 +50,8 @@ func (l *Link) logIn(ctx context.Context) error {
 		return nil
 	}
 	last, err := login(ctx, func(m *proto.AuthRequest) (*proto.AuthResponse, error) {
-		answer := new(proto.AuthResponse)
-		return answer, l.Call(ctx, m, answer)
+		response := new(proto.AuthResponse)
+		return response, l.Call(ctx, m, response)
 	})
 	if err == nil {
 		l.hello.BrokerVersion = last.BrokerVersion

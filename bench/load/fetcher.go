@@ -183,29 +183,29 @@ func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 	}
 	c := f.spec.Cursors[index]
 	if frame.Command == proto.CommandError {
-		f.answered(index)
-		return f.refused(ctx, link.DecodeError(frame.Payload), index)
+		f.onResponse(index)
+		return f.onRejected(ctx, link.DecodeError(frame.Payload), index)
 	}
-	var answer proto.FetchResponse
+	var response proto.FetchResponse
 	if frame.Command != proto.CommandFetch || !frame.Answer {
 		return fmt.Errorf("FETCH got an unexpected %v response", frame.Command)
 	}
-	if err := answer.Decode(frame.Payload); err != nil {
+	if err := response.Decode(frame.Payload); err != nil {
 		return err
 	}
 	now := f.spec.Clock()
 	f.heard = now
-	records, batches, err := f.spec.Reader.Read(c, answer.Batches, now)
+	records, batches, err := f.spec.Reader.Read(c, response.Batches, now)
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", c.Number, err)
 	}
 	f.tally.Records.Add(records)
-	f.tally.Bytes += int64(len(answer.Batches))
+	f.tally.Bytes += int64(len(response.Batches))
 	f.tally.Batches += batches
 	if records > 0 {
 		f.tally.Last = now
 	}
-	if answer.More {
+	if response.More {
 		f.partial[index] = true
 		return nil
 	}
@@ -214,53 +214,53 @@ func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 		Record(f.tally.Latency, now-c.due)
 		f.tally.Requests++
 	}
-	f.answered(index)
-	if f.spec.Follow || c.Next < c.End && c.Next < answer.HighWatermark {
+	f.onResponse(index)
+	if f.spec.Follow || c.Next < c.End && c.Next < response.HighWatermark {
 		f.ready = append(f.ready, index)
 	}
 	return nil
 }
 
-func (f *Fetcher) answered(index int) {
+func (f *Fetcher) onResponse(index int) {
 	delete(f.partial, index)
 	f.inFlight--
 	f.spec.Link.Release(f.payload)
 }
 
 // refused handles an error response. Corrupt records are counted and skipped.
-func (f *Fetcher) refused(ctx context.Context, err error, index int) error {
-	var refusal *proto.Error
-	if !errors.As(err, &refusal) {
+func (f *Fetcher) onRejected(ctx context.Context, err error, index int) error {
+	var rejection *proto.Error
+	if !errors.As(err, &rejection) {
 		return err
 	}
 	c := f.spec.Cursors[index]
-	f.tally.Refuse(refusal.Code)
+	f.tally.Reject(rejection.Code)
 	switch {
-	case refusal.Code == proto.CodeCorruptRecord && refusal.Damage != nil &&
-		refusal.Damage.NextOffset > c.Next:
-		f.spec.Reader.Account.Damage(ledger.Place{Partition: c.Number, BaseOffset: c.Next},
-			refusal.Error())
-		c.Next = refusal.Damage.NextOffset
-	case refusal.Code == proto.CodeOffsetOutOfRange && refusal.Offsets != nil &&
-		refusal.Offsets.Earliest > c.Next:
+	case rejection.Code == proto.CodeCorruptRecord && rejection.Damage != nil &&
+		rejection.Damage.NextOffset > c.Next:
+		f.spec.Reader.Account.RecordCorruption(ledger.Position{Partition: c.Number, BaseOffset: c.Next},
+			rejection.Error())
+		c.Next = rejection.Damage.NextOffset
+	case rejection.Code == proto.CodeOffsetOutOfRange && rejection.Offsets != nil &&
+		rejection.Offsets.Earliest > c.Next:
 		// Retention deleted the records before this run read them.
-		f.spec.Reader.Account.Hole(ledger.Place{Partition: c.Number,
-			BaseOffset: refusal.Offsets.Earliest}, refusal.Offsets.Earliest-c.Next)
-		c.Next = refusal.Offsets.Earliest
-	case refusal.Retriable() && refusal.Code != proto.CodeOverloaded &&
+		f.spec.Reader.Account.Hole(ledger.Position{Partition: c.Number,
+			BaseOffset: rejection.Offsets.Earliest}, rejection.Offsets.Earliest-c.Next)
+		c.Next = rejection.Offsets.Earliest
+	case rejection.Retriable() && rejection.Code != proto.CodeOverloaded &&
 		f.spec.Clock()-c.due > int64(silenceMax):
 		// The leader has probably moved, and a fetcher cannot follow it to another broker.
 		return fmt.Errorf("partition %d has been unreadable on this broker for %v: %w", c.Number,
-			silenceMax, refusal)
-	case refusal.Retriable():
+			silenceMax, rejection)
+	case rejection.Retriable():
 		c.late = true
-		wait := max(time.Duration(refusal.WaitMs)*time.Millisecond, overloadedWaitMin)
+		wait := max(time.Duration(rejection.WaitMs)*time.Millisecond, overloadedWaitMin)
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
 		}
 	default:
-		return fmt.Errorf("partition %d at offset %d: %w", c.Number, c.Next, refusal)
+		return fmt.Errorf("partition %d at offset %d: %w", c.Number, c.Next, rejection)
 	}
 	f.ready = append(f.ready, index)
 	return nil

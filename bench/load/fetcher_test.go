@@ -22,8 +22,8 @@ func TestRejectedFetchLatencyCountsFromTheFirstAttempt(t *testing.T) {
 			t.Fatalf("%d requests are in flight, due since %d, want one since 7", f.inFlight,
 				f.spec.Cursors[0].due)
 		}
-		f.answered(0)
-		if err := f.refused(ended, &proto.Error{Code: proto.CodeOverloaded}, 0); err != nil {
+		f.onResponse(0)
+		if err := f.onRejected(ended, &proto.Error{Code: proto.CodeOverloaded}, 0); err != nil {
 			t.Fatal(err)
 		}
 		b.now += int64(time.Second)
@@ -38,8 +38,8 @@ func TestFetcherGivesUpOnAFormerLeader(t *testing.T) {
 	cancel() // it waits no real time
 	for _, wantError := range []bool{false, false, true} {
 		f.send()
-		f.answered(0)
-		err := f.refused(ended, &proto.Error{Code: proto.CodeNotLeader}, 0)
+		f.onResponse(0)
+		err := f.onRejected(ended, &proto.Error{Code: proto.CodeNotLeader}, 0)
 		if (err != nil) != wantError {
 			t.Fatalf("after %v of NOT_LEADER, the error is %v", time.Duration(b.now), err)
 		}

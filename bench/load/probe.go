@@ -147,7 +147,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 	if err := l.Flush(); err != nil {
 		return 0, err
 	}
-	refused := error(nil)
+	rejected := error(nil)
 	for len(waiting) > 0 {
 		f, ok, err := l.Next()
 		if err == nil && !ok {
@@ -164,7 +164,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 			return 0, fmt.Errorf("the broker responded to request %d, which is not in flight",
 				f.RequestID)
 		}
-		last, err := p.answered(&f)
+		last, err := p.onResponse(&f)
 		if last {
 			delete(waiting, f.RequestID)
 			l.Release(p.bytes)
@@ -173,33 +173,33 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 			return 0, err
 		}
 		if err != nil {
-			refused = err
+			rejected = err
 		}
 	}
-	if refused != nil {
-		return count, pause(ctx, refused)
+	if rejected != nil {
+		return count, pause(ctx, rejected)
 	}
 	return count, nil
 }
 
 // answered handles a response frame. last is false if more frames follow.
-func (p *probed) answered(f *link.Frame) (last bool, err error) {
+func (p *probed) onResponse(f *link.Frame) (last bool, err error) {
 	switch {
 	case f.Command == proto.CommandError:
 		return true, link.DecodeError(f.Payload)
 	case f.Command == proto.CommandProduce && f.Answer:
-		var answer proto.ProduceResponse
-		if err := answer.Decode(f.Payload); err != nil {
+		var response proto.ProduceResponse
+		if err := response.Decode(f.Payload); err != nil {
 			return true, err
 		}
-		p.stored, p.offset = true, answer.BaseOffset
+		p.stored, p.offset = true, response.BaseOffset
 	case f.Command == proto.CommandFetch && f.Answer:
-		var answer proto.FetchResponse
-		if err := answer.Decode(f.Payload); err != nil {
+		var response proto.FetchResponse
+		if err := response.Decode(f.Payload); err != nil {
 			return true, err
 		}
-		p.fetched = p.fetched || len(answer.Batches) > 0
-		return !answer.More, nil
+		p.fetched = p.fetched || len(response.Batches) > 0
+		return !response.More, nil
 	}
 	return true, nil
 }

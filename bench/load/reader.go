@@ -17,13 +17,13 @@ const decompressedBytesMax = 256 << 20
 // unknown.
 type Account interface {
 	// Find records a mark, and returns false if it is from an unrelated run.
-	Find(mark payload.Mark, at ledger.Place) bool
+	Find(mark payload.Mark, at ledger.Position) bool
 	// Damage records a batch that differs from what was sent.
-	Damage(at ledger.Place, problem string)
+	RecordCorruption(at ledger.Position, problem string)
 	// Hole records offsets that are missing before a position.
-	Hole(at ledger.Place, offsets int64)
+	Hole(at ledger.Position, offsets int64)
 	// Again records a range of offsets that were read again.
-	Again(at ledger.Place, offsets int64)
+	Again(at ledger.Position, offsets int64)
 }
 
 // Reader verifies the batches of one fetcher. Only that fetcher may use it.
@@ -51,7 +51,7 @@ func (r *Reader) Read(c *Cursor, batches []byte, now int64) (records, count int6
 			continue
 		}
 		if gap := batch.BaseOffset() - c.Next; gap > 0 {
-			r.Account.Hole(ledger.Place{Partition: c.Number, BaseOffset: batch.BaseOffset()}, gap)
+			r.Account.Hole(ledger.Position{Partition: c.Number, BaseOffset: batch.BaseOffset()}, gap)
 		}
 		records += batch.NextOffset() - max(batch.BaseOffset(), c.Next)
 		count++
@@ -63,7 +63,7 @@ func (r *Reader) Read(c *Cursor, batches []byte, now int64) (records, count int6
 
 // batch verifies one batch.
 func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
-	at := ledger.Place{Partition: c.Number, BaseOffset: batch.BaseOffset()}
+	at := ledger.Position{Partition: c.Number, BaseOffset: batch.BaseOffset()}
 	if r.Template != nil {
 		if mark, ok := r.Template.Match(batch); ok {
 			r.found(mark, at, now)
@@ -75,7 +75,7 @@ func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
 		err = r.iterator.Reset(batch, decompressedBytesMax)
 	}
 	if err != nil {
-		r.Account.Damage(at, err.Error())
+		r.Account.RecordCorruption(at, err.Error())
 		return
 	}
 	for r.iterator.Next() {
@@ -84,7 +84,7 @@ func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
 		}
 	}
 	if err := r.iterator.Err(); err != nil {
-		r.Account.Damage(at, err.Error())
+		r.Account.RecordCorruption(at, err.Error())
 	}
 }
 
@@ -92,18 +92,18 @@ func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
 // rest of the batch can be skipped.
 func (r *Reader) record(c *Cursor, now int64) (more bool) {
 	record := r.iterator.Record()
-	at := ledger.Place{Partition: c.Number, BaseOffset: record.Offset}
+	at := ledger.Position{Partition: c.Number, BaseOffset: record.Offset}
 	mark, ok := payload.ReadMark(record.Value)
 	switch {
 	case !ok:
 		r.Foreign++
 	case r.Template != nil && mark.Run == r.Template.Spec().Run:
-		r.Account.Damage(at,
+		r.Account.RecordCorruption(at,
 			"a batch written by this run differs from what was sent, although its checksum matches")
 		return false
 	case r.Filler != nil && !bytes.Equal(record.Value[payload.MarkBytes:], r.Filler):
 		if r.found(mark, at, now) {
-			r.Account.Damage(at,
+			r.Account.RecordCorruption(at,
 				"the record's value differs from what was sent, although its checksum matches")
 		}
 	case mark.Index == 0:
@@ -113,7 +113,7 @@ func (r *Reader) record(c *Cursor, now int64) (more bool) {
 	return mark.Records <= 1
 }
 
-func (r *Reader) found(mark payload.Mark, at ledger.Place, now int64) bool {
+func (r *Reader) found(mark payload.Mark, at ledger.Position, now int64) bool {
 	ours := r.Account.Find(mark, at)
 	if ours && r.Latency != nil {
 		Record(r.Latency, now-mark.Sent)

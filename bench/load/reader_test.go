@@ -16,7 +16,7 @@ func written(t *testing.T, template *payload.Template, l *ledger.Ledger, n int) 
 	next := int64(0)
 	for range n {
 		counter := l.Stream(0).Send()
-		l.Stream(0).Ack(counter, ledger.Place{BaseOffset: next})
+		l.Stream(0).Ack(counter, ledger.Position{BaseOffset: next})
 		b := template.AppendHead(nil, payload.Mark{Counter: counter, Sent: 1000}, 1)
 		batch, err := proto.ParseBatch(append(b, template.Tail()...))
 		if err != nil {
@@ -66,11 +66,11 @@ func TestReaderDetectsIncorrectRecords(t *testing.T) {
 			{"a byte in the middle differs", func(log []proto.Batch) []proto.Batch {
 				log[4] = flip(log[4], len(log[4])/2)
 				return log
-			}, ledger.Verdict{Lost: 10, Damaged: 1}},
+			}, ledger.Verdict{Lost: 10, Corrupt: 1}},
 			{"a byte in the mark differs", func(log []proto.Batch) []proto.Batch {
 				log[4] = flip(log[4], proto.BatchHeaderBytes+40)
 				return log
-			}, ledger.Verdict{Lost: 10, Damaged: 1}},
+			}, ledger.Verdict{Lost: 10, Corrupt: 1}},
 		} {
 			r, l, log := newReaderRun(t, codec)
 			cursor := &Cursor{}
@@ -116,7 +116,7 @@ func TestReaderVerifiesIndividualRecords(t *testing.T) {
 	var builder proto.BatchBuilder
 	for i := range 5 {
 		counter := l.Stream(0).Send()
-		l.Stream(0).Ack(counter, ledger.Place{BaseOffset: int64(2 * i)})
+		l.Stream(0).Ack(counter, ledger.Position{BaseOffset: int64(2 * i)})
 		mark := payload.Mark{Records: 1, Run: 3, Counter: counter}
 		mark.Put(value)
 		if i == 4 {
@@ -132,7 +132,7 @@ func TestReaderVerifiesIndividualRecords(t *testing.T) {
 	if _, _, err := r.Read(&Cursor{}, batch, 0); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := l.Verdict(), (ledger.Verdict{Damaged: 1}); got != want || r.Foreign != 5 {
+	if got, want := l.Verdict(), (ledger.Verdict{Corrupt: 1}); got != want || r.Foreign != 5 {
 		t.Errorf("the verdict is %+v, want %+v; %d records of others, want 5", got, want, r.Foreign)
 	}
 }
@@ -140,11 +140,11 @@ func TestReaderVerifiesIndividualRecords(t *testing.T) {
 func TestReadingAllocatesNothing(t *testing.T) {
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecLZ4} {
 		r, _, log := newReaderRun(t, codec)
-		answer := bytes.Join(slicesOf(log), nil)
+		response := bytes.Join(slicesOf(log), nil)
 		cursor := &Cursor{}
 		if n := testing.AllocsPerRun(100, func() {
 			cursor.Next = 0
-			if _, _, err := r.Read(cursor, answer, 5000); err != nil {
+			if _, _, err := r.Read(cursor, response, 5000); err != nil {
 				t.Fatal(err)
 			}
 		}); n > 0 {

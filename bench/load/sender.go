@@ -86,12 +86,12 @@ type Sender struct {
 	paused   int64
 	// refusals holds the original due times of rejected batches. Retries are sent before new
 	// requests.
-	refusals   core.Queue[int64]
+	rejections core.Queue[int64]
 	exhausted  bool // the budget is used up
 	barrier    uint64
 	passed     bool // the barrier's response has arrived
 	deadlineAt int64
-	answer     proto.ProduceResponse
+	response   proto.ProduceResponse
 	request    proto.ProduceRequest
 	payload    int // bytes of each request
 	// stamp is the timestamp in milliseconds for all batches of one send. Reading the clock for
@@ -186,10 +186,10 @@ func (s *Sender) checkDone() (done bool, err error) {
 
 // over reports whether nothing more will be sent.
 func (s *Sender) over(now int64) bool {
-	if s.spec.NeedAck && s.tally.Requests == 0 && s.refusals.Len() > 0 {
+	if s.spec.NeedAck && s.tally.Requests == 0 && s.rejections.Len() > 0 {
 		return false
 	}
-	return s.exhausted && s.refusals.Len() == 0 || s.spec.Schedule.Over(s.spec.Schedule.Clamp(now))
+	return s.exhausted && s.rejections.Len() == 0 || s.spec.Schedule.Over(s.spec.Schedule.Clamp(now))
 }
 
 // finished reports whether sending is over and all responses have arrived.
@@ -264,20 +264,20 @@ func (s *Sender) sendNext(now int64) bool {
 	if s.err != nil || now < s.paused || s.over(now) {
 		return false
 	}
-	again := s.refusals.Len() > 0
+	again := s.rejections.Len() > 0
 	due, ready := s.spec.Schedule.Next(s.spec.Schedule.Clamp(now))
 	if again {
-		due = *s.refusals.Front()
+		due = *s.rejections.Front()
 	} else if !ready {
 		return false
 	}
-	answered := s.spec.Acks != proto.AcksNone
-	if answered && (len(s.free) == 0 || !s.spec.Link.Admits(s.payload)) {
+	responded := s.spec.Acks != proto.AcksNone
+	if responded && (len(s.free) == 0 || !s.spec.Link.Admits(s.payload)) {
 		return false
 	}
 	switch {
 	case again:
-		s.refusals.Pop()
+		s.rejections.Pop()
 	case !s.spec.Budget.Take():
 		s.exhausted = true
 		return false
@@ -288,7 +288,7 @@ func (s *Sender) sendNext(now int64) bool {
 	s.turn++
 	counter := s.spec.Stream.Send()
 	index := uint16(slotNone)
-	if answered {
+	if responded {
 		index = s.free[len(s.free)-1]
 		s.free = s.free[:len(s.free)-1]
 		s.slots[index] = slot{counter: counter, partition: partition.Number, due: due, used: true}
@@ -339,11 +339,11 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	index := f.RequestID & slotMask
 	counter := f.RequestID>>slotBits - 1
 	if index == slotNone && s.spec.Acks == proto.AcksNone && f.Command == proto.CommandError {
-		s.spec.Stream.Refuse(counter)
+		s.spec.Stream.Reject(counter)
 		s.tally.Records.Add(-int64(s.spec.Template.Spec().Records))
 		s.tally.Requests--
 		s.tally.Bytes -= int64(s.spec.Template.BatchBytes())
-		return s.refused(f, now, now)
+		return s.onRejected(f, now, now)
 	}
 	if index >= uint64(len(s.slots)) || !s.slots[index].used || s.slots[index].counter != counter {
 		return fmt.Errorf("the broker responded to request %d, which is not in flight",
@@ -355,46 +355,46 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	s.inFlight--
 	s.spec.Link.Release(s.payload)
 	if f.Command == proto.CommandError {
-		return s.refused(f, waiting.due, now)
+		return s.onRejected(f, waiting.due, now)
 	}
 	if f.Command != proto.CommandProduce || !f.Answer {
 		return fmt.Errorf("PRODUCE got an unexpected %v response", f.Command)
 	}
-	if err := s.answer.Decode(f.Payload); err != nil {
+	if err := s.response.Decode(f.Payload); err != nil {
 		return err
 	}
-	s.spec.Stream.Ack(counter, ledger.Place{Partition: waiting.partition,
-		BaseOffset: s.answer.BaseOffset})
+	s.spec.Stream.Ack(counter, ledger.Position{Partition: waiting.partition,
+		BaseOffset: s.response.BaseOffset})
 	Record(s.tally.Latency, now-waiting.due)
 	s.tally.Records.Add(int64(s.spec.Template.Spec().Records))
 	s.tally.Requests++
 	s.tally.Bytes += int64(s.spec.Template.BatchBytes())
-	s.tally.Durability = min(s.tally.Durability, s.answer.Durability)
+	s.tally.Durability = min(s.tally.Durability, s.response.Durability)
 	s.tally.Last = now
 	return nil
 }
 
 // refused handles an error response. A retriable error is counted, and a new batch with the same
 // due time replaces the rejected one. Any other error ends the run.
-func (s *Sender) refused(f *link.Frame, due, now int64) error {
+func (s *Sender) onRejected(f *link.Frame, due, now int64) error {
 	err := link.DecodeError(f.Payload)
-	var refusal *proto.Error
-	if !errors.As(err, &refusal) {
+	var rejection *proto.Error
+	if !errors.As(err, &rejection) {
 		return err
 	}
-	s.tally.Refuse(refusal.Code)
-	s.refusals.Push(due)
+	s.tally.Reject(rejection.Code)
+	s.rejections.Push(due)
 	if !s.over(now) {
 		s.barrier, s.passed = 0, false // the retry needs a new barrier
 	}
-	if !refusal.Retriable() {
-		return refusal
+	if !rejection.Retriable() {
+		return rejection
 	}
 	if now-max(s.tally.Last, s.spec.Schedule.start) > int64(silenceMax) &&
 		s.spec.Acks != proto.AcksNone {
-		return fmt.Errorf("no batch has been accepted for %v: %w", silenceMax, refusal)
+		return fmt.Errorf("no batch has been accepted for %v: %w", silenceMax, rejection)
 	}
-	wait := max(time.Duration(refusal.WaitMs)*time.Millisecond, overloadedWaitMin)
+	wait := max(time.Duration(rejection.WaitMs)*time.Millisecond, overloadedWaitMin)
 	s.paused = now + int64(wait)
 	s.afterFunc(wait, s.trySend)
 	return nil
@@ -408,8 +408,8 @@ func (s *Sender) finish() {
 		return
 	}
 	now := s.spec.Clock()
-	for s.refusals.Len() > 0 {
-		Record(s.tally.Latency, now-s.refusals.Pop())
+	for s.rejections.Len() > 0 {
+		Record(s.tally.Latency, now-s.rejections.Pop())
 	}
 	if s.exhausted {
 		return

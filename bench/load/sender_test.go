@@ -66,14 +66,14 @@ func hello(conn net.Conn) {
 	}
 	h, _, _ := proto.DecodeFrameHeader(header, 1<<20)
 	io.CopyN(io.Discard, conn, int64(h.PayloadBytes()))
-	answer := proto.HelloResponse{Magic: proto.Magic, WindowBytes: 1 << 30, WindowRequests: 1 << 20,
+	response := proto.HelloResponse{Magic: proto.Magic, WindowBytes: 1 << 30, WindowRequests: 1 << 20,
 		Limits: proto.Limits{FrameBytesMax: 1 << 24}}
 	for _, c := range proto.Commands() {
-		answer.Commands = append(answer.Commands,
+		response.Commands = append(response.Commands,
 			proto.CommandRange{Command: c.Command, VersionMin: c.VersionMin,
 				VersionMax: c.VersionMax})
 	}
-	conn.Write(proto.AppendFrame(nil, h.RequestID, &answer))
+	conn.Write(proto.AppendFrame(nil, h.RequestID, &response))
 }
 
 // sendDue sends what is due now.
@@ -85,19 +85,19 @@ func (b *bench) sendDue(t testing.TB) {
 }
 
 // answerAll responds to every request in flight, at the current time.
-func (b *bench) answerAll(t testing.TB) (answered int) {
+func (b *bench) respondToAll(t testing.TB) (responded int) {
 	t.Helper()
 	for i := range b.slots {
 		if b.slots[i].used {
-			b.answerSlot(t, i, &proto.ProduceResponse{BaseOffset: int64(b.slots[i].counter) * 10,
+			b.respondToSlot(t, i, &proto.ProduceResponse{BaseOffset: int64(b.slots[i].counter) * 10,
 				Durability: proto.DurabilitySync})
-			answered++
+			responded++
 		}
 	}
-	return answered
+	return responded
 }
 
-func (b *bench) answerSlot(t testing.TB, i int, m proto.Message) {
+func (b *bench) respondToSlot(t testing.TB, i int, m proto.Message) {
 	t.Helper()
 	frame := proto.AppendFrame(nil, (b.slots[i].counter+1)<<slotBits|uint64(i), m)
 	h, _, err := proto.DecodeFrameHeader(frame, 1<<20)
@@ -117,7 +117,7 @@ func TestStallCountsForEveryRequestDue(t *testing.T) {
 	b := newBench(t, 1, 1000) // 100 batches of 10 a second: one every 10 ms
 	b.sendDue(t)
 	b.now = 500 * ms
-	for b.answerAll(t) > 0 {
+	for b.respondToAll(t) > 0 {
 		b.sendDue(t)
 	}
 	h := b.tally.Latency
@@ -142,7 +142,7 @@ func TestSenderThatStartsAfterTheEndSendsOneRequest(t *testing.T) {
 		b := newBench(t, 8, rate)
 		b.now = int64(2 * time.Second) // the schedule ended after one
 		b.sendDue(t)
-		if sent := b.answerAll(t); sent != 1 || !b.finished(b.now) {
+		if sent := b.respondToAll(t); sent != 1 || !b.finished(b.now) {
 			t.Errorf("rate %v: %d requests were sent, want 1 and then the end of the run", rate, sent)
 		}
 	}
@@ -153,7 +153,7 @@ func TestUnsentRequestsCountAsDelayed(t *testing.T) {
 	b := newBench(t, 1, 1000)
 	b.sendDue(t)
 	b.now = int64(2 * time.Second) // the schedule ended after one
-	if b.answerAll(t) != 1 {
+	if b.respondToAll(t) != 1 {
 		t.Fatal("one request was in flight")
 	}
 	b.sendDue(t)
@@ -181,7 +181,7 @@ func TestFullSpeedKeepsTheMaximumInFlight(t *testing.T) {
 			t.Fatalf("%d requests are in flight, want 7", b.inFlight)
 		}
 		b.now += 1000
-		b.answerAll(t)
+		b.respondToAll(t)
 	}
 	if got := b.tally.Records.Load(); got != 210 {
 		t.Errorf("%d records are acknowledged, want 210", got)
@@ -198,7 +198,7 @@ func TestRejectedBatchIsReplaced(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.spec.Budget = NewBudget(2)
 	b.sendDue(t)
-	b.answerSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded, WaitMs: 20})
+	b.respondToSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded, WaitMs: 20})
 	b.sendDue(t)
 	if b.inFlight != 0 {
 		t.Fatal("it did not pause")
@@ -206,7 +206,7 @@ func TestRejectedBatchIsReplaced(t *testing.T) {
 	for range 2 {
 		b.now += int64(30 * time.Millisecond)
 		b.sendDue(t)
-		b.answerAll(t)
+		b.respondToAll(t)
 	}
 	b.sendDue(t)
 	if !b.finished(b.now) || b.tally.Records.Load() != 20 ||
@@ -216,7 +216,7 @@ func TestRejectedBatchIsReplaced(t *testing.T) {
 	}
 	for _, counter := range []uint64{1, 2} {
 		b.ledger.Find(payload.Mark{Run: 1, Counter: counter},
-			ledger.Place{Partition: uint32(counter % 2), BaseOffset: int64(counter) * 10})
+			ledger.Position{Partition: uint32(counter % 2), BaseOffset: int64(counter) * 10})
 	}
 	if v := b.ledger.Verdict(); !v.Clean() {
 		t.Errorf("without the refused batch the log is %v", v)
@@ -231,12 +231,12 @@ func TestLatencyCountsFromTheFirstTry(t *testing.T) {
 		b := newBench(t, 1, rate)
 		for range 3 {
 			b.sendDue(t)
-			b.answerSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded, WaitMs: 50})
+			b.respondToSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded, WaitMs: 50})
 			b.now += 50 * ms
 		}
 		b.sendDue(t)
 		b.now += 10 * ms
-		if b.answerAll(t) != 1 {
+		if b.respondToAll(t) != 1 {
 			t.Fatal("the refused batch is not replaced")
 		}
 		if got := b.tally.Latency.Max() / 1000; got < 159 || got > 161 {
@@ -253,7 +253,7 @@ func TestLatencyCountsFromTheFirstTry(t *testing.T) {
 func TestRequestsRejectedUntilTheEndAreCounted(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.sendDue(t)
-	b.answerSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded})
+	b.respondToSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded})
 	b.now = int64(2 * time.Second)
 	b.sendDue(t)
 	b.finish()
@@ -269,7 +269,7 @@ func TestRunEndsIfEveryRequestIsRejected(t *testing.T) {
 	b.spec.Schedule = NewPace(0, 0, 0, 10, 1).Schedule(0)
 	for range 3 {
 		b.sendDue(t)
-		b.answerSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded})
+		b.respondToSlot(t, 0, &proto.Error{Code: proto.CodeOverloaded})
 		b.now += int64(10 * time.Second)
 	}
 	b.sendDue(t)
@@ -304,7 +304,7 @@ func TestWindowIsHonored(t *testing.T) {
 	if b.inFlight != 3 {
 		t.Errorf("%d requests are in flight, the window has room for 3", b.inFlight)
 	}
-	b.answerAll(t)
+	b.respondToAll(t)
 	b.push(t, proto.ServerIDBit|2, &proto.CreditPush{WindowBytes: 1, WindowRequests: 50})
 	b.sendDue(t)
 	if b.inFlight != 1 {
@@ -338,14 +338,14 @@ func TestRequestAllocatesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.spec.Template, b.payload = template, b.request.HeadSize()+template.BatchBytes()
-		answer := &proto.ProduceResponse{Durability: proto.DurabilitySync}
+		response := &proto.ProduceResponse{Durability: proto.DurabilitySync}
 		frame := make([]byte, 0, 256)
 		step := func() {
 			if err := b.send(b.now); err != nil {
 				t.Fatal(err)
 			}
 			b.now += 1000
-			frame = proto.AppendFrame(frame[:0], (b.slots[0].counter+1)<<slotBits, answer)
+			frame = proto.AppendFrame(frame[:0], (b.slots[0].counter+1)<<slotBits, response)
 			h, _, _ := proto.DecodeFrameHeader(frame, 1<<20)
 			if err := b.handle(&link.Frame{FrameHeader: h, Payload: frame[proto.FrameHeaderBytes:]},
 				b.now); err != nil {

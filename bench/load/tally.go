@@ -34,7 +34,7 @@ func NewTally() *Tally {
 }
 
 // Refuse counts a rejected request.
-func (t *Tally) Refuse(code proto.Code) {
+func (t *Tally) Reject(code proto.Code) {
 	t.Errors.Add(1)
 	t.ByCode[code]++
 }

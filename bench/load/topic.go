@@ -188,23 +188,23 @@ func (t *Topic) load(ctx context.Context, l *link.Link) error {
 }
 
 func (t *Topic) metadata(ctx context.Context, l *link.Link) (leaderless int, err error) {
-	var answer proto.MetadataResponse
+	var response proto.MetadataResponse
 	request := proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: []string{t.Name}}
-	if err := l.Call(ctx, &request, &answer); err != nil {
+	if err := l.Call(ctx, &request, &response); err != nil {
 		return 0, err
 	}
-	if len(answer.Topics) != 1 {
-		return 0, fmt.Errorf("METADATA for one topic returned %d topics", len(answer.Topics))
+	if len(response.Topics) != 1 {
+		return 0, fmt.Errorf("METADATA for one topic returned %d topics", len(response.Topics))
 	}
-	if err := answer.Topics[0].Error.Err(); err != nil {
+	if err := response.Topics[0].Error.Err(); err != nil {
 		return 0, err
 	}
 	addresses := make(map[uint32]string)
-	for _, b := range answer.Brokers {
+	for _, b := range response.Brokers {
 		addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
-	t.ID, t.Partitions = answer.Topics[0].TopicID, nil
-	for i, p := range answer.Topics[0].Partitions {
+	t.ID, t.Partitions = response.Topics[0].TopicID, nil
+	for i, p := range response.Topics[0].Partitions {
 		leader := addresses[p.Leader]
 		if leader == "" {
 			leaderless++
@@ -242,19 +242,19 @@ func (t *Topic) offsetsOf(ctx context.Context, leader, version string, kind prot
 					Kind: kind})
 		}
 	}
-	var answer proto.ListOffsetsResponse
-	if err := l.Call(ctx, &request, &answer); err != nil {
+	var response proto.ListOffsetsResponse
+	if err := l.Call(ctx, &request, &response); err != nil {
 		return err
 	}
-	if len(answer.Items) != len(request.Items) {
+	if len(response.Items) != len(request.Items) {
 		return fmt.Errorf("LIST_OFFSETS for %d partitions returned %d results", len(request.Items),
-			len(answer.Items))
+			len(response.Items))
 	}
-	for i := range answer.Items {
-		if err := answer.Items[i].Error.Err(); err != nil {
+	for i := range response.Items {
+		if err := response.Items[i].Error.Err(); err != nil {
 			return fmt.Errorf("partition %d: %w", request.Items[i].Partition, err)
 		}
-		offsets[request.Items[i].Partition] = answer.Items[i].Offset
+		offsets[request.Items[i].Partition] = response.Items[i].Offset
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type Environment struct {
 	Kernel   string    `json:"kernel"`
 	// of the broker's data directory; empty if unknown
 	FileSystem string `json:"file_system"`
-	DataFolder string `json:"data_folder,omitempty"`
+	DataDir    string `json:"data_folder,omitempty"`
 	Go         string `json:"go_version"`
 	Version    string `json:"pulsebench_version"`
 	Broker     Broker `json:"broker"`
@@ -36,7 +36,7 @@ var placeKey = regexp.MustCompile(`(hosts?|port|dir|file|url|issuer|listen|seeds
 func (e Environment) Public(command string) Environment {
 	e.FileSystem, _, _ = strings.Cut(e.FileSystem, " on ")
 	e.Kernel, _, _ = strings.Cut(e.Kernel, "-") // the suffix may be a private build name
-	e.DataFolder, e.Command = "", command
+	e.DataDir, e.Command = "", command
 	e.Broker.Addresses, e.Broker.ClusterID = "", ""
 	settings := make(map[string]string)
 	for key, value := range e.Broker.Settings {
@@ -81,7 +81,7 @@ func NewEnvironment(version, dataDir string) Environment {
 		Arch:       runtime.GOARCH,
 		Kernel:     kernel(),
 		FileSystem: fileSystem(dataDir),
-		DataFolder: dataDir,
+		DataDir:    dataDir,
 		Go:         runtime.Version(),
 		Version:    version,
 		Command:    CommandLine(os.Args),

@@ -57,12 +57,12 @@ func (p *Progress) draw(what string, count func() (records, errors int64)) {
 			fmt.Fprintf(p.out, "\r%s\r", strings.Repeat(" ", width))
 			return
 		case now := <-ticker.C:
-			records, refused := count()
+			records, rejected := count()
 			line := fmt.Sprintf("%s  %3.0f s  %s records  %s/s", what, now.Sub(start).Seconds(),
 				Grouped(records),
 				Grouped(int64(float64(records-before)/now.Sub(last).Seconds())))
-			if refused > 0 {
-				line += fmt.Sprintf("  %s rejected", Grouped(refused))
+			if rejected > 0 {
+				line += fmt.Sprintf("  %s rejected", Grouped(rejected))
 			}
 			fmt.Fprintf(p.out, "\r%-*s", width, line)
 			before, last, width = records, now, max(width, len(line))

@@ -50,9 +50,9 @@ type Result struct {
 	// why the run ended early; the results cover the time until then, and are not verified
 	Failure string `json:"failure,omitempty"`
 	// the first locations of corrupt or missing data
-	Damages  []string `json:"damages,omitempty"`
-	Records  int64    `json:"records"`
-	Requests int64    `json:"requests,omitempty"`
+	Corruptions []string `json:"damages,omitempty"`
+	Records     int64    `json:"records"`
+	Requests    int64    `json:"requests,omitempty"`
 	// requests that were due and could not be sent in time
 	Unsent int64 `json:"unsent"`
 	// records that were read but not sent by pulsebench

@@ -56,13 +56,13 @@ func (r *Result) WriteTable(w io.Writer) error {
 	} else {
 		row("verified", "%s", r.Verified)
 	}
-	for _, place := range r.Damages {
+	for _, place := range r.Corruptions {
 		row("", "%s", place)
 	}
 	if r.ForeignRecords > 0 {
 		row("", "%s records that pulsebench did not send", Grouped(r.ForeignRecords))
 	}
-	row("rejected", "%s", r.refusals())
+	row("rejected", "%s", r.rejections())
 	if r.Unsent > 0 {
 		row("not sent",
 			"%s scheduled requests were still waiting at the end; their wait is included in the latency",
@@ -168,7 +168,7 @@ func (w *Workload) reached() string {
 	return ", acknowledged with " + w.Reached
 }
 
-func (r *Result) refusals() string {
+func (r *Result) rejections() string {
 	if r.Errors == 0 {
 		return "0"
 	}

@@ -16,13 +16,13 @@ import (
 // Consumers is a set of consumers that share the partitions.
 type Consumers struct {
 	members
-	readers []reader // by member
-	places  []place  // by partition
-	read    atomic.Int64
+	readers   []reader   // by member
+	positions []position // by partition
+	read      atomic.Int64
 }
 
 // place is a partition's read position. Group members share it when the partition moves.
-type place struct {
+type position struct {
 	mu   sync.Mutex
 	next int64
 }
@@ -35,9 +35,9 @@ type reader interface {
 // OpenConsumers connects the consumers, and assigns their partitions or joins their group. Without
 // a group, it uses at most one consumer per partition.
 func OpenConsumers(ctx context.Context, spec ConsumersSpec) (*Consumers, error) {
-	c := &Consumers{members: members{spec: spec}, places: make([]place, len(spec.From))}
-	for p := range c.places {
-		c.places[p].next = spec.From[p]
+	c := &Consumers{members: members{spec: spec}, positions: make([]position, len(spec.From))}
+	for p := range c.positions {
+		c.positions[p].next = spec.From[p]
 	}
 	var options []pulsemq.ConsumerOption
 	if spec.Reuse {
@@ -131,10 +131,10 @@ func (c *Consumers) poll(ctx context.Context, one *member, reader reader) error 
 		if err != nil {
 			var partition *pulsemq.PartitionError
 			if errors.As(err, &partition) && !partition.Stopped &&
-				int(partition.Partition) < len(c.places) {
-				c.spec.Account.Damage(ledger.Place{Partition: partition.Partition,
+				int(partition.Partition) < len(c.positions) {
+				c.spec.Account.RecordCorruption(ledger.Position{Partition: partition.Partition,
 					BaseOffset: partition.Base}, partition.Err.Error())
-				p := &c.places[partition.Partition]
+				p := &c.positions[partition.Partition]
 				p.mu.Lock()
 				p.next = partition.Next
 				p.mu.Unlock()
@@ -157,14 +157,14 @@ func (c *Consumers) poll(ctx context.Context, one *member, reader reader) error 
 // take verifies the records of one Poll, which are all from one partition.
 func (c *Consumers) take(one *member, records []pulsemq.Record, now int64) error {
 	first, last := &records[0], &records[len(records)-1]
-	if int(first.Partition) >= len(c.places) {
+	if int(first.Partition) >= len(c.positions) {
 		return fmt.Errorf("topic %q gained partitions during the run; it started with %d",
-			c.spec.Topic, len(c.places))
+			c.spec.Topic, len(c.positions))
 	}
-	p := &c.places[first.Partition]
+	p := &c.positions[first.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at := ledger.Place{Partition: first.Partition, BaseOffset: first.Offset}
+	at := ledger.Position{Partition: first.Partition, BaseOffset: first.Offset}
 	if gap := first.Offset - p.next; gap > 0 {
 		c.spec.Account.Hole(at, gap)
 	} else if gap < 0 {
@@ -174,11 +174,11 @@ func (c *Consumers) take(one *member, records []pulsemq.Record, now int64) error
 	for i := range records {
 		if r := &records[i]; r.Offset >= p.next {
 			if i > 0 && r.Offset != records[i-1].Offset+1 {
-				c.spec.Account.Hole(ledger.Place{Partition: r.Partition, BaseOffset: r.Offset},
+				c.spec.Account.Hole(ledger.Position{Partition: r.Partition, BaseOffset: r.Offset},
 					r.Offset-records[i-1].Offset-1)
 			}
 			one.tally.Bytes += int64(len(r.Value))
-			c.verify(one, r.Value, ledger.Place{Partition: r.Partition, BaseOffset: r.Offset}, now)
+			c.verify(one, r.Value, ledger.Position{Partition: r.Partition, BaseOffset: r.Offset}, now)
 			fresh++
 		}
 	}

@@ -20,7 +20,7 @@ func records(offsets ...int64) (some []pulsemq.Record) {
 // count as lost, and repeated ones as duplicates.
 func TestSkippedAndRereadOffsetsAreCounted(t *testing.T) {
 	survey := ledger.NewSurvey()
-	c := &Consumers{members: members{spec: ConsumersSpec{Account: survey}, records: 9}, places: make([]place, 1)}
+	c := &Consumers{members: members{spec: ConsumersSpec{Account: survey}, records: 9}, positions: make([]position, 1)}
 	one, other := &member{tally: load.NewTally()}, &member{tally: load.NewTally()}
 	for _, part := range []struct {
 		of   *member

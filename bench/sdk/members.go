@@ -77,7 +77,7 @@ func (s *members) open(ctx context.Context, count int, join func(i int, m *membe
 }
 
 // verify checks the value of one record.
-func (s *members) verify(m *member, value []byte, at ledger.Place, now int64) {
+func (s *members) verify(m *member, value []byte, at ledger.Position, now int64) {
 	mark, ok := payload.ReadMark(value)
 	if !ok {
 		m.foreign++
@@ -87,7 +87,7 @@ func (s *members) verify(m *member, value []byte, at ledger.Place, now int64) {
 		return
 	}
 	if s.spec.Filler != nil && !bytes.Equal(value[payload.MarkBytes:], s.spec.Filler) {
-		s.spec.Account.Damage(at, "the record's value differs from what was sent")
+		s.spec.Account.RecordCorruption(at, "the record's value differs from what was sent")
 	}
 	if s.spec.To == nil {
 		load.Record(m.latency, now-mark.Sent)

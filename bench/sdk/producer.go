@@ -146,7 +146,7 @@ func (w *pending) result(r pulsemq.Result, err error) {
 	p.idle = append(p.idle, w)
 	if err != nil {
 		code, known := proto.CodeOf(err)
-		p.tally.Refuse(code)
+		p.tally.Reject(code)
 		if !known || !code.Retriable() {
 			p.err = fmt.Errorf("a record was not stored: %w", err)
 		}
@@ -156,7 +156,7 @@ func (w *pending) result(r pulsemq.Result, err error) {
 	if r.Offset == pulsemq.OffsetUnknown {
 		p.stream.Expect(counter)
 	} else {
-		p.stream.Ack(counter, ledger.Place{Partition: r.Partition, BaseOffset: r.Offset})
+		p.stream.Ack(counter, ledger.Position{Partition: r.Partition, BaseOffset: r.Offset})
 	}
 	load.Record(p.tally.Latency, now-due)
 	p.tally.Records.Add(1)

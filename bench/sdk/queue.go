@@ -136,7 +136,7 @@ func (q *Queue) poll(ctx context.Context, m worker) error {
 			return err
 		}
 		now := q.spec.Clock()
-		at := ledger.Place{Partition: message.Partition, BaseOffset: message.Offset}
+		at := ledger.Position{Partition: message.Partition, BaseOffset: message.Offset}
 		switch {
 		case !q.deliveries.Knows(at):
 			return fmt.Errorf("partition %d of topic %q: offset %d was delivered, but is not part of this run",
@@ -154,7 +154,7 @@ func (q *Queue) poll(ctx context.Context, m worker) error {
 func (q *Queue) await(ctx context.Context, m worker, a ack, cancel context.CancelCauseFunc) {
 	if err := a.settling.Wait(ctx); err != nil {
 		if code, ok := proto.CodeOf(err); ok {
-			m.tally.Refuse(code)
+			m.tally.Reject(code)
 		}
 		return
 	}

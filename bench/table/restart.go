@@ -21,7 +21,7 @@ const (
 	restartLargeShare  = 0.9
 
 	// restartAnswerMax bounds the wait for every partition.
-	restartAnswerMax = 10 * time.Minute
+	restartResponseMax = 10 * time.Minute
 )
 
 // restartTopic is one of the two topics that the broker recovers.
@@ -91,7 +91,7 @@ func measureRestart(ctx context.Context, t *Table, broker *host.Server, row *rep
 				return err
 			}
 		}
-		row.Record(figureAnswers, report.UnitSeconds, time.Since(start).Seconds())
+		row.Record(figureResponses, report.UnitSeconds, time.Since(start).Seconds())
 		row.Record("until the log says ready", report.UnitSeconds, ready.Seconds())
 		for _, r := range sent {
 			if err := r.VerifyAt(ctx, broker.Address); err != nil {
@@ -118,7 +118,7 @@ func (b *Bench) sendUnverified(ctx context.Context, server *host.Server, args []
 
 // probeAll returns once every partition of a topic has stored and served a record.
 func probeAll(ctx context.Context, server *host.Server, topic string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, restartAnswerMax,
+	ctx, cancel := context.WithTimeoutCause(ctx, restartResponseMax,
 		errors.New("some partitions did not respond"))
 	defer cancel()
 	return load.Probe(ctx, server.Address, core.Version, topic)

@@ -18,13 +18,13 @@ const (
 	figureResident = "resident memory"
 	figureCPU      = "broker's processors"
 	// covers the whole row and the whole machine
-	figureStolen  = "processors that the host took away"
-	figureMembers = "broker and members"
-	figureQueue   = "end to end"
-	figureSettled = "until the group has settled"
-	figurePause   = "latest record of a partition that stays"
-	figureLeft    = "heap above what it was before"
-	figureAnswers = "until every partition answers"
+	figureStolen    = "processors that the host took away"
+	figureMembers   = "broker and members"
+	figureQueue     = "end to end"
+	figureSettled   = "until the group has settled"
+	figurePause     = "latest record of a partition that stays"
+	figureLeft      = "heap above what it was before"
+	figureResponses = "until every partition answers"
 
 	figureScrape        = "slowest scrape"
 	figureResumed       = "time until delivery resumes"
@@ -98,7 +98,7 @@ var thresholds = []threshold{
 	{"idle", figureCPU, report.AtMost(0.02)},
 	{"idle", figureResident, report.AtMost(100)},
 	{"idle-partitions", figureResident, report.AtMost(500)},
-	{"restart", figureAnswers, report.AtMost(5)},
+	{"restart", figureResponses, report.AtMost(5)},
 	{"cluster-batch", figureFactor, report.AtLeast(0.33)},
 	{"cluster-single", figureFactor, report.AtLeast(0.45)},
 	{"cluster-wide", figureFactor, report.AtLeast(0.35)},

@@ -57,21 +57,21 @@ func tieredRows() []Row {
 }
 
 // site is a broker or a cluster, with a client for administration.
-type site struct {
+type deployment struct {
 	*Table
 	server *host.Server
 	admin  *pulsemq.Admin
 }
 
 // onSite runs a function against a new broker.
-func (t *Table) onSite(ctx context.Context, arguments []string, do func(*site) error) error {
+func (t *Table) onDeployment(ctx context.Context, arguments []string, do func(*deployment) error) error {
 	return t.withClient(ctx, with(offloadPromptly, arguments...), func(broker *host.Server, client *pulsemq.Client) error {
-		return do(&site{t, broker, client.Admin()})
+		return do(&deployment{t, broker, client.Admin()})
 	})
 }
 
 // onFakeS3 is like onSite, for a broker whose bucket is in this process.
-func (t *Table) onFakeS3(ctx context.Context, speed fakes3.Speed, do func(*site, *fakes3.Server) error) error {
+func (t *Table) onFakeS3(ctx context.Context, speed fakes3.Speed, do func(*deployment, *fakes3.Server) error) error {
 	dir, err := os.MkdirTemp(t.Dir, "pulsebench-s3-")
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (t *Table) onFakeS3(ctx context.Context, speed fakes3.Speed, do func(*site,
 		return err
 	}
 	defer bucket.Close()
-	return t.onSite(ctx, bucket.Arguments(), func(s *site) error { return do(s, bucket) })
+	return t.onDeployment(ctx, bucket.Arguments(), func(s *deployment) error { return do(s, bucket) })
 }
 
 // tieredDefaults are the settings of a topic that is uploaded, but not offloaded during a run.
@@ -94,7 +94,7 @@ func tiered(localBytes int64) map[string]string {
 }
 
 // create creates a topic, and waits until it has leaders and, if it is tiered, can upload.
-func (s *site) create(ctx context.Context, topic pulsemq.TopicSpec) error {
+func (s *deployment) create(ctx context.Context, topic pulsemq.TopicSpec) error {
 	if _, err := s.admin.CreateTopic(ctx, topic); err != nil {
 		return err
 	}
@@ -107,14 +107,14 @@ func (s *site) create(ctx context.Context, topic pulsemq.TopicSpec) error {
 }
 
 // filling returns a run that produces a number of bytes in large batches.
-func (s *site) filling(topic string, bytes int64) runSpec {
+func (s *deployment) filling(topic string, bytes int64) runSpec {
 	return runSpec{server: s.server, keep: true, countOnly: true, args: []string{"produce", "--topic=" + topic,
 		"--record-size=256", "--batch-records=1000", "--connections=4", "--in-flight=8",
 		"--records=" + number(bytes/fetchRecordBytes)}}
 }
 
 // createFilled creates a topic with a number of bytes. If it is tiered, they are then in the bucket.
-func (s *site) createFilled(ctx context.Context, topic pulsemq.TopicSpec, bytes int64) error {
+func (s *deployment) createFilled(ctx context.Context, topic pulsemq.TopicSpec, bytes int64) error {
 	if err := s.create(ctx, topic); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (s *site) createFilled(ctx context.Context, topic pulsemq.TopicSpec, bytes 
 }
 
 // createHistory creates historyTopic with a number of bytes, and waits until nearly all are offloaded.
-func (s *site) createHistory(ctx context.Context, partitions uint32, bytes int64) error {
+func (s *deployment) createHistory(ctx context.Context, partitions uint32, bytes int64) error {
 	each := max(bytes/int64(partitions), historyBytesMin)
 	topic := pulsemq.TopicSpec{Name: historyTopic, Partitions: partitions, Config: tiered(localShare(each))}
 	if err := s.createFilled(ctx, topic, each*int64(partitions)); err != nil {
@@ -138,14 +138,14 @@ func (s *site) createHistory(ctx context.Context, partitions uint32, bytes int64
 func localShare(bytes int64) int64 { return max(bytes/historyFactor, 1<<20) }
 
 // awaitOffloaded waits until the partitions keep no more than their local retention allows.
-func (s *site) awaitOffloaded(ctx context.Context, topic string, localBytes int64) error {
+func (s *deployment) awaitOffloaded(ctx context.Context, topic string, localBytes int64) error {
 	// Only whole segments are offloaded, and a restore point holds the last MiB in place of an object.
 	limit := uint64(2*localBytes + 3<<20)
 	return s.await(ctx, topic, "offloading", func(p *pulsemq.RemotePartition) bool { return p.LocalBytes <= limit })
 }
 
 // flush returns when a restore would lose nothing of a topic.
-func (s *site) flush(ctx context.Context, topic string) error {
+func (s *deployment) flush(ctx context.Context, topic string) error {
 	asked, err := s.admin.FlushRemote(ctx, topic)
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (s *site) flush(ctx context.Context, topic string) error {
 }
 
 // await waits until all of a topic's partitions meet a condition.
-func (s *site) await(ctx context.Context, topic, what string, met func(*pulsemq.RemotePartition) bool) error {
+func (s *deployment) await(ctx context.Context, topic, what string, met func(*pulsemq.RemotePartition) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, backgroundMax)
 	defer cancel()
 	for ; ; time.Sleep(tieredPoll) {

@@ -21,7 +21,7 @@ const outageReaders = 100
 
 // tenthOfHighest returns a tenth of the rate at which an untiered topic can be written, in records
 // per second. It keeps the topic, because deleting it would keep the disk busy during the next run.
-func (s *site) tenthOfHighest(ctx context.Context) (int64, error) {
+func (s *deployment) tenthOfHighest(ctx context.Context) (int64, error) {
 	run := s.filling(s.newTopic(), s.FetchBytes)
 	run.args = with(run.args, "--partitions="+number(tieredPartitions))
 	result, err := s.measure(ctx, run)
@@ -32,7 +32,7 @@ func (s *site) tenthOfHighest(ctx context.Context) (int64, error) {
 }
 
 // pacedProducer creates a topic, and returns a run that writes to it at a rate.
-func (s *site) pacedProducer(ctx context.Context, config map[string]string, rate int64) (runSpec, error) {
+func (s *deployment) pacedProducer(ctx context.Context, config map[string]string, rate int64) (runSpec, error) {
 	topic := pulsemq.TopicSpec{Name: s.newTopic(), Partitions: tieredPartitions, Config: config}
 	args := []string{"produce", "--topic=" + topic.Name, "--record-size=256", "--batch-records=100",
 		"--connections=1", "--in-flight=256", "--rate=" + number(rate)}
@@ -41,7 +41,7 @@ func (s *site) pacedProducer(ctx context.Context, config map[string]string, rate
 }
 
 // latencyBeside measures a producer while readers run, and stops them when it has finished.
-func (s *site) latencyBeside(ctx context.Context, producer runSpec, readers ...load.ReadingSpec) (*report.Latency, error) {
+func (s *deployment) latencyBeside(ctx context.Context, producer runSpec, readers ...load.ReadingSpec) (*report.Latency, error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(mixedProcs, runtime.GOMAXPROCS(0))))
 	produce, err := s.prepare(ctx, producer)
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *site) latencyBeside(ctx context.Context, producer runSpec, readers ...l
 }
 
 // reader describes a consumer that starts at a fraction of each of a topic's partitions.
-func (s *site) reader(ctx context.Context, name string, fraction float64) (load.ReadingSpec, error) {
+func (s *deployment) reader(ctx context.Context, name string, fraction float64) (load.ReadingSpec, error) {
 	topic, err := load.OpenTopic(ctx, s.server.Address, core.Version, load.TopicSpec{Name: name})
 	if err != nil {
 		return load.ReadingSpec{}, err
@@ -91,7 +91,7 @@ func (s *site) reader(ctx context.Context, name string, fraction float64) (load.
 // both. The second shows how much of the slowdown any replay causes.
 func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error {
 	return t.repeat(row, func() error {
-		return t.onSite(ctx, nil, func(s *site) error {
+		return t.onDeployment(ctx, nil, func(s *deployment) error {
 			rate, err := s.tenthOfHighest(ctx)
 			if err != nil {
 				return err
@@ -119,7 +119,7 @@ func measureTieredLatency(ctx context.Context, t *Table, row *report.Row) error 
 
 // latencyWithReplay measures a producer while a topic, unless it is "", is read at the same rate. The
 // warmup reads the first half of that topic, and the run reads the second half.
-func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, topic string,
+func (s *deployment) latencyWithReplay(ctx context.Context, config map[string]string, topic string,
 	rate int64) (latency *report.Latency, err error) {
 	producer, err := s.pacedProducer(ctx, config, rate)
 	if err != nil {
@@ -145,7 +145,7 @@ func (s *site) latencyWithReplay(ctx context.Context, config map[string]string, 
 // measureOutageLatency compares an untiered producer with a tiered one whose bucket hangs.
 func measureOutageLatency(ctx context.Context, t *Table, row *report.Row) error {
 	return t.repeat(row, func() error {
-		return t.onFakeS3(ctx, fakes3.Speed{}, func(s *site, bucket *fakes3.Server) error {
+		return t.onFakeS3(ctx, fakes3.Speed{}, func(s *deployment, bucket *fakes3.Server) error {
 			rate, err := s.tenthOfHighest(ctx)
 			if err != nil {
 				return err

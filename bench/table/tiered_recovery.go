@@ -27,7 +27,7 @@ func (t *Table) histories() (localBytes int64, sizes [2]int64) {
 }
 
 // createOffloaded creates a topic with one partition, and waits until it keeps only its local retention.
-func (s *site) createOffloaded(ctx context.Context, name string, replicas uint16, localBytes, bytes int64) error {
+func (s *deployment) createOffloaded(ctx context.Context, name string, replicas uint16, localBytes, bytes int64) error {
 	topic := pulsemq.TopicSpec{Name: name, Partitions: 1, Replicas: replicas, Config: tiered(localBytes)}
 	if err := s.createFilled(ctx, topic, bytes); err != nil {
 		return err
@@ -46,7 +46,7 @@ func measureAddReplica(ctx context.Context, t *Table, row *report.Row) error {
 	defer func() { t.Settings = given }()
 	t.Settings = slices.Concat([]string{"remote.url=" + bucket, offloadPromptly[1]}, given)
 	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-		s := &site{t, c.server(0), c.client.Admin()}
+		s := &deployment{t, c.server(0), c.client.Admin()}
 		localBytes, sizes := t.histories()
 		topics := [...]string{t.newTopic(), t.newTopic(), t.newTopic()}
 		for n, bytes := range sizes {
@@ -74,7 +74,7 @@ func measureAddReplica(ctx context.Context, t *Table, row *report.Row) error {
 
 // setReplicas changes the replicas of a topic's only partition, and returns how long it took until
 // all of them were in sync.
-func (s *site) setReplicas(ctx context.Context, topic string, replicas uint16) (time.Duration, error) {
+func (s *deployment) setReplicas(ctx context.Context, topic string, replicas uint16) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, backgroundMax)
 	defer cancel()
 	began := time.Now()
@@ -107,7 +107,7 @@ func measureRestore(ctx context.Context, t *Table, row *report.Row) error {
 	localBytes, sizes := t.histories()
 	var sources [len(sizes)]restoreSource
 	for n, bytes := range sizes {
-		err := t.onSite(ctx, bucket, func(s *site) (err error) {
+		err := t.onDeployment(ctx, bucket, func(s *deployment) (err error) {
 			if err = s.createOffloaded(ctx, historyTopic, 1, localBytes, bytes); err == nil {
 				sources[n], err = describeSource(ctx, s.server.Address)
 			}

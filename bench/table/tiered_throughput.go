@@ -24,7 +24,7 @@ func measureUpload(ctx context.Context, t *Table, row *report.Row) error {
 		var perGiB float64
 		// Each run has its own broker, because a deleted topic stays in the bucket for an hour.
 		for i, config := range []map[string]string{nil, tieredDefaults} {
-			err = cmp.Or(err, t.onSite(ctx, nil, func(s *site) (err error) {
+			err = cmp.Or(err, t.onDeployment(ctx, nil, func(s *deployment) (err error) {
 				rates[i], perGiB, err = s.upload(ctx, config)
 				return err
 			}))
@@ -43,7 +43,7 @@ func recordTransfer(row *report.Row, ratioName, rateName, baselineName string, r
 }
 
 // upload fills a new topic, and returns the rate in MB/s and the requests to the bucket per GiB.
-func (s *site) upload(ctx context.Context, config map[string]string) (rate, perGiB float64, err error) {
+func (s *deployment) upload(ctx context.Context, config map[string]string) (rate, perGiB float64, err error) {
 	topic := pulsemq.TopicSpec{Name: s.newTopic(), Partitions: tieredPartitions, Config: config}
 	if err := s.create(ctx, topic); err != nil {
 		return 0, 0, err
@@ -71,7 +71,7 @@ func (s *site) upload(ctx context.Context, config map[string]string) (rate, perG
 
 // measureReplay reads the same amount from the bucket and from the broker's disk.
 func measureReplay(ctx context.Context, t *Table, row *report.Row) error {
-	return t.onSite(ctx, nil, func(s *site) error {
+	return t.onDeployment(ctx, nil, func(s *deployment) error {
 		if err := s.createHistory(ctx, tieredPartitions, t.FetchBytes); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func measureReplay(ctx context.Context, t *Table, row *report.Row) error {
 
 // replay reads a topic that is in no cache, and returns the rate in MB/s and the requests to the
 // bucket per GiB. It restarts the broker, so the site's admin client no longer works afterward.
-func (s *site) replay(ctx context.Context, topic string) (rate, perGiB float64, err error) {
+func (s *deployment) replay(ctx context.Context, topic string) (rate, perGiB float64, err error) {
 	if err := s.server.RestartCold(); err != nil {
 		return 0, 0, err
 	}
@@ -113,7 +113,7 @@ func (s *site) replay(ctx context.Context, topic string) (rate, perGiB float64, 
 
 // measureDistantReplay compares a replay from a slow bucket with plain downloads from it.
 func measureDistantReplay(ctx context.Context, t *Table, row *report.Row) error {
-	return t.onFakeS3(ctx, distant, func(s *site, bucket *fakes3.Server) error {
+	return t.onFakeS3(ctx, distant, func(s *deployment, bucket *fakes3.Server) error {
 		if err := s.createHistory(ctx, 1, t.FetchBytes/maintenanceShare); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ import (
 type verdicts interface {
 	load.Account
 	Verdict() ledger.Verdict
-	Damages() []string
+	Corruptions() []string
 }
 
 // Consume reads and verifies the topic.
@@ -85,7 +85,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 		return nil, nil, fmt.Errorf("%d of %d records were read in %v: increase --duration",
 			read.Records.Load(), between(r.from, to), w.Duration)
 	}
-	result.Verified, result.Damages = account.Verdict(), account.Damages()
+	result.Verified, result.Corruptions = account.Verdict(), account.Corruptions()
 	return result, read.Latency, nil
 }
 

@@ -44,6 +44,6 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 		result.ProduceLatency = report.LatencyOf(sent.Latency)
 	}
 	result.ForeignRecords = reading.Foreign()
-	result.Verified, result.Damages = r.ledger.Verdict(), r.ledger.Damages()
+	result.Verified, result.Corruptions = r.ledger.Verdict(), r.ledger.Corruptions()
 	return result, read.EndToEnd, nil
 }

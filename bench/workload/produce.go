@@ -69,7 +69,7 @@ func (r *Run) verify(ctx context.Context, result *report.Result) error {
 		batches(result, read)
 		result.ReadBack = report.NewReadBack(read.Records.Load(),
 			read.Records.Load()*int64(r.RecordBytes), readTook)
-		result.Verified, result.Damages = r.ledger.Verdict(), r.ledger.Damages()
+		result.Verified, result.Corruptions = r.ledger.Verdict(), r.ledger.Corruptions()
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (r *Run) result(command string) *report.Result {
 }
 
 // refusals adds the rejected and unsent requests.
-func refusals(result *report.Result, t *load.Tally) {
+func rejections(result *report.Result, t *load.Tally) {
 	result.Errors += t.Errors.Load()
 	result.Unsent += t.Unsent
 	for code, n := range t.ByCode {
@@ -40,7 +40,7 @@ func refusals(result *report.Result, t *load.Tally) {
 
 // sent adds the details of the produced records.
 func (r *Run) sent(result *report.Result, t *load.Tally) {
-	refusals(result, t)
+	rejections(result, t)
 	result.Requests = t.Requests
 	result.Workload.Acks = r.Acks.String()
 	if t.Requests > 0 && r.Acks != proto.AcksNone {
@@ -57,7 +57,7 @@ func (r *Run) sent(result *report.Result, t *load.Tally) {
 
 // received adds the details of the records that were consumed.
 func (r *Run) received(result *report.Result, t *load.Tally) {
-	refusals(result, t)
+	rejections(result, t)
 	batches(result, t)
 	if r.SDK {
 		result.Workload.Consumers, result.Workload.Group, result.Workload.Queue = r.Consumers, r.Group, r.Queue

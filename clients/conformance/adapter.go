@@ -54,8 +54,8 @@ func (p *program) read(output *bufio.Reader) {
 			return
 		}
 		id, fields, _ := strings.Cut(strings.TrimSpace(text), " ")
-		if answer, ok := p.waiting.LoadAndDelete(id); ok {
-			answer.(chan line.Fields) <- line.Parse(fields)
+		if response, ok := p.waiting.LoadAndDelete(id); ok {
+			response.(chan line.Fields) <- line.Parse(fields)
 		} else {
 			fmt.Fprint(os.Stderr, "adapter: ", text)
 		}
@@ -63,11 +63,11 @@ func (p *program) read(output *bufio.Reader) {
 }
 
 func (p *program) Call(object, verb string, f line.Fields) line.Fields {
-	id, answer := strconv.FormatInt(p.lastID.Add(1), 10), make(chan line.Fields, 1)
-	p.waiting.Store(id, answer)
+	id, response := strconv.FormatInt(p.lastID.Add(1), 10), make(chan line.Fields, 1)
+	p.waiting.Store(id, response)
 	fmt.Fprintln(p.input, id, object, verb, f) // one write, which the file keeps whole
 	select {
-	case fields := <-answer:
+	case fields := <-response:
 		return fields
 	case <-p.ended:
 		return line.Fields{"error": adapterEnded}

@@ -12,9 +12,9 @@ import (
 
 // kit is what scenarios share.
 type kit struct {
-	folder, program string
-	shared          *broker
-	secure          func() (line.Fields, error) // starts that broker when it is first needed
+	dir, program string
+	shared       *broker
+	secure       func() (line.Fields, error) // starts that broker when it is first needed
 
 	mu sync.Mutex
 	// Proxies keep their ports to the end: a client that is slow to close must not meet the
@@ -23,11 +23,11 @@ type kit struct {
 }
 
 func newKit() (*kit, error) {
-	folder, err := os.MkdirTemp("", "pulsemq-conformance")
+	dir, err := os.MkdirTemp("", "pulsemq-conformance")
 	if err != nil {
 		return nil, err
 	}
-	k := &kit{folder: folder}
+	k := &kit{dir: dir}
 	k.secure = sync.OnceValues(k.startSecure)
 	if k.program, err = process.Broker(); err == nil {
 		k.shared, err = k.startBroker("memory.limit=2GiB")
@@ -51,34 +51,34 @@ func (k *kit) close() {
 	for _, cleanup := range k.cleanups {
 		cleanup()
 	}
-	os.RemoveAll(k.folder)
+	os.RemoveAll(k.dir)
 }
 
 // broker is a broker on a folder of its own. Each start gives it another port.
 type broker struct {
 	kit      *kit
-	folder   string
+	dir      string
 	settings []string
 	running  atomic.Pointer[process.Process]
 }
 
 func (k *kit) startBroker(settings ...string) (*broker, error) {
-	folder, err := os.MkdirTemp(k.folder, "")
+	dir, err := os.MkdirTemp(k.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	b := &broker{kit: k, folder: folder, settings: settings}
+	b := &broker{kit: k, dir: dir, settings: settings}
 	return b, b.start()
 }
 
 func (b *broker) start() error {
-	arguments := []string{"--data-dir", filepath.Join(b.folder, "data"),
+	arguments := []string{"--data-dir", filepath.Join(b.dir, "data"),
 		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port=off"}
 	arguments = append(arguments, process.Small...)
 	for _, setting := range b.settings {
 		arguments = append(arguments, "--set", setting)
 	}
-	p, err := process.Start(b.kit.program, filepath.Join(b.folder, "log"), arguments...)
+	p, err := process.Start(b.kit.program, filepath.Join(b.dir, "log"), arguments...)
 	if err == nil {
 		b.running.Store(p)
 		b.kit.atClose(p.Destroy)

@@ -9,8 +9,8 @@ import (
 
 // startCluster gives the run three brokers of its own, which clients reach without a proxy.
 func (r *run) startCluster() (err error) {
-	folder := filepath.Join(r.kit.folder, r.variable("cluster"))
-	if r.cluster, err = process.NewCluster(r.kit.program, folder, 3, process.Small...); err != nil {
+	dir := filepath.Join(r.kit.dir, r.variable("cluster"))
+	if r.cluster, err = process.NewCluster(r.kit.program, dir, 3, process.Small...); err != nil {
 		return err
 	}
 	r.kit.atClose(r.cluster.Destroy)

@@ -33,10 +33,10 @@ type results map[string]string
 
 // inRepository finds a path from the repository's root, from wherever in it the kit runs.
 func inRepository(path string) string {
-	folder, _ := os.Getwd()
-	for ; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
-		if _, err := os.Stat(filepath.Join(folder, "clients", "conformance")); err == nil {
-			return filepath.Join(folder, path)
+	dir, _ := os.Getwd()
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "clients", "conformance")); err == nil {
+			return filepath.Join(dir, path)
 		}
 	}
 	return path

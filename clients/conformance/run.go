@@ -119,9 +119,9 @@ func (r *run) object(name string) *object {
 }
 
 func (o *object) begin(verb string, f line.Fields) chan line.Fields {
-	answer := make(chan line.Fields, 1)
-	go func() { answer <- o.adapter.Call(o.name, verb, f) }()
-	return answer
+	response := make(chan line.Fields, 1)
+	go func() { response <- o.adapter.Call(o.name, verb, f) }()
+	return response
 }
 
 func (o *object) call(verb string, f line.Fields) (line.Fields, error) {
@@ -134,9 +134,9 @@ func (o *object) finish() (line.Fields, error) {
 	return await(o.pending)
 }
 
-func await(answer chan line.Fields) (line.Fields, error) {
+func await(response chan line.Fields) (line.Fields, error) {
 	select {
-	case got := <-answer:
+	case got := <-response:
 		switch got["error"] {
 		case "UNSUPPORTED":
 			return nil, errUnsupported

@@ -20,13 +20,13 @@ import (
 // startSecure starts a broker with TLS and all three logins, and gives the variables that the
 // README lists. The user app, the certificate and the token may do everything, guest nothing.
 func (k *kit) startSecure() (line.Fields, error) {
-	folder := filepath.Join(k.folder, "tls")
-	authority, err := secure.OpenCA(folder)
-	other, otherErr := secure.OpenCA(filepath.Join(folder, "other"))
+	dir := filepath.Join(k.dir, "tls")
+	authority, err := secure.OpenCA(dir)
+	other, otherErr := secure.OpenCA(filepath.Join(dir, "other"))
 	if err := errors.Join(err, otherErr); err != nil {
 		return nil, err
 	}
-	server, client := secure.FilesOf(folder, "broker"), secure.FilesOf(folder, "app")
+	server, client := secure.FilesOf(dir, "broker"), secure.FilesOf(dir, "app")
 	if err := errors.Join(
 		authority.Issue(server, []string{"127.0.0.1"}, time.Hour, x509.ExtKeyUsageServerAuth),
 		authority.Issue(client, []string{"app"}, time.Hour, x509.ExtKeyUsageClientAuth),
@@ -35,7 +35,7 @@ func (k *kit) startSecure() (line.Fields, error) {
 	}
 	issuer, secret := logintest.NewIssuer(), pulsemq.NewSecret()
 	k.atClose(issuer.Close)
-	admin := filepath.Join(folder, "admin")
+	admin := filepath.Join(dir, "admin")
 	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (k *kit) startSecure() (line.Fields, error) {
 func (k *kit) startWithTokens() (*broker, line.Fields, error) {
 	issuer, secret := logintest.NewIssuer(), pulsemq.NewSecret()
 	k.atClose(issuer.Close)
-	admin := filepath.Join(k.folder, "admin-"+rand.Text())
+	admin := filepath.Join(k.dir, "admin-"+rand.Text())
 	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
 		return nil, nil, err
 	}

@@ -52,8 +52,8 @@ func (a *Admin) AlterAccess(ctx context.Context, changes ...AccessChange) error 
 
 func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstUser bool, _ error) {
 	request := &proto.AlterAccessRequest{Changes: changes, TimeoutMs: timeoutMs(ctx)}
-	answer, err := askGuarded[proto.AlterAccessResponse](ctx, a, request, &request.MetadataEpoch)
-	return err == nil && answer.FirstUser, err
+	response, err := askGuarded[proto.AlterAccessResponse](ctx, a, request, &request.MetadataEpoch)
+	return err == nil && response.FirstUser, err
 }
 
 // CreateUser creates a user with roles such as "role:admin". The password (secret) must have at

@@ -36,26 +36,26 @@ type TopicCreated struct {
 
 // CreateTopic creates a topic. When it returns, the topic is durable and ready to use.
 func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicCreated, error) {
-	answer, err := ask[proto.CreateTopicResponse](ctx, a, &proto.CreateTopicRequest{
+	response, err := ask[proto.CreateTopicResponse](ctx, a, &proto.CreateTopicRequest{
 		Name: spec.Name, Partitions: spec.Partitions, Replicas: spec.Replicas,
 		Configs:      topicConfigs(spec.Config),
 		ValidateOnly: spec.ValidateOnly, TimeoutMs: timeoutMs(ctx)})
 	if err != nil {
 		return TopicCreated{}, err
 	}
-	return TopicCreated{Name: spec.Name, ID: answer.TopicID, Partitions: answer.Partitions,
-		Replicas: answer.Replicas}, nil
+	return TopicCreated{Name: spec.Name, ID: response.TopicID, Partitions: response.Partitions,
+		Replicas: response.Replicas}, nil
 }
 
 // DeleteTopic deletes a topic and its messages. When it returns, the deletion is durable and the
 // name can be reused.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) (TopicID, error) {
 	request := &proto.DeleteTopicRequest{Name: name, TimeoutMs: timeoutMs(ctx)}
-	answer, err := askGuarded[proto.DeleteTopicResponse](ctx, a, request, &request.MetadataEpoch)
+	response, err := askGuarded[proto.DeleteTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	if err != nil {
 		return TopicID{}, err
 	}
-	return answer.TopicID, nil
+	return response.TopicID, nil
 }
 
 // DeleteTopicID deletes the topic with the given ID. It never deletes a newer topic that has the
@@ -74,7 +74,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 		Name: name, Set: topicConfigs(change.Set), Unset: change.Unset,
 		Partitions:   change.Partitions,
 		ValidateOnly: change.ValidateOnly, TimeoutMs: timeoutMs(ctx)}
-	answer, err := askGuarded[proto.AlterTopicResponse](ctx, a, request, &request.MetadataEpoch)
+	response, err := askGuarded[proto.AlterTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	if err != nil {
 		return 0, err
 	}
@@ -83,9 +83,9 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 		// partitions refreshes again.
 		bound, cancel := context.WithTimeout(ctx, a.client.config.dialTimeout)
 		defer cancel()
-		_ = a.client.cluster.Expect(bound, name, answer.Partitions)
+		_ = a.client.cluster.Expect(bound, name, response.Partitions)
 	}
-	return answer.Partitions, nil
+	return response.Partitions, nil
 }
 
 // DescribeTopic returns a topic's settings and the state of each partition, as reported by its
@@ -153,20 +153,20 @@ func pendingElection(partitions []PartitionDescription, selected []uint32) error
 func electable(p *PartitionDescription) bool { return leaderless(p.Err) && len(p.Replicas) > 1 }
 
 func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescription, error) {
-	answer, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: name})
+	response, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: name})
 	if err != nil {
 		return TopicDescription{}, err
 	}
-	d := TopicDescription{Name: answer.Name, ID: answer.TopicID, Replicas: answer.Replicas}
+	d := TopicDescription{Name: response.Name, ID: response.TopicID, Replicas: response.Replicas}
 	elsewhere := map[uint32]bool{}
-	for i := range answer.Partitions {
-		p := describePartition(i, &answer.Partitions[i])
+	for i := range response.Partitions {
+		p := describePartition(i, &response.Partitions[i])
 		d.Partitions = append(d.Partitions, p)
-		if answer.Partitions[i].Error.Code == proto.CodeNotLeader && p.Leader != 0 {
+		if response.Partitions[i].Error.Code == proto.CodeNotLeader && p.Leader != 0 {
 			elsewhere[p.Leader] = true
 		}
 	}
-	for _, c := range answer.Configs {
+	for _, c := range response.Configs {
 		d.Config = append(d.Config, ConfigEntry{Key: c.Key, Value: c.Value, Source: c.Source,
 			Doc: c.Doc})
 	}
@@ -177,7 +177,7 @@ func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescriptio
 	}
 	for leader := range elsewhere {
 		theirs, err := askNode[proto.DescribeTopicResponse](ctx, a, leader,
-			&proto.DescribeTopicRequest{TopicID: answer.TopicID})
+			&proto.DescribeTopicRequest{TopicID: response.TopicID})
 		for i := range d.Partitions {
 			switch {
 			case d.Partitions[i].Leader != leader || d.Partitions[i].Err == nil:
@@ -252,34 +252,34 @@ func (a *Admin) VerifyTopic(ctx context.Context, name string) ([]Verification, e
 }
 
 func (a *Admin) verifyTopic(ctx context.Context, name string) ([]Verification, error) {
-	answer, err := ask[proto.VerifyTopicResponse](ctx, a, &proto.VerifyTopicRequest{Name: name})
+	response, err := ask[proto.VerifyTopicResponse](ctx, a, &proto.VerifyTopicRequest{Name: name})
 	if err != nil {
 		return nil, err
 	}
-	all := make([]Verification, len(answer.Partitions))
+	all := make([]Verification, len(response.Partitions))
 	type theirs struct {
-		answer *proto.VerifyTopicResponse
-		err    error
+		response *proto.VerifyTopicResponse
+		err      error
 	}
 	elsewhere := map[uint32]theirs{}
-	for i := range answer.Partitions {
-		all[i] = verification(i, &answer.Partitions[i])
-		hint := answer.Partitions[i].Error.Leader
+	for i := range response.Partitions {
+		all[i] = verification(i, &response.Partitions[i])
+		hint := response.Partitions[i].Error.Leader
 		if hint == nil || hint.NodeID == 0 {
 			continue
 		}
 		leader, asked := elsewhere[hint.NodeID]
 		if !asked {
 			if leader.err = a.learn(ctx, name); leader.err == nil {
-				leader.answer, leader.err = askNode[proto.VerifyTopicResponse](ctx, a, hint.NodeID,
-					&proto.VerifyTopicRequest{TopicID: answer.TopicID})
+				leader.response, leader.err = askNode[proto.VerifyTopicResponse](ctx, a, hint.NodeID,
+					&proto.VerifyTopicRequest{TopicID: response.TopicID})
 			}
 			elsewhere[hint.NodeID] = leader
 		}
 		if leader.err != nil {
 			all[i].Err = leader.err
-		} else if i < len(leader.answer.Partitions) {
-			all[i] = verification(i, &leader.answer.Partitions[i])
+		} else if i < len(leader.response.Partitions) {
+			all[i] = verification(i, &leader.response.Partitions[i])
 		}
 	}
 	return all, nil
@@ -347,14 +347,14 @@ type Broker struct {
 
 // Brokers lists the brokers of the cluster.
 func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
-	answer, err := ask[proto.MetadataResponse](ctx, a,
+	response, err := ask[proto.MetadataResponse](ctx, a,
 		&proto.MetadataRequest{Selection: proto.TopicSelectionNames})
 	if err != nil {
 		return nil, err
 	}
-	a.client.cluster.Learn(answer)
+	a.client.cluster.Learn(response)
 	var brokers []Broker
-	for _, b := range answer.Brokers {
+	for _, b := range response.Brokers {
 		brokers = append(brokers, Broker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
 	}
 	return brokers, nil
@@ -369,13 +369,13 @@ const BeforeHighWatermark int64 = -1
 func (a *Admin) DeleteRecords(ctx context.Context, topic string, partition uint32,
 	before int64) (logStart int64, err error) {
 	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {
-		answer, err := conn.Call[proto.DeleteRecordsResponse](ctx, live,
+		response, err := conn.Call[proto.DeleteRecordsResponse](ctx, live,
 			&proto.DeleteRecordsRequest{
 				TopicID: t.ID, Partition: partition,
 				LeaderEpoch:  t.Partitions[partition].LeaderEpoch,
 				BeforeOffset: before, TimeoutMs: timeoutMs(ctx)})
 		if err == nil {
-			logStart = answer.LogStartOffset
+			logStart = response.LogStartOffset
 		}
 		return err
 	})
@@ -399,7 +399,7 @@ func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 			err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader", topic,
 				partition)
 		} else if live, err = c.Leader(ctx, cluster.RoleProduce, leader); err == nil {
-			err = a.client.answeredBy(leader, f(live, t))
+			err = a.client.respondedBy(leader, f(live, t))
 		}
 		if !r.again(ctx, err) {
 			return err
@@ -433,22 +433,22 @@ func (a *Admin) learn(ctx context.Context, topic string) error {
 	return err
 }
 
-type answerMessage[R any] interface {
+type responseMessage[R any] interface {
 	*R
 	proto.Message
 }
 
 // ask calls any broker. A read-only request is retried once if the connection ends, so that the
 // caller doesn't notice a broker restart since the last call.
-func ask[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
+func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
 	error) {
 	for r := (failover{client: a.client}); ; {
 		live, err := a.client.cluster.Any(ctx)
 		if err != nil {
 			return nil, err
 		}
-		answer, err := conn.Call[R, P](ctx, live, request)
-		if m, ok := any(answer).(*proto.MetadataResponse); ok && err == nil {
+		response, err := conn.Call[R, P](ctx, live, request)
+		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
 			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
 				ClusterID: m.ClusterID, Brokers: m.Brokers})
 		}
@@ -456,8 +456,8 @@ func ask[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto
 		if errors.Is(err, ErrDisconnected) {
 			harmless = readOnly(request.Command())
 		}
-		if !harmless || !r.again(ctx, a.client.answeredBy(live.Hello.NodeID, err)) {
-			return answer, err
+		if !harmless || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
+			return response, err
 		}
 	}
 }
@@ -469,16 +469,16 @@ func readOnly(command proto.Command) bool {
 
 // askNode calls one broker. Like ask, it repeats a read-only request once if the connection ends,
 // because the broker may have closed the connection before the request was sent.
-func askNode[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
+func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node uint32,
 	request proto.Message) (*R, error) {
 	for repeated := false; ; repeated = true {
 		live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
 		if err != nil {
 			return nil, err
 		}
-		answer, err := conn.Call[R, P](ctx, live, request)
+		response, err := conn.Call[R, P](ctx, live, request)
 		if repeated || !errors.Is(err, ErrDisconnected) || !readOnly(request.Command()) {
-			return answer, err
+			return response, err
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // askGuarded sends a change with the current metadata epoch in *epoch, a field of the request. If
 // the request is delayed until after a later change, the cluster rejects it. While the caller is
 // still waiting, the change is still wanted, so askGuarded then sends it again.
-func askGuarded[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto.Message,
+func askGuarded[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message,
 	epoch *uint64) (*R, error) {
 	metadata, err := ask[proto.MetadataResponse](ctx, a,
 		&proto.MetadataRequest{Selection: proto.TopicSelectionNames})
@@ -18,11 +18,11 @@ func askGuarded[R any, P answerMessage[R]](ctx context.Context, a *Admin, reques
 		return nil, err
 	}
 	for *epoch = metadata.MetadataEpoch; ; {
-		answer, err := ask[R, P](ctx, a, request)
+		response, err := ask[R, P](ctx, a, request)
 		var rejection *proto.Error
 		if !errors.As(err, &rejection) || rejection.Code != proto.CodeStaleEpoch ||
 			rejection.Limit <= *epoch {
-			return answer, err
+			return response, err
 		}
 		*epoch = rejection.Limit
 	}

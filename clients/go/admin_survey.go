@@ -99,7 +99,7 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 			if !leaderless(err) && !errors.Is(err, context.DeadlineExceeded) {
 				return err // the request is rejected, whichever partition it is about
 			}
-			err = fmt.Errorf("node %d is not responding: %w", node, s.admin.client.answeredBy(node, err))
+			err = fmt.Errorf("node %d is not responding: %w", node, s.admin.client.respondedBy(node, err))
 		}
 		for _, p := range partitions {
 			if _, done := s.results[p]; !done {
@@ -150,7 +150,7 @@ func (s *survey[T]) askLeader(ctx context.Context, node uint32, expected []proto
 			case ErrUnknownGroup, ErrGroupKindMismatch, ErrUnknownTopic:
 				s.results[p] = nil
 			default:
-				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.answeredBy(node, e)
+				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.respondedBy(node, e)
 			}
 		}
 	}

@@ -32,9 +32,9 @@ func TestTopicLifecycle(t *testing.T) {
 	if _, err := a.CreateTopic(within(t), TopicSpec{Name: "t"}); !errors.Is(err, ErrTopicExists) {
 		t.Error(err)
 	}
-	var refusal *Error
+	var rejection *Error
 	if _, err := a.CreateTopic(within(t), TopicSpec{Name: "u", Replicas: 4}); !errors.Is(err,
-		ErrInvalidReplicationFactor) || !errors.As(err, &refusal) || refusal.Limit != 3 {
+		ErrInvalidReplicationFactor) || !errors.As(err, &rejection) || rejection.Limit != 3 {
 		t.Error(err)
 	}
 	if dry, err := a.CreateTopic(within(t), TopicSpec{Name: "u", ValidateOnly: true}); err != nil ||
@@ -192,9 +192,9 @@ func TestDeleteRecords(t *testing.T) {
 		start != 3 {
 		t.Errorf("%d, %v", start, err)
 	}
-	var refusal *Error
-	if _, err := a.DeleteRecords(within(t), "t", 1, 9); !errors.As(err, &refusal) ||
-		refusal.Code != ErrOffsetOutOfRange || refusal.Offsets.Latest != 3 {
+	var rejection *Error
+	if _, err := a.DeleteRecords(within(t), "t", 1, 9); !errors.As(err, &rejection) ||
+		rejection.Code != ErrOffsetOutOfRange || rejection.Offsets.Latest != 3 {
 		t.Errorf("%v", err)
 	}
 	if _, err := a.DeleteRecords(within(t), "t", 2, 0); !errors.Is(err, ErrInvalidPartition) {
@@ -219,7 +219,7 @@ func TestVerifyTopic(t *testing.T) {
 		}
 	}
 	c.Partition("t", 1, func(l *fakebroker.Log) {
-		l.Damage = []proto.DamagedRange{{BaseOffset: 0, NextOffset: 1}}
+		l.Corruption = []proto.DamagedRange{{BaseOffset: 0, NextOffset: 1}}
 	})
 	all, err := a.VerifyTopic(within(t), "t")
 	if err != nil || len(all) != 3 {

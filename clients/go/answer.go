@@ -10,11 +10,11 @@ import (
 )
 
 // damagedRetriesMax is the number of times a batch is resent after being corrupted in transit.
-const damagedRetriesMax = 3
+const corruptRetriesMax = 3
 
 // answered handles the response to an in-flight batch. It runs on the connection's reader
 // goroutine.
-func (q *queue) answered(b *batch, payload []byte, err error) {
+func (q *queue) onResponse(b *batch, payload []byte, err error) {
 	var response proto.ProduceResponse
 	if err == nil {
 		err = response.Decode(payload)
@@ -28,7 +28,7 @@ func (q *queue) answered(b *batch, payload []byte, err error) {
 		q.remove(b)
 		q.afterLoss(err)
 	default:
-		q.refused(b, err)
+		q.onRejected(b, err)
 	}
 	q.release(b)
 	q.mu.Unlock()
@@ -78,7 +78,7 @@ func (q *queue) afterLoss(err error) {
 }
 
 // refused decides what happens to a rejected batch and to the batches after it.
-func (q *queue) refused(b *batch, err error) {
+func (q *queue) onRejected(b *batch, err error) {
 	code, known := proto.CodeOf(err)
 	if !known {
 		q.again(b, err, true) // the connection ended
@@ -102,7 +102,7 @@ func (q *queue) refused(b *batch, err error) {
 			q.producer.checkTopic(q.topic, q.id)
 		}
 	case ErrCorruptBatch:
-		if b.attempts <= damagedRetriesMax {
+		if b.attempts <= corruptRetriesMax {
 			q.again(b, err, false)
 			return
 		}
@@ -189,13 +189,13 @@ func (q *queue) renew() {
 // tooLarge splits a multi-record batch in half. The topic's size limit is lower than the producer's
 // configured batch size.
 func (q *queue) tooLarge(b *batch, err error) {
-	var refusal *proto.Error
-	if b.count() == 1 || !errors.As(err, &refusal) {
+	var rejection *proto.Error
+	if b.count() == 1 || !errors.As(err, &rejection) {
 		q.giveUp(b, err)
 		return
 	}
-	if refusal.Limit > 0 {
-		q.topic.limit(int(refusal.Limit))
+	if rejection.Limit > 0 {
+		q.topic.limit(int(rejection.Limit))
 	}
 	q.replace(b, err, b.count()/2, b.count())
 }
@@ -221,14 +221,14 @@ func (q *queue) replace(b *batch, err error, ends ...int) []*batch {
 
 // learn updates the leader from the error's hint, or requests a metadata refresh.
 func (q *queue) learn(err error) {
-	var refusal *proto.Error
-	if errors.As(err, &refusal) && !staleMetadata(err) && refusal.Code != ErrPartitionUnavailable &&
-		refusal.Code != ErrShuttingDown {
+	var rejection *proto.Error
+	if errors.As(err, &rejection) && !staleMetadata(err) && rejection.Code != ErrPartitionUnavailable &&
+		rejection.Code != ErrShuttingDown {
 		return
 	}
 	c := q.producer.client.cluster
-	if refusal != nil && c.LearnLeader(q.topic.name, q.topic.meta.Load().ID, q.partition,
-		refusal.Leader) {
+	if rejection != nil && c.LearnLeader(q.topic.name, q.topic.meta.Load().ID, q.partition,
+		rejection.Leader) {
 		// The new leader is known, so no backoff is needed.
 		q.notBefore = time.Time{}
 		return

@@ -14,11 +14,11 @@ import (
 func (a *Admin) AppendBatch(ctx context.Context, topic string, partition uint32,
 	batch proto.Batch) (base int64, err error) {
 	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {
-		answer, err := conn.Call[proto.ProduceResponse](ctx, live, &proto.ProduceRequest{
+		response, err := conn.Call[proto.ProduceResponse](ctx, live, &proto.ProduceRequest{
 			TopicID: t.ID, Partition: partition, LeaderEpoch: -1, Acks: proto.AcksDurable,
 			TimeoutMs: timeoutMs(ctx), Batch: batch})
 		if err == nil {
-			base = answer.BaseOffset
+			base = response.BaseOffset
 		}
 		return err
 	})

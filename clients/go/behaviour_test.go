@@ -18,7 +18,7 @@ import (
 // its tables is met once.
 
 // behaviourPage reads the page's tables: rows of cells by what the first column is called.
-func behaviourPage(t *testing.T) map[string][][][]string {
+func behaviorPage(t *testing.T) map[string][][][]string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/protocol/behaviour.md")
 	if err != nil {
@@ -46,14 +46,14 @@ func behaviourPage(t *testing.T) map[string][][][]string {
 }
 
 // refusals are the codes of one of the page's tables, by what a client does with them.
-func refusals(t *testing.T, place int, actions ...string) map[string][]proto.Code {
+func rejections(t *testing.T, position int, actions ...string) map[string][]proto.Code {
 	t.Helper()
-	tables := behaviourPage(t)["action"]
+	tables := behaviorPage(t)["action"]
 	if len(tables) != 7 {
 		t.Fatalf("the page has %d tables of codes", len(tables))
 	}
 	found := map[string][]proto.Code{}
-	for _, row := range tables[place] {
+	for _, row := range tables[position] {
 		for _, name := range strings.Split(row[1], ", ") {
 			code, ok := codeNamed(name)
 			if !ok {
@@ -81,12 +81,12 @@ func codeNamed(name string) (proto.Code, bool) {
 }
 
 // refuse has the first requests of a command refused, one with each code.
-func refuse(c *fakebroker.Cluster, command proto.Command, refusals ...*proto.Error) {
+func reject(c *fakebroker.Cluster, command proto.Command, rejections ...*proto.Error) {
 	var met atomic.Int32
 	c.SetFault(func(r proto.Message) fakebroker.Fault {
 		if r.Command() == command {
-			if n := int(met.Add(1)); n <= len(refusals) {
-				return fakebroker.Fault{Refuse: refusals[n-1]}
+			if n := int(met.Add(1)); n <= len(rejections) {
+				return fakebroker.Fault{Reject: rejections[n-1]}
 			}
 		}
 		return fakebroker.Fault{}
@@ -94,7 +94,7 @@ func refuse(c *fakebroker.Cluster, command proto.Command, refusals ...*proto.Err
 }
 
 func TestBehaviorProduce(t *testing.T) {
-	table := refusals(t, 0, "retry", "retry, maybe stored", "look up the topic", "retry 3 times",
+	table := rejections(t, 0, "retry", "retry, maybe stored", "look up the topic", "retry 3 times",
 		"split the batch", "fail invalid records", "renumber", "renumber if not stored", "succeed",
 		"fail and get a new ID", "fail")
 	for action, codes := range table {
@@ -104,12 +104,12 @@ func TestBehaviorProduce(t *testing.T) {
 				c.Create("t", 1)
 				p := producer(t, connect(t, c))
 				defer p.Close(within(t))
-				send := func(refusals ...proto.Code) (Result, int, error) {
+				send := func(rejections ...proto.Code) (Result, int, error) {
 					var list []*proto.Error
-					for _, code := range refusals {
+					for _, code := range rejections {
 						list = append(list, &proto.Error{Code: code})
 					}
-					refuse(c, proto.CommandProduce, list...)
+					reject(c, proto.CommandProduce, list...)
 					before := c.Requests(proto.CommandProduce)
 					r, err := p.Send(within(t), &Message{Topic: "t", Key: []byte("k")})
 					return r, c.Requests(proto.CommandProduce) - before, err
@@ -158,7 +158,7 @@ func TestBehaviorProduce(t *testing.T) {
 }
 
 func TestBehaviorRead(t *testing.T) {
-	table := refusals(t, 1, "retry", "look up the topic", "reset", "rewind", "stop or skip",
+	table := rejections(t, 1, "retry", "look up the topic", "reset", "rewind", "stop or skip",
 		"stop")
 	for mode, command := range map[ConsumerModeKind]proto.Command{
 		ConsumerPull: proto.CommandFetch, ConsumerPush: proto.CommandSubscribe} {
@@ -170,7 +170,7 @@ func TestBehaviorRead(t *testing.T) {
 					queued(t, c, client, "t", 1, 1)
 					k := consumer(t, client, ConsumerMode(mode))
 					defer k.Close()
-					refuse(c, command, &proto.Error{Code: code,
+					reject(c, command, &proto.Error{Code: code,
 						Offsets:    &proto.OffsetRange{Latest: 1},
 						Truncation: &proto.Truncation{EndOffset: 1},
 						Damage:     &proto.DamagedRange{NextOffset: 1}})
@@ -196,7 +196,7 @@ func TestBehaviorRead(t *testing.T) {
 }
 
 func TestBehaviorGroup(t *testing.T) {
-	for action, codes := range refusals(t, 2, "retry", "rejoin", "stop") {
+	for action, codes := range rejections(t, 2, "retry", "rejoin", "stop") {
 		for _, code := range codes {
 			is := "stop"
 			if memberOver(code) {
@@ -211,29 +211,29 @@ func TestBehaviorGroup(t *testing.T) {
 	}
 	client := connect(t, fake(t, 1))
 	g := &GroupConsumer{client: client}
-	for action, codes := range refusals(t, 3, "retry", "look up the topic", "succeed",
+	for action, codes := range rejections(t, 3, "retry", "look up the topic", "succeed",
 		"skip the partition", "stop") {
 		for _, code := range codes {
-			g.told = nil
+			g.reported = nil
 			owned, again := g.taken(taking{key: partKey{"t", 0}}, &proto.Error{Code: code})
 			if owned != (action == "succeed") ||
 				again != (action == "retry" || action == "look up the topic") ||
-				len(g.told) > 0 != (action == "stop") {
+				len(g.reported) > 0 != (action == "stop") {
 				t.Errorf("take over, %v: owned %v, again %v, told %v; the page says %s", code,
 					owned,
-					again, g.told, action)
+					again, g.reported, action)
 			}
 		}
 	}
-	for action, codes := range refusals(t, 4, "retry", "look up the topic", "succeed or fail",
+	for action, codes := range rejections(t, 4, "retry", "look up the topic", "succeed or fail",
 		"give up the partition", "fail") {
 		for _, code := range codes {
-			refusal := &proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 5, Latest: 9}}
-			if done := trimmed(refusal, 4) &&
-				!trimmed(refusal, 10); done != (action == "succeed or fail") {
+			rejection := &proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 5, Latest: 9}}
+			if done := trimmed(rejection, 4) &&
+				!trimmed(rejection, 10); done != (action == "succeed or fail") {
 				t.Errorf("commit, %v: it counts as done: %v; the page says %s", code, done, action)
 			}
-			if lost := errors.Is(refusal, ErrStaleEpoch); lost != (action == "give up the partition") {
+			if lost := errors.Is(rejection, ErrStaleEpoch); lost != (action == "give up the partition") {
 				t.Errorf("commit, %v: the page says %s", code, action)
 			}
 		}
@@ -245,33 +245,33 @@ func TestBehaviorQueue(t *testing.T) {
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 100)
 	q := queueConsumer(t, client)
-	for action, codes := range refusals(t, 5, "retry", "refresh and retry", "set the start offset",
+	for action, codes := range rejections(t, 5, "retry", "refresh and retry", "set the start offset",
 		"stop") {
 		for _, code := range codes {
 			q.mu.Lock()
 			p := &queuePart{consumer: q, start: -1, partitionBase: partitionBase{topic: "no"}}
 			q.parts[p.key()] = p
-			p.refused(&proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 7}})
+			p.onRejected(&proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 7}})
 			again := p.failures == 1 && !p.stopped
 			if again != (action == "retry" || action == "refresh and retry") ||
 				p.start >= 0 != (action == "set the start offset") ||
-				p.stopped != (action == "stop") || len(q.told) > 0 != p.stopped {
+				p.stopped != (action == "stop") || len(q.reported) > 0 != p.stopped {
 				t.Errorf("lease, %v: again %v, from %d, stopped %v; the page says %s", code, again,
 					p.start, p.stopped, action)
 			}
 			delete(q.parts, p.key())
-			q.told = nil
+			q.reported = nil
 			q.mu.Unlock()
 		}
 	}
-	for action, codes := range refusals(t, 6, "retry", "follow the leader", "send individually",
+	for action, codes := range rejections(t, 6, "retry", "follow the leader", "send individually",
 		"fail") {
 		for _, code := range codes {
 			m, err := q.Poll(within(t))
 			if err != nil {
 				t.Fatal(err)
 			}
-			refuse(c, proto.CommandSettle, &proto.Error{Code: code})
+			reject(c, proto.CommandSettle, &proto.Error{Code: code})
 			if err = m.Ack().Wait(within(t)); (err == nil) != (action == "retry" ||
 				action == "follow the leader") ||
 				err != nil && !errors.Is(err, code) { // one alone is the one to blame
@@ -303,7 +303,7 @@ func TestBehaviorDefaults(t *testing.T) {
 		"commit interval": g.commit, "start": map[bool]string{true: "earliest"}[g.start == StartEarliest()],
 		"handle timeout": q.handleMax,
 	}
-	rows := behaviourPage(t)["setting"][1]
+	rows := behaviorPage(t)["setting"][1]
 	for _, row := range rows {
 		value, ok := is[row[0]]
 		if text := shown(value); !ok || text != row[1] {

@@ -35,14 +35,14 @@ func sink(b *testing.B, c *fakebroker.Cluster) ClientOption {
 				nc.Close()
 			}()
 			defer back.Close()
-			answer(nc, back)
+			respond(nc, back)
 		}()
 		return (&net.Dialer{}).DialContext(ctx, "tcp", front.Addr().String())
 	})
 }
 
 // answer answers PRODUCE frames and passes the others on.
-func answer(nc, back net.Conn) {
+func respond(nc, back net.Conn) {
 	buf := make([]byte, 4<<20)
 	have := 0
 	var offset int64

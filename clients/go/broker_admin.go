@@ -18,18 +18,18 @@ func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	if err != nil {
 		return nil, err
 	}
-	answer, err := conn.Call[proto.DescribeBrokerResponse](ctx, live,
+	response, err := conn.Call[proto.DescribeBrokerResponse](ctx, live,
 		&proto.DescribeBrokerRequest{Report: report, Query: query})
 	if err != nil {
 		return nil, err
 	}
-	return answer.Document, nil
+	return response.Document, nil
 }
 
 // CloseConnection closes a client's connection on the given broker and reports whether it was open.
 // Connection IDs come from the "connections" report of [Admin.DescribeBroker].
 func (a *Admin) CloseConnection(ctx context.Context, node uint32, id string) (bool, error) {
-	answer, err := askNode[proto.CloseConnectionResponse](ctx, a, node,
+	response, err := askNode[proto.CloseConnectionResponse](ctx, a, node,
 		&proto.CloseConnectionRequest{Connection: id})
-	return err == nil && answer.Closed, err
+	return err == nil && response.Closed, err
 }

@@ -96,11 +96,11 @@ func (a *Admin) alterCluster(ctx context.Context, change ClusterChange, dry bool
 	}
 	request := *change.request
 	request.ValidateOnly, request.TimeoutMs = dry, timeoutMs(ctx)
-	answer, err := askGuarded[proto.AlterClusterResponse](ctx, a, &request, &request.MetadataEpoch)
+	response, err := askGuarded[proto.AlterClusterResponse](ctx, a, &request, &request.MetadataEpoch)
 	if err != nil {
 		return nil, err
 	}
-	return movesOf(answer.Moves), nil
+	return movesOf(response.Moves), nil
 }
 
 func movesOf(list []proto.PartitionMove) (moves []Move) {

@@ -17,7 +17,7 @@ import (
 )
 
 // nodeAnswerMax is how long a node may take to answer before it counts as down.
-const nodeAnswerMax = 3 * time.Second
+const nodeResponseMax = 3 * time.Second
 
 // NodeState is a node's administrative state, such as active or draining.
 type NodeState = proto.NodeState
@@ -104,7 +104,7 @@ func (p *PartitionReplicas) UnderReplicated() bool { return len(p.InSync()) < p.
 // DescribeCluster queries every node and returns the controller's view, or the most up-to-date view
 // if the controller is unreachable. It works as long as one node responds.
 func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error) {
-	answers, err := askEach(ctx, a, func(live *conn.Conn) (*proto.DescribeClusterResponse, error) {
+	responses, err := askEach(ctx, a, func(live *conn.Conn) (*proto.DescribeClusterResponse, error) {
 		return askPromptly[proto.DescribeClusterResponse](ctx, live,
 			&proto.DescribeClusterRequest{Moves: true})
 	})
@@ -113,26 +113,26 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 	}
 	var best *proto.DescribeClusterResponse
 	d := ClusterDescription{ID: a.client.ClusterID()}
-	for node, one := range answers {
+	for node, one := range responses {
 		if one.err != nil {
 			continue
 		}
-		newer := best == nil || one.answer.MetadataEpoch > best.MetadataEpoch
-		if one.answer.Controller == node && (newer || d.Controller == 0) {
-			best, d.Controller = one.answer, node
+		newer := best == nil || one.response.MetadataEpoch > best.MetadataEpoch
+		if one.response.Controller == node && (newer || d.Controller == 0) {
+			best, d.Controller = one.response, node
 		} else if newer && d.Controller == 0 {
-			best = one.answer
+			best = one.response
 		}
 	}
 	d.Level, d.Balancing, d.Moves = best.Level, best.Balancing, movesOf(best.Moves)
 	for _, n := range best.Nodes {
 		node := Node{ID: n.NodeID, State: n.State, Voter: n.Voter, LevelMax: n.LevelMax,
 			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable}
-		if one := answers[n.NodeID]; one != nil { // otherwise it has only just joined
+		if one := responses[n.NodeID]; one != nil { // otherwise it has only just joined
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err
 			if one.err == nil {
-				node.MetadataEpoch = one.answer.MetadataEpoch
+				node.MetadataEpoch = one.response.MetadataEpoch
 			}
 		}
 		node.Up = node.Err == nil && (n.Heard || d.Controller == 0)
@@ -145,7 +145,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 // by topic and partition. The internal partitions that store groups are included. It works as long
 // as one node responds.
 func (a *Admin) DescribeReplicas(ctx context.Context) ([]PartitionReplicas, error) {
-	answers, err := askEach(ctx, a, func(live *conn.Conn) (topics []proto.TopicReplicas, _ error) {
+	responses, err := askEach(ctx, a, func(live *conn.Conn) (topics []proto.TopicReplicas, _ error) {
 		for after := ""; ; after = topics[len(topics)-1].Name {
 			page, err := askPromptly[proto.DescribeReplicasResponse](ctx, live,
 				&proto.DescribeReplicasRequest{AfterTopic: after})
@@ -158,8 +158,8 @@ func (a *Admin) DescribeReplicas(ctx context.Context) ([]PartitionReplicas, erro
 		}
 	})
 	found := map[partKey]PartitionReplicas{}
-	for node, one := range answers {
-		for _, t := range one.answer {
+	for node, one := range responses {
+		for _, t := range one.response {
 			for number, p := range t.Partitions {
 				key := partKey{t.Name, uint32(number)}
 				if other, known := found[key]; !known || p.LeaderEpoch > other.LeaderEpoch ||
@@ -189,44 +189,44 @@ func partitionReplicas(key partKey, factor int, node uint32,
 }
 
 // nodeAnswer is one node's response or error.
-type nodeAnswer[R any] struct {
+type nodeResponse[R any] struct {
 	proto.MetadataBroker
-	version string
-	answer  R
-	err     error
+	version  string
+	response R
+	err      error
 }
 
 // askEach calls the given brokers, or else all of them, concurrently. It fails only if none responds.
 func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, error), only ...uint32) (
-	map[uint32]*nodeAnswer[R], error) {
+	map[uint32]*nodeResponse[R], error) {
 	metadata, err := ask[proto.MetadataResponse](ctx, a,
 		&proto.MetadataRequest{Selection: proto.TopicSelectionNames})
 	if err != nil {
 		return nil, err
 	}
-	dialing, cancel := context.WithTimeout(ctx, nodeAnswerMax)
+	dialing, cancel := context.WithTimeout(ctx, nodeResponseMax)
 	defer cancel()
-	answers := map[uint32]*nodeAnswer[R]{}
+	responses := map[uint32]*nodeResponse[R]{}
 	var all sync.WaitGroup
 	for _, b := range metadata.Brokers {
 		if len(only) > 0 && !slices.Contains(only, b.NodeID) {
 			continue
 		}
-		one := &nodeAnswer[R]{MetadataBroker: b}
-		answers[b.NodeID] = one
+		one := &nodeResponse[R]{MetadataBroker: b}
+		responses[b.NodeID] = one
 		all.Go(func() {
 			live, err := a.client.cluster.Link(cluster.RoleProduce, b.NodeID).Probe(dialing)
 			if one.err = err; err == nil {
 				one.version = live.Hello.BrokerVersion
-				one.answer, one.err = call(live)
+				one.response, one.err = call(live)
 			}
 		})
 	}
 	all.Wait()
 	err = ErrUnreachable
-	for _, one := range answers {
+	for _, one := range responses {
 		if one.err == nil {
-			return answers, nil
+			return responses, nil
 		}
 		if errors.Is(err, ErrUnreachable) { // a rejection is more informative
 			err = one.err
@@ -236,9 +236,9 @@ func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, err
 }
 
 // askPromptly makes a call with a short timeout, so that an unresponsive node cannot stall it.
-func askPromptly[R any, P answerMessage[R]](ctx context.Context, live *conn.Conn,
+func askPromptly[R any, P responseMessage[R]](ctx context.Context, live *conn.Conn,
 	request proto.Message) (*R, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeAnswerMax)
+	ctx, cancel := context.WithTimeout(ctx, nodeResponseMax)
 	defer cancel()
 	return conn.Call[R, P](ctx, live, request)
 }

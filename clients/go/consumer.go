@@ -233,21 +233,21 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 	}
 	for failures := 1; ; failures++ {
 		ask := make([]uint32, len(left))
-		for i, place := range left {
-			ask[i] = numbers[place]
+		for i, partition := range left {
+			ask[i] = numbers[partition]
 		}
 		results, err := listOffsets(ctx, k.client, cluster.RoleConsume, topic, spec, ask)
 		var again, missing []int
 		for i, r := range results {
-			place := left[i]
+			partition := left[i]
 			switch {
 			case r.Err != nil:
-				again = append(again, place)
+				again = append(again, partition)
 				err = errors.Join(err, fmt.Errorf("partition %d: %w", r.Partition, r.Err))
 			case r.Offset < 0:
-				missing = append(missing, place)
+				missing = append(missing, partition)
 			default:
-				found[place] = r.Offset
+				found[partition] = r.Offset
 			}
 		}
 		if err == nil {

@@ -45,16 +45,16 @@ func store(c *fakebroker.Cluster, topic string, partition int, epoch int32, code
 }
 
 // read polls until there are so many records, and returns their values and what was reported.
-func read(t *testing.T, k *Consumer, n int) (got []string, told []error) {
+func read(t *testing.T, k *Consumer, n int) (got []string, reported []error) {
 	t.Helper()
 	ctx := within(t)
 	for len(got) < n {
 		records, err := k.Poll(ctx)
 		var about *PartitionError
 		if errors.As(err, &about) {
-			told = append(told, err)
+			reported = append(reported, err)
 			if about.Stopped {
-				return got, told
+				return got, reported
 			}
 			continue
 		}
@@ -65,7 +65,7 @@ func read(t *testing.T, k *Consumer, n int) (got []string, told []error) {
 			got = append(got, string(r.Value))
 		}
 	}
-	return got, told
+	return got, reported
 }
 
 func TestConsumeDeliversEveryRecordOnce(t *testing.T) {
@@ -166,11 +166,11 @@ func TestConsumeUnderFaults(t *testing.T) {
 			if n := rnd.IntN(60); n < 8 {
 				faults++
 				return []fakebroker.Fault{{DropBefore: true}, {DropAfter: true},
-					{CutAnswer: 1 +
-						rnd.IntN(200)}, {Refuse: &proto.Error{Code: proto.CodeOverloaded,
+					{CutResponse: 1 +
+						rnd.IntN(200)}, {Reject: &proto.Error{Code: proto.CodeOverloaded,
 						WaitMs: 2}},
 					{Delay: time.Millisecond}, {CorruptCRC: true},
-					{Refuse: &proto.Error{Code: proto.CodePartitionUnavailable}}, {}}[n]
+					{Reject: &proto.Error{Code: proto.CodePartitionUnavailable}}, {}}[n]
 			}
 			return fakebroker.Fault{}
 		})
@@ -320,9 +320,9 @@ func TestOffsetOutOfRange(t *testing.T) {
 			}
 			_, err := k.Poll(within(t))
 			var about *PartitionError
-			var refusal *Error
+			var rejection *Error
 			if !errors.As(err, &about) || !errors.Is(err, ErrOffsetOutOfRange) ||
-				!errors.As(err, &refusal) || refusal.Offsets == nil || about.Base != 1 {
+				!errors.As(err, &rejection) || rejection.Offsets == nil || about.Base != 1 {
 				t.Fatalf("%v", err)
 			}
 			if about.Stopped != (want == "") {
@@ -336,8 +336,8 @@ func TestOffsetOutOfRange(t *testing.T) {
 				want = "4"
 				k.Seek(within(t), "t", 0, StartOffset(4))
 			}
-			if got, told := read(t, k, 1); got[0] != want || len(told) > 0 {
-				t.Errorf("went on with %v, %v, want %s", got, told, want)
+			if got, reported := read(t, k, 1); got[0] != want || len(reported) > 0 {
+				t.Errorf("went on with %v, %v, want %s", got, reported, want)
 			}
 		})
 	}
@@ -362,9 +362,9 @@ func TestLogTruncated(t *testing.T) {
 		if err := c.Node(1).Start(c.Node(1).Address()); err != nil {
 			t.Fatal(err)
 		}
-		got, told := read(t, k, 3)
-		if fmt.Sprint(got) != "[2 3 4]" || len(told) != 1 || !errors.Is(told[0], ErrLogTruncated) {
-			t.Errorf("%v, %v", got, told)
+		got, reported := read(t, k, 3)
+		if fmt.Sprint(got) != "[2 3 4]" || len(reported) != 1 || !errors.Is(reported[0], ErrLogTruncated) {
+			t.Errorf("%v, %v", got, reported)
 		}
 	})
 }
@@ -379,18 +379,18 @@ func TestCorruptRecord(t *testing.T) {
 				store(c, "t", 0, 1, CompressionNone, "2", "3")
 				store(c, "t", 0, 1, CompressionNone, "4")
 				c.Partition("t", 0, func(l *fakebroker.Log) {
-					l.Damage = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
+					l.Corruption = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
 				})
 				k := consumer(t, connect(t, c), mode, ConsumerSkipCorrupt(skip))
 				if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
 					t.Fatal(err)
 				}
-				got, told := read(t, k, 3)
+				got, reported := read(t, k, 3)
 				var about *PartitionError
-				if len(told) != 1 || !errors.Is(told[0], ErrCorruptRecord) ||
-					!errors.As(told[0], &about) || about.Base != 2 || about.Next != 4 ||
+				if len(reported) != 1 || !errors.Is(reported[0], ErrCorruptRecord) ||
+					!errors.As(reported[0], &about) || about.Base != 2 || about.Next != 4 ||
 					about.Stopped == skip {
-					t.Fatalf("told %v", told)
+					t.Fatalf("told %v", reported)
 				}
 				if want := map[bool]string{false: "[0 1]",
 					true: "[0 1 4]"}[skip]; fmt.Sprint(got) != want {
@@ -404,9 +404,9 @@ func TestCorruptRecord(t *testing.T) {
 // A leader epoch may begin inside a range that is skipped. The epoch of the last record that was
 // read is then not that of the record before the next offset, and the log was not truncated.
 func TestEpochStartsInsideASkippedRange(t *testing.T) {
-	for name, damage := range map[string]func(*fakebroker.Log){
+	for name, corrupt := range map[string]func(*fakebroker.Log){
 		"found by the broker": func(l *fakebroker.Log) {
-			l.Damage = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
+			l.Corruption = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
 		},
 		"found by the client": func(l *fakebroker.Log) { l.Batches[1][len(l.Batches[1])-2] ^= 1 },
 	} {
@@ -416,13 +416,13 @@ func TestEpochStartsInsideASkippedRange(t *testing.T) {
 			store(c, "t", 0, 1, CompressionNone, "0", "1")
 			store(c, "t", 0, 2, CompressionNone, "2", "3")
 			store(c, "t", 0, 2, CompressionNone, "4")
-			c.Partition("t", 0, damage)
+			c.Partition("t", 0, corrupt)
 			k := consumer(t, connect(t, c), mode, ConsumerSkipCorrupt(true))
 			if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
 				t.Fatal(err)
 			}
-			if got, told := read(t, k, 3); fmt.Sprint(got) != "[0 1 4]" || len(told) != 1 {
-				t.Errorf("%s: got %v, told %v", name, got, told)
+			if got, reported := read(t, k, 3); fmt.Sprint(got) != "[0 1 4]" || len(reported) != 1 {
+				t.Errorf("%s: got %v, told %v", name, got, reported)
 			}
 		})
 	}
@@ -451,8 +451,8 @@ func TestBitFlipInTransit(t *testing.T) {
 		if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
 			t.Fatal(err)
 		}
-		if got, told := read(t, k, 2); len(got) != 2 || len(told) > 0 {
-			t.Errorf("%v, %v", got, told)
+		if got, reported := read(t, k, 2); len(got) != 2 || len(reported) > 0 {
+			t.Errorf("%v, %v", got, reported)
 		}
 		k.Close()
 		mu.Lock()
@@ -462,9 +462,9 @@ func TestBitFlipInTransit(t *testing.T) {
 		if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
 			t.Fatal(err)
 		}
-		if got, told := read(t, k, 1); len(got) != 0 || len(told) != 1 ||
-			!errors.Is(told[0], ErrCorruptBatch) {
-			t.Errorf("%v, %v", got, told)
+		if got, reported := read(t, k, 1); len(got) != 0 || len(reported) != 1 ||
+			!errors.Is(reported[0], ErrCorruptBatch) {
+			t.Errorf("%v, %v", got, reported)
 		}
 	})
 }
@@ -586,9 +586,9 @@ func TestConsumedTopicIsDeleted(t *testing.T) {
 		c.Delete("t")
 		c.Create("t", 1)
 		store(c, "t", 0, 1, CompressionNone, "new")
-		if got, told := read(t, k, 1); len(got) > 0 || len(told) != 1 ||
-			!errors.Is(told[0], ErrUnknownTopic) {
-			t.Fatalf("%v, %v", got, told)
+		if got, reported := read(t, k, 1); len(got) > 0 || len(reported) != 1 ||
+			!errors.Is(reported[0], ErrUnknownTopic) {
+			t.Fatalf("%v, %v", got, reported)
 		}
 		if err := k.Seek(within(t), "t", 0, StartEarliest()); err != nil {
 			t.Fatal(err)

@@ -97,7 +97,7 @@ func (c *Client) markDeadLetters(ctx context.Context, topic string,
 }
 
 // askDeadLetters calls a partition's leader, and retries for up to the request timeout.
-func askDeadLetters[R any, P answerMessage[R]](ctx context.Context, c *Client, topic string, partition uint32,
+func askDeadLetters[R any, P responseMessage[R]](ctx context.Context, c *Client, topic string, partition uint32,
 	request func(TopicID) proto.Message) (response *R, _ error) {
 	err := c.txWrite(ctx, partKey{topic, partition}, func(live *conn.Conn, t *cluster.Topic) (err error) {
 		response, err = conn.Call[R, P](ctx, live, request(t.ID))

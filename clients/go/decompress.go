@@ -34,7 +34,7 @@ func (d decompressor) open(it *proto.RecordIterator, b proto.Batch, bytesMax int
 }
 
 // refused reports whether err means that d would not decompress a batch that may be intact.
-func (d decompressor) refused(err error) bool {
+func (d decompressor) isRejected(err error) bool {
 	code, _ := proto.CodeOf(err)
 	return d != nil && (code == ErrBatchTooLarge || code == ErrOverloaded)
 }

@@ -35,9 +35,9 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	if errors.Is(err, ErrNotLeader) && failures <= electionRetries {
 		wait = min(wait, max(backoff.Min, leaderRetry.After(failures)))
 	}
-	var refusal *proto.Error
-	if errors.As(err, &refusal) {
-		wait = max(wait, time.Duration(refusal.WaitMs)*time.Millisecond)
+	var rejection *proto.Error
+	if errors.As(err, &rejection) {
+		wait = max(wait, time.Duration(rejection.WaitMs)*time.Millisecond)
 	}
 	return wait
 }
@@ -88,7 +88,7 @@ func retried[R any](ctx context.Context, c *Client, call func() (R, error), topi
 
 // answeredBy returns a broker's error. A broker that is no longer the leader may be partitioned and
 // unaware of its successor, so the other brokers are asked.
-func (c *Client) answeredBy(node uint32, err error) error {
+func (c *Client) respondedBy(node uint32, err error) error {
 	if leaderless(err) {
 		c.cluster.Suspect(node)
 	}

@@ -93,15 +93,15 @@ func (o GroupOffset) Lag() int64 {
 }
 
 // askCoordinator calls a group's coordinator, and retries if the coordinator changes.
-func askCoordinator[R any, P answerMessage[R]](ctx context.Context, c *Client, group string,
+func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
 	return retried(ctx, c, func() (*R, error) {
 		live, err := c.coordinator(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		answer, err := conn.Call[R, P](ctx, live, request)
-		return answer, c.answeredBy(live.Hello.NodeID, err)
+		response, err := conn.Call[R, P](ctx, live, request)
+		return response, c.respondedBy(live.Hello.NodeID, err)
 	}, groupsTopic)
 }
 
@@ -162,7 +162,7 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 		for cursor := []byte(nil); !asked[p.Leader]; asked[p.Leader] = len(cursor) == 0 {
 			page, err := askNode[proto.ListGroupsResponse](ctx, a, p.Leader, &proto.ListGroupsRequest{Cursor: cursor})
 			if err != nil {
-				return missingError(map[partKey]error{{groupsTopic, uint32(number)}: a.client.answeredBy(p.Leader, err)})
+				return missingError(map[partKey]error{{groupsTopic, uint32(number)}: a.client.respondedBy(p.Leader, err)})
 			}
 			for _, g := range page.Groups {
 				if !each(GroupListing{Group: g.Group, Kind: g.Kind, State: g.State, Epoch: g.Epoch,
@@ -201,35 +201,35 @@ func finishedBy(page *proto.ListGroupsResponse, t *cluster.Topic, node uint32) [
 
 // DescribeGroup returns a group's members and their partitions.
 func (a *Admin) DescribeGroup(ctx context.Context, group string) (GroupDescription, error) {
-	answer, err := askCoordinator[proto.DescribeGroupResponse](ctx, a.client, group,
+	response, err := askCoordinator[proto.DescribeGroupResponse](ctx, a.client, group,
 		&proto.DescribeGroupRequest{Group: group})
 	if err != nil {
 		return GroupDescription{}, err
 	}
-	d := GroupDescription{Group: group, Kind: answer.Kind, State: answer.State, Epoch: answer.Epoch}
-	if answer.EmptySinceMs >= 0 {
-		d.EmptySince = time.UnixMilli(answer.EmptySinceMs)
+	d := GroupDescription{Group: group, Kind: response.Kind, State: response.State, Epoch: response.Epoch}
+	if response.EmptySinceMs >= 0 {
+		d.EmptySince = time.UnixMilli(response.EmptySinceMs)
 	}
-	for _, m := range answer.Members {
+	for _, m := range response.Members {
 		d.Members = append(d.Members, GroupMember{
 			ID: m.MemberID, Instance: m.InstanceID, ClientName: m.ClientName, Host: m.Host,
 			SessionTimeout:   time.Duration(m.SessionTimeoutMs) * time.Millisecond,
 			RebalanceTimeout: time.Duration(m.RebalanceTimeoutMs) * time.Millisecond,
 			Heard:            time.Duration(m.HeardMs) * time.Millisecond,
-			Partitions:       groupPlaces(m.Assignment.Topics), Leaving: groupPlaces(m.Leaving),
+			Partitions:       groupPositions(m.Assignment.Topics), Leaving: groupPositions(m.Leaving),
 		})
 	}
 	return d, nil
 }
 
-func groupPlaces(topics []proto.AssignedTopic) (places []GroupPlace) {
+func groupPositions(topics []proto.AssignedTopic) (positions []GroupPlace) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			places = append(places, GroupPlace{Topic: t.Name, TopicID: t.TopicID,
+			positions = append(positions, GroupPlace{Topic: t.Name, TopicID: t.TopicID,
 				Partition: p.Partition, OwnerEpoch: p.OwnerEpoch})
 		}
 	}
-	return places
+	return positions
 }
 
 // DeleteGroup deletes a group and its committed offsets. The group must have no members.
@@ -414,20 +414,20 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch, Metadata: k.metadata})
 			}
 			live, err := c.cluster.Leader(ctx, cluster.RoleProduce, leader)
-			var answer *proto.CommitOffsetResponse
+			var response *proto.CommitOffsetResponse
 			if err == nil {
-				answer, err = conn.Call[proto.CommitOffsetResponse](ctx, live, request)
+				response, err = conn.Call[proto.CommitOffsetResponse](ctx, live, request)
 			}
 			for i, k := range list {
 				switch {
 				case err != nil:
 					fail(k, err)
-				case i >= len(answer.Items):
+				case i >= len(response.Items):
 					fail(k, ErrInternal.Errorf("the broker returned %d results for %d commits",
-						len(answer.Items), len(list)))
+						len(response.Items), len(list)))
 				default:
-					done(k, answer.Items[i].Committed,
-						c.answeredBy(leader, answer.Items[i].Error.Err()))
+					done(k, response.Items[i].Committed,
+						c.respondedBy(leader, response.Items[i].Error.Err()))
 				}
 			}
 		})

@@ -84,7 +84,7 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	}
 	g.stopReading(keys)
 	select {
-	case <-g.tell(bound, g.config.revoked, g.revoke(keys)):
+	case <-g.runCallback(bound, g.config.revoked, g.revoke(keys)):
 	case <-ctx.Done():
 		return
 	}
@@ -159,15 +159,15 @@ func (g *GroupConsumer) forget(keys []partKey) {
 func (g *GroupConsumer) revoke(keys []partKey) []GroupPartition {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var places []GroupPartition
+	var positions []GroupPartition
 	for _, key := range keys {
 		if p := g.owned[key]; p != nil && !p.revoked {
 			p.revoked = true
-			places = append(places, p.place(key))
+			positions = append(positions, p.groupPlace(key))
 		}
 	}
-	sortGroupPartitions(places)
-	return places
+	sortGroupPartitions(positions)
+	return positions
 }
 
 // loseAll drops all partitions after the member was removed from the group.
@@ -192,9 +192,9 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 		return
 	}
 	g.stopReading(keys)
-	places := g.revoke(keys)
+	positions := g.revoke(keys)
 	g.forget(keys)
-	g.tell(g.ctx, g.config.lost, places)
+	g.runCallback(g.ctx, g.config.lost, positions)
 }
 
 // taking is a partition that this member is taking over.
@@ -227,18 +227,18 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 		var all sync.WaitGroup
 		for leader, theirs := range leaders {
 			all.Go(func() {
-				answer, err := g.own(ctx, leader, theirs)
+				response, err := g.own(ctx, leader, theirs)
 				mu.Lock()
 				defer mu.Unlock()
 				for i, t := range theirs {
-					refusal := err
+					rejection := err
 					if err == nil {
-						refusal = g.client.answeredBy(leader, answer.Items[i].Error.Err())
+						rejection = g.client.respondedBy(leader, response.Items[i].Error.Err())
 					}
-					switch owned, again := g.taken(t, refusal); {
+					switch owned, again := g.taken(t, rejection); {
 					case owned:
 						got = append(got, t)
-						found[t.key] = &answer.Items[i]
+						found[t.key] = &response.Items[i]
 					case !again:
 						delete(fresh, t.key)
 					}
@@ -255,20 +255,20 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 
 // taken handles the result of a takeover. It reports whether this member owns the partition and, if
 // not, whether to retry.
-func (g *GroupConsumer) taken(t taking, refusal error) (owned, again bool) {
-	_, final := proto.CodeOf(refusal) // no code means that there was no response
+func (g *GroupConsumer) taken(t taking, rejection error) (owned, again bool) {
+	_, final := proto.CodeOf(rejection) // no code means that there was no response
 	switch {
-	case refusal == nil, errors.Is(refusal, ErrOffsetOutOfRange):
+	case rejection == nil, errors.Is(rejection, ErrOffsetOutOfRange):
 		return true, false
-	case errors.Is(refusal, ErrStaleEpoch): // another member owns it by now
+	case errors.Is(rejection, ErrStaleEpoch): // another member owns it by now
 		return false, false
-	case !final || memberMayGoOn(refusal):
+	case !final || memberMayGoOn(rejection):
 		g.client.cluster.RefreshLater(t.key.topic)
 		return false, true
 	}
 	g.mu.Lock()
-	g.told = append(g.told, &PartitionError{Topic: t.key.topic, Partition: t.key.number,
-		Err: refusal, Stopped: true})
+	g.reported = append(g.reported, &PartitionError{Topic: t.key.topic, Partition: t.key.number,
+		Err: rejection, Stopped: true})
 	g.mu.Unlock()
 	g.event()
 	return false, false
@@ -290,12 +290,12 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 	if err != nil {
 		return nil, err
 	}
-	answer, err := conn.Call[proto.FetchOffsetsResponse](ctx, live, request)
-	if err == nil && len(answer.Items) != len(list) {
-		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(answer.Items),
+	response, err := conn.Call[proto.FetchOffsetsResponse](ctx, live, request)
+	if err == nil && len(response.Items) != len(list) {
+		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items),
 			len(list))
 	}
-	return answer, err
+	return response, err
 }
 
 // startAll starts reading newly owned partitions after notifying the application, which may seek or
@@ -306,7 +306,7 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 		return
 	}
 	begin, stopped := g.begins(ctx, got, found)
-	var places []GroupPartition
+	var positions []GroupPartition
 	g.mu.Lock()
 	for _, t := range got {
 		at, ok := begin[t.key]
@@ -316,12 +316,12 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 		p := &groupPart{owner: t.owner, began: at.offset, processed: at.offset, epoch: at.epoch,
 			committed: found[t.key].Committed, starting: true}
 		g.owned[t.key] = p
-		places = append(places, p.place(t.key))
+		positions = append(positions, p.groupPlace(t.key))
 	}
 	g.mu.Unlock()
-	sortGroupPartitions(places)
+	sortGroupPartitions(positions)
 	select {
-	case <-g.tell(ctx, g.config.assigned, places):
+	case <-g.runCallback(ctx, g.config.assigned, positions):
 	case <-ctx.Done():
 		return
 	}
@@ -344,7 +344,7 @@ func (g *GroupConsumer) start(topic *cluster.Topic, t taking, end int64, stopped
 	}
 	p.starting = false
 	if stopped != nil && !p.sought {
-		g.told = append(g.told, stopped)
+		g.reported = append(g.reported, stopped)
 		return
 	}
 	g.reader.startAt(topic, t.key.number, handedOut{p.began, p.epoch}, end, p.paused)

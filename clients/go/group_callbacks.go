@@ -72,18 +72,18 @@ type rebalance struct {
 
 // tell runs the application's callback in the background. The returned channel is closed when it
 // has finished.
-func (g *GroupConsumer) tell(ctx context.Context, about rebalance,
-	places []GroupPartition) <-chan struct{} {
-	if about.plain == nil && about.hook == nil || len(places) == 0 {
+func (g *GroupConsumer) runCallback(ctx context.Context, about rebalance,
+	positions []GroupPartition) <-chan struct{} {
+	if about.plain == nil && about.hook == nil || len(positions) == 0 {
 		return closedSignal
 	}
 	return g.callbacks.add(func() {
 		defer g.reader.client.config.logPanic("a rebalance callback")
 		if about.plain != nil {
-			about.plain(places)
+			about.plain(positions)
 		}
 		if about.hook != nil {
-			about.hook(ctx, g, places)
+			about.hook(ctx, g, positions)
 		}
 	})
 }

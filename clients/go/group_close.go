@@ -98,7 +98,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	if joined {
 		keys := g.keys()
 		g.stopReading(keys)
-		g.tell(patience, g.config.revoked, g.revoke(keys))
+		g.runCallback(patience, g.config.revoked, g.revoke(keys))
 	}
 	if !inCallback && !g.callbacks.idle(patience) {
 		hangs = fmt.Errorf("pulsemq: group %q: a rebalance callback has not returned: %w",

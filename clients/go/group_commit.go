@@ -124,7 +124,7 @@ func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, err
 	}
 	done := g.client.commitOffsets(ctx, g.group, []commit{c}, false)[0]
 	if done.err != nil {
-		g.refused(done)
+		g.onRejected(done)
 		return 0, fmt.Errorf("topic %q partition %d: %w", c.key.topic, c.key.number, done.err)
 	}
 	g.mu.Lock()
@@ -172,7 +172,7 @@ func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error
 			g.mu.Unlock()
 			continue
 		}
-		g.refused(c)
+		g.onRejected(c)
 		failed = append(failed, fmt.Errorf("topic %q partition %d: %w", c.key.topic, c.key.number,
 			c.err))
 	}
@@ -180,7 +180,7 @@ func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error
 }
 
 // refused handles a rejected commit.
-func (g *GroupConsumer) refused(c committed) {
+func (g *GroupConsumer) onRejected(c committed) {
 	if staleMetadata(c.err) {
 		g.client.cluster.RefreshLater(c.key.topic)
 	}
@@ -192,9 +192,9 @@ func (g *GroupConsumer) refused(c committed) {
 // trimmed reports whether a commit was rejected because its offset has been deleted from the log,
 // so there is nothing to return to.
 func trimmed(err error, offset int64) bool {
-	var refusal *proto.Error
-	return errors.Is(err, ErrOffsetOutOfRange) && errors.As(err, &refusal) &&
-		refusal.Offsets != nil && offset < refusal.Offsets.Earliest
+	var rejection *proto.Error
+	return errors.Is(err, ErrOffsetOutOfRange) && errors.As(err, &rejection) &&
+		rejection.Offsets != nil && offset < rejection.Offsets.Earliest
 }
 
 // autoCommit commits periodically. A failed commit is retried at the next interval.

@@ -49,7 +49,7 @@ type GroupConsumer struct {
 	over      chan struct{} // closed when Close has ended, with its error in overErr
 	overErr   error
 	fatal     error // why the member cannot continue
-	told      []*PartitionError
+	reported  []*PartitionError
 	memberID  string
 	joined    bool
 	epoch     int64
@@ -79,7 +79,7 @@ type groupPart struct {
 }
 
 // place returns the member's position in the partition, for status reports and callbacks.
-func (p *groupPart) place(key partKey) GroupPartition {
+func (p *groupPart) groupPlace(key partKey) GroupPartition {
 	at := p.processed
 	if at < 0 {
 		at = p.began
@@ -288,7 +288,7 @@ func (g *GroupConsumer) Assignment() []GroupPartition {
 	defer g.mu.Unlock()
 	var all []GroupPartition
 	for key, p := range g.owned {
-		all = append(all, p.place(key))
+		all = append(all, p.groupPlace(key))
 	}
 	sortGroupPartitions(all)
 	return all

@@ -106,7 +106,7 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 		g.joinID = newMemberID()
 	}
 	id := g.joinID
-	answer, err := askCoordinator[proto.JoinGroupResponse](ctx, g.client, g.group,
+	response, err := askCoordinator[proto.JoinGroupResponse](ctx, g.client, g.group,
 		g.config.joinRequest(g.group, GroupStream, id))
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && g.ctx.Err() == nil {
@@ -116,9 +116,9 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	}
 	g.joinID = ""
 	g.mu.Lock()
-	g.memberID, g.epoch, g.applied, g.joined = id, answer.MemberEpoch, -1, true
+	g.memberID, g.epoch, g.applied, g.joined = id, response.MemberEpoch, -1, true
 	g.mu.Unlock()
-	return &answer.Assignment, nil
+	return &response.Assignment, nil
 }
 
 // live sends heartbeats and applies assignments until the membership ends.
@@ -163,13 +163,13 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 				return ctx.Err()
 			}
 		}
-		answer, err := g.heartbeat(ctx)
+		response, err := g.heartbeat(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
 			failures, heard = 0, time.Now()
-			if a := answer.Assignment; a != nil && a.Version != seen {
+			if a := response.Assignment; a != nil && a.Version != seen {
 				seen = a.Version
 				select { // discard the superseded assignment
 				case <-newest:
@@ -202,9 +202,9 @@ func (g *GroupConsumer) heartbeat(ctx context.Context) (*proto.HeartbeatResponse
 	g.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, wait+g.config.session/2)
 	defer cancel()
-	answer, err := askCoordinator[proto.HeartbeatResponse](ctx, g.client, g.group, request)
+	response, err := askCoordinator[proto.HeartbeatResponse](ctx, g.client, g.group, request)
 	g.config.unheard = err != nil
-	return answer, err
+	return response, err
 }
 
 // leaveStuck leaves the group because the application has stopped polling.

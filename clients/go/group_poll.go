@@ -193,7 +193,7 @@ func (g *GroupConsumer) ask() (news bool) {
 	}
 	h.polling, h.looping, h.stuck = true, false, false
 	h.moved.fire()
-	news = g.closed || g.fatal != nil || len(g.told) > 0 || g.rewinding
+	news = g.closed || g.fatal != nil || len(g.reported) > 0 || g.rewinding
 	g.mu.Unlock()
 	switch {
 	case left == nil:
@@ -251,10 +251,10 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 		return g.fatal
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case len(g.told) > 0:
-		told := g.told[0]
-		g.told = g.told[1:]
-		return told
+	case len(g.reported) > 0:
+		reported := g.reported[0]
+		g.reported = g.reported[1:]
+		return reported
 	}
 	return nil
 }

@@ -17,11 +17,11 @@ import (
 type identity struct {
 	id    int64
 	epoch int16
-	used  map[place]bool // guarded by the producer's mu
+	used  map[partitionName]bool // guarded by the producer's mu
 }
 
 // place identifies a partition by topic name, regardless of the topic's ID.
-type place struct {
+type partitionName struct {
 	topic     string
 	partition uint32
 }
@@ -31,7 +31,7 @@ type place struct {
 func (p *Producer) currentIdentity(q *queue) *identity {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i, at := p.identity, (place{q.topic.name, q.partition}); i != nil && !i.used[at] {
+	if i, at := p.identity, (partitionName{q.topic.name, q.partition}); i != nil && !i.used[at] {
 		i.used[at] = true
 		return i
 	}
@@ -55,15 +55,15 @@ func (p *Producer) dropIdentity(used *identity) {
 // askIdentity requests a producer ID until it gets one. Waiting batches have their own deadlines.
 func (p *Producer) askIdentity() {
 	for failures := 1; ; failures++ {
-		answer, err := p.initProducer()
+		response, err := p.initProducer()
 		if p.ctx.Err() != nil {
 			return
 		}
 		p.mu.Lock()
 		waiters := p.identityWaiters
 		if err == nil {
-			p.identity = &identity{id: answer.ProducerID, epoch: answer.ProducerEpoch,
-				used: map[place]bool{}}
+			p.identity = &identity{id: response.ProducerID, epoch: response.ProducerEpoch,
+				used: map[partitionName]bool{}}
 			p.identityWaiters = nil
 		}
 		waiters = append([]*queue(nil), waiters...)

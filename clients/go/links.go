@@ -12,14 +12,14 @@ import (
 type links struct {
 	cluster *cluster.Cluster
 	role    cluster.Role
-	tell    func(task, error) // reports the attempt's result; nil on success
+	report  func(task, error) // reports the attempt's result; nil on success
 
 	mu      sync.Mutex
 	waiting map[uint32][]task
 }
 
-func newLinks(c *cluster.Cluster, role cluster.Role, tell func(task, error)) *links {
-	return &links{cluster: c, role: role, tell: tell, waiting: map[uint32][]task{}}
+func newLinks(c *cluster.Cluster, role cluster.Role, report func(task, error)) *links {
+	return &links{cluster: c, role: role, report: report, waiting: map[uint32][]task{}}
 }
 
 // get is the connection to a broker, or nil while there is none.
@@ -38,7 +38,7 @@ func (l *links) get(node uint32, t task) *conn.Conn {
 			delete(l.waiting, node)
 			l.mu.Unlock()
 			for _, t := range waiting {
-				l.tell(t, err)
+				l.report(t, err)
 			}
 		})
 	}

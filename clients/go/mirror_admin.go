@@ -55,8 +55,8 @@ func sendMirrored(ctx context.Context, live *conn.Conn, head proto.MirrorRequest
 	}
 	results := make(chan result, mirrorInFlightMax)
 	sent, failed := 0, len(batches) // failed is the index of the first batch with an error
-	for answered := 0; ; answered++ {
-		for ; sent < failed && sent-answered < mirrorInFlightMax; sent++ {
+	for responded := 0; ; responded++ {
+		for ; sent < failed && sent-responded < mirrorInFlightMax; sent++ {
 			index := sent
 			if e := live.Start(&conn.Request{Message: &head, Bulk: batches[index],
 				Done: func(_ []byte, err error) bool {
@@ -67,7 +67,7 @@ func sendMirrored(ctx context.Context, live *conn.Conn, head proto.MirrorRequest
 				break
 			}
 		}
-		if answered == sent {
+		if responded == sent {
 			return failed, err
 		}
 		select {
@@ -87,10 +87,10 @@ func sendMirrored(ctx context.Context, live *conn.Conn, head proto.MirrorRequest
 func (a *Admin) ReadBatch(ctx context.Context, topic string, partition uint32,
 	offset int64) (batch proto.Batch, err error) {
 	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {
-		answer, err := conn.Call[proto.FetchResponse](ctx, live, &proto.FetchRequest{TopicID: t.ID,
+		response, err := conn.Call[proto.FetchResponse](ctx, live, &proto.FetchRequest{TopicID: t.ID,
 			Partition: partition, LeaderEpoch: -1, Offset: offset, LastEpoch: -1, MaxBytes: 1})
-		if err == nil && len(answer.Batches) > 0 {
-			batch, _, err = proto.NextBatch(answer.Batches)
+		if err == nil && len(response.Batches) > 0 {
+			batch, _, err = proto.NextBatch(response.Batches)
 		}
 		return err
 	})
@@ -137,17 +137,17 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 		}
 		request.Items = append(request.Items, proto.FetchOffsetsItem{TopicID: t.ID, Partition: k.number, OwnerEpoch: -1})
 	}
-	answer, err := askNode[proto.FetchOffsetsResponse](ctx, a, leader, request)
+	response, err := askNode[proto.FetchOffsetsResponse](ctx, a, leader, request)
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Items) != len(keys) {
-		return nil, ErrInternal.Errorf("the broker returned %d results for %d partitions", len(answer.Items), len(keys))
+	if len(response.Items) != len(keys) {
+		return nil, ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items), len(keys))
 	}
 	offsets := make([]GroupOffset, len(keys))
 	for i, k := range keys {
-		if offsets[i] = groupOffset(&answer.Items[i]); offsets[i].Err != nil {
-			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.answeredBy(leader, offsets[i].Err))
+		if offsets[i] = groupOffset(&response.Items[i]); offsets[i].Err != nil {
+			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.respondedBy(leader, offsets[i].Err))
 		}
 		offsets[i].Topic = k.topic
 	}

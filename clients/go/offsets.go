@@ -76,23 +76,23 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 		}
 	}
 	var leaders sync.WaitGroup
-	for leader, places := range byLeader {
+	for leader, positions := range byLeader {
 		leaders.Go(func() {
 			request := &proto.ListOffsetsRequest{}
-			for _, i := range places {
+			for _, i := range positions {
 				number := results[i].Partition
 				request.Items = append(request.Items,
 					proto.ListOffsetsItem{TopicID: t.ID, Partition: number,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			answer, err := listOffsetsOf(ctx, c, role, leader, request)
-			for n, i := range places {
+			response, err := listOffsetsOf(ctx, c, role, leader, request)
+			for n, i := range positions {
 				if err != nil {
 					results[i].Err = err
 					continue
 				}
-				found := &answer.Items[n]
+				found := &response.Items[n]
 				if results[i].Err = found.Error.Err(); leaderless(results[i].Err) {
 					c.Suspect(leader)
 				}
@@ -117,10 +117,10 @@ func listOffsetsOf(ctx context.Context, c *cluster.Cluster, role cluster.Role, l
 	if err != nil {
 		return nil, err
 	}
-	answer, err := conn.Call[proto.ListOffsetsResponse](ctx, live, request)
-	if err == nil && len(answer.Items) != len(request.Items) {
-		err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(answer.Items),
+	response, err := conn.Call[proto.ListOffsetsResponse](ctx, live, request)
+	if err == nil && len(response.Items) != len(request.Items) {
+		err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(response.Items),
 			len(request.Items))
 	}
-	return answer, err
+	return response, err
 }

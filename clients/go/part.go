@@ -226,7 +226,7 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 			if from != nil {
 				from.owe(int64(len(batches)))
 			}
-			p.damaged(p.next, p.next, err)
+			p.onCorrupt(p.next, p.next, err)
 			return
 		}
 		if b.NextOffset() > next {
@@ -257,16 +257,16 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 
 // damaged handles data that is corrupt on arrival. The data is refetched, and an error is reported
 // if that doesn't help. base and next give its offset range, and are equal if the range is unknown.
-func (p *part) damaged(base, next int64, err error) {
-	refused := p.consumer.decompress.refused(err)
-	if p.refetches < refetchesMax && !refused {
+func (p *part) onCorrupt(base, next int64, err error) {
+	rejected := p.consumer.decompress.isRejected(err)
+	if p.refetches < refetchesMax && !rejected {
 		p.refetches++
 		p.restart(p.position, p.positionEpoch)
 		p.consumer.retryLater(p, time.Now(), nil)
 		return
 	}
 	p.refetches = 0
-	if p.consumer.config.skipCorrupt && next > base && !refused {
+	if p.consumer.config.skipCorrupt && next > base && !rejected {
 		position, epoch := p.position, p.positionEpoch
 		p.restart(next, -1)
 		p.position, p.positionEpoch = position, epoch
@@ -296,7 +296,7 @@ func (p *part) report(e *PartitionError) {
 }
 
 // refused handles a failed request for the partition.
-func (p *part) refused(err error) {
+func (p *part) onRejected(err error) {
 	k := p.consumer
 	if p.leaveFollower() {
 		k.scheduler.look(p)
@@ -307,18 +307,18 @@ func (p *part) refused(err error) {
 		k.retryLater(p, time.Now(), err) // the connection ended
 		return
 	}
-	var refusal *proto.Error
-	errors.As(err, &refusal)
-	if refusal == nil {
-		refusal = &proto.Error{Code: code}
+	var rejection *proto.Error
+	errors.As(err, &rejection)
+	if rejection == nil {
+		rejection = &proto.Error{Code: code}
 	}
 	switch {
-	case code == ErrOffsetOutOfRange && refusal.Offsets != nil:
-		p.outOfRange(err, refusal.Offsets)
-	case code == ErrLogTruncated && refusal.Truncation != nil:
-		p.truncated(err, refusal.Truncation)
-	case code == ErrCorruptRecord && refusal.Damage != nil && refusal.Damage.NextOffset > p.next:
-		d := refusal.Damage
+	case code == ErrOffsetOutOfRange && rejection.Offsets != nil:
+		p.outOfRange(err, rejection.Offsets)
+	case code == ErrLogTruncated && rejection.Truncation != nil:
+		p.truncated(err, rejection.Truncation)
+	case code == ErrCorruptRecord && rejection.Damage != nil && rejection.Damage.NextOffset > p.next:
+		d := rejection.Damage
 		e := &PartitionError{Err: err, Base: max(d.BaseOffset, p.next), Next: d.NextOffset,
 			Stopped: !k.config.skipCorrupt}
 		if !e.Stopped {
@@ -329,7 +329,7 @@ func (p *part) refused(err error) {
 	case code == ErrUnknownTopic || code == ErrInvalidPartition:
 		p.checkTopic()
 	case code.Retriable():
-		k.tryAgain(p, err, refusal)
+		k.tryAgain(p, err, rejection)
 	default:
 		p.report(&PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true})
 	}

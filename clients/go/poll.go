@@ -233,7 +233,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			continue
 		}
 		if bad != nil && len(i.decoded) == 0 {
-			p.damaged(bad.base, bad.next, bad.err)
+			p.onCorrupt(bad.base, bad.next, bad.err)
 			k.mu.Unlock()
 			continue
 		}

@@ -98,12 +98,12 @@ type sendWait struct {
 	done   chan struct{}
 	result Result
 	err    error
-	tell   func(Result, error)
+	report func(Result, error)
 }
 
 var sendWaits = sync.Pool{New: func() any {
 	w := &sendWait{done: make(chan struct{}, 1)}
-	w.tell = func(r Result, err error) {
+	w.report = func(r Result, err error) {
 		w.result, w.err = r, err
 		w.done <- struct{}{}
 	}
@@ -114,7 +114,7 @@ var sendWaits = sync.Pool{New: func() any {
 // ctx, and the message may still be stored.
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 	w := sendWaits.Get().(*sendWait)
-	if err := p.submit(ctx, m, receiver{done: w.tell}); err != nil {
+	if err := p.submit(ctx, m, receiver{done: w.report}); err != nil {
 		sendWaits.Put(w)
 		return Result{}, err
 	}

@@ -97,9 +97,9 @@ func TestRetriesStoreOnceInOrder(t *testing.T) {
 				}
 				faults.Add(1)
 				return []fakebroker.Fault{
-					{DropBefore: true}, {DropAfter: true}, {CutAnswer: 1 + rnd.IntN(30)},
-					{Refuse: &proto.Error{Code: proto.CodeOverloaded, WaitMs: 1}},
-					{Refuse: &proto.Error{Code: proto.CodeStorageFull}},
+					{DropBefore: true}, {DropAfter: true}, {CutResponse: 1 + rnd.IntN(30)},
+					{Reject: &proto.Error{Code: proto.CodeOverloaded, WaitMs: 1}},
+					{Reject: &proto.Error{Code: proto.CodeStorageFull}},
 					{Delay: time.Millisecond},
 				}[n%6]
 			})
@@ -181,7 +181,7 @@ func testDeliveryTimeout(t *testing.T, slack time.Duration) {
 		"always refuses": func(c *fakebroker.Cluster) {
 			c.SetFault(func(m proto.Message) fakebroker.Fault {
 				if _, ok := m.(*proto.ProduceRequest); ok {
-					return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeStorageFull,
+					return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeStorageFull,
 						Text: "full"}}
 				}
 				return fakebroker.Fault{}
@@ -231,14 +231,14 @@ func testDeliveryTimeout(t *testing.T, slack time.Duration) {
 // TestProducerContinuesAfterATimeout checks that a batch that was given up leaves nothing behind that keeps
 // others from being stored once and in order, whatever becomes of a try that is still on its way.
 func TestProducerContinuesAfterATimeout(t *testing.T) {
-	refused := fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded}}
+	rejected := fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeOverloaded}}
 	for name, test := range map[string]struct {
 		held  bool // until the producer has given up
 		fault fakebroker.Fault
 		want  string
 	}{
-		"always refused": {false, refused, "[first second third]"},
-		"refused late":   {true, refused, "[first second third]"},
+		"always refused": {false, rejected, "[first second third]"},
+		"refused late":   {true, rejected, "[first second third]"},
 		"stored late":    {true, fakebroker.Fault{}, "[first given up second third]"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -329,7 +329,7 @@ func TestRejectedBatchFailsAlone(t *testing.T) {
 	var n atomic.Int32
 	c.SetFault(func(m proto.Message) fakebroker.Fault {
 		if _, ok := m.(*proto.ProduceRequest); ok && n.Add(1) == 2 {
-			return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeInvalidTimestamp,
+			return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeInvalidTimestamp,
 				Text: "given, allowed"}, Delay: 10 * time.Millisecond}
 		}
 		return fakebroker.Fault{}
@@ -429,10 +429,10 @@ func TestBufferIsBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := producer(t, client, append(options, ProducerDeliveryTimeout(time.Minute))...)
-			refusing := producer(t, client, append(options, ProducerDeliveryTimeout(time.Minute),
+			rejecting := producer(t, client, append(options, ProducerDeliveryTimeout(time.Minute),
 				ProducerBufferBlock(false))...)
 			m := &Message{Topic: "t", Value: make([]byte, 950)}
-			for _, p := range []*Producer{p, refusing} {
+			for _, p := range []*Producer{p, rejecting} {
 				if _, err := p.Send(within(t), m); err != nil {
 					t.Fatal(err)
 				}
@@ -452,7 +452,7 @@ func TestBufferIsBounded(t *testing.T) {
 				!errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("took %d messages, then %v", taken, err)
 			}
-			if taken, err := fill(refusing, testTime); taken != 10 || !errors.Is(err, ErrBufferFull) {
+			if taken, err := fill(rejecting, testTime); taken != 10 || !errors.Is(err, ErrBufferFull) {
 				t.Errorf("took %d messages, then %v", taken, err)
 			}
 			// Room comes back, and one who waits for it gets it.
@@ -467,7 +467,7 @@ func TestBufferIsBounded(t *testing.T) {
 			if err := <-waiting; err != nil {
 				t.Error(err)
 			}
-			for _, p := range []*Producer{p, refusing} {
+			for _, p := range []*Producer{p, rejecting} {
 				if err := p.Close(within(t)); err != nil {
 					t.Error(err)
 				}
@@ -684,11 +684,11 @@ func TestResentDeadLetterDropsBrokerHeaders(t *testing.T) {
 func TestCloseReportsWhyAMessageWasNotSent(t *testing.T) {
 	c := fake(t, 1)
 	c.Create("t", 1)
-	var refused atomic.Int32
+	var rejected atomic.Int32
 	c.SetFault(func(m proto.Message) fakebroker.Fault {
 		if _, ok := m.(*proto.ProduceRequest); ok {
-			refused.Add(1)
-			return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeStorageFull, Text: "full"}}
+			rejected.Add(1)
+			return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeStorageFull, Text: "full"}}
 		}
 		return fakebroker.Fault{}
 	})
@@ -698,7 +698,7 @@ func TestCloseReportsWhyAMessageWasNotSent(t *testing.T) {
 		func(_ Result, err error) { result <- err }); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is refused twice", func() bool { return refused.Load() > 1 })
+	until(t, "it is refused twice", func() bool { return rejected.Load() > 1 })
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := p.Close(ctx); !errors.Is(err, context.Canceled) {
@@ -917,7 +917,7 @@ func TestRejectionsKeepTheProducerID(t *testing.T) {
 	var n atomic.Int32
 	c.SetFault(func(m proto.Message) fakebroker.Fault {
 		if _, ok := m.(*proto.ProduceRequest); ok && n.Add(1)%4 == 1 {
-			return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded},
+			return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeOverloaded},
 				Delay: 2 * time.Millisecond}
 		}
 		return fakebroker.Fault{}
@@ -954,7 +954,7 @@ func TestRetriedBatchStaysInTheBrokersDeduplicationWindow(t *testing.T) {
 			return fakebroker.Fault{Delay: 5 * time.Millisecond,
 				Disown: &proto.Error{Code: proto.CodeTimedOut}}
 		case 2, 3, 4:
-			return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded}}
+			return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeOverloaded}}
 		}
 		return fakebroker.Fault{}
 	})

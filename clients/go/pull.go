@@ -85,7 +85,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		}
 		if current {
 			if err != nil {
-				p.refused(err)
+				p.onRejected(err)
 			} else {
 				p.fetched(&response, payload, first)
 			}
@@ -101,7 +101,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		k.fetches--
 		k.bytes -= reserve
 		p.fetching = false
-		p.refused(err)
+		p.onRejected(err)
 	}
 }
 

@@ -107,7 +107,7 @@ func (d *delivering) push(payload []byte) {
 	}
 	if m.Error != nil && m.Error.Failed() {
 		p.highWatermark = max(p.highWatermark, m.HighWatermark)
-		d.refuse(asked{p, p.serial}, m.Error)
+		d.reject(asked{p, p.serial}, m.Error)
 		return
 	}
 	p.received(m.Batches, m.HighWatermark, nil, d)

@@ -48,7 +48,7 @@ type queue struct {
 	identity *identity
 	sequence int32 // of the next record to be numbered
 
-	taskPlace
+	taskState
 }
 
 // recordBytesExtraMax is an upper bound on a record's size excluding its key, value and headers.
@@ -337,7 +337,7 @@ func (q *queue) send(b *batch, live *conn.Conn, id [16]byte, epoch int32, now ti
 		Bulk: b.wire,
 	}
 	request.Done = func(payload []byte, err error) bool {
-		q.answered(b, payload, err)
+		q.onResponse(b, payload, err)
 		return false
 	}
 	b.attempts++

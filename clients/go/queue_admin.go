@@ -152,7 +152,7 @@ func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partiti
 			r.NextOffset)
 	}
 	return retried(ctx, a.client, func() (int, error) {
-		answer, err := askPartition[proto.SettleResponse](ctx, a, topic, partition,
+		response, err := askPartition[proto.SettleResponse](ctx, a, topic, partition,
 			func(id TopicID) proto.Message {
 				return &proto.SettleRequest{Group: group, TopicID: id, Partition: partition,
 					Ranges: []proto.SettledRange{r}}
@@ -160,16 +160,16 @@ func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partiti
 		if err != nil {
 			return 0, err
 		}
-		if len(answer.Ranges) != 1 {
+		if len(response.Ranges) != 1 {
 			return 0, fmt.Errorf("pulsemq: %w",
-				ErrInternal.Errorf("the broker returned %d results for 1 range", len(answer.Ranges)))
+				ErrInternal.Errorf("the broker returned %d results for 1 range", len(response.Ranges)))
 		}
-		return int(answer.Ranges[0].Settled), answer.Ranges[0].Error.Err()
+		return int(response.Ranges[0].Settled), response.Ranges[0].Error.Err()
 	}, topic)
 }
 
 // askPartition sends a request to the leader of a partition.
-func askPartition[R any, P answerMessage[R]](ctx context.Context, a *Admin, topic string,
+func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, topic string,
 	partition uint32, request func(TopicID) proto.Message) (*R, error) {
 	t, err := a.client.cluster.Topic(ctx, topic)
 	if err != nil {

@@ -50,13 +50,13 @@ func (a *Admin) ResumeQueue(ctx context.Context, group string) error {
 // QueueConfig lists every setting of a queue group. For a group that was never configured, it
 // returns the defaults.
 func (a *Admin) QueueConfig(ctx context.Context, group string) ([]QueueConfigEntry, error) {
-	answer, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
+	response, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
 		&proto.DescribeQueueConfigRequest{Group: group})
 	if err != nil {
 		return nil, err
 	}
-	entries := make([]QueueConfigEntry, len(answer.Configs))
-	for i, c := range answer.Configs {
+	entries := make([]QueueConfigEntry, len(response.Configs))
+	for i, c := range response.Configs {
 		entries[i] = QueueConfigEntry{c.Key, c.Value, c.Changed, c.Doc}
 	}
 	return entries, nil
@@ -64,10 +64,10 @@ func (a *Admin) QueueConfig(ctx context.Context, group string) ([]QueueConfigEnt
 
 // ConfiguredQueues returns the sorted names of the groups whose settings differ from the defaults.
 func (a *Admin) ConfiguredQueues(ctx context.Context) ([]string, error) {
-	answer, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
+	response, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
 		&proto.DescribeQueueConfigRequest{})
 	if err != nil {
 		return nil, err
 	}
-	return answer.Groups, nil
+	return response.Groups, nil
 }

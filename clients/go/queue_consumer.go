@@ -39,7 +39,7 @@ type QueueConsumer struct {
 	closed   bool
 	handsOff bool  // watchHandedOff is running
 	fatal    error // why the member cannot continue
-	told     []*PartitionError
+	reported []*PartitionError
 	memberID string
 	joined   bool
 	epoch    int64
@@ -117,7 +117,7 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	q.goroutines.Go(q.belong)
 	q.goroutines.Go(q.extend)
 	if config.onError != nil {
-		go q.tell() // Close doesn't wait for this, since the callback may call Close
+		go q.notify() // Close doesn't wait for this, since the callback may call Close
 	}
 	return q, nil
 }
@@ -199,11 +199,11 @@ func (q *QueueConsumer) wait(ctx context.Context) (*QueueMessage, error) {
 			return nil, ErrClosed
 		case q.fatal != nil:
 			return nil, q.fatal
-		case len(q.told) > 0:
-			told := q.told[0]
-			q.told = q.told[1:]
+		case len(q.reported) > 0:
+			reported := q.reported[0]
+			q.reported = q.reported[1:]
 			q.signal() // there may be more, for others
-			return nil, told
+			return nil, reported
 		}
 		q.ackAhead()
 		if m := q.next(); m != nil {
@@ -375,7 +375,7 @@ func (q *QueueConsumer) report(m *QueueMessage, err error) {
 }
 
 // tell calls QueueOnError.
-func (q *QueueConsumer) tell() {
+func (q *QueueConsumer) notify() {
 	for over := false; !over; {
 		select {
 		case <-q.reporter:
@@ -420,28 +420,28 @@ func (p *queuePart) unknown(now time.Time) {
 	p.consumer.retryLater(p, now, nil)
 }
 
-func (p *queuePart) refused(err error) {
+func (p *queuePart) onRejected(err error) {
 	q := p.consumer
 	if q.parts[p.key()] != p || q.closed {
 		return
 	}
-	var refusal *proto.Error
-	errors.As(err, &refusal)
+	var rejection *proto.Error
+	errors.As(err, &rejection)
 	switch {
-	case refusal == nil:
+	case rejection == nil:
 		q.retryLater(p, time.Now(), err) // the connection ended
-	case refusal.Code == ErrOffsetOutOfRange && refusal.Offsets != nil:
-		q.begin(p, refusal)
-	case refusal.Code == ErrUnknownTopic, refusal.Code == ErrInvalidPartition,
-		refusal.Code == ErrStaleEpoch, refusal.Code == ErrUnknownGroup:
+	case rejection.Code == ErrOffsetOutOfRange && rejection.Offsets != nil:
+		q.begin(p, rejection)
+	case rejection.Code == ErrUnknownTopic, rejection.Code == ErrInvalidPartition,
+		rejection.Code == ErrStaleEpoch, rejection.Code == ErrUnknownGroup:
 		p.unknown(time.Now())
-	case refusal.Code == ErrStorageError:
+	case rejection.Code == ErrStorageError:
 		// It follows a successful LEASE, which has reset the backoff.
 		p.failures = max(p.failures, p.storageErrors)
 		p.storageErrors++
-		q.tryAgain(p, err, refusal)
-	case refusal.Code.Retriable():
-		q.tryAgain(p, err, refusal)
+		q.tryAgain(p, err, rejection)
+	case rejection.Code.Retriable():
+		q.tryAgain(p, err, rejection)
 	default:
 		q.stop(p, err)
 	}
@@ -451,28 +451,28 @@ func (p *queuePart) refused(err error) {
 func (q *QueueConsumer) stop(p *queuePart, err error) {
 	p.stopped = true
 	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true}
-	var refusal *proto.Error
-	if errors.As(err, &refusal) && refusal.Offsets != nil {
-		about.Base, about.Next = refusal.Offsets.Earliest, refusal.Offsets.Earliest
+	var rejection *proto.Error
+	if errors.As(err, &rejection) && rejection.Offsets != nil {
+		about.Base, about.Next = rejection.Offsets.Earliest, rejection.Offsets.Earliest
 	}
-	q.told = append(q.told, about)
+	q.reported = append(q.reported, about)
 	q.signal()
 }
 
 // begin resolves the group's start offset in a partition.
-func (q *QueueConsumer) begin(p *queuePart, refusal *proto.Error) {
+func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 	start := q.config.start
 	switch {
 	case q.config.startNone:
-		q.stop(p, errors.Join(ErrNoOffset, refusal))
+		q.stop(p, errors.Join(ErrNoOffset, rejection))
 	case start.kind == startEarliest, start.kind == startLatest && q.known.isNew(p.key(), p.id):
-		p.start = refusal.Offsets.Earliest
+		p.start = rejection.Offsets.Earliest
 	case start.kind == startLatest:
-		p.start = refusal.Offsets.Latest
+		p.start = rejection.Offsets.Latest
 	case start.kind == startOffset && p.start < 0:
 		p.start = start.offset
 	case start.kind == startOffset:
-		q.stop(p, refusal)
+		q.stop(p, rejection)
 	default:
 		q.beginAt(p, start)
 	}
@@ -568,14 +568,14 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	q.mu.Lock()
 	var closing []<-chan struct{}
 	for l := range q.all {
-		if l.close(); l.closeAnswered != nil {
-			closing = append(closing, l.closeAnswered)
+		if l.close(); l.closeResponded != nil {
+			closing = append(closing, l.closeResponded)
 		}
 	}
 	q.forgetAdrift(time.Time{}, true)
 	q.mu.Unlock()
-	for _, answered := range closing { // closing the connection first would count attempts
-		_ = waitFor(last, answered)
+	for _, responded := range closing { // closing the connection first would count attempts
+		_ = waitFor(last, responded)
 	}
 	q.finish()
 	_ = waitFor(last, done(&q.goroutines))

@@ -42,9 +42,9 @@ func TestQueueDelayOutOfRangeFailsAlone(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 3)
-	told := make(chan error, 10)
+	reported := make(chan error, 10)
 	q := queueConsumer(t, client, QueuePrefetch(3), QueueOnError(func(_ *QueueMessage, err error) {
-		told <- err
+		reported <- err
 	}))
 	messages := polled(t, q, 3)
 	m := messages[1]
@@ -60,7 +60,7 @@ func TestQueueDelayOutOfRangeFailsAlone(t *testing.T) {
 			!strings.Contains(err.Error(), text) {
 			t.Errorf("got %v, want %s", err, text)
 		}
-		if err := next(t, told); !errors.Is(err, ErrInvalidTimeout) {
+		if err := next(t, reported); !errors.Is(err, ErrInvalidTimeout) {
 			t.Errorf("QueueOnError got %v", err)
 		}
 	}
@@ -130,7 +130,7 @@ func TestQueueRejectedRangeFailsAlone(t *testing.T) {
 			messages := polled(t, q, 5)
 			held := make(chan struct{})
 			var mu sync.Mutex
-			asked, refused := 0, 0
+			asked, rejected := 0, 0
 			c.SetFault(func(request proto.Message) fakebroker.Fault {
 				r, ok := request.(*proto.SettleRequest)
 				if !ok {
@@ -142,8 +142,8 @@ func TestQueueRejectedRangeFailsAlone(t *testing.T) {
 				asked++
 				for _, s := range r.Ranges {
 					if s.Reason == "bad" {
-						refused++
-						return fakebroker.Fault{Refuse: code.Errorf("range 1")}
+						rejected++
+						return fakebroker.Fault{Reject: code.Errorf("range 1")}
 					}
 				}
 				return fakebroker.Fault{}
@@ -168,9 +168,9 @@ func TestQueueRejectedRangeFailsAlone(t *testing.T) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if asked != 5 || refused != 2 {
+			if asked != 5 || rejected != 2 {
 				// the first, those that gathered meanwhile, and their three ranges
-				t.Errorf("%d requests, %d refused; want 5 and 2", asked, refused)
+				t.Errorf("%d requests, %d refused; want 5 and 2", asked, rejected)
 			}
 		})
 	}

@@ -184,14 +184,14 @@ func (l *leasing) response(payload []byte) (uint64, []proto.PartitionError, erro
 }
 
 // added resumes a partition's leftovers from the previous connection.
-func (l *leasing) added(a readPartition, refusal error) {
+func (l *leasing) added(a readPartition, rejection error) {
 	p := a.(*queuePart)
-	if refusal == nil && (p.subscription == &l.subscription || l.consumer.parts[p.key()] != p) {
+	if rejection == nil && (p.subscription == &l.subscription || l.consumer.parts[p.key()] != p) {
 		// Otherwise the leader has changed, and the new leader gets the leftovers.
 		l.resume(p.topicPartition())
 	}
 	delete(l.resumes, p)
-	if refusal == nil && p.subscription == &l.subscription {
+	if rejection == nil && p.subscription == &l.subscription {
 		p.failures = 0
 	}
 }
@@ -209,7 +209,7 @@ func (l *leasing) push(payload []byte) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		if p := l.parts[tp]; p != nil {
-			l.refuse(asked{p, p.base().serial}, d.Error)
+			l.reject(asked{p, p.base().serial}, d.Error)
 		}
 		if d.Error.Code == ErrNotLeader && !q.closed && !l.retired {
 			l.leaderChanged(tp, nil, d.Error)

@@ -57,7 +57,7 @@ func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
 		q.joinID = newMemberID()
 	}
 	id := q.joinID
-	answer, err := askCoordinator[proto.JoinGroupResponse](ctx, q.client, q.group,
+	response, err := askCoordinator[proto.JoinGroupResponse](ctx, q.client, q.group,
 		q.config.joinRequest(q.group, GroupQueue, id))
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && q.ctx.Err() == nil {
@@ -67,9 +67,9 @@ func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
 	}
 	q.joinID = ""
 	q.mu.Lock()
-	q.memberID, q.epoch, q.joined = id, answer.MemberEpoch, true
+	q.memberID, q.epoch, q.joined = id, response.MemberEpoch, true
 	q.mu.Unlock()
-	return &answer.Assignment, nil
+	return &response.Assignment, nil
 }
 
 // live sends heartbeats and applies assignments until the membership ends.
@@ -77,13 +77,13 @@ func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 	q.apply(first)
 	applied, heard := first.Version, time.Now()
 	for failures := 0; ; {
-		answer, err := q.heartbeat(applied)
+		response, err := q.heartbeat(applied)
 		switch {
 		case q.ctx.Err() != nil:
 			return q.ctx.Err()
 		case err == nil:
 			failures, heard = 0, time.Now()
-			if a := answer.Assignment; a != nil {
+			if a := response.Assignment; a != nil {
 				q.apply(a)
 				applied = a.Version
 			}
@@ -111,9 +111,9 @@ func (q *QueueConsumer) heartbeat(applied int64) (*proto.HeartbeatResponse, erro
 	q.mu.Unlock()
 	ctx, cancel := context.WithTimeout(q.ctx, wait+q.config.session/2)
 	defer cancel()
-	answer, err := askCoordinator[proto.HeartbeatResponse](ctx, q.client, q.group, request)
+	response, err := askCoordinator[proto.HeartbeatResponse](ctx, q.client, q.group, request)
 	q.config.unheard = err != nil
-	return answer, err
+	return response, err
 }
 
 // apply leases from the partitions of an assignment, and from no others.

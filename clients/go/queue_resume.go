@@ -37,7 +37,7 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 	case p == nil || p.subscription == nil: // the next subscription resumes them
 	case p.subscription == &l.subscription:
 		l.unlease(p)
-		p.refused(err)
+		p.onRejected(err)
 	default:
 		p.subscription.request.(*leasing).resume(tp)
 	}
@@ -87,7 +87,7 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 			s.again = err
 		}
 		s.message.adrift = true
-		t.leasing.consumer.setAdrift(t.place, s)
+		t.leasing.consumer.setAdrift(t.partition, s)
 	}
 }
 

@@ -33,12 +33,12 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 	old, now := begin(8), begin(9)
 	old.lease(part)
 	first := []asked{{part, part.serial}}
-	old.refuse(first[0], ErrNotLeader)
+	old.reject(first[0], ErrNotLeader)
 	now.lease(part)
 	second := []asked{{part, part.serial}}
 	q.mu.Unlock()
-	answer := (&proto.LeaseResponse{Subscription: 1 << 40}).AppendTo(nil)
-	old.answered(answer, nil, first)
+	response := (&proto.LeaseResponse{Subscription: 1 << 40}).AppendTo(nil)
+	old.onResponse(response, nil, first)
 	q.mu.Lock()
 	if len(q.adrift[part.topicPartition()]) != 1 {
 		t.Error("the last leader has taken what the new one is to get")
@@ -47,7 +47,7 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 		t.Error("there is credit before what was left behind goes on")
 	}
 	q.mu.Unlock()
-	now.answered(answer, nil, second)
+	now.onResponse(response, nil, second)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if now.open == 0 {
@@ -75,7 +75,7 @@ func TestQueuePartitionRemovedBeforeItResumes(t *testing.T) {
 // idleLeasing returns a subscription that sends nothing, because its earlier requests are pending.
 func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
 	l := newLeasing(q, subscription{asking: true, parts: map[proto.TopicPartition]readPartition{}})
-	l.settlers[tp] = &settler{leasing: l, place: tp, sent: []*QueueOutcome{{}}}
+	l.settlers[tp] = &settler{leasing: l, partition: tp, sent: []*QueueOutcome{{}}}
 	return l
 }
 

@@ -52,7 +52,7 @@ func (a *Admin) RetryingJobs(ctx context.Context, group string) iter.Seq2[Retryi
 func (a *Admin) retryingPage(ctx context.Context, group string, p *QueuePartition,
 	from int64) ([]proto.QueueBlocker, error) {
 	return retried(ctx, a.client, func() ([]proto.QueueBlocker, error) {
-		answer, err := askPartition[proto.DescribeQueueResponse](ctx, a, p.Topic, p.Partition,
+		response, err := askPartition[proto.DescribeQueueResponse](ctx, a, p.Topic, p.Partition,
 			func(id TopicID) proto.Message {
 				return &proto.DescribeQueueRequest{Group: group, RetryingFrom: from,
 					RetryingMax: retryingPageMax,
@@ -61,11 +61,11 @@ func (a *Admin) retryingPage(ctx context.Context, group string, p *QueuePartitio
 		if err != nil {
 			return nil, err
 		}
-		if len(answer.Items) != 1 {
+		if len(response.Items) != 1 {
 			return nil, ErrInternal.Errorf("the broker returned %d results for 1 partition",
-				len(answer.Items))
+				len(response.Items))
 		}
-		item := &answer.Items[0]
+		item := &response.Items[0]
 		if len(item.Retrying) > 0 {
 			return item.Retrying, nil
 		}

@@ -20,11 +20,11 @@ const (
 // settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the
 // outcomes queued since the previous one. The consumer's lock guards all fields.
 type settler struct {
-	leasing  *leasing
-	place    proto.TopicPartition
-	waiting  []*QueueOutcome
-	sent     []*QueueOutcome
-	failures int
+	leasing   *leasing
+	partition proto.TopicPartition
+	waiting   []*QueueOutcome
+	sent      []*QueueOutcome
+	failures  int
 }
 
 // settle queues an outcome.
@@ -39,7 +39,7 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 	}
 	t := l.settlers[tp]
 	if t == nil {
-		t = &settler{leasing: l, place: tp}
+		t = &settler{leasing: l, partition: tp}
 		l.settlers[tp] = t
 	}
 	if m := s.message; m != nil {
@@ -84,8 +84,8 @@ func (t *settler) send() {
 	if t.waiting[0].alone {
 		most = 1
 	}
-	m := &proto.SettleRequest{Group: l.consumer.group, MemberID: l.member, TopicID: t.place.TopicID,
-		Partition: t.place.Partition}
+	m := &proto.SettleRequest{Group: l.consumer.group, MemberID: l.member, TopicID: t.partition.TopicID,
+		Partition: t.partition.Partition}
 	n := 0
 	// A message may appear in only one range per request, but it can be extended twice, or extended
 	// after another outcome.
@@ -110,7 +110,7 @@ func (t *settler) send() {
 	t.waiting = append(again, t.waiting[n:]...)
 	request := &conn.Request{Message: m, Keep: true}
 	request.Done = func(payload []byte, err error) bool {
-		t.answered(m, payload, err)
+		t.onResponse(m, payload, err)
 		return false
 	}
 	if err := l.conn.Start(request); err != nil {
@@ -125,7 +125,7 @@ func (s *QueueOutcome) follows(r *proto.SettledRange) bool {
 }
 
 // answered handles a SETTLE response and reports each outcome's result.
-func (t *settler) answered(request *proto.SettleRequest, payload []byte, err error) {
+func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err error) {
 	apart := len(request.Ranges) > 1 &&
 		(errors.Is(err, ErrInvalidTimeout) || errors.Is(err, ErrInvalidRequest))
 	var response proto.SettleResponse
@@ -165,7 +165,7 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 		})
 		return
 	case errors.Is(err, ErrNotLeader) && !q.closed && !l.retired:
-		l.leaderChanged(t.place, sent, err)
+		l.leaderChanged(t.partition, sent, err)
 	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {
 			s.alone = true

@@ -119,11 +119,11 @@ func TestQueueOutcomes(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 7)
-	told := make(chan string, 10)
+	reported := make(chan string, 10)
 	q := queueConsumer(t, client, QueueConcurrency(2),
 		QueueOnError(func(m *QueueMessage, err error) {
 			if errors.Is(err, ErrNoDeadLetterTopic) {
-				told <- string(m.Value)
+				reported <- string(m.Value)
 			}
 		}))
 	var seen counts
@@ -156,7 +156,7 @@ func TestQueueOutcomes(t *testing.T) {
 	})
 	q.Close(within(t))
 	all.Wait()
-	if dead := []string{next(t, told), next(t, told)}; !slices.Contains(dead, "3") ||
+	if dead := []string{next(t, reported), next(t, reported)}; !slices.Contains(dead, "3") ||
 		!slices.Contains(dead, "4") {
 		t.Errorf("the program hears that %v are dead", dead)
 	}
@@ -389,9 +389,9 @@ func TestQueueLeaseLost(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 1)
-	told := make(chan error, 10)
+	reported := make(chan error, 10)
 	q := queueConsumer(t, client, QueueOnError(func(m *QueueMessage, err error) {
-		told <- fmt.Errorf("%s: %w", m.Value, err)
+		reported <- fmt.Errorf("%s: %w", m.Value, err)
 	}))
 	var first *QueueMessage
 	began := make(chan struct{})
@@ -417,7 +417,7 @@ func TestQueueLeaseLost(t *testing.T) {
 	if err := <-ended; !errors.Is(err, ErrLeaseLost) {
 		t.Errorf("the handler's context ended with %v", err)
 	}
-	if err := <-told; !errors.Is(err, ErrLeaseLost) || !strings.HasPrefix(err.Error(), "0: ") {
+	if err := <-reported; !errors.Is(err, ErrLeaseLost) || !strings.HasPrefix(err.Error(), "0: ") {
 		t.Errorf("QueueOnError got %v", err)
 	}
 	until(t, "it is delivered again", func() bool { return c.Settled(proto.SettlementAck) == 1 })
@@ -790,9 +790,9 @@ func TestQueueUnpack(t *testing.T) {
 				x.others)
 		}
 	}
-	damaged := slices.Clone(batch)
-	damaged[len(damaged)-2] ^= 1
-	if m, o := push(damaged, proto.LeasedRange{BaseOffset: 10, NextOffset: 13,
+	corrupt := slices.Clone(batch)
+	corrupt[len(corrupt)-2] ^= 1
+	if m, o := push(corrupt, proto.LeasedRange{BaseOffset: 10, NextOffset: 13,
 		Attempt: 1}); m != "" || o != "nack 10-13.1" {
 		t.Errorf("damaged: messages %q and outcomes %q", m, o)
 	}

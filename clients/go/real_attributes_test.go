@@ -14,16 +14,16 @@ import (
 )
 
 // attributeSite is a broker with the topics t and other.
-type attributeSite struct {
+type attributeFixture struct {
 	*testing.T
 	broker   *processtest.Node
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 }
 
-func newAttributeSite(t *testing.T, partitions int, settings map[string]string) *attributeSite {
+func newAttributeFixture(t *testing.T, partitions int, settings map[string]string) *attributeFixture {
 	t.Parallel()
-	s := &attributeSite{T: t, broker: processtest.Start(t, "storage.retention-interval=1s", "broker.shards=2")}
+	s := &attributeFixture{T: t, broker: processtest.Start(t, "storage.retention-interval=1s", "broker.shards=2")}
 	s.client = connect(t, s.broker)
 	createTopic(t, s.client, "other", 2)
 	queueTopic(t, s.client, partitions, settings)
@@ -31,25 +31,25 @@ func newAttributeSite(t *testing.T, partitions int, settings map[string]string) 
 	return s
 }
 
-func (s *attributeSite) check(err error) {
+func (s *attributeFixture) check(err error) {
 	if s.Helper(); err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *attributeSite) newProducer() *pulsemq.Producer {
+func (s *attributeFixture) newProducer() *pulsemq.Producer {
 	p, err := s.client.NewProducer(pulsemq.ProducerCompression(pulsemq.CompressionSnappy))
 	s.check(err)
 	return p
 }
 
-func (s *attributeSite) crash() {
+func (s *attributeFixture) crash() {
 	s.broker.Crash()
 	s.broker.Start()
 }
 
 // send sends numbers to t, and returns their results.
-func (s *attributeSite) send(p *pulsemq.Producer, count int,
+func (s *attributeFixture) send(p *pulsemq.Producer, count int,
 	set func(int, *pulsemq.Message)) []pulsemq.Result {
 	results, ctx := make([]pulsemq.Result, count), within(s.T)
 	for i := range results {
@@ -65,7 +65,7 @@ func (s *attributeSite) send(p *pulsemq.Producer, count int,
 	return results
 }
 
-func (s *attributeSite) read(topic string, options ...pulsemq.ConsumerOption) []pulsemq.Record {
+func (s *attributeFixture) read(topic string, options ...pulsemq.ConsumerOption) []pulsemq.Record {
 	consumer, err := s.client.NewConsumer(append(options, pulsemq.ConsumerStopAtEnd())...)
 	s.check(err)
 	defer consumer.Close()
@@ -82,7 +82,7 @@ func (s *attributeSite) read(topic string, options ...pulsemq.ConsumerOption) []
 }
 
 // wantEverywhere wants so many records by FETCH, by SUBSCRIBE and in a queue group.
-func (s *attributeSite) wantEverywhere(want int) {
+func (s *attributeFixture) wantEverywhere(want int) {
 	s.Helper()
 	r := &queueRun{t: s.T, seen: map[string]int{}}
 	stop := r.consume(s.client, func(_ context.Context, m *pulsemq.QueueMessage) error {
@@ -99,7 +99,7 @@ func (s *attributeSite) wantEverywhere(want int) {
 }
 
 func TestRealBrokerDeduplicates(t *testing.T) {
-	s := newAttributeSite(t, 3, map[string]string{"dedup.window.ms": "1h"})
+	s := newAttributeFixture(t, 3, map[string]string{"dedup.window.ms": "1h"})
 	withID := func(_ int, m *pulsemq.Message) { m.ID = string(m.Value) }
 	var before []pulsemq.Result
 	for _, count := range []int{5000, 9000, 9000} {
@@ -120,7 +120,7 @@ func TestRealBrokerDeduplicates(t *testing.T) {
 }
 
 func TestRealBrokerDeduplicatesAcrossProducers(t *testing.T) {
-	s := newAttributeSite(t, 1, map[string]string{"dedup.window.ms": "1h"})
+	s := newAttributeFixture(t, 1, map[string]string{"dedup.window.ms": "1h"})
 	const age = 20 * time.Millisecond
 	client, err := pulsemq.Connect(within(t), s.broker.Clients, pulsemq.ClientMetadataAge(age))
 	s.check(err)
@@ -148,7 +148,7 @@ func TestRealBrokerDeduplicatesAcrossProducers(t *testing.T) {
 }
 
 func TestRealBrokerExpiresMessages(t *testing.T) {
-	s := newAttributeSite(t, 1,
+	s := newAttributeFixture(t, 1,
 		map[string]string{"dead.letter.topic": "other", "queue.expired": "dead-letter"})
 	soon := time.Now().Add(200 * time.Millisecond)
 	s.send(s.producer, 3000, func(i int, m *pulsemq.Message) {
@@ -161,14 +161,14 @@ func TestRealBrokerExpiresMessages(t *testing.T) {
 	s.crash()
 	time.Sleep(time.Until(soon))
 	s.wantEverywhere(200)
-	letters := s.read("other")
-	if len(letters) != 2800 || headerOf(&letters[0], "mq-reason") != "expired" {
-		t.Errorf("%d dead letters, the first: %+v", len(letters), letters[:min(1, len(letters))])
+	deadLetters := s.read("other")
+	if len(deadLetters) != 2800 || headerOf(&deadLetters[0], "mq-reason") != "expired" {
+		t.Errorf("%d dead letters, the first: %+v", len(deadLetters), deadLetters[:min(1, len(deadLetters))])
 	}
 }
 
 func TestRealBrokerExpiresTopicsAndRemovesTheirRecords(t *testing.T) {
-	s := newAttributeSite(t, 1,
+	s := newAttributeFixture(t, 1,
 		map[string]string{"message.ttl.ms": "1", "queue.ack.timeout.ms": "1h"})
 	s.send(s.producer, 3000, func(int, *pulsemq.Message) {})
 	s.crash()
@@ -185,7 +185,7 @@ func TestRealBrokerExpiresTopicsAndRemovesTheirRecords(t *testing.T) {
 }
 
 func TestRealBrokerRequestAndReply(t *testing.T) {
-	s := newAttributeSite(t, 2, map[string]string{"dead.letter.topic": "other"})
+	s := newAttributeFixture(t, 2, map[string]string{"dead.letter.topic": "other"})
 	createTopic(t, s.client, "elsewhere", 1)
 	ask := func(ctx context.Context, replyTopic, value string) (string, error) {
 		requester, err := s.client.NewRequester(within(t), replyTopic)

@@ -65,7 +65,7 @@ func TestRealBrokerDeadLetters(t *testing.T) {
 	if err := consumer.AssignTopic(within(t), "t.dead", pulsemq.StartEarliest()); err != nil {
 		t.Fatal(err)
 	}
-	letters := map[string]int{}
+	deadLetters := map[string]int{}
 	for {
 		records, err := consumer.Poll(within(t))
 		if errors.Is(err, pulsemq.ErrEndOfLog) {
@@ -77,7 +77,7 @@ func TestRealBrokerDeadLetters(t *testing.T) {
 		for i := range records {
 			l := &records[i]
 			partition, offset := headerOf(l, "mq-partition"), headerOf(l, "mq-offset")
-			letters[partition+"@"+offset]++
+			deadLetters[partition+"@"+offset]++
 			number, err := strconv.Atoi(partition)
 			if err != nil || uint32(number%3) != l.Partition {
 				t.Fatalf("a letter of partition %q lies in partition %d", partition, l.Partition)
@@ -100,12 +100,12 @@ func TestRealBrokerDeadLetters(t *testing.T) {
 	}
 	for p := range partitions {
 		for o := range messages / partitions {
-			if n := letters[fmt.Sprintf("%d@%d", p, o)]; n != 1 {
+			if n := deadLetters[fmt.Sprintf("%d@%d", p, o)]; n != 1 {
 				t.Errorf("partition %d, offset %d: %d letters", p, o, n)
 			}
 		}
 	}
-	if len(letters) != messages {
-		t.Errorf("%d letters of %d messages", len(letters), messages)
+	if len(deadLetters) != messages {
+		t.Errorf("%d letters of %d messages", len(deadLetters), messages)
 	}
 }

@@ -21,10 +21,10 @@ type groupApp struct {
 	cancel context.CancelFunc
 	loop   sync.WaitGroup
 
-	mu    sync.Mutex
-	seen  []string // values, in the order of processing
-	told  []*pulsemq.PartitionError
-	calls []string // of the callbacks: "assigned 0@5 1@0"
+	mu       sync.Mutex
+	seen     []string // values, in the order of processing
+	reported []*pulsemq.PartitionError
+	calls    []string // of the callbacks: "assigned 0@5 1@0"
 }
 
 // findsNewTopics shortens the heartbeat interval to one second. A member learns of a new topic at
@@ -37,9 +37,9 @@ func openApp(t *testing.T, client *pulsemq.Client, group, topic string,
 	t.Helper()
 	a := &groupApp{t: t}
 	note := func(call string) func([]pulsemq.GroupPartition) {
-		return func(places []pulsemq.GroupPartition) {
+		return func(positions []pulsemq.GroupPartition) {
 			call := call
-			for _, p := range places {
+			for _, p := range positions {
 				call += fmt.Sprintf(" %d@%d", p.Partition, p.Offset)
 			}
 			a.mu.Lock()
@@ -74,7 +74,7 @@ func (a *groupApp) run(process func(*pulsemq.Record)) *groupApp {
 				return
 			case errors.As(err, &about):
 				a.mu.Lock()
-				a.told = append(a.told, about)
+				a.reported = append(a.reported, about)
 				a.mu.Unlock()
 			case err != nil:
 				a.t.Error(err)
@@ -126,7 +126,7 @@ func (a *groupApp) callbacks() []string {
 func (a *groupApp) errors() []*pulsemq.PartitionError {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Clone(a.told)
+	return slices.Clone(a.reported)
 }
 
 // sees waits until the values that were processed are these, joined by blanks.
@@ -140,7 +140,7 @@ func (a *groupApp) sees(want string) {
 }
 
 // tells waits for the application to be told the first time.
-func (a *groupApp) tells() *pulsemq.PartitionError {
+func (a *groupApp) awaitReport() *pulsemq.PartitionError {
 	a.t.Helper()
 	processtest.Eventually(a.t, func() error {
 		return processtest.Want(len(a.errors()) > 0,

@@ -53,8 +53,8 @@ func TestRealBrokerGroupSeeksAndPausesInTheAssignCallback(t *testing.T) {
 			}
 			a.sees("14 16 18 15 17 19")
 			a.stop()
-			if told := a.errors(); len(told) != 0 {
-				t.Errorf("told: %v", told)
+			if reported := a.errors(); len(reported) != 0 {
+				t.Errorf("told: %v", reported)
 			}
 		})
 	}
@@ -138,8 +138,8 @@ func TestRealBrokerGroupResumesAfterItsOffsetsExpire(t *testing.T) {
 		}
 		a := openApp(t, client, name, name, every)
 		_, err := a.Poll(within(t))
-		var told *pulsemq.PartitionError
-		if !errors.As(err, &told) || told.Stopped || told.Next != 6 {
+		var reported *pulsemq.PartitionError
+		if !errors.As(err, &reported) || reported.Stopped || reported.Next != 6 {
 			t.Fatalf("told: %v", err)
 		}
 		if at := committed(t, client, name, 0); at != 6 {
@@ -182,8 +182,8 @@ func TestRealBrokerGroupAbsentTopic(t *testing.T) {
 	processtest.Eventually(t, func() bool { return strings.Contains(log.String(), "pattern=") })
 	pattern.stop()
 	groupTopic(t, client, "ordres", 1, 1)
-	if places, err := a.WaitAssigned(within(t)); err != nil || len(places) != 1 {
-		t.Errorf("once it exists: %v, %v", places, err)
+	if positions, err := a.WaitAssigned(within(t)); err != nil || len(positions) != 1 {
+		t.Errorf("once it exists: %v, %v", positions, err)
 	}
 	a.stop()
 }

@@ -338,12 +338,12 @@ func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 	// A restart can take longer than Close retries. So the broker restarts first, and the dialer
 	// keeps it unreachable until Close has tried a few times.
 	var down atomic.Bool
-	var refused atomic.Int64
+	var rejected atomic.Int64
 	client, err := pulsemq.Connect(within(t), b.Clients,
 		pulsemq.ClientReconnect(5*time.Millisecond, 20*time.Millisecond),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			if down.Load() {
-				refused.Add(1)
+				rejected.Add(1)
 				return nil, syscall.ECONNREFUSED
 			}
 			return new(net.Dialer).DialContext(ctx, network, address)
@@ -362,8 +362,8 @@ func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 	closed := make(chan error, 1)
 	go func() { closed <- a.Close(within(t)) }()
 	closing(t, a)
-	refused.Store(0)
-	processtest.Eventually(t, func() bool { return refused.Load() >= 6 || len(closed) > 0 })
+	rejected.Store(0)
+	processtest.Eventually(t, func() bool { return rejected.Load() >= 6 || len(closed) > 0 })
 	down.Store(false)
 	if err := <-closed; err != nil {
 		t.Fatal(err)

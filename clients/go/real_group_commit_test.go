@@ -30,10 +30,10 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	}
 	for _, c := range []struct {
 		offset, committed int64
-		refusal           error
+		rejection         error
 	}{{3, 3, nil}, {3, 3, nil}, {1, 3, pulsemq.ErrInvalidRequest},
 		{21, 3, pulsemq.ErrOffsetOutOfRange}, {-1, 3, pulsemq.ErrInvalidRequest}, {7, 7, nil}} {
-		if err := a.CommitOffset(within(t), "t", 0, c.offset); !errors.Is(err, c.refusal) {
+		if err := a.CommitOffset(within(t), "t", 0, c.offset); !errors.Is(err, c.rejection) {
 			t.Errorf("CommitOffset(%d): %v", c.offset, err)
 		}
 		if at := committed(t, client, "g", 0); at != c.committed {

@@ -151,10 +151,10 @@ type owners struct {
 
 func (o *owners) options(member string) []pulsemq.GroupOption {
 	gone := func(how string) func([]pulsemq.GroupPartition) {
-		return func(places []pulsemq.GroupPartition) {
+		return func(positions []pulsemq.GroupPartition) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
-			for _, p := range places {
+			for _, p := range positions {
 				if who := o.of[p.Partition]; who != member {
 					o.t.Errorf("partition %d is %s by %s, and %s has it", p.Partition, how, member,
 						who)
@@ -164,10 +164,10 @@ func (o *owners) options(member string) []pulsemq.GroupOption {
 		}
 	}
 	return []pulsemq.GroupOption{
-		pulsemq.GroupOnAssigned(func(places []pulsemq.GroupPartition) {
+		pulsemq.GroupOnAssigned(func(positions []pulsemq.GroupPartition) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
-			for _, p := range places {
+			for _, p := range positions {
 				if who, taken := o.of[p.Partition]; taken {
 					o.t.Errorf("partition %d is given to %s, and %s has it", p.Partition, member,
 						who)
@@ -320,18 +320,18 @@ func heap(t *testing.T, b *processtest.Node) int64 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := regexp.MustCompile(`(?m)^# HeapAlloc = (\d+)$`).FindSubmatch(page)
 	if found == nil {
-		t.Fatalf("the broker does not tell its heap: %s, %.200s", answer.Status, page)
+		t.Fatalf("the broker does not tell its heap: %s, %.200s", response.Status, page)
 	}
 	n, err := strconv.ParseInt(string(found[1]), 10, 64)
 	if err != nil {
@@ -457,9 +457,9 @@ func TestRealBrokerGroupDoesNotBlockRetention(t *testing.T) {
 		t.Fatalf("the log starts at %d", start)
 	}
 	close(release)
-	told := slow.tells()
-	if !errors.Is(told, pulsemq.ErrOffsetOutOfRange) || told.Stopped || told.Next < start {
-		t.Errorf("told: %+v; the log starts at %d", told, start)
+	reported := slow.awaitReport()
+	if !errors.Is(reported, pulsemq.ErrOffsetOutOfRange) || reported.Stopped || reported.Next < start {
+		t.Errorf("told: %+v; the log starts at %d", reported, start)
 	}
 	processtest.Eventually(t, func() bool { return len(slow.values()) > 2 && slow.Positions()[0].Lag() == 0 })
 	slow.stop()

@@ -134,9 +134,9 @@ func TestRealBrokerGroupCallbacks(t *testing.T) {
 		var inHand [2]atomic.Int32 // by partition
 		busy, release := make(chan struct{}), make(chan struct{})
 		a := openApp(t, client, "moves", "moves", pulsemq.GroupAutoCommit(0),
-			pulsemq.GroupOnRevoked(func(places []pulsemq.GroupPartition) {
+			pulsemq.GroupOnRevoked(func(positions []pulsemq.GroupPartition) {
 				a := app.Load()
-				for _, p := range places {
+				for _, p := range positions {
 					if inHand[p.Partition].Load() != 0 {
 						t.Error("a partition is revoked while a record of it is processed")
 					}

@@ -34,10 +34,10 @@ func TestRealBrokerGroupStart(t *testing.T) {
 			a := openApp(t, client, name, name, c.option).run(nil)
 			processtest.Eventually(t, func() bool { return a.called(c.assigned) })
 			if name == "none" {
-				told := a.tells()
-				if !errors.Is(told, pulsemq.ErrNoOffset) || !told.Stopped || told.Topic != name ||
-					told.Partition != 0 || told.Base != 0 {
-					t.Fatalf("told: %+v", told)
+				reported := a.awaitReport()
+				if !errors.Is(reported, pulsemq.ErrNoOffset) || !reported.Stopped || reported.Topic != name ||
+					reported.Partition != 0 || reported.Base != 0 {
+					t.Fatalf("told: %+v", reported)
 				}
 				if err := a.Seek(within(t), name, 0, pulsemq.StartOffset(2)); err != nil {
 					t.Fatal(err)
@@ -106,17 +106,17 @@ func TestRealBrokerGroupReset(t *testing.T) {
 				}
 				a := openApp(t, client, topic, topic,
 					pulsemq.GroupReads(c.option, pulsemq.ConsumerMode(kind))).run(nil)
-				told := a.tells()
-				var refusal *pulsemq.Error
-				if !errors.Is(told, pulsemq.ErrOffsetOutOfRange) || !errors.As(told, &refusal) ||
-					refusal.Offsets == nil || refusal.Offsets.Earliest != 6 ||
-					refusal.Offsets.Latest != 10 {
-					t.Fatalf("told: %+v", told)
+				reported := a.awaitReport()
+				var rejection *pulsemq.Error
+				if !errors.Is(reported, pulsemq.ErrOffsetOutOfRange) || !errors.As(reported, &rejection) ||
+					rejection.Offsets == nil || rejection.Offsets.Earliest != 6 ||
+					rejection.Offsets.Latest != 10 {
+					t.Fatalf("told: %+v", reported)
 				}
-				if told.Base != 3 || told.Next != c.next || told.Stopped != (name == "error") {
-					t.Fatalf("told: %+v", told)
+				if reported.Base != 3 || reported.Next != c.next || reported.Stopped != (name == "error") {
+					t.Fatalf("told: %+v", reported)
 				}
-				if told.Stopped {
+				if reported.Stopped {
 					if err := a.Seek(within(t), topic, 0, pulsemq.StartOffset(8)); err != nil {
 						t.Fatal(err)
 					}
@@ -170,8 +170,8 @@ func TestRealBrokerGroupReportsErrorsBetweenRecords(t *testing.T) {
 	}
 	close(release)
 	a.sees("0 1 2")
-	if told := a.tells(); told.Topic != "t-new" || !errors.Is(told, pulsemq.ErrNoOffset) {
-		t.Errorf("told: %+v", told)
+	if reported := a.awaitReport(); reported.Topic != "t-new" || !errors.Is(reported, pulsemq.ErrNoOffset) {
+		t.Errorf("told: %+v", reported)
 	}
 	a.stop()
 }

@@ -336,7 +336,7 @@ func TestRealBrokerQueueLeaseExpires(t *testing.T) {
 	// On a slow machine, the short lease can expire any number of times.
 	queueTopic(t, client, 1, map[string]string{"queue.max.deliveries": "unlimited"})
 	produceMany(t, client, 0, 1, 1)
-	told := make(chan error, 1)
+	reported := make(chan error, 1)
 	var started atomic.Bool
 	began, release, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
@@ -350,7 +350,7 @@ func TestRealBrokerQueueLeaseExpires(t *testing.T) {
 		late <- m.Ack().Wait(within(t))
 		return nil
 	}, pulsemq.QueueAckTimeout(200*time.Millisecond), pulsemq.QueueHandleMax(time.Second),
-		pulsemq.QueueOnError(func(_ *pulsemq.QueueMessage, err error) { told <- err }))
+		pulsemq.QueueOnError(func(_ *pulsemq.QueueMessage, err error) { reported <- err }))
 	select {
 	case <-began:
 	case <-within(t).Done():
@@ -368,7 +368,7 @@ func TestRealBrokerQueueLeaseExpires(t *testing.T) {
 	if err := <-late; !errors.Is(err, pulsemq.ErrLeaseLost) {
 		t.Errorf("who is late hears %v", err)
 	}
-	if err := <-told; !errors.Is(err, pulsemq.ErrLeaseLost) {
+	if err := <-reported; !errors.Is(err, pulsemq.ErrLeaseLost) {
 		t.Errorf("QueueOnError hears %v", err)
 	}
 	slow()

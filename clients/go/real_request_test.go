@@ -16,7 +16,7 @@ import (
 func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
 	t.Parallel()
 	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
-	s := &attributeSite{T: t, client: connect(t, nodes[0])}
+	s := &attributeFixture{T: t, client: connect(t, nodes[0])}
 	topics := []string{"t", "replies"}
 	for _, name := range topics {
 		_, err := s.client.Admin().CreateTopic(within(t),

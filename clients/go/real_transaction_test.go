@@ -179,20 +179,20 @@ func (x *txTest) group(name string) *pulsemq.GroupConsumer {
 	return g
 }
 
-var errRefused = errors.New("refused")
+var errRejected = errors.New("refused")
 
 func (x *txTest) failuresCommitNothing() {
 	var kept *pulsemq.Tx
 	func() {
 		defer func() {
-			if cause := recover(); cause != errRefused {
+			if cause := recover(); cause != errRejected {
 				x.Errorf("the panic became %v", cause)
 			}
 		}()
 		x.transact(func(tx *pulsemq.Tx) error {
 			kept = tx
 			x.write(tx)
-			panic(errRefused)
+			panic(errRejected)
 		})
 	}()
 	x.want(kept.Send(x.message(nil)), pulsemq.ErrTxDone)
@@ -336,7 +336,7 @@ func (x *txTest) jobsTakeEffectOnce() {
 			tx.Send(x.message(job.Value))
 			switch job.Attempt {
 			case 1:
-				return errRefused
+				return errRejected
 			case 2: // the broker rejects this while it holds the job
 				tx.Send(&pulsemq.Message{Topic: "tiny", Value: make([]byte, 2000)})
 			}
@@ -364,7 +364,7 @@ func (x *txTest) abortedJobsAreDeadLettered() {
 	go worker.Handle(x.ctx, func(_ context.Context, job *pulsemq.QueueMessage) error {
 		return x.transact(func(tx *pulsemq.Tx) error {
 			if tx.Ack(job); string(job.Value) == "0" {
-				return pulsemq.Rejected(errRefused)
+				return pulsemq.Rejected(errRejected)
 			}
 			return tx.Send(&pulsemq.Message{Topic: x.in, ID: "rejected by the broker"})
 		})
@@ -405,7 +405,7 @@ func (x *txTest) recordsTakeEffectOnce() {
 				if x.transact(func(tx *pulsemq.Tx) error {
 					tx.AckRecord(g, r)
 					if tx.Send(x.message(r.Value)); started.Add(1)%5 == 0 {
-						return errRefused
+						return errRejected
 					}
 					return nil
 				}) == nil && committed.Add(1) == records {
@@ -484,7 +484,7 @@ func (x *txTest) sendsAreTraced() {
 	client, err := pulsemq.Connect(x.ctx, x.address, pulsemq.ClientTracer(tracer))
 	x.must(err)
 	defer client.Close()
-	for _, outcome := range []error{nil, errRefused, errRefused} {
+	for _, outcome := range []error{nil, errRejected, errRejected} {
 		x.want(client.Transact(x.ctx, func(tx *pulsemq.Tx) error {
 			tx.Send(x.message(nil))
 			return outcome

@@ -90,7 +90,7 @@ type remotePage func(live *conn.Conn, topic, after string) (topics []proto.Remot
 
 // askRemote reads all pages from every node and merges them.
 func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, page remotePage) ([]RemoteTopic, error) {
-	answers, err := askEach(ctx, a, func(live *conn.Conn) (all []proto.RemoteTopic, _ error) {
+	responses, err := askEach(ctx, a, func(live *conn.Conn) (all []proto.RemoteTopic, _ error) {
 		for after := ""; ; {
 			topics, next, err := page(live, topic, after)
 			if all = append(all, topics...); err != nil || next <= after {
@@ -104,12 +104,12 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 	}
 	found := map[string]*RemoteTopic{}
 	var responded []uint32 // a node that hangs must not delay every topic that is asked for again
-	for _, node := range slices.Sorted(maps.Keys(answers)) {
-		if answers[node].err == nil {
+	for _, node := range slices.Sorted(maps.Keys(responses)) {
+		if responses[node].err == nil {
 			responded = append(responded, node)
 		}
-		for i := range answers[node].answer {
-			t := &answers[node].answer[i]
+		for i := range responses[node].response {
+			t := &responses[node].response[i]
 			if found[t.Name] == nil {
 				found[t.Name] = &RemoteTopic{Name: t.Name}
 			}
@@ -121,7 +121,7 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 		t := *found[name]
 		// A node leaves a topic out of a list if it is not tiered and none of the node's partitions uses
 		// the bucket. Those partitions are missing here, although they have a leader.
-		if topic == "" && !t.Enabled && slices.ContainsFunc(t.Partitions, RemotePartition.unanswered) {
+		if topic == "" && !t.Enabled && slices.ContainsFunc(t.Partitions, RemotePartition.awaitsResponse) {
 			again, _ := a.DescribeRemote(ctx, name, responded...)
 			if i := slices.IndexFunc(again, func(t RemoteTopic) bool { return t.Name == name }); i >= 0 {
 				t = again[i]
@@ -132,7 +132,7 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 	return list, nil
 }
 
-func (p RemotePartition) unanswered() bool { return p.Leader == 0 }
+func (p RemotePartition) awaitsResponse() bool { return p.Leader == 0 }
 
 // merge adds one node's partitions. If two nodes claim to lead a partition, the higher epoch wins.
 func (t *RemoteTopic) merge(node uint32, from *proto.RemoteTopic) {

@@ -37,8 +37,8 @@ func fillPatterned(c *fakebroker.Cluster, topic string, partitions, batches int)
 
 // patterned is the record at a place.
 func patterned(partition int, offset int64) *Record {
-	place := binary.BigEndian.AppendUint64([]byte{byte(partition)}, uint64(offset))
-	return &Record{Key: place, Value: bytes.Repeat(place, 100), Headers: []Header{{"h", place}}}
+	position := binary.BigEndian.AppendUint64([]byte{byte(partition)}, uint64(offset))
+	return &Record{Key: position, Value: bytes.Repeat(position, 100), Headers: []Header{{"h", position}}}
 }
 
 // checkPatterned says what is wrong with a record; nil when nothing is.

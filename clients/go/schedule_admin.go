@@ -111,12 +111,12 @@ func (a *Admin) SetSchedule(ctx context.Context, s Schedule) (next time.Time, er
 	request := &proto.AlterScheduleRequest{TimeoutMs: timeoutMs(ctx),
 		Schedule: proto.RecurringSchedule{Name: s.Name, Cron: s.Cron, TimeZone: s.TimeZone,
 			CatchUp: s.CatchUp, Message: message}}
-	answer, err := askScheduler[proto.AlterScheduleResponse](ctx, a, m.Topic, request,
+	response, err := askScheduler[proto.AlterScheduleResponse](ctx, a, m.Topic, request,
 		&request.TopicID)
 	if err != nil {
 		return next, err
 	}
-	return time.UnixMilli(answer.NextDueMs), nil
+	return time.UnixMilli(response.NextDueMs), nil
 }
 
 // DeleteSchedule deletes a recurring schedule and reports whether it existed.
@@ -126,9 +126,9 @@ func (a *Admin) DeleteSchedule(ctx context.Context, topic, name string) (existed
 	}
 	request := &proto.AlterScheduleRequest{Remove: true, TimeoutMs: timeoutMs(ctx),
 		Schedule: proto.RecurringSchedule{Name: name}}
-	answer, err := askScheduler[proto.AlterScheduleResponse](ctx, a, topic, request,
+	response, err := askScheduler[proto.AlterScheduleResponse](ctx, a, topic, request,
 		&request.TopicID)
-	return err == nil && answer.Existed, err
+	return err == nil && response.Existed, err
 }
 
 // DescribeScheduled returns a topic's schedules and a page of up to limit (at most 1,000) delayed
@@ -141,21 +141,21 @@ func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 	}
 	request := &proto.DescribeScheduledRequest{MessagesMax: uint32(min(max(limit, 0), 1<<31-1)),
 		Cursor: cursor}
-	answer, err := askScheduler[proto.DescribeScheduledResponse](ctx, a, topic, request,
+	response, err := askScheduler[proto.DescribeScheduledResponse](ctx, a, topic, request,
 		&request.TopicID)
 	if err != nil {
 		return Scheduled{}, err
 	}
-	page := Scheduled{Waiting: int64(answer.Waiting), Bytes: int64(answer.WaitingBytes),
-		CancelsPending: int(answer.CancelsPending), Cursor: answer.Cursor}
-	if answer.NextDueMs >= 0 {
-		page.Next = time.UnixMilli(answer.NextDueMs)
+	page := Scheduled{Waiting: int64(response.Waiting), Bytes: int64(response.WaitingBytes),
+		CancelsPending: int(response.CancelsPending), Cursor: response.Cursor}
+	if response.NextDueMs >= 0 {
+		page.Next = time.UnixMilli(response.NextDueMs)
 	}
-	if t := answer.InTransit; t != nil {
+	if t := response.InTransit; t != nil {
 		page.TransitFrom, page.TransitTo = time.UnixMilli(t.FromMs), time.UnixMilli(t.ToMs)
 	}
-	page.Messages = waitingMessages(topic, answer)
-	for _, s := range answer.Schedules {
+	page.Messages = waitingMessages(topic, response)
+	for _, s := range response.Schedules {
 		page.Schedules = append(page.Schedules, Schedule{Name: s.Name, Cron: s.Cron,
 			TimeZone: s.TimeZone, CatchUp: s.CatchUp, Message: waitingMessage(topic, s.Message),
 			Next: time.UnixMilli(s.Message.DueMs)})
@@ -166,8 +166,8 @@ func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 // waitingMessages converts a page of scheduled messages, keeping null and empty distinct.
 func waitingMessages(topic string, page *proto.DescribeScheduledResponse) (list []Message) {
 	nulls, headers := cmp.Or(page.Nulls, new(proto.ScheduledNulls)), 0
-	among := func(places []uint32, place int) bool {
-		_, found := slices.BinarySearch(places, uint32(place))
+	among := func(positions []uint32, position int) bool {
+		_, found := slices.BinarySearch(positions, uint32(position))
 		return found
 	}
 	for i, from := range page.Messages {
@@ -222,13 +222,13 @@ func (a *Admin) schedules(ctx context.Context, topic string) (bool, error) {
 }
 
 // askScheduler calls the leader of a topic's schedule topic, whose id it puts into the request.
-func askScheduler[R any, P answerMessage[R]](ctx context.Context, a *Admin, topic string,
-	request proto.Message, id *[16]byte) (answer *R, err error) {
+func askScheduler[R any, P responseMessage[R]](ctx context.Context, a *Admin, topic string,
+	request proto.Message, id *[16]byte) (response *R, err error) {
 	err = a.withLeader(ctx, proto.ScheduleTopic(topic), 0,
 		func(live *conn.Conn, t *cluster.Topic) (err error) {
 			*id = t.ID
-			answer, err = conn.Call[R, P](ctx, live, request)
+			response, err = conn.Call[R, P](ctx, live, request)
 			return err
 		})
-	return answer, err
+	return response, err
 }

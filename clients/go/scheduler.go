@@ -23,18 +23,18 @@ type task interface {
 	// event. Only the scheduler calls it.
 	step(now time.Time) time.Time
 
-	place() *taskPlace
+	pos() *taskState
 }
 
 // taskPlace is a task's scheduling state.
-type taskPlace struct {
+type taskState struct {
 	dirty bool // in the list; guarded by the scheduler's lock
 	// Heap index plus 1, or 0 if not in the heap. Scheduler goroutine only.
 	heap int
 	at   time.Time // next run time; scheduler goroutine only
 }
 
-func (p *taskPlace) place() *taskPlace { return p }
+func (p *taskState) pos() *taskState { return p }
 
 func newScheduler() *scheduler {
 	s := &scheduler{wake: make(chan struct{}, 1), stop: make(chan struct{}),
@@ -46,7 +46,7 @@ func newScheduler() *scheduler {
 // look schedules a task to run soon.
 func (s *scheduler) look(t task) {
 	s.mu.Lock()
-	p := t.place()
+	p := t.pos()
 	listed := p.dirty
 	if !listed {
 		p.dirty = true
@@ -78,11 +78,11 @@ func (s *scheduler) run() {
 		s.mu.Lock()
 		taken, s.dirty = s.dirty, taken[:0]
 		for _, t := range taken {
-			t.place().dirty = false
+			t.pos().dirty = false
 		}
 		s.mu.Unlock()
 		now := time.Now()
-		for len(later) > 0 && !now.Before(later[0].place().at) {
+		for len(later) > 0 && !now.Before(later[0].pos().at) {
 			taken = append(taken, heap.Pop(&later).(task))
 		}
 		for i, t := range taken {
@@ -99,7 +99,7 @@ func (s *scheduler) run() {
 		}
 		wait := time.Hour
 		if len(later) > 0 {
-			wait = time.Until(later[0].place().at)
+			wait = time.Until(later[0].pos().at)
 		}
 		timer.Reset(wait)
 		select {
@@ -116,7 +116,7 @@ type taskHeap []task
 
 // set schedules t for the given time. A zero time removes it.
 func (h *taskHeap) set(t task, at time.Time) {
-	p := t.place()
+	p := t.pos()
 	if at.IsZero() {
 		if p.heap > 0 {
 			heap.Remove(h, p.heap-1)
@@ -132,17 +132,17 @@ func (h *taskHeap) set(t task, at time.Time) {
 }
 
 func (h taskHeap) Len() int           { return len(h) }
-func (h taskHeap) Less(i, j int) bool { return h[i].place().at.Before(h[j].place().at) }
+func (h taskHeap) Less(i, j int) bool { return h[i].pos().at.Before(h[j].pos().at) }
 func (h taskHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].place().heap, h[j].place().heap = i+1, j+1
+	h[i].pos().heap, h[j].pos().heap = i+1, j+1
 }
 
 // Push and Pop are for package heap.
 func (h *taskHeap) Push(x any) {
 	t := x.(task)
 	*h = append(*h, t)
-	t.place().heap = len(*h)
+	t.pos().heap = len(*h)
 }
 
 func (h *taskHeap) Pop() any {
@@ -150,6 +150,6 @@ func (h *taskHeap) Pop() any {
 	t := (*h)[last]
 	(*h)[last] = nil
 	*h = (*h)[:last]
-	t.place().heap = 0
+	t.pos().heap = 0
 	return t
 }

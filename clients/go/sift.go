@@ -50,7 +50,7 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 		return
 	}
 	var ends []int
-	var refused []bool
+	var rejected []bool
 	from := 0
 	for n := 1; n <= len(bad); n++ {
 		if n < len(bad) && bad[n] == bad[from] {
@@ -59,9 +59,9 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 		// Also halve a batch that was rejected twice. If its timestamps were all distinct and too
 		// far ahead, it would otherwise be rejected once per record.
 		if half := from + (n-from)/2; again && !bad[from] && half > from {
-			ends, refused = append(ends, half), append(refused, false)
+			ends, rejected = append(ends, half), append(rejected, false)
 		}
-		ends, refused = append(ends, n), append(refused, bad[from])
+		ends, rejected = append(ends, n), append(rejected, bad[from])
 		from = n
 	}
 	certain := code == ErrInvalidTimestamp || v.noKey
@@ -70,7 +70,7 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 		ends = []int{ends[0], b.count()}
 	}
 	for i, piece := range q.replace(b, err, ends...) {
-		if certain && refused[i] {
+		if certain && rejected[i] {
 			q.giveUp(piece, err)
 		}
 	}

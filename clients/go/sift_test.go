@@ -51,12 +51,12 @@ func TestOnlyTheBadMessageFails(t *testing.T) {
 						return fakebroker.Fault{}
 					}
 					if proto.Batch(r.Batch).MaxTimestamp() > latest {
-						return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeInvalidTimestamp}}
+						return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeInvalidTimestamp}}
 					}
 					var it proto.RecordIterator
 					for it.Reset(r.Batch, 1<<20); it.Next(); {
 						if it.Record().Key == nil {
-							return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeInvalidRequest}}
+							return fakebroker.Fault{Reject: &proto.Error{Code: proto.CodeInvalidRequest}}
 						}
 					}
 					return fakebroker.Fault{}

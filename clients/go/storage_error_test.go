@@ -21,7 +21,7 @@ func TestStorageErrorIsRetriedAndLoggedOnce(t *testing.T) {
 			switch m.(type) {
 			case *proto.FetchRequest, *proto.SubscribeRequest:
 				if requests.Add(1) <= 3 {
-					return fakebroker.Fault{Refuse: proto.CodeStorageError.Errorf("no such object")}
+					return fakebroker.Fault{Reject: proto.CodeStorageError.Errorf("no such object")}
 				}
 			}
 			return fakebroker.Fault{}
@@ -31,8 +31,8 @@ func TestStorageErrorIsRetriedAndLoggedOnce(t *testing.T) {
 		if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
 			t.Fatal(err)
 		}
-		if got, told := read(t, k, 1); len(got) != 1 || len(told) != 0 {
-			t.Fatalf("the consumer returns %v and the errors %v, want just the record", got, told)
+		if got, reported := read(t, k, 1); len(got) != 1 || len(reported) != 0 {
+			t.Fatalf("the consumer returns %v and the errors %v, want just the record", got, reported)
 		}
 		if n := log.count("no such object"); n != 1 {
 			t.Errorf("the error is logged %d times, want once", n)
@@ -60,7 +60,7 @@ func TestAWorkerBacksOffGraduallyAfterStorageErrors(t *testing.T) {
 		}
 		failures = append(failures, p.failures)
 		p.failures = 0 // a real broker accepts the LEASE first, which resets the count
-		return fakebroker.Fault{Refuse: proto.CodeStorageError.Errorf("no such object")}
+		return fakebroker.Fault{Reject: proto.CodeStorageError.Errorf("no such object")}
 	})
 	q, err := client.NewQueueConsumer("mails", QueueTopics("jobs"))
 	close(created)

@@ -37,7 +37,7 @@ type readPartition interface {
 	base() *partitionBase
 
 	// refused handles a broker's refusal to serve the partition.
-	refused(err error)
+	onRejected(err error)
 
 	// unknown is called when the cached metadata does not include the partition.
 	unknown(now time.Time)
@@ -45,7 +45,7 @@ type readPartition interface {
 
 // partitionBase is the partition state common to both consumers. The consumer's lock guards it.
 type partitionBase struct {
-	taskPlace
+	taskState
 
 	topic  string
 	number uint32
@@ -120,20 +120,20 @@ func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 
 // tryAgain handles a temporary error. If the leader has changed, it retries immediately when the
 // error names the new leader, and otherwise after a metadata refresh.
-func (r *subscriber) tryAgain(p readPartition, err error, refusal *proto.Error) {
+func (r *subscriber) tryAgain(p readPartition, err error, rejection *proto.Error) {
 	b, now := p.base(), time.Now()
 	r.retryLater(p, now, err)
 	// A storage error, such as a missing object, may last until an operator fixes it.
-	if refusal.Code == ErrStorageError && now.Sub(r.warnedAt) >= storageWarningInterval {
+	if rejection.Code == ErrStorageError && now.Sub(r.warnedAt) >= storageWarningInterval {
 		r.warnedAt = now
 		r.client.config.warn("the broker cannot read a partition from its storage; retrying",
 			"topic", b.topic, "partition", b.number, "error", err)
 	}
-	if !staleMetadata(err) && refusal.Code != ErrPartitionUnavailable &&
-		refusal.Code != ErrShuttingDown {
+	if !staleMetadata(err) && rejection.Code != ErrPartitionUnavailable &&
+		rejection.Code != ErrShuttingDown {
 		return
 	}
-	if r.client.cluster.LearnLeader(b.topic, b.id, b.number, refusal.Leader) {
+	if r.client.cluster.LearnLeader(b.topic, b.id, b.number, rejection.Leader) {
 		b.notBefore = time.Time{}
 	} else {
 		r.client.cluster.RefreshLater(b.topic)

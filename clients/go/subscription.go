@@ -24,7 +24,7 @@ type subscription struct {
 	asking     bool
 	ended      bool
 	// Closed when the broker responds to the close request; nil until that is sent.
-	closeAnswered chan struct{}
+	closeResponded chan struct{}
 
 	parts  map[proto.TopicPartition]readPartition
 	add    []readPartition
@@ -43,14 +43,14 @@ type pushRequest interface {
 	closing() proto.Message
 
 	// response decodes the broker's response to either request.
-	response(payload []byte) (id uint64, refused []proto.PartitionError, err error)
+	response(payload []byte) (id uint64, rejected []proto.PartitionError, err error)
 
 	// push handles a frame pushed by the broker.
 	push(payload []byte)
 
 	// added is called for each partition that a request tried to add, with its error if any, before
 	// the partition itself is notified.
-	added(p readPartition, refusal error)
+	added(p readPartition, rejection error)
 
 	// idle is called when there is nothing to send.
 	idle()
@@ -142,7 +142,7 @@ func (s *subscription) change() {
 		request.Push = s.request.push
 	}
 	request.Done = func(payload []byte, err error) bool {
-		s.answered(payload, err, added)
+		s.onResponse(payload, err, added)
 		return false
 	}
 	s.asking = true
@@ -153,7 +153,7 @@ func (s *subscription) change() {
 }
 
 // answered handles the response to a change request.
-func (s *subscription) answered(payload []byte, err error, added []asked) {
+func (s *subscription) onResponse(payload []byte, err error, added []asked) {
 	var id uint64
 	var list []proto.PartitionError
 	if err == nil {
@@ -174,16 +174,16 @@ func (s *subscription) answered(payload []byte, err error, added []asked) {
 		}
 		return
 	}
-	refusals := map[proto.TopicPartition]error{}
+	rejections := map[proto.TopicPartition]error{}
 	for i := range list {
-		refusals[proto.TopicPartition{TopicID: list[i].TopicID,
+		rejections[proto.TopicPartition{TopicID: list[i].TopicID,
 			Partition: list[i].Partition}] = list[i].Error.Err()
 	}
 	for _, a := range added {
-		refusal := refusals[a.part.base().topicPartition()]
-		s.request.added(a.part, refusal)
-		if refusal != nil {
-			s.refuse(a, refusal)
+		rejection := rejections[a.part.base().topicPartition()]
+		s.request.added(a.part, rejection)
+		if rejection != nil {
+			s.reject(a, rejection)
 		}
 	}
 	s.change()
@@ -193,17 +193,17 @@ func (s *subscription) answered(payload []byte, err error, added []asked) {
 // longer matches the consumer's, so the partitions start over with a new subscription.
 func (s *subscription) fail(err error, added []asked) {
 	for _, a := range added {
-		s.refuse(a, err)
+		s.reject(a, err)
 	}
 	s.closeAs(err)
 }
 
 // refuse removes a partition that the broker declined to push.
-func (s *subscription) refuse(a asked, err error) {
+func (s *subscription) reject(a asked, err error) {
 	if b := a.part.base(); b.subscription == s && b.serial == a.serial {
 		b.subscription = nil
 		delete(s.parts, b.topicPartition())
-		a.part.refused(err)
+		a.part.onRejected(err)
 	}
 }
 
@@ -223,14 +223,14 @@ func (s *subscription) closeAs(err error) {
 func (s *subscription) closeThere() {
 	s.conn.Unsubscribe(s.id)
 	// When the connection has ended, so has the subscription.
-	answered := make(chan struct{})
+	responded := make(chan struct{})
 	err := s.conn.Start(&conn.Request{Message: s.request.closing(),
 		Done: func([]byte, error) bool {
-			close(answered)
+			close(responded)
 			return false
 		}})
 	if err == nil {
-		s.closeAnswered = answered
+		s.closeResponded = responded
 	}
 }
 

@@ -127,16 +127,16 @@ func (a *Admin) DescribeTransaction(ctx context.Context, id string) (Transaction
 	if id == "" || !utf8.ValidString(id) {
 		return Transaction{}, ErrInvalidName.Errorf("the transactional ID is empty or is not valid UTF-8")
 	}
-	answer, err := askTxCoordinator[proto.DescribeTransactionsResponse](ctx, a.client, id,
+	response, err := askTxCoordinator[proto.DescribeTransactionsResponse](ctx, a.client, id,
 		&proto.DescribeTransactionsRequest{TransactionalID: id})
 	if err != nil {
 		return Transaction{}, err
 	}
-	if len(answer.Transactions) != 1 {
+	if len(response.Transactions) != 1 {
 		return Transaction{}, ErrInternal.Errorf("the broker returned %d results for 1 transactional ID",
-			len(answer.Transactions))
+			len(response.Transactions))
 	}
-	return transactionOf(&answer.Transactions[0]), nil
+	return transactionOf(&response.Transactions[0]), nil
 }
 
 // AbortTransaction aborts an open transaction, as its timeout would. t comes from ListTransactions
@@ -150,14 +150,14 @@ func (a *Admin) AbortTransaction(ctx context.Context, t Transaction) error {
 }
 
 // askTxCoordinator calls a transactional ID's coordinator, and retries if the coordinator changes.
-func askTxCoordinator[R any, P answerMessage[R]](ctx context.Context, c *Client, id string,
+func askTxCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, id string,
 	request proto.Message) (*R, error) {
 	return retried(ctx, c, func() (*R, error) {
 		live, err := c.txCoordinator(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		answer, err := conn.Call[R, P](ctx, live, request)
-		return answer, c.answeredBy(live.Hello.NodeID, err)
+		response, err := conn.Call[R, P](ctx, live, request)
+		return response, c.respondedBy(live.Hello.NodeID, err)
 	}, proto.TransactionsTopic)
 }

@@ -112,16 +112,16 @@ func (h *hold) add(m *QueueMessage) {
 // send fails unless the broker holds every job.
 func (h *hold) send(ctx context.Context, c *Client) error {
 	return c.txWrite(ctx, h.key, func(live *conn.Conn, _ *cluster.Topic) error {
-		answer, err := conn.Call[proto.SettleResponse](ctx, live, &h.request)
+		response, err := conn.Call[proto.SettleResponse](ctx, live, &h.request)
 		if err != nil {
 			return err
 		}
-		if len(answer.Ranges) != len(h.request.Ranges) {
-			return ErrInternal.Errorf("the broker returned %d results for %d ranges", len(answer.Ranges),
+		if len(response.Ranges) != len(h.request.Ranges) {
+			return ErrInternal.Errorf("the broker returned %d results for %d ranges", len(response.Ranges),
 				len(h.request.Ranges))
 		}
-		for i := range answer.Ranges {
-			if err := answer.Ranges[i].Error.Err(); err != nil {
+		for i := range response.Ranges {
+			if err := response.Ranges[i].Error.Err(); err != nil {
 				return err
 			}
 		}

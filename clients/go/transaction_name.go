@@ -100,12 +100,12 @@ func (n *txName) initialize(ctx context.Context, c *Client) error {
 		if n.conn, err = c.txCoordinator(ctx, n.ref.Name); err != nil {
 			return err
 		}
-		answer, err := conn.Call[proto.InitTransactionResponse](ctx, n.conn,
+		response, err := conn.Call[proto.InitTransactionResponse](ctx, n.conn,
 			&proto.InitTransactionRequest{Name: n.ref.Name, TimeoutMs: millis(n.timeout)})
 		if err == nil {
-			n.ref.ProducerID, n.ref.ProducerEpoch = answer.ProducerID, answer.ProducerEpoch
+			n.ref.ProducerID, n.ref.ProducerEpoch = response.ProducerID, response.ProducerEpoch
 		}
-		return c.answeredBy(n.conn.Hello.NodeID, err)
+		return c.respondedBy(n.conn.Hello.NodeID, err)
 	})
 	if errors.Is(err, ErrUnknownCommand) {
 		return ErrUnknownCommand.Errorf("the broker does not support transactions; upgrade it to release 0.3 or later")
@@ -141,15 +141,15 @@ func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err
 			return err
 		}
 		sent++
-		answer, err := conn.Call[proto.EndTransactionResponse](ctx, live, request)
+		response, err := conn.Call[proto.EndTransactionResponse](ctx, live, request)
 		if err == nil {
-			n.ref.ProducerID, n.ref.ProducerEpoch = answer.ProducerID, answer.ProducerEpoch
+			n.ref.ProducerID, n.ref.ProducerEpoch = response.ProducerID, response.ProducerEpoch
 			// A retry keeps the old connection, so that the pool drops the name if that one has closed.
 			if sent == 1 {
 				n.conn = live
 			}
 		}
-		return c.answeredBy(live.Hello.NodeID, err)
+		return c.respondedBy(live.Hello.NodeID, err)
 	})
 	return sent, err
 }

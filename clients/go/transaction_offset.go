@@ -123,20 +123,20 @@ func (g *GroupConsumer) rewindUnprocessed() {
 // stage writes the offset. It takes effect when the transaction commits.
 func (o *txOffset) stage(ctx context.Context, c *Client, ref *proto.TransactionRef) error {
 	err := c.txWrite(ctx, o.key, func(live *conn.Conn, t *cluster.Topic) error {
-		answer, err := conn.Call[proto.CommitOffsetResponse](ctx, live, &proto.CommitOffsetRequest{
+		response, err := conn.Call[proto.CommitOffsetResponse](ctx, live, &proto.CommitOffsetRequest{
 			Group: o.consumer.group, Transaction: ref,
 			Items: []proto.CommitOffsetItem{{TopicID: t.ID, Partition: o.key.number, OwnerEpoch: o.owner,
 				Offset: o.offset, LastEpoch: o.epoch}}})
 		if err != nil {
 			return err
 		}
-		if len(answer.Items) != 1 {
-			return ErrInternal.Errorf("the broker returned %d results for 1 commit", len(answer.Items))
+		if len(response.Items) != 1 {
+			return ErrInternal.Errorf("the broker returned %d results for 1 commit", len(response.Items))
 		}
-		return answer.Items[0].Error.Err()
+		return response.Items[0].Error.Err()
 	})
 	if err != nil {
-		o.consumer.refused(committed{commit: o.commit, err: err})
+		o.consumer.onRejected(committed{commit: o.commit, err: err})
 	}
 	return err
 }
@@ -212,11 +212,11 @@ func (g *GroupConsumer) rewindKnown() (unknown taking, ok bool) {
 func (g *GroupConsumer) learnOutcome(ctx context.Context, t taking) error {
 	var found *proto.FetchOffsetsResult
 	err := g.client.txWrite(ctx, t.key, func(live *conn.Conn, _ *cluster.Topic) error {
-		answer, err := g.own(ctx, live.Hello.NodeID, []taking{t})
+		response, err := g.own(ctx, live.Hello.NodeID, []taking{t})
 		if err != nil {
 			return err
 		}
-		if found = &answer.Items[0]; found.Error.Code == ErrOffsetOutOfRange {
+		if found = &response.Items[0]; found.Error.Code == ErrOffsetOutOfRange {
 			return nil // reading reports it
 		}
 		return found.Error.Err()

@@ -97,7 +97,7 @@ func (c *Client) txWrite(ctx context.Context, key partKey,
 			if err != nil {
 				return err
 			}
-			return c.answeredBy(live.Hello.NodeID, send(live, t))
+			return c.respondedBy(live.Hello.NodeID, send(live, t))
 		})
 	}
 	err := write()

@@ -186,12 +186,12 @@ func (p *txPartition) produce(ctx context.Context, c *Client, ref *proto.Transac
 	}
 	b.wire.SetProducer(ref.ProducerID, ref.ProducerEpoch, p.sequence)
 	err := c.txWrite(ctx, p.key, func(live *conn.Conn, t *cluster.Topic) error {
-		answer, err := conn.Call[proto.ProduceResponse](ctx, live, &proto.ProduceRequest{
+		response, err := conn.Call[proto.ProduceResponse](ctx, live, &proto.ProduceRequest{
 			TopicID: t.ID, Partition: p.key.number, LeaderEpoch: t.Partitions[p.key.number].LeaderEpoch,
 			Acks: proto.AcksDurable, TimeoutMs: millis(c.config.requestTimeout), Transaction: ref,
 			Batch: b.wire})
 		if err == nil {
-			b.result.Offset, b.result.Durability = answer.BaseOffset, answer.Durability
+			b.result.Offset, b.result.Durability = response.BaseOffset, response.Durability
 		}
 		return err
 	})

@@ -58,8 +58,8 @@ func TestGrants(t *testing.T) {
 
 func TestOnlyTheOwnerMayUseAnSDKTransactionalID(t *testing.T) {
 	id := proto.SDKTransactionalID("cert:a/b", "1")
-	if rights := Everything.On(proto.ResourceTransaction, id); rights != see|manage {
-		t.Errorf("an administrator has the permissions %b, want only see and manage", rights)
+	if permissions := Everything.On(proto.ResourceTransaction, id); permissions != see|manage {
+		t.Errorf("an administrator has the permissions %b, want only see and manage", permissions)
 	}
 	if _, err := ParseGrant("produce on transaction:~cert:a/*"); err == nil {
 		t.Error("a grant that could never apply was accepted")
@@ -139,12 +139,12 @@ func TestChangesKeepTheInvariants(t *testing.T) {
 		p := first
 		for range 40 {
 			before := p.Append(nil)
-			next, refused := p.Apply(&Alteration{Key: Key{2},
+			next, rejected := p.Apply(&Alteration{Key: Key{2},
 				Changes: rapid.SliceOfN(rapid.Custom(drawChange), 1, 2).Draw(t, "changes")})
 			if !bytes.Equal(before, p.Append(nil)) {
 				t.Fatal("the policy that reactors still read has changed")
 			}
-			if refused == nil {
+			if rejected == nil {
 				p = next
 			}
 			read, err := ParsePolicy(p.Append(nil))

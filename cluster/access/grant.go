@@ -12,23 +12,23 @@ import (
 type Grant = proto.AccessGrant
 
 // Rights is a set of permissions.
-type Rights uint8
+type PermissionSet uint8
 
 // Has reports whether a permission is in the set. proto.RightNone never is.
-func (s Rights) Has(right proto.Right) bool { return s&(1<<right) != 0 }
+func (s PermissionSet) Has(permission proto.Right) bool { return s&(1<<permission) != 0 }
 
 const (
-	see     Rights = 1 << proto.RightSee
-	produce Rights = 1 << proto.RightProduce
-	consume Rights = 1 << proto.RightConsume
-	manage  Rights = 1 << proto.RightManage
-	join    Rights = 1 << proto.RightJoin
-	operate Rights = 1 << proto.RightOperate
-	secure  Rights = 1 << proto.RightSecure
+	see     PermissionSet = 1 << proto.RightSee
+	produce PermissionSet = 1 << proto.RightProduce
+	consume PermissionSet = 1 << proto.RightConsume
+	manage  PermissionSet = 1 << proto.RightManage
+	join    PermissionSet = 1 << proto.RightJoin
+	operate PermissionSet = 1 << proto.RightOperate
+	secure  PermissionSet = 1 << proto.RightSecure
 )
 
 // grantable lists the permissions that exist for each kind of resource.
-var grantable = [...]Rights{
+var grantable = [...]PermissionSet{
 	proto.ResourceTopic:   see | produce | consume | manage,
 	proto.ResourceGroup:   see | join | manage,
 	proto.ResourceCluster: operate | manage | secure,
@@ -84,12 +84,12 @@ func BuiltIn(name string) bool {
 }
 
 // onAll grants the permissions on every resource to which they apply.
-func onAll(rights Rights) (grants []Grant) {
+func onAll(permissions PermissionSet) (grants []Grant) {
 	for i, possible := range grantable {
 		resource := proto.Resource(i)
-		for right := proto.RightSee; right.Valid(); right++ {
-			if (rights & possible).Has(right) {
-				grants = append(grants, Grant{Right: right, Resource: resource,
+		for permission := proto.RightSee; permission.Valid(); permission++ {
+			if (permissions & possible).Has(permission) {
+				grants = append(grants, Grant{Right: permission, Resource: resource,
 					Prefix: resource != proto.ResourceCluster})
 			}
 		}

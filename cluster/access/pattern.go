@@ -18,7 +18,7 @@ const (
 // OnPattern returns the permissions that apply to every topic whose whole name can match a regular
 // expression. It checks the literal text at the start of each alternative, so it may return too few
 // permissions but never too many.
-func (p *Permissions) OnPattern(pattern string) Rights {
+func (p *Permissions) OnPattern(pattern string) PermissionSet {
 	topics := &p.on[proto.ResourceTopic]
 	if len(pattern) > core.KafkaPatternBytesMax {
 		return topics.forPrefix("")
@@ -31,11 +31,11 @@ func (p *Permissions) OnPattern(pattern string) Rights {
 		re = re.Simplify() // expands counted repetitions
 	}
 	prefixes, _ := literalPrefixes(re)
-	rights := topics.forPrefix(prefixes[0])
+	permissions := topics.forPrefix(prefixes[0])
 	for _, prefix := range prefixes[1:] {
-		rights &= topics.forPrefix(prefix)
+		permissions &= topics.forPrefix(prefix)
 	}
-	return rights
+	return permissions
 }
 
 // literalPrefixes returns one or more strings such that every match of re starts with one of them.

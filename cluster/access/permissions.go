@@ -15,20 +15,20 @@ type Permissions struct {
 
 // names holds the permissions on one kind of resource.
 type names struct {
-	exact    map[string]Rights
+	exact    map[string]PermissionSet
 	prefixes []prefix
-	anywhere Rights // on at least one name
+	anywhere PermissionSet // on at least one name
 }
 
 type prefix struct {
-	text   string
-	rights Rights
+	text        string
+	permissions PermissionSet
 }
 
 var (
 	// Everything has all permissions. It applies to anyone with direct access to the data
 	// directory.
-	Everything = NewPermissions(onAll(^Rights(0))...)
+	Everything = NewPermissions(onAll(^PermissionSet(0))...)
 	// Unauthenticated applies to everyone when authentication is off. It lacks the "secure"
 	// permission, so that an unauthenticated client cannot create the first administrator and lock
 	// out the owner.
@@ -53,43 +53,43 @@ func (p *Permissions) add(grants []Grant) {
 	}
 }
 
-func (n *names) add(name string, isPrefix bool, rights Rights) {
-	n.anywhere |= rights
+func (n *names) add(name string, isPrefix bool, permissions PermissionSet) {
+	n.anywhere |= permissions
 	if isPrefix {
-		n.prefixes = append(n.prefixes, prefix{name, rights})
+		n.prefixes = append(n.prefixes, prefix{name, permissions})
 		return
 	}
 	if n.exact == nil {
-		n.exact = make(map[string]Rights)
+		n.exact = make(map[string]PermissionSet)
 	}
-	n.exact[name] |= rights
+	n.exact[name] |= permissions
 }
 
 // forPrefix returns the permissions that apply to every name with the given prefix.
-func (n *names) forPrefix(text string) (rights Rights) {
+func (n *names) forPrefix(text string) (permissions PermissionSet) {
 	for _, p := range n.prefixes {
 		if strings.HasPrefix(text, p.text) {
-			rights |= p.rights
+			permissions |= p.permissions
 		}
 	}
-	return rights
+	return permissions
 }
 
 // On returns the permissions on a topic, a group, a transactional ID or the cluster. For the
 // cluster, name is empty.
-func (p *Permissions) On(resource proto.Resource, name string) Rights {
+func (p *Permissions) On(resource proto.Resource, name string) PermissionSet {
 	if resource == proto.ResourceTopic {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
 	}
 	n := &p.on[resource]
-	rights := n.exact[name] | n.forPrefix(name)
+	permissions := n.exact[name] | n.forPrefix(name)
 	switch {
 	case resource == proto.ResourceTopic && core.IsCoordinatorTopic(name):
-		rights |= see // clients need it to find their coordinator
+		permissions |= see // clients need it to find their coordinator
 	case resource == proto.ResourceTransaction && proto.IsSDKTransactionalID(name):
-		rights &^= produce // no grant gives the use of an SDK's ID; see OwnsTransaction
+		permissions &^= produce // no grant gives the use of an SDK's ID; see OwnsTransaction
 	}
-	return rights
+	return permissions
 }
 
 // OwnsTransaction reports whether id is one of the transactional IDs that the broker makes for a
@@ -105,7 +105,7 @@ func (p *Permissions) SeesGroup(name string) bool {
 }
 
 // OnAnyTopic returns the permissions that apply to at least one topic.
-func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }
+func (p *Permissions) OnAnyTopic() PermissionSet { return p.on[proto.ResourceTopic].anywhere }
 
 // KeepsReading reports whether p retains every "consume" and "join" permission from an earlier set
 // of permissions. Only these two matter, because a client keeps using them after the request that
@@ -119,7 +119,7 @@ func (p *Permissions) KeepsReading(before *Permissions) bool {
 			}
 		}
 		for _, had := range before.on[i].prefixes {
-			if had.rights&reading&^p.on[i].forPrefix(had.text) != 0 {
+			if had.permissions&reading&^p.on[i].forPrefix(had.text) != 0 {
 				return false
 			}
 		}

@@ -38,13 +38,13 @@ func (p *Permissions) IsAdmin() bool { return p.On(proto.ResourceCluster, "")&se
 // topics and groups that match them count toward the principal's quota.
 func (p *Permissions) Creatable(resource proto.Resource) (names, prefixes []string) {
 	const creating = manage | join
-	for name, rights := range p.on[resource].exact {
-		if rights&creating != 0 {
+	for name, permissions := range p.on[resource].exact {
+		if permissions&creating != 0 {
 			names = append(names, name)
 		}
 	}
 	for _, prefix := range p.on[resource].prefixes {
-		if prefix.rights&creating != 0 {
+		if prefix.permissions&creating != 0 {
 			prefixes = append(prefixes, prefix.text)
 		}
 	}

@@ -32,7 +32,7 @@ func GrantText(g *Grant) string {
 
 // ParseGrant reads what GrantText writes.
 func ParseGrant(text string) (*Grant, error) {
-	right, object, ok := strings.Cut(text, " on ")
+	permission, object, ok := strings.Cut(text, " on ")
 	if !ok {
 		return nil, errors.New(`a grant must look like "produce on topic:orders.*" or "operate on cluster"`)
 	}
@@ -41,16 +41,16 @@ func ParseGrant(text string) (*Grant, error) {
 	if exact {
 		name += "*"
 	}
-	return NewGrant(right, resource, name, exact)
+	return NewGrant(permission, resource, name, exact)
 }
 
 // NewGrant builds and validates a grant. A trailing * makes the name a prefix, unless exact is set.
-func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
+func NewGrant(permission, resource, name string, exact bool) (*Grant, error) {
 	g := &Grant{Name: name}
 	if !exact {
 		g.Name, g.Prefix = strings.CutSuffix(name, "*")
 	}
-	for g.Right.Valid() && g.Right.String() != right {
+	for g.Right.Valid() && g.Right.String() != permission {
 		g.Right++
 	}
 	for g.Resource.Valid() && g.Resource.String() != resource {
@@ -59,7 +59,7 @@ func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
 	switch problem := GrantProblem(g); {
 	case !g.Right.Valid():
 		return nil, fmt.Errorf("unknown permission %q: must be see, produce, consume, manage, join, operate or secure",
-			right)
+			permission)
 	case !g.Resource.Valid():
 		return nil, fmt.Errorf("permissions apply to a topic, a group, a transaction or the cluster, not to %q",
 			resource)

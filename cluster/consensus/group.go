@@ -203,8 +203,8 @@ func (g *Group) flush() {
 				for _, e := range m.Entries {
 					g.apply(e)
 				}
-				for _, answer := range m.Responses {
-					g.deliver(answer)
+				for _, response := range m.Responses {
+					g.deliver(response)
 				}
 				g.log.compact(g.applied.Index)
 			default:
@@ -214,7 +214,7 @@ func (g *Group) flush() {
 		for _, read := range ready.ReadStates {
 			g.handleReadState(read)
 		}
-		g.stepHeldReads()
+		g.stepParkedReads()
 	}
 	g.status = g.current()
 }

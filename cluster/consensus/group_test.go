@@ -347,8 +347,8 @@ func TestNodeWithAReplacedDirectoryIsAccepted(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
 	n := w.nodes[2]
-	for folder := range 3 {
-		n.folder, n.start = [16]byte{byte(folder)}, 0
+	for dir := range 3 {
+		n.dir, n.start = [16]byte{byte(dir)}, 0
 		n.begin()
 		w.until(100, "a leader", func() bool { return n.Status().Leader == 1 })
 		n.verdict = Unknown
@@ -372,7 +372,7 @@ func TestWipedNodeCatchesUpFromScratch(t *testing.T) {
 		}
 		return l != nil && slices.Equal(l.Members().Voters, two) && len(l.Members().Learners) == 0
 	})
-	n.kept, n.folder, n.down = Stored{}, [16]byte{3}, 1
+	n.kept, n.dir, n.down = Stored{}, [16]byte{3}, 1
 	w.members(1, 2, 3)
 	w.until(1000, "the same state everywhere", w.same)
 }

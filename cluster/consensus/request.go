@@ -37,7 +37,7 @@ var (
 type requests struct {
 	next          Token
 	pending       []pending  // in request order
-	heldReads     []*message // ReadIndex requests held until a new leader is ready
+	parkedReads   []*message // ReadIndex requests held until a new leader is ready
 	results       [resultsKept]result
 	seenProposals map[core.NodeID]*seenTokens
 }
@@ -185,21 +185,21 @@ func (g *Group) ReadIndex() (Token, error) {
 // and then passes it to raft. The raft library has the same wait, but skips it when the leader is
 // the only voter.
 func (g *Group) queueReadIndex(m *message) {
-	if len(g.heldReads) < pendingMax {
-		g.heldReads = append(g.heldReads, m)
+	if len(g.parkedReads) < pendingMax {
+		g.parkedReads = append(g.parkedReads, m)
 	}
 	g.unflushed = true
-	g.stepHeldReads()
+	g.stepParkedReads()
 }
 
-func (g *Group) stepHeldReads() {
-	if s := g.current(); len(g.heldReads) == 0 || s.Leader == g.node && !s.Ready {
+func (g *Group) stepParkedReads() {
+	if s := g.current(); len(g.parkedReads) == 0 || s.Leader == g.node && !s.Ready {
 		return
 	}
-	for _, m := range g.heldReads {
+	for _, m := range g.parkedReads {
 		_ = g.raft.Step(m) // dropped when there is no leader: its outcome stays unknown
 	}
-	g.heldReads = nil
+	g.parkedReads = nil
 }
 
 func (g *Group) handleReadState(read raft.ReadState) {

@@ -45,16 +45,16 @@ type world struct {
 	cut    map[[2]core.NodeID]bool
 	faults bool // whether the network drops and duplicates messages
 
-	truth    map[core.Index]string // every committed command, by log index
-	trees    map[core.Index]string // the metadata snapshot after each index
-	places   map[string]core.Index
-	acked    core.Index      // the highest index acknowledged to a proposer
-	refused  map[string]bool // commands reported as not stored
-	leaders  map[core.Term]core.NodeID
-	commands int
-	done     map[Verdict]int
-	trace    io.Writer
-	hash     interface{ Sum64() uint64 }
+	truth     map[core.Index]string // every committed command, by log index
+	trees     map[core.Index]string // the metadata snapshot after each index
+	positions map[string]core.Index
+	acked     core.Index      // the highest index acknowledged to a proposer
+	rejected  map[string]bool // commands reported as not stored
+	leaders   map[core.Term]core.NodeID
+	commands  int
+	done      map[Verdict]int
+	trace     io.Writer
+	hash      interface{ Sum64() uint64 }
 }
 
 type parcel struct {
@@ -68,7 +68,7 @@ type node struct {
 	*Group
 	world   *world
 	id      core.NodeID
-	folder  [16]byte
+	dir     [16]byte
 	start   uint64
 	down    int // steps until it starts again
 	kept    Stored
@@ -108,7 +108,7 @@ func newWorld(t *testing.T, seed uint64, n, voters int) *world {
 	w := &world{
 		t: t, Rand: rand.New(rand.NewPCG(seed, 2)), cut: map[[2]core.NodeID]bool{},
 		truth: map[core.Index]string{}, trees: map[core.Index]string{},
-		places: map[string]core.Index{}, refused: map[string]bool{},
+		positions: map[string]core.Index{}, rejected: map[string]bool{},
 		leaders: map[core.Term]core.NodeID{}, done: map[Verdict]int{}, trace: sum, hash: sum,
 	}
 	founders := Members{}
@@ -132,7 +132,7 @@ func (n *node) begin() {
 	n.writes, n.state, n.asked = nil, nil, map[Token]asking{}
 	stored := n.kept
 	stored.Entries = slices.Clone(stored.Entries)
-	n.Group = New(Options{Node: n.id, DirectoryID: n.folder, Start: n.start, Storage: n, Links: n,
+	n.Group = New(Options{Node: n.id, DirectoryID: n.dir, Start: n.start, Storage: n, Links: n,
 		Machine: n}, stored)
 }
 
@@ -198,13 +198,13 @@ func (n *node) Apply(at core.Index, b []byte) any {
 	if known, ok := w.truth[at]; ok && known != text {
 		w.t.Fatalf("entry %d is %s on node %d and %s on another one", at, text, n.id, known)
 	}
-	if place, twice := w.places[text]; twice && place != at {
-		w.t.Fatalf("%s was committed as entries %d and %d", text, place, at)
+	if position, twice := w.positions[text]; twice && position != at {
+		w.t.Fatalf("%s was committed as entries %d and %d", text, position, at)
 	}
-	if w.refused[text] {
+	if w.rejected[text] {
 		w.t.Fatalf("%s was refused and is committed as entry %d", text, at)
 	}
-	w.truth[at], w.places[text] = text, at
+	w.truth[at], w.positions[text] = text, at
 	n.state = append(n.state, command{at, text})
 	c, err := cluster.ParseCommand(b)
 	if err != nil {
@@ -277,7 +277,7 @@ func (w *world) command() []byte {
 			c = &cluster.FeatureFinalize{Level: core.LevelCluster}
 			break
 		}
-		c = &cluster.PartitionsAppoint{Items: []cluster.Appoint{{Leader: w.anybody(),
+		c = &cluster.PartitionsAssignLeaders{Items: []cluster.LeaderChange{{Leader: w.anybody(),
 			Partition: core.PartitionIDFirst + core.PartitionID(w.IntN(n)),
 			Epoch:     core.LeaderEpoch(n), Voters: []core.NodeID{1, 2, 3}}}}
 	}
@@ -296,10 +296,10 @@ func (n *node) Done(token Token, o Outcome) {
 	w.done[o.Verdict]++
 	switch {
 	case o.Verdict == Rejected:
-		if _, there := w.places[a.command]; there {
+		if _, there := w.positions[a.command]; there {
 			w.t.Fatalf("%s is committed and was refused", a.command)
 		}
-		w.refused[a.command] = true
+		w.rejected[a.command] = true
 	case o.Verdict == Committed && a.command == "":
 		if at := n.lastApplied(); at < a.acked {
 			w.t.Fatalf("node %d confirms its state at entry %d, and %d was committed before it was asked",

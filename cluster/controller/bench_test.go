@@ -16,7 +16,7 @@ func BenchmarkDeadNode(b *testing.B) {
 		w.topic(fmt.Sprint(string(rune('a'+i%26)), i), 100, 3)
 	}
 	var items []Epoch
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		items = append(items, Epoch{Partition: id, Epoch: a.Epoch})
 		return true
 	})
@@ -29,11 +29,11 @@ func BenchmarkDeadNode(b *testing.B) {
 		c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, 0)
 		c.NodeExited(3)
 		for _, q := range c.Step(1, m).PositionRequests {
-			list := make([]Note, len(q.Partitions))
+			list := make([]Report, len(q.Partitions))
 			for i, id := range q.Partitions {
-				list[i] = Note{Kind: NotePosition, Partition: id}
+				list[i] = Report{Kind: ReportPosition, Partition: id}
 			}
-			c.HandleNotes(q.Node, list, 1)
+			c.HandleReports(q.Node, list, 1)
 		}
 		commands := c.Step(2, m).Commands
 		if change, err := m.Apply(commands[0]); err != nil || len(change.Partitions) < 3000 {

@@ -145,24 +145,24 @@ func (c *Controller) Resigned(epochs []Epoch) {
 
 // Step returns the actions to take now.
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
-	appoint := &appointments{decided: map[core.PartitionID]bool{}}
+	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
 	c.activateEpochs(&o, m)
-	if c.elect(now, m, appoint, &o); len(appoint.items) > 0 {
+	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)
 	}
-	c.appointTransferees(now, m, appoint)
-	c.promoteLearners(now, m, appoint)
+	c.assignTransferees(now, m, leaderChange)
+	c.promoteLearners(now, m, leaderChange)
 	c.evacuate(now, m, &o)
-	if len(appoint.items) == 0 && c.maintenanceDue(now) {
+	if len(leaderChange.items) == 0 && c.maintenanceDue(now) {
 		c.maintenanceAt = now
-		c.replace(now, m, appoint, &o)
+		c.replace(now, m, leaderChange, &o)
 		c.remove(m, &o)
 		c.findLost(now, m, &o)
 		c.balance(now, m, c.plan(now, m, &o), &o)
 	}
-	for items := appoint.items; len(items) > 0; {
+	for items := leaderChange.items; len(items) > 0; {
 		n := min(itemsMax, len(items))
-		o.Commands = append(o.Commands, &cluster.PartitionsAppoint{Items: items[:n:n]})
+		o.Commands = append(o.Commands, &cluster.PartitionsAssignLeaders{Items: items[:n:n]})
 		items = items[n:]
 	}
 	return o
@@ -177,12 +177,12 @@ func (c *Controller) maintenanceDue(now int64) bool {
 
 // appointments collects the items of one PartitionsAppoint command. It allows at most one new epoch
 // per partition.
-type appointments struct {
-	items   []cluster.Appoint
+type leaderAssignments struct {
+	items   []cluster.LeaderChange
 	decided map[core.PartitionID]bool
 }
 
-func (a *appointments) add(item cluster.Appoint) {
+func (a *leaderAssignments) add(item cluster.LeaderChange) {
 	if !a.decided[item.Partition] {
 		a.decided[item.Partition] = true
 		a.items = append(a.items, item)
@@ -193,7 +193,7 @@ func (a *appointments) add(item cluster.Appoint) {
 func (c *Controller) activateEpochs(o *Actions, m *cluster.Metadata) {
 	var items []Epoch
 	for _, e := range c.active {
-		if a, ok := m.Appointment(e.Partition); ok && a.Epoch == e.Epoch && !a.Active {
+		if a, ok := m.LeaderAssignment(e.Partition); ok && a.Epoch == e.Epoch && !a.Active {
 			items = append(items, e)
 		}
 	}

@@ -29,17 +29,17 @@ func TestControllerHistories(t *testing.T) {
 			}
 			clear(w.cut)
 			for _, n := range w.nodes[1:] {
-				n.up, n.unfit = true, false
+				n.up, n.ineligible = true, false
 				w.apply(&cluster.NodeDrain{Node: n.id})
 			}
 			w.until(100, "every partition is led", w.served)
 			w.until(2000, "every partition has its replicas",
-				func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+				func(topic *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 					return w.served(topic, id, a) && a.Target == nil &&
 						len(a.Voters) >= w.m.DesiredReplicas(topic)
 				})
 			w.until(2000, "leaders are spread",
-				func(topic *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+				func(topic *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 					leads := map[core.NodeID]int{}
 					for _, p := range topic.Partitions {
 						leads[p.Leader]++
@@ -76,7 +76,7 @@ func (w *world) fault() {
 	case 7:
 		w.apply(&cluster.NodeDrain{Node: n.id, Drain: w.IntN(2) == 0})
 	case 8:
-		n.unfit = !n.unfit
+		n.ineligible = !n.ineligible
 	}
 }
 
@@ -97,7 +97,7 @@ func TestLeadersOfAStoppedNodeMoveImmediately(t *testing.T) {
 	w.nodes[3].end()
 	w.c.NodeExited(3)
 	more := map[core.PartitionID]core.NodeID{}
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if a.Leader == 3 {
 			more[id] = 2
 			w.nodes[1].last[id], w.nodes[2].last[id] = 100, 101
@@ -106,7 +106,7 @@ func TestLeadersOfAStoppedNodeMoveImmediately(t *testing.T) {
 	})
 	w.until(8, "every partition is led", w.served)
 	for id, want := range more {
-		if a, _ := w.m.Appointment(id); a.Leader != want {
+		if a, _ := w.m.LeaderAssignment(id); a.Leader != want {
 			t.Errorf("node %d leads partition %d, and %d had more", a.Leader, id, want)
 		}
 	}
@@ -121,15 +121,15 @@ func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	id := w.topic("orders", 1, 3).Partitions[0].ID
 	w.until(50, "the partition is led", w.served)
-	a, _ := w.m.Appointment(id)
+	a, _ := w.m.LeaderAssignment(id)
 	newer, older := w.nodes[a.Leader], w.nodes[a.Leader%3+1]
 	w.nodes[older.id%3+1].last[id], older.last[id], newer.last[id] = 0, 1, 100
 	newer.end()
-	newer.up, newer.unfit = true, true
+	newer.up, newer.ineligible = true, true
 	w.until(50, "the newest log leads",
-		func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 			for _, c := range w.commands {
-				if c, ok := c.(*cluster.PartitionsAppoint); ok {
+				if c, ok := c.(*cluster.PartitionsAssignLeaders); ok {
 					older.leads[id] = -c.Items[0].Epoch
 				}
 			}
@@ -178,13 +178,13 @@ func TestLeaderWithoutFollowersIsReplaced(t *testing.T) {
 	w := steady(t, 4)
 	w.leadBy(3)
 	w.cut[[2]core.NodeID{2, 3}], w.cut[[2]core.NodeID{4, 3}] = true, true
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, _ *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, _ *cluster.LeaderAssignment) bool {
 		w.nodes[3].last[id] = 1000 // node 3 has the longest log
 		return true
 	})
 	w.step()
 	w.until(30, "every partition is led", w.served)
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if a.Leader == 3 && !slices.Contains(a.Voters, 1) {
 			t.Errorf("partition %d is led by the node that is cut off", id)
 		}
@@ -205,7 +205,7 @@ func TestLeadershipReturnsGradually(t *testing.T) {
 		t.Errorf("the node leads %d partitions before it has lived for %v", n, healthyAfter)
 	}
 	w.until(100, "leaders are spread",
-		func(*core.Topic, core.PartitionID, *cluster.Appointment) bool {
+		func(*core.Topic, core.PartitionID, *cluster.LeaderAssignment) bool {
 			return w.m.Node(3).Leaders >= 8
 		})
 	if w.needless > 0 {
@@ -240,10 +240,10 @@ func TestRecentlyRestartedNodeGetsNoLeaders(t *testing.T) {
 
 // leadBy makes a node the leader of every partition that it can lead.
 func (w *world) leadBy(node core.NodeID) {
-	c := &cluster.PartitionsAppoint{}
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	c := &cluster.PartitionsAssignLeaders{}
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if slices.Contains(a.Voters, node) {
-			c.Items = append(c.Items, cluster.Appoint{Partition: id, Epoch: a.Epoch + 1,
+			c.Items = append(c.Items, cluster.LeaderChange{Partition: id, Epoch: a.Epoch + 1,
 				Leader: node})
 		}
 		return true
@@ -256,11 +256,11 @@ func (w *world) leadBy(node core.NodeID) {
 func TestReportsFromAnotherEpochAreIgnored(t *testing.T) {
 	w := steady(t, 4)
 	var id core.PartitionID
-	w.m.Appointments(func(_ *core.Topic, at core.PartitionID, a *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, at core.PartitionID, a *cluster.LeaderAssignment) bool {
 		id = at
 		return !slices.Equal(a.Voters, []core.NodeID{1, 2, 3})
 	})
-	w.apply(&cluster.PartitionsAppoint{Items: []cluster.Appoint{{Partition: id, Epoch: 7,
+	w.apply(&cluster.PartitionsAssignLeaders{Items: []cluster.LeaderChange{{Partition: id, Epoch: 7,
 		Leader: 1}}})
 	w.apply(&cluster.PartitionsPlan{Items: []cluster.Plan{
 		{Partition: id, Target: []core.NodeID{1, 2, 4}}}})
@@ -292,14 +292,14 @@ func TestPlanDoesNotOverwriteAPendingMove(t *testing.T) {
 	}
 	w.apply(&cluster.PartitionsPlan{Items: []cluster.Plan{{Partition: topic.Partitions[0].ID, Target: chosen}}})
 	w.c.CommandsPending = false
-	w.until(100, "the operator's move is done", func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+	w.until(100, "the operator's move is done", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 		return slices.Equal(a.Voters, chosen)
 	})
 
 	// Commands that never stop coming only delay the controller's plans.
 	w.c.CommandsPending = true
 	w.apply(&cluster.FactorSet{Topic: topic.ID, Replicas: 3})
-	w.until(200, "the replicas are added", func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+	w.until(200, "the replicas are added", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 		return len(a.Voters) == 3
 	})
 }
@@ -308,7 +308,7 @@ func TestNodeDrainCompletes(t *testing.T) {
 	w := steady(t, 4)
 	w.apply(&cluster.NodeDrain{Node: 2, Drain: true})
 	w.until(2000, "node 2 has nothing",
-		func(*core.Topic, core.PartitionID, *cluster.Appointment) bool {
+		func(*core.Topic, core.PartitionID, *cluster.LeaderAssignment) bool {
 			return w.m.Node(2).Replicas == 0
 		})
 	w.apply(&cluster.NodeRemove{Node: 2})
@@ -320,7 +320,7 @@ func TestDecommissionedVoterIsRemoved(t *testing.T) {
 	w.until(10, "every partition is led", w.served)
 	w.apply(&cluster.NodeDecommission{Node: 2})
 	w.until(2000, "node 2 is gone",
-		func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 			return w.m.Node(2) == nil && len(a.Voters) == 3
 		})
 	if fmt.Sprint(w.voters) != "[1 3 4]" || w.copiesTop > copiesMax {
@@ -340,7 +340,7 @@ func TestGroupsGetReplicasAsNodesJoin(t *testing.T) {
 	for nodes := 2; nodes <= 4; nodes++ {
 		w.join()
 		w.until(1000, "replicas", func(_ *core.Topic, _ core.PartitionID,
-			a *cluster.Appointment) bool {
+			a *cluster.LeaderAssignment) bool {
 			return len(a.Voters) == min(nodes, 3) && a.Active
 		})
 	}
@@ -364,7 +364,7 @@ func TestReplacedNodeIsRefilled(t *testing.T) {
 		t.Errorf("%d commands were written for one folder", w.replaces)
 	}
 	w.nodes[2].up = true
-	w.until(2000, "replicas", func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+	w.until(2000, "replicas", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 		return len(a.Voters) == 3 && a.Active
 	})
 }

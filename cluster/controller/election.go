@@ -29,7 +29,7 @@ type candidate struct {
 
 // answer records the log position that a node reported for a partition. p is nil if the node has no
 // replica that could lead.
-func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
+func (e *election) handleResponse(from core.NodeID, id core.PartitionID, p *Position) {
 	if e == nil || !e.awaiting[from][id] {
 		return
 	}
@@ -40,7 +40,7 @@ func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
 }
 
 // elect finishes an election that has its responses, or starts one if partitions lack leaders.
-func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments,
+func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderAssignments,
 	o *Actions) {
 	if e := c.election; e != nil {
 		maps.DeleteFunc(e.awaiting, func(id core.NodeID, left map[core.PartitionID]bool) bool {
@@ -50,7 +50,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 			return
 		}
 		c.election = nil
-		c.finishElection(now, m, e, appoint)
+		c.finishElection(now, m, e, leaderChange)
 		return
 	}
 	overdue := c.overdue(now, m)
@@ -63,7 +63,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 		candidates: map[core.PartitionID][]candidate{}}
 	requests := map[core.NodeID]int{} // indexes into o.PositionRequests
 	for _, id := range partitions {
-		a, _ := m.Appointment(id)
+		a, _ := m.LeaderAssignment(id)
 		for _, node := range a.Voters {
 			if !c.alive(node, now) {
 				continue
@@ -94,7 +94,7 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 	if m.Stable() {
 		return nil
 	}
-	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
 			if c.inactive[e] = true; before[e] {
 				overdue[e] = true
@@ -110,7 +110,7 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 	overdue map[Epoch]bool) (list []core.PartitionID) {
 	for id, epoch := range c.resigned {
-		if a, exists := m.Appointment(id); !exists || a.Epoch > epoch {
+		if a, exists := m.LeaderAssignment(id); !exists || a.Epoch > epoch {
 			delete(c.resigned, id)
 		}
 	}
@@ -121,7 +121,7 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 	if !search && len(c.resigned) == 0 {
 		return nil
 	}
-	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		lacks := c.lacksLeader(now, id, a) || overdue[Epoch{Partition: id, Epoch: a.Epoch}]
 		if lacks && slices.ContainsFunc(a.Voters, func(node core.NodeID) bool {
 			return c.canLead(node, a, now)
@@ -133,7 +133,7 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 	return list
 }
 
-func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appointment) bool {
+func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	epoch, resigned := c.resigned[id]
 	return resigned && epoch >= a.Epoch || c.dead(a.Leader, now)
 }
@@ -141,20 +141,20 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appo
 // canLead reports whether a voter could lead. It must reach a majority of the last active epoch's
 // voters (a.Base), which have to promise to reject earlier leaders. It must also reach a majority
 // of the new voters, which store its entries.
-func (c *Controller) canLead(node core.NodeID, a *cluster.Appointment, now int64) bool {
+func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment, now int64) bool {
 	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) &&
 		c.reachesMajority(node, a.Base, now)
 }
 
 // finishElection appoints the best of the voters that responded.
 func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
-	appoint *appointments) {
+	leaderChange *leaderAssignments) {
 	leads := map[core.NodeID]int{}
 	for _, n := range m.Nodes() {
 		leads[n.ID] = n.Leaders
 	}
 	for _, id := range e.partitions {
-		a, exists := m.Appointment(id)
+		a, exists := m.LeaderAssignment(id)
 		stuck := exists && e.stuck(id, &a)
 		if !exists || !stuck && !c.lacksLeader(now, id, &a) {
 			continue
@@ -174,13 +174,13 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 		}
 		if best != nil {
 			leads[best.node]++
-			appoint.add(cluster.Appoint{Partition: id, Epoch: epoch + 1, Leader: best.node})
+			leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: epoch + 1, Leader: best.node})
 		}
 	}
 }
 
 // stuck reports whether an epoch has taken too long to become active, and its leader is the cause.
-func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
+func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
 		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
 			return p.node == a.Leader && p.Promised == a.Epoch && p.LeadsOrOpens

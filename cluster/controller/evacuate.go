@@ -10,15 +10,15 @@ import (
 
 const (
 	// unfitTTL is how long a node counts as unfit after one of its shards reports it.
-	unfitTTL = int64(time.Second)
+	ineligibleTTL = int64(time.Second)
 
 	// evacuateInterval is the time between two requests to the leaders on unfit nodes.
 	evacuateInterval = int64(300 * time.Millisecond)
 )
 
-func (c *Controller) markUnfit(id core.NodeID, now int64) {
+func (c *Controller) markIneligible(id core.NodeID, now int64) {
 	if n := c.nodes[id]; n != nil {
-		n.Unfit, n.unfitUntil = true, now+unfitTTL
+		n.Ineligible, n.ineligibleUntil = true, now+ineligibleTTL
 	}
 }
 
@@ -26,34 +26,34 @@ func (c *Controller) markUnfit(id core.NodeID, now int64) {
 // clock.
 func (c *Controller) markClockSkewed(id core.NodeID, now int64) {
 	if n := c.nodes[id]; n != nil {
-		n.clockSkewedUntil = now + unfitTTL
+		n.clockSkewedUntil = now + ineligibleTTL
 	}
 }
 
 // avoidsLeadership reports whether a node should lead only the partitions that no other node can.
 func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
-	return c.nodes[id].Unfit || now < c.nodes[id].clockSkewedUntil
+	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil
 }
 
 // evacuate asks all leaders on unfit nodes to transfer leadership at once. The controller doesn't
 // know which followers are in sync, and a leader ignores a transfer to one that isn't. Each round
 // of requests therefore proposes the next candidate.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
-	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
+	ineligible := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
-		return n.Leaders > 0 && unfit(n.ID)
+		return n.Leaders > 0 && ineligible(n.ID)
 	}) {
 		return
 	}
 	c.evacuateAt = now + evacuateInterval
 	c.evacuations++
 	turn := c.evacuations
-	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
-		if !unfit(a.Leader) {
+	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
+		if !ineligible(a.Leader) {
 			return true
 		}
 		candidates := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
-			return !c.canLead(node, a, now) || unfit(node)
+			return !c.canLead(node, a, now) || ineligible(node)
 		})
 		if len(candidates) > 0 {
 			turn++

@@ -22,13 +22,13 @@ const (
 )
 
 // appointTransferees appoints the targets of leadership transfers that are ready.
-func (c *Controller) appointTransferees(now int64, m *cluster.Metadata, appoint *appointments) {
+func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderChange *leaderAssignments) {
 	for _, y := range c.transfersReady {
 		delete(c.transferring, y.Partition)
-		a, exists := m.Appointment(y.Partition)
+		a, exists := m.LeaderAssignment(y.Partition)
 		if exists && isCurrentEpoch(&a, y.Epoch.Epoch) && y.To != a.Leader &&
 			slices.Contains(a.Voters, y.To) && c.canLead(y.To, &a, now) {
-			appoint.add(cluster.Appoint{Partition: y.Partition, Epoch: y.Epoch.Epoch + 1,
+			leaderChange.add(cluster.LeaderChange{Partition: y.Partition, Epoch: y.Epoch.Epoch + 1,
 				Leader: y.To})
 		}
 	}
@@ -36,9 +36,9 @@ func (c *Controller) appointTransferees(now int64, m *cluster.Metadata, appoint 
 }
 
 // promoteLearners promotes planned replicas to voters once they have caught up.
-func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, appoint *appointments) {
+func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChange *leaderAssignments) {
 	for _, f := range c.caughtUp {
-		a, exists := m.Appointment(f.Partition)
+		a, exists := m.LeaderAssignment(f.Partition)
 		if !exists || !isCurrentEpoch(&a, f.Epoch) || a.Target == nil {
 			continue
 		}
@@ -49,7 +49,7 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, appoint *ap
 			leader = c.pickTransferee(now, m, &next)
 		}
 		if leader != 0 && c.canLead(leader, &next, now) {
-			appoint.add(cluster.Appoint{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
+			leaderChange.add(cluster.LeaderChange{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
 			if len(a.Target) > len(a.Voters) {
 				c.balancedAt = c.startedAt // rebalance, since more replicas can now lead
@@ -61,14 +61,14 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, appoint *ap
 
 // isCurrentEpoch reports whether a leader's report is about the partition's current epoch. A sole
 // voter starts new epochs by itself.
-func isCurrentEpoch(a *cluster.Appointment, epoch core.LeaderEpoch) bool {
+func isCurrentEpoch(a *cluster.LeaderAssignment, epoch core.LeaderEpoch) bool {
 	return epoch == a.Epoch || len(a.Voters) == 1 && epoch > a.Epoch
 }
 
 // pickTransferee returns the eligible, fit voter that leads the fewest partitions, or 0 if there is
 // none.
 func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
-	a *cluster.Appointment) (transferee core.NodeID) {
+	a *cluster.LeaderAssignment) (transferee core.NodeID) {
 	least := 0
 	for _, id := range a.Voters {
 		n := m.Node(id)
@@ -85,14 +85,14 @@ func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 
 // replace handles nodes whose data directory is being replaced. It removes them from all voter
 // sets, and registers the new directory once nothing depends on the old one.
-func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointments,
+func (c *Controller) replace(now int64, m *cluster.Metadata, leaderChange *leaderAssignments,
 	o *Actions) {
 	for _, n := range m.Nodes() {
 		if n.Replacement == [16]byte{} || n.Vacant() {
 			continue
 		}
 		votes := false
-		m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+		m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 			votes = votes || slices.Contains(a.Base, n.ID)
 			if !slices.Contains(a.Voters, n.ID) || len(a.Voters) == 1 {
 				return true
@@ -106,7 +106,7 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 				leader = c.pickTransferee(now, m, &next)
 			}
 			if leader != 0 && c.canLead(leader, &next, now) {
-				appoint.add(cluster.Appoint{Partition: id, Epoch: a.Epoch + 1, Leader: leader,
+				leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: a.Epoch + 1, Leader: leader,
 					Voters: next.Voters})
 			}
 			return true
@@ -131,7 +131,7 @@ func (c *Controller) remove(m *cluster.Metadata, o *Actions) {
 // fit reports whether a node can be given work. A node that has not reported yet counts as fit, so
 // that the replica moves planned for it are not canceled.
 func (c *Controller) fit(id core.NodeID, now int64) bool {
-	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Unfit)
+	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Ineligible)
 }
 
 // plan starts the replica moves that the metadata calls for, a limited number at a time. It reports
@@ -211,7 +211,7 @@ func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Act
 	for _, move := range moves {
 		id := move.Partition()
 		if move.Active && c.transferring[id] == 0 && len(o.Transfers) < transfersMax &&
-			c.canLead(move.Transferee, &move.Appointment, now) {
+			c.canLead(move.Transferee, &move.LeaderAssignment, now) {
 			c.transferring[id] = now
 			o.Transfers = append(o.Transfers, Transfer{Epoch{Partition: id, Epoch: move.Epoch},
 				move.Transferee})

@@ -13,7 +13,7 @@ type NodeStatus struct {
 	Heard []core.NodeID
 	// Unfit is set if its disk is full or failing, or it is shutting down. An unfit node leads only
 	// partitions that no other node can, and gets no new replicas.
-	Unfit bool
+	Ineligible bool
 }
 
 type node struct {
@@ -23,7 +23,7 @@ type node struct {
 	fitSince    int64 // since when it has been continuously up and fit
 	exited      bool
 	// unfitUntil is when the last NoteUnfit expires.
-	unfitUntil int64
+	ineligibleUntil int64
 	// clockSkewedUntil is the same for the last NoteClockSkewed.
 	clockSkewedUntil int64
 }
@@ -39,7 +39,7 @@ func (c *Controller) Heartbeat(r NodeStatus, now int64) {
 		n.fitSince = now
 	}
 	n.NodeStatus, n.lastReport = r, now
-	if n.Unfit = n.Unfit || now < n.unfitUntil; c.avoidsLeadership(r.Node, now) {
+	if n.Ineligible = n.Ineligible || now < n.ineligibleUntil; c.avoidsLeadership(r.Node, now) {
 		n.fitSince = now
 	}
 	if r.Node == c.self || slices.Contains(r.Heard, c.self) {

@@ -9,21 +9,21 @@ import (
 )
 
 func FuzzReports(f *testing.F) {
-	whole := Note{Kind: NotePosition, Partition: 17, Epoch: 3, Node: 2, Term: 1, Index: 1 << 40,
+	whole := Report{Kind: ReportPosition, Partition: 17, Epoch: 3, Node: 2, Term: 1, Index: 1 << 40,
 		Suspect: true, LeadsOrOpens: true}
-	if got, err := ParseNotes(whole.Append(nil)); err != nil || !slices.Equal(got, []Note{whole}) {
+	if got, err := ParseReports(whole.Append(nil)); err != nil || !slices.Equal(got, []Report{whole}) {
 		f.Fatalf("%+v is read as %+v, %v", whole, got, err)
 	}
-	f.Add(whole.Append(Note{Kind: NoteUnfit}.Append(nil)))
+	f.Add(whole.Append(Report{Kind: ReportIneligible}.Append(nil)))
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		notes, err := ParseNotes(b)
-		if (err == nil) != (len(b) == len(notes)*noteBytes) {
-			t.Fatalf("%d bytes are %d notes, %v", len(b), len(notes), err)
+		reports, err := ParseReports(b)
+		if (err == nil) != (len(b) == len(reports)*reportBytes) {
+			t.Fatalf("%d bytes are %d notes, %v", len(b), len(reports), err)
 		}
 		w := newWorld(t, 1, 3)
 		w.topic("orders", 3, 3)
-		w.c.HandleNotes(2, notes, w.now)
+		w.c.HandleReports(2, reports, w.now)
 		w.step()
 	})
 }
@@ -34,7 +34,7 @@ func TestIneligibleNodeIsEvacuated(t *testing.T) {
 	w.topic("orders", 300, 3)
 	w.until(10, "every partition is led", w.served)
 	for range 5 {
-		w.c.HandleNotes(2, []Note{{Kind: NoteUnfit}}, w.now)
+		w.c.HandleReports(2, []Report{{Kind: ReportIneligible}}, w.now)
 		w.step()
 	}
 	for id, want := range map[core.NodeID]int{1: 150, 2: 0, 3: 150} {
@@ -49,7 +49,7 @@ func TestNodeWithAWrongClockKeepsReplicasButDoesNotLead(t *testing.T) {
 	w.topic("orders", 30, 3)
 	w.until(10, "every partition is led", w.served)
 	for range 5 {
-		w.c.HandleNotes(2, []Note{{Kind: NoteClockSkewed}}, w.now)
+		w.c.HandleReports(2, []Report{{Kind: ReportClockSkewed}}, w.now)
 		w.step()
 	}
 	if leaders := w.m.Node(2).Leaders; leaders != 0 || !w.c.fit(2, w.now) {
@@ -72,14 +72,14 @@ func TestOverdueEpoch(t *testing.T) {
 			orders := w.c.Step(now, w.m)
 			commands = orders.Commands
 			for _, q := range orders.PositionRequests {
-				w.c.HandleNotes(q.Node, []Note{{Kind: NotePosition, Partition: p.ID, Epoch: p.LeaderEpoch,
+				w.c.HandleReports(q.Node, []Report{{Kind: ReportPosition, Partition: p.ID, Epoch: p.LeaderEpoch,
 					LeadsOrOpens: inOffice && q.Node == p.Leader}}, now)
 			}
 		}
 		for _, c := range commands {
 			w.apply(c)
 		}
-		if a, _ := w.m.Appointment(p.ID); (a.Leader == p.Leader) != inOffice {
+		if a, _ := w.m.LeaderAssignment(p.ID); (a.Leader == p.Leader) != inOffice {
 			t.Errorf("node %d is in office: %v; node %d leads", p.Leader, inOffice, a.Leader)
 		}
 	}

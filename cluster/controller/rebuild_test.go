@@ -22,7 +22,7 @@ func TestReplicasOfALostNodeAreRebuilt(t *testing.T) {
 	if got := w.m.Node(4).Replicas; got != had || w.copiesTop > 0 {
 		t.Fatalf("replicas moved before the timeout: node 4 has %d of %d", got, had)
 	}
-	w.until(300, "the replicas are rebuilt", func(topic *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+	w.until(300, "the replicas are rebuilt", func(topic *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if topic.Name == "pairs" && a.Target != nil {
 			t.Fatalf("a partition without a majority is moved: %+v", a)
 		}

@@ -36,12 +36,12 @@ type world struct {
 }
 
 type member struct {
-	id    core.NodeID
-	up    bool
-	unfit bool
-	leads map[core.PartitionID]core.LeaderEpoch // the epochs that the node has opened
-	last  map[core.PartitionID]core.Index       // the last index of each of its replicas
-	asked map[core.PartitionID]bool             // a leadership transfer was requested
+	id         core.NodeID
+	up         bool
+	ineligible bool
+	leads      map[core.PartitionID]core.LeaderEpoch // the epochs that the node has opened
+	last       map[core.PartitionID]core.Index       // the last index of each of its replicas
+	asked      map[core.PartitionID]bool             // a leadership transfer was requested
 }
 
 func newWorld(t testing.TB, seed uint64, nodes int) *world {
@@ -103,7 +103,7 @@ func (w *world) majority(id core.NodeID, others []core.NodeID) bool {
 }
 
 // serves reports whether a partition's appointed leader is up and has started leading in its epoch.
-func (w *world) serves(id core.PartitionID, a *cluster.Appointment) bool {
+func (w *world) serves(id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	n := w.nodes[a.Leader]
 	return n.up && n.leads[id] == a.Epoch
 }
@@ -115,7 +115,7 @@ func (w *world) step() {
 	}
 	w.late = nil
 	for _, c := range w.commands {
-		if a, ok := c.(*cluster.PartitionsAppoint); ok {
+		if a, ok := c.(*cluster.PartitionsAssignLeaders); ok {
 			w.judge(a)
 		}
 		if _, ok := c.(*cluster.NodeReplace); ok {
@@ -128,7 +128,7 @@ func (w *world) step() {
 	w.commands = nil
 	for _, n := range w.nodes[1:] {
 		if n.up && w.hears(w.c.self, n.id) {
-			r := NodeStatus{Node: n.id, Unfit: n.unfit}
+			r := NodeStatus{Node: n.id, Ineligible: n.ineligible}
 			for _, o := range w.nodes[1:] {
 				if o != n && w.hears(n.id, o.id) {
 					r.Heard = append(r.Heard, o.id)
@@ -138,7 +138,7 @@ func (w *world) step() {
 		}
 	}
 	copies := map[core.NodeID]int{}
-	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		w.live(id, *a)
 		for _, t := range a.Target {
 			if !slices.Contains(a.Voters, t) {
@@ -155,7 +155,7 @@ func (w *world) step() {
 }
 
 // live simulates one step of a partition's replicas.
-func (w *world) live(id core.PartitionID, a cluster.Appointment) {
+func (w *world) live(id core.PartitionID, a cluster.LeaderAssignment) {
 	n := w.nodes[a.Leader]
 	heard := n.up && w.hears(w.c.self, n.id)
 	epoch := Epoch{Partition: id, Epoch: a.Epoch}
@@ -193,9 +193,9 @@ func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 }
 
 // judge counts the appointments that replace a healthy leader.
-func (w *world) judge(c *cluster.PartitionsAppoint) {
+func (w *world) judge(c *cluster.PartitionsAssignLeaders) {
 	for _, i := range c.Items {
-		a, _ := w.m.Appointment(i.Partition)
+		a, _ := w.m.LeaderAssignment(i.Partition)
 		if w.serves(i.Partition, &a) && i.Voters == nil && !w.nodes[a.Leader].asked[i.Partition] {
 			w.needless++
 		}
@@ -207,18 +207,18 @@ func (w *world) obey(o Actions) {
 	c := w.c
 	for _, q := range o.PositionRequests {
 		n := w.nodes[q.Node]
-		var list []Note
+		var list []Report
 		for _, id := range q.Partitions {
-			list = append(list, Note{Kind: NotePosition, Partition: id, Index: n.last[id], Term: 1})
+			list = append(list, Report{Kind: ReportPosition, Partition: id, Index: n.last[id], Term: 1})
 		}
 		w.late = append(w.late, func() {
 			if n.up {
-				c.HandleNotes(n.id, list, w.now)
+				c.HandleReports(n.id, list, w.now)
 			}
 		})
 	}
 	for _, y := range o.Transfers {
-		a, _ := w.m.Appointment(y.Partition)
+		a, _ := w.m.LeaderAssignment(y.Partition)
 		if w.serves(y.Partition, &a) && w.hears(y.To, a.Leader) {
 			n := w.nodes[a.Leader]
 			w.nodes[y.To].last[y.Partition] = n.last[y.Partition]
@@ -237,12 +237,12 @@ func (n *member) end() {
 
 // until advances the simulation until the condition is true for every partition.
 func (w *world) until(steps int, what string,
-	holds func(*core.Topic, core.PartitionID, *cluster.Appointment) bool) {
+	holds func(*core.Topic, core.PartitionID, *cluster.LeaderAssignment) bool) {
 	w.t.Helper()
 	left := ""
 	for range steps {
 		left = ""
-		w.m.Appointments(func(t *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+		w.m.LeaderAssignments(func(t *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 			if !holds(t, id, a) {
 				left = fmt.Sprintf("partition %d of %s: %+v", id, t.Name, *a)
 			}
@@ -256,6 +256,6 @@ func (w *world) until(steps int, what string,
 	w.t.Fatalf("not within %d steps: %s; %s", steps, what, left)
 }
 
-func (w *world) served(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+func (w *world) served(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return w.serves(id, a) && a.Active
 }

@@ -16,7 +16,7 @@ const (
 	// KindHello is each side's first frame, and identifies the node.
 	KindHello Kind = iota + 1
 	// KindRefuse is the last frame, and gives the reason for closing.
-	KindRefuse
+	KindRejection
 	// KindPing is a heartbeat with the node's status and the nodes that it hears.
 	KindPing
 	// KindBatch carries entries of partitions to their followers.
@@ -60,9 +60,9 @@ type frameLimits struct {
 }
 
 var kinds = [...]frameLimits{
-	KindHello:  {"HELLO", helloBytes, HelloBytesMax, 0},
-	KindRefuse: {"REFUSE", refuseBytesMin, refuseBytesMin + RefuseTextBytesMax, 0},
-	KindPing:   {"PING", pingBytesMin, pingBytesMin + 4*NodesMax, 0},
+	KindHello:     {"HELLO", helloBytes, HelloBytesMax, 0},
+	KindRejection: {"REFUSE", rejectionBytesMin, rejectionBytesMin + RejectionTextBytesMax, 0},
+	KindPing:      {"PING", pingBytesMin, pingBytesMin + 4*NodesMax, 0},
 	KindBatch: {"BATCH", batchHeadBytes + EntryBytes, batchHeadBytes + EntriesMax*EntryBytes,
 		BodyBytesMax},
 	KindAck:     {"ACK", ackBytesMin, ackBytesMin + 8*AcksMax, 0},

@@ -135,7 +135,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 	if err != nil {
 		return Hello{}, err
 	}
-	if h.Kind != KindHello && h.Kind != KindRefuse {
+	if h.Kind != KindHello && h.Kind != KindRejection {
 		return Hello{}, fmt.Errorf("%w: the first frame is a %s", ErrProtocol, kinds[h.Kind].name)
 	}
 	frame = append(frame, make([]byte, h.HeadBytes)...)
@@ -145,8 +145,8 @@ func ReadHello(r io.Reader) (Hello, error) {
 	if err := checkHead(frame); err != nil {
 		return Hello{}, err
 	}
-	if h.Kind == KindRefuse {
-		return Hello{}, decodeRefuse(frame[HeaderBytes:])
+	if h.Kind == KindRejection {
+		return Hello{}, decodeRejection(frame[HeaderBytes:])
 	}
 	return decodeHello(frame[HeaderBytes:])
 }
@@ -187,9 +187,9 @@ type Registration struct {
 
 // refuse returns the reason to reject the peer, or nil. A node that is not in the metadata is
 // accepted, because it needs a connection to register.
-func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration, bool)) *Refusal {
-	no := func(reason Reason, format string, args ...any) *Refusal {
-		return &Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
+func (own *Hello) reject(peer *Hello, registered func(core.NodeID) (Registration, bool)) *Rejection {
+	no := func(reason Reason, format string, args ...any) *Rejection {
+		return &Rejection{Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
 	joining := peer.Cluster == ClusterID{} || own.Cluster == ClusterID{}
 	// Check the cluster first, so that a node never acts on another kind of refusal from a foreign

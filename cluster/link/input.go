@@ -106,7 +106,7 @@ func (s *Session) headReceived() error {
 	}
 	body := s.owner.Allocate(s, in.to, len(head), in.header.BodyBytes)
 	if body == nil {
-		return &Refusal{Reason: ReasonMemory,
+		return &Rejection{Reason: ReasonMemory,
 			Text: fmt.Sprintf("node %d does not have enough memory to receive %d bytes", s.self.Hello.Node,
 				in.header.FrameBytes())}
 	}

@@ -333,7 +333,7 @@ func (n *modelNode) Acked(s *Session, a *Ack) {
 }
 
 func (n *modelNode) Closed(s *Session, err error) {
-	var why *Refusal
+	var why *Rejection
 	if errors.As(err, &why) && why.Reason != ReasonTimeout && why.Reason != ReasonReplaced {
 		n.world.t.Fatalf("node %d, peer %d: %v", n.id, s.Peer().Node, err)
 	}

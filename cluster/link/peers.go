@@ -47,7 +47,7 @@ func (p *Peers) Add(shard core.ShardID, node core.NodeID) *Link {
 func (p *Peers) Remove(l *Link) {
 	p.links = slices.DeleteFunc(p.links, func(other *Link) bool { return other == l })
 	if l.session != nil {
-		l.session.Close(&Refusal{Reason: ReasonRemoved,
+		l.session.Close(&Rejection{Reason: ReasonRemoved,
 			Text: fmt.Sprintf("node %d closed this link", p.Self.Hello.Node)})
 	}
 }
@@ -132,7 +132,7 @@ func (p *Peers) Opened(s *Session) {
 		for _, older := range p.accepted {
 			if older != s && older.Open() && older.peer.Node == s.peer.Node &&
 				older.shard == s.shard {
-				older.Close(&Refusal{Reason: ReasonReplaced,
+				older.Close(&Rejection{Reason: ReasonReplaced,
 					Text: fmt.Sprintf("node %d has reconnected", s.peer.Node)})
 			}
 		}
@@ -154,7 +154,7 @@ func (p *Peers) Closed(s *Session, err error) {
 		p.RequestRedial(s.peer.Node)
 	}
 	silent := false
-	if why := (*Refusal)(nil); errors.As(err, &why) {
+	if why := (*Rejection)(nil); errors.As(err, &why) {
 		silent = why.Reason == ReasonTimeout && p.Liveness.byHeartbeat(s) != nil
 	}
 	p.Liveness.Closed(s, err, p.now)
@@ -185,6 +185,6 @@ func (p *Peers) CloseSilent(node core.NodeID) {
 // closeWith closes an open connection with a node that is silent.
 func (s *Session) closeWith(node core.NodeID, text string) {
 	if s.Open() && s.peer.Node == node {
-		s.Close(&Refusal{Reason: ReasonTimeout, Text: text})
+		s.Close(&Rejection{Reason: ReasonTimeout, Text: text})
 	}
 }

@@ -194,7 +194,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	s.Receive(hears)
 	p.Failed(l, syscall.ECONNREFUSED)
 	alive("when nobody listens and a connection stands", true, true)
-	s.Receive(AppendRefuse(nil, &Refusal{Reason: ReasonTimeout}))
+	s.Receive(AppendRejection(nil, &Rejection{Reason: ReasonTimeout}))
 	alive("when it closes because it hears nothing", true, false)
 
 	_, s = call(p, 1, Control)
@@ -229,25 +229,25 @@ func TestNodeLossAndReturnAreNoticedBetweenTicks(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	ends, dials := 0, 0
 	p.OnExit = func(core.NodeID) { ends++ }
-	refuse := func(l *Link) { dials++; p.Failed(l, syscall.ECONNREFUSED) }
+	reject := func(l *Link) { dials++; p.Failed(l, syscall.ECONNREFUSED) }
 	want := func(when string, wantDials, wantEnds int) {
 		t.Helper()
-		if p.Redial(refuse); dials != wantDials || ends != wantEnds {
+		if p.Redial(reject); dials != wantDials || ends != wantEnds {
 			t.Fatalf("%s: %d dials and %d ends", when, dials, ends)
 		}
 	}
 	p.Add(Control, 1)
-	p.Tick(1e9, refuse)
+	p.Tick(1e9, reject)
 	want("before the node was ever there", 1, 0)
 	_, s := call(p, 1, Control)
 	want("when it has connected", 2, 0)
 	s.Lost()
 	want("when its connection broke", 3, 1)
-	p.Tick(1.2e9, refuse)
+	p.Tick(1.2e9, reject)
 	want("later", 4, 1)
 	for range 10 {
 		call(p, 1, Control)
-		p.Redial(refuse)
+		p.Redial(reject)
 	}
 	want("when it connects again and again", 4+redialsPerTick, 1)
 }
@@ -260,9 +260,9 @@ func TestNewerMetadataDecidesAboutAReplacedNode(t *testing.T) {
 	self.Registered = func(core.NodeID) (Registration, bool) {
 		return Registration{DirectoryID: DirectoryID{99}, Epoch: 10}, true
 	}
-	for epoch, refused := range map[uint64]bool{0: true, 10: true, 11: false} {
+	for epoch, rejected := range map[uint64]bool{0: true, 10: true, 11: false} {
 		peer := testSelf(1).Hello
-		if peer.Epoch = epoch; (self.Check(&peer) != nil) != refused {
+		if peer.Epoch = epoch; (self.Check(&peer) != nil) != rejected {
 			t.Errorf("another folder with metadata of epoch %d: %v", epoch, self.Check(&peer))
 		}
 	}

@@ -22,32 +22,32 @@ const (
 )
 
 const (
-	refuseBytesMin = 1
+	rejectionBytesMin = 1
 
 	// RefuseTextBytesMax limits the text of a refusal.
-	RefuseTextBytesMax = 1000
+	RejectionTextBytesMax = 1000
 )
 
 // Refusal explains to the operators of both nodes why a connection was closed.
-type Refusal struct {
+type Rejection struct {
 	Reason Reason
 	Text   string
 	// Remote means that the refusal came from the other node.
 	Remote bool
 }
 
-func (r *Refusal) Error() string { return r.Text }
+func (r *Rejection) Error() string { return r.Text }
 
 // AppendRefuse appends a REFUSE. Text over the limit is truncated.
-func AppendRefuse(b []byte, r *Refusal) []byte {
+func AppendRejection(b []byte, r *Rejection) []byte {
 	b, start := begin(b)
 	b = append(b, byte(r.Reason))
-	b = append(b, r.Text[:min(len(r.Text), RefuseTextBytesMax)]...)
-	return finish(b, start, KindRefuse, 0)
+	b = append(b, r.Text[:min(len(r.Text), RejectionTextBytesMax)]...)
+	return finish(b, start, KindRejection, 0)
 }
 
 // decodeRefuse reads the head of a REFUSE.
-func decodeRefuse(head []byte) *Refusal {
-	return &Refusal{Reason: Reason(head[0]), Text: strings.ToValidUTF8(string(head[1:]), ""),
+func decodeRejection(head []byte) *Rejection {
+	return &Rejection{Reason: Reason(head[0]), Text: strings.ToValidUTF8(string(head[1:]), ""),
 		Remote: true}
 }

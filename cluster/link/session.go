@@ -35,17 +35,17 @@ type Self struct {
 	// Registered returns a node's record in the metadata, or false if there is none.
 	Registered func(core.NodeID) (Registration, bool)
 	// Refuse lets the owner reject a peer that passes the HELLO checks. May be nil.
-	Refuse func(peer *Hello) *Refusal
+	Reject func(peer *Hello) *Rejection
 	// Clocks exchanges the time with peers. May be nil.
 	Clocks Clocks
 }
 
 // Check returns the reason to reject a peer, or nil. It runs at HELLO, and the owner calls it again
 // when the metadata changes.
-func (n *Self) Check(peer *Hello) *Refusal {
-	why := n.Hello.refuse(peer, n.Registered)
-	if why == nil && n.Refuse != nil {
-		return n.Refuse(peer)
+func (n *Self) Check(peer *Hello) *Rejection {
+	why := n.Hello.reject(peer, n.Registered)
+	if why == nil && n.Reject != nil {
+		return n.Reject(peer)
 	}
 	return why
 }
@@ -189,14 +189,14 @@ func (s *Session) closed(err error) {
 }
 
 // Close ends the connection and tells the other side why.
-func (s *Session) Close(why *Refusal) {
+func (s *Session) Close(why *Rejection) {
 	if s.state != stateClosed {
-		s.out = AppendRefuse(s.out, why)
+		s.out = AppendRejection(s.out, why)
 		s.end(why)
 	}
 }
 
-func (s *Session) end(why *Refusal) {
+func (s *Session) end(why *Rejection) {
 	if s.Flush(); s.state == stateClosed {
 		return // the connection was lost during the final write
 	}
@@ -207,11 +207,11 @@ func (s *Session) end(why *Refusal) {
 
 // fail closes the connection because the peer sent something unacceptable.
 func (s *Session) fail(err error) {
-	var refusal *Refusal
-	if !errors.As(err, &refusal) {
-		refusal = &Refusal{Reason: ReasonProtocol, Text: err.Error()}
+	var rejection *Rejection
+	if !errors.As(err, &rejection) {
+		rejection = &Rejection{Reason: ReasonProtocol, Text: err.Error()}
 	}
-	s.Close(refusal)
+	s.Close(rejection)
 }
 
 // SendBatch sends entries to a shard of the other node, followed by their frames in the same order.
@@ -309,7 +309,7 @@ func (s *Session) Tick(now int64) {
 		pace = idlePingTicks
 	}
 	if s.silence >= pace*HeartbeatTimeout {
-		s.Close(&Refusal{Reason: ReasonTimeout,
+		s.Close(&Rejection{Reason: ReasonTimeout,
 			Text: fmt.Sprintf("nothing was received for %v", s.silence)})
 		return
 	}
@@ -332,7 +332,7 @@ func (s *Session) Tick(now int64) {
 func (s *Session) expects(kind Kind) error {
 	ok := s.state == stateOpen
 	switch kind {
-	case KindRefuse:
+	case KindRejection:
 		ok = true
 	case KindHello:
 		ok = !ok
@@ -354,8 +354,8 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 	switch kind {
 	case KindHello:
 		return s.handleHello(head)
-	case KindRefuse:
-		s.end(decodeRefuse(head))
+	case KindRejection:
+		s.end(decodeRejection(head))
 	case KindPing:
 		if err = s.ping.decode(head); err == nil {
 			s.owner.Pinged(s, &s.ping)
@@ -386,12 +386,12 @@ func (s *Session) handleHello(head []byte) (err error) {
 		return fmt.Errorf("%w: the other node opened a link for shard %d, but it has only %d shards", ErrProtocol, s.shard, s.peer.Shards)
 	}
 	if s.certNode != 0 && s.peer.Node != s.certNode {
-		return &Refusal{Reason: ReasonNode,
+		return &Rejection{Reason: ReasonNode,
 			Text: fmt.Sprintf("node %d presented the certificate of node %d", s.peer.Node,
 				s.certNode)}
 	}
-	if refusal := s.self.Check(&s.peer); refusal != nil {
-		return refusal
+	if rejection := s.self.Check(&s.peer); rejection != nil {
+		return rejection
 	}
 	if s.want != 0 && s.peer.Node != s.want {
 		return wrongNode(s.peer.Node, s.want)
@@ -422,8 +422,8 @@ func (s *Session) handleHello(head []byte) (err error) {
 	return nil
 }
 
-func wrongNode(found, wanted core.NodeID) *Refusal {
-	return &Refusal{Reason: ReasonNode, Text: fmt.Sprintf("node %d responded at the address of node %d: the address has been reassigned",
+func wrongNode(found, wanted core.NodeID) *Rejection {
+	return &Rejection{Reason: ReasonNode, Text: fmt.Sprintf("node %d responded at the address of node %d: the address has been reassigned",
 		found, wanted)}
 }
 

@@ -234,7 +234,7 @@ func TestHandshakeRejections(t *testing.T) {
 				if c.reason == 0 {
 					continue
 				}
-				var why *Refusal
+				var why *Rejection
 				if len(p.owner[i].closed) != 1 || !errors.As(p.owner[i].closed[0], &why) ||
 					why.Reason != c.reason || !strings.Contains(why.Text, c.words) {
 					t.Errorf("end %d was told %v", i, p.owner[i].closed)
@@ -359,14 +359,14 @@ func TestCreditLimitsSending(t *testing.T) {
 // credit is returned to the shard that used it.
 func TestShardsRespondWithTheirOwnCredit(t *testing.T) {
 	p := newPair(func(p *pair) { p.self[1].Hello.Shards = 4 })
-	answer := make([]byte, 1000)
+	response := make([]byte, 1000)
 	fill := func(from core.ShardID) (sent int) {
-		for p.session[1].SendMessage(from, 0, 1, answer) {
+		for p.session[1].SendMessage(from, 0, 1, response) {
 			sent++
 		}
 		return sent
 	}
-	part := int(p.self[0].Hello.Credit) / 4 / (HeaderBytes + messageHeadBytes + len(answer))
+	part := int(p.self[0].Hello.Credit) / 4 / (HeaderBytes + messageHeadBytes + len(response))
 	for from := range core.ShardID(4) {
 		if sent := fill(from); sent != part {
 			t.Errorf("shard %d sends %d answers, its part of the credit is %d", from, sent, part)
@@ -403,7 +403,7 @@ func TestBadPeers(t *testing.T) {
 		return append(AppendBatch(nil, sequence, 0, []Entry{{Bytes: uint32(n)}}, n),
 			make([]byte, n)...)
 	}
-	damage := func(b []byte, at int) []byte { b[at]++; return b }
+	corrupt := func(b []byte, at int) []byte { b[at]++; return b }
 	for _, c := range []struct {
 		name  string
 		bytes []byte
@@ -421,7 +421,7 @@ func TestBadPeers(t *testing.T) {
 			"MESSAGE from shard 1 arrived on the link of shard 0"},
 		{"half a node", finish(append(AppendPing(nil, &Ping{}), 1, 2, 3), 0, KindPing, 0),
 			"ends inside an item"},
-		{"damaged message", damage(append(AppendMessage(nil, &Message{Body: []byte("hello")}),
+		{"damaged message", corrupt(append(AppendMessage(nil, &Message{Body: []byte("hello")}),
 			"hello"...), 25), "checksum mismatch in the body"},
 		{"entries that do not add up",
 			append(finish(slices.Clone(AppendBatch(nil, 1, 0, []Entry{{Bytes: 1}}, 1)), 0,
@@ -431,7 +431,7 @@ func TestBadPeers(t *testing.T) {
 			p := newPair(nil)
 			p.session[1].Receive(c.bytes)
 			o := p.owner[1]
-			var why *Refusal
+			var why *Rejection
 			if len(o.closed) != 1 || !errors.As(o.closed[0], &why) ||
 				why.Reason != ReasonProtocol || !strings.Contains(why.Text, c.words) {
 				t.Fatalf("closed for %v", o.closed)
@@ -489,7 +489,7 @@ func TestUnknownPeers(t *testing.T) {
 
 // The owner is notified exactly once if the connection is lost during a write or a close.
 func TestConnectionLossDuringAWriteIsReportedOnce(t *testing.T) {
-	for name, do := range map[string]func(p *pair) (told error){
+	for name, do := range map[string]func(p *pair) (reported error){
 		"batch": func(p *pair) error {
 			if _, ok := p.session[0].SendBatch(0, testEntries[1:], nil); ok {
 				t.Error("a batch is sent on a lost connection")
@@ -503,11 +503,11 @@ func TestConnectionLossDuringAWriteIsReportedOnce(t *testing.T) {
 			return ErrLost
 		},
 		"refusal": func(p *pair) error {
-			p.session[0].Close(&Refusal{Reason: ReasonMemory})
+			p.session[0].Close(&Rejection{Reason: ReasonMemory})
 			return ErrLost
 		},
 		"close": func(p *pair) error {
-			why := &Refusal{Reason: ReasonMemory}
+			why := &Rejection{Reason: ReasonMemory}
 			p.session[0].end(why) // nothing is left to write
 			return why
 		},
@@ -515,10 +515,10 @@ func TestConnectionLossDuringAWriteIsReportedOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(nil)
 			p.conn[0].broken = p.session[0]
-			told := do(p)
+			reported := do(p)
 			p.session[0].Lost()
-			if got := p.owner[0].closed; len(got) != 1 || got[0] != told {
-				t.Errorf("closed is told as %v, want %v once", got, told)
+			if got := p.owner[0].closed; len(got) != 1 || got[0] != reported {
+				t.Errorf("closed is told as %v, want %v once", got, reported)
 			}
 		})
 	}
@@ -529,7 +529,7 @@ func TestOutOfMemoryClosesTheConnection(t *testing.T) {
 	p.owner[1].noMemory = true
 	p.session[0].SendMessage(0, 0, 1, []byte("x"))
 	p.move()
-	var why *Refusal
+	var why *Rejection
 	if len(p.owner[0].closed) != 1 || !errors.As(p.owner[0].closed[0], &why) ||
 		why.Reason != ReasonMemory {
 		t.Error(p.owner[0].closed)

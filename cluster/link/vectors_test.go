@@ -22,7 +22,7 @@ var frames = []struct {
 			Credit: 1 << 20})
 	}},
 	{"refuse", func(b []byte) []byte {
-		return AppendRefuse(b, &Refusal{Reason: ReasonCluster, Text: "another cluster"})
+		return AppendRejection(b, &Rejection{Reason: ReasonCluster, Text: "another cluster"})
 	}},
 	{"ping", func(b []byte) []byte {
 		return AppendPing(b, &Ping{MetadataEpoch: 77, DiskFree: 5 << 30, Load: 250,
@@ -104,7 +104,7 @@ func TestVectorsAreRead(t *testing.T) {
 	if hello, err := decodeHello(head("hello")); err != nil || hello != testHello {
 		t.Errorf("%+v, %v", hello, err)
 	}
-	if r := decodeRefuse(head("refuse")); *r != (Refusal{ReasonCluster, "another cluster", true}) {
+	if r := decodeRejection(head("refuse")); *r != (Rejection{ReasonCluster, "another cluster", true}) {
 		t.Errorf("%+v", r)
 	}
 	var ping Ping

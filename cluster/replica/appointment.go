@@ -4,7 +4,7 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Appointment is the metadata's record of a partition's leader. Epochs only increase, and any set
 // of voters may follow any other.
-type Appointment struct {
+type LeaderAssignment struct {
 	Epoch  core.Term
 	Leader core.NodeID
 	Voters Voters
@@ -24,7 +24,7 @@ type Appointment struct {
 }
 
 // Includes reports whether a node should keep a replica.
-func (a *Appointment) Includes(node core.NodeID) bool {
+func (a *LeaderAssignment) Includes(node core.NodeID) bool {
 	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
@@ -32,7 +32,7 @@ func (a *Appointment) Includes(node core.NodeID) bool {
 // is a voter or a planned voter, or is in Base while the epoch is not yet active. The node can
 // decide this from its own durable metadata, even if that is stale, because it sends its log only
 // to replicas listed there.
-func (a *Appointment) IsOnlyReplica(node core.NodeID) bool {
+func (a *LeaderAssignment) IsOnlyReplica(node core.NodeID) bool {
 	only := Voters{node}
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
@@ -44,7 +44,7 @@ func (a *Appointment) IsOnlyReplica(node core.NodeID) bool {
 // Appoint returns false if the appointment is stale, or if this node has already promised that
 // epoch or a later one. A log entry from such an epoch counts as a promise, because a crash may
 // have lost the promise itself.
-func (s *State) Appoint(a Appointment, log LogView) bool {
+func (s *State) AssignLeader(a LeaderAssignment, log LogView) bool {
 	if a.Leader != s.Node || a.Epoch <= s.Promise.Epoch || a.Epoch <= log.Last().Term ||
 		a.Epoch < s.latestEpoch {
 		return false
@@ -54,7 +54,7 @@ func (s *State) Appoint(a Appointment, log LogView) bool {
 	s.addMembers(&a.Voters, isVoter)
 	s.addMembers(&a.Base, isBase)
 	if self := s.member(s.Node); self != nil {
-		if self.flags |= hasAnswered; !s.Suspect {
+		if self.flags |= hasResponded; !s.Suspect {
 			self.flags |= hasPromised
 		}
 	}
@@ -77,7 +77,7 @@ func (s *State) addMembers(set *Voters, is memberFlags) {
 }
 
 // Activate records that the metadata has marked an epoch active.
-func (s *State) Activate(a Appointment) {
+func (s *State) Activate(a LeaderAssignment) {
 	s.latestEpoch = max(s.latestEpoch, a.Epoch)
 	if s.role == roleLeader && s.Promise.Epoch == a.Epoch {
 		s.active = true
@@ -85,7 +85,7 @@ func (s *State) Activate(a Appointment) {
 }
 
 // HasResigned reports whether this replica was appointed to an epoch that it will never lead again.
-func (s *State) HasResigned(a Appointment) bool {
+func (s *State) HasResigned(a LeaderAssignment) bool {
 	return a.Leader == s.Node && (s.role == roleFollower || s.Promise.Epoch != a.Epoch)
 }
 
@@ -93,7 +93,7 @@ func (s *State) HasResigned(a Appointment) bool {
 // excludes the replica, and the replica must not have promised a later epoch. Afterward the replica
 // keeps rejecting the leaders of the active epoch and of all earlier ones, so the deletion breaks
 // none of its promises.
-func (s *State) Leave(a Appointment) bool {
+func (s *State) Leave(a LeaderAssignment) bool {
 	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.latestEpoch || a.Epoch < s.Promise.Epoch ||
 		s.role != roleFollower || a.Target.Has(s.Node) {
 		return false

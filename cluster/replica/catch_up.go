@@ -101,7 +101,7 @@ func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 	switch {
 	case id.peer != nil:
 		if p.Promise == (Promise{Epoch: id.epoch, Leader: id.peer.Node}) {
-			m := &id.peer.answers
+			m := &id.peer.responses
 			before := Position{p.log.TermAt(id.from - 1), id.from - 1}
 			m.add(messageTail, append(appendLogRange(m.body, logRange{p.id, id.epoch, before}),
 				frames...))

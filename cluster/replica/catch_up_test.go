@@ -36,7 +36,7 @@ func TestEntriesAreSentWithoutAStagingSlab(t *testing.T) {
 // the address from the leader's offer to copy the log.
 func TestOfferPointsANewReplicaToItsLeader(t *testing.T) {
 	r := newDirect(2, 1).replicators[1]
-	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),
+	r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),
 		Active: true})
 	leader := r.peer(link.Address{Node: 1})
 	r.handleCopyOffer(leader, logRange{partition: 17, epoch: 5})

@@ -13,7 +13,7 @@ import (
 //
 // Within one term, each log holds a prefix of the entries that the term's leader wrote. The logs
 // therefore match up to the end of the shorter prefix in the newest term that they share.
-func lastCommonIndex(log Log, a *answer) core.Index {
+func lastCommonIndex(log Log, a *response) core.Index {
 	starts, last := log.TermStarts(), log.Last().Index
 	end := a.last.Index
 	for _, theirs := range a.starts[:a.count] {

@@ -57,7 +57,7 @@ func (r *Replicator) requestConfirmation(p *partition, f *follower) {
 // handleConfirmRequest confirms a leader, unless this replica has promised a later epoch.
 func (r *Replicator) handleConfirmRequest(c *peer, q confirm) {
 	if s, known := r.slots[q.partition]; known && r.partitions[s].MayConfirm(q.epoch) {
-		c.answers.add(messageConfirmed, appendConfirm(c.answers.body, q))
+		c.responses.add(messageConfirmed, appendConfirm(c.responses.body, q))
 		r.queueFlush(c)
 	}
 }

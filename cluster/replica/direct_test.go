@@ -17,7 +17,7 @@ type direct struct {
 	replicators []*Replicator
 	links       []*directLinks
 	logs        [][]*flatLog // by node and partition
-	told        []string     // owner callbacks, recorded unless silent is set
+	reported    []string     // owner callbacks, recorded unless silent is set
 	silent      bool
 }
 
@@ -126,7 +126,7 @@ func (l *directLinks) Send(to link.Address, kind link.MessageKind, body []byte) 
 	return true
 }
 
-func (l *directLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
+func (l *directLinks) Respond(to link.Address, kind link.MessageKind, body []byte) bool {
 	return !l.noCredit && l.Send(to, kind, body)
 }
 
@@ -140,27 +140,27 @@ type directOwner struct {
 	self core.NodeID
 }
 
-func (o directOwner) tell(text string, args ...any) {
+func (o directOwner) report(text string, args ...any) {
 	if !o.silent {
-		o.told = append(o.told, fmt.Sprintf("%d: ", o.self)+fmt.Sprintf(text, args...))
+		o.reported = append(o.reported, fmt.Sprintf("%d: ", o.self)+fmt.Sprintf(text, args...))
 	}
 }
 
-func (o directOwner) LeadershipChanged(_ Slot, leads bool) { o.tell("leads %v", leads) }
-func (o directOwner) Resigned(_ Slot, epoch core.Term)     { o.tell("resigned from %d", epoch) }
+func (o directOwner) LeadershipChanged(_ Slot, leads bool) { o.report("leads %v", leads) }
+func (o directOwner) Resigned(_ Slot, epoch core.Term)     { o.report("resigned from %d", epoch) }
 func (o directOwner) Committed(s Slot) {
 	if !o.silent {
-		o.tell("committed %d", o.replicators[o.self-1].Replica(s).CommittedIndex())
+		o.report("committed %d", o.replicators[o.self-1].Replica(s).CommittedIndex())
 	}
 }
-func (o directOwner) EpochEstablished(_ Slot, epoch core.Term) { o.tell("holds %d", epoch) }
-func (o directOwner) LeadershipConfirmed(_ Slot, round uint32) { o.tell("newest %d", round) }
-func (o directOwner) NeedsCopy(_ Slot, node core.NodeID)       { o.tell("has nothing for %d", node) }
-func (o directOwner) UncleanElection(Slot)                     { o.tell("unclean") }
-func (o directOwner) Diverged(Slot)                            { o.tell("diverged") }
-func (o directOwner) Outdated(Slot)                            { o.tell("outdated") }
-func (o directOwner) Discarded(Slot)                           { o.tell("discarded") }
-func (o directOwner) Left(Slot)                                { o.tell("left") }
+func (o directOwner) EpochEstablished(_ Slot, epoch core.Term) { o.report("holds %d", epoch) }
+func (o directOwner) LeadershipConfirmed(_ Slot, round uint32) { o.report("newest %d", round) }
+func (o directOwner) NeedsCopy(_ Slot, node core.NodeID)       { o.report("has nothing for %d", node) }
+func (o directOwner) UncleanElection(Slot)                     { o.report("unclean") }
+func (o directOwner) Diverged(Slot)                            { o.report("diverged") }
+func (o directOwner) Outdated(Slot)                            { o.report("outdated") }
+func (o directOwner) Discarded(Slot)                           { o.report("discarded") }
+func (o directOwner) Left(Slot)                                { o.report("left") }
 
 // newDirect creates nodes that each have a replica of every partition. No partition has a leader
 // yet.
@@ -252,13 +252,13 @@ func (d *direct) lead() {
 		all[i] = core.NodeID(i + 1)
 	}
 	for i := range d.logs[0] {
-		d.replicators[0].Appointed(Slot(i),
-			Appointment{Epoch: 5, Leader: 1, Voters: all, Base: all})
+		d.replicators[0].ApplyLeaderAssignment(Slot(i),
+			LeaderAssignment{Epoch: 5, Leader: 1, Voters: all, Base: all})
 	}
 	d.settle()
 	for i := range d.logs[0] {
-		d.replicators[0].Appointed(Slot(i),
-			Appointment{Epoch: 5, Leader: 1, Voters: all, Base: all, Active: true})
+		d.replicators[0].ApplyLeaderAssignment(Slot(i),
+			LeaderAssignment{Epoch: 5, Leader: 1, Voters: all, Base: all, Active: true})
 	}
 }
 

@@ -102,7 +102,7 @@ func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bo
 	}
 	f := &p.followers[p.followerIndex(node)]
 	return f.last.olderThan(Position{p.log.TermAt(index), index}) &&
-		(!f.answer.Suspect || !p.synced && p.unreadable(index))
+		(!f.response.Suspect || !p.synced && p.unreadable(index))
 }
 
 // unreadable reports whether this leader has failed to read an entry for a follower.

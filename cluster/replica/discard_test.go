@@ -44,7 +44,7 @@ func TestUnreadableEntryIsKeptIfAReducedBaseMayHaveACopy(t *testing.T) {
 	log, base := s.nodes[0].partition().log, Voters{1, 2, 3, 4}
 	index := log.Last().Index
 	p := &partition{State: State{Node: 1}, log: log, baseReduced: true}
-	p.Appoint(Appointment{Epoch: 3, Leader: 1, Voters: base, Base: base}, log)
+	p.AssignLeader(LeaderAssignment{Epoch: 3, Leader: 1, Voters: base, Base: base}, log)
 	p.role, p.epochStart = roleLeader, index+1
 	for node := core.NodeID(2); node <= 4; node++ {
 		p.followers = append(p.followers, follower{node: node, state: stateNeedsCopy, next: index})

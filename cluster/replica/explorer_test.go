@@ -164,7 +164,7 @@ func TestEveryState(t *testing.T) {
 			})}},
 		{"lossy", bounds{nodes: 3, epochs: 2, length: 2, crashes: 1, lossy: true, sets: three,
 			leaders: []core.NodeID{1, 2}}},
-		{"damage", bounds{nodes: 3, epochs: 3, length: 3, crashes: 1, damage: true, sets: three,
+		{"damage", bounds{nodes: 3, epochs: 3, length: 3, crashes: 1, corrupt: true, sets: three,
 			leaders: []core.NodeID{1}, after: opened(1, 1, 2)}},
 		{"own tail", bounds{nodes: 3, epochs: 3, records: 1, length: 4, full: true, unaware: true,
 			sets: three, leaders: []core.NodeID{1, 3}, after: ownTail}},

@@ -11,7 +11,7 @@ const readBytesMax = 1 << 20
 // requestPromise requests a replica's promise and log end. The leader repeats it on each new link.
 func (r *Replicator) requestPromise(p *partition, f *follower) {
 	r.becomeProbe(f)
-	f.answered = false
+	f.responded = false
 	if p.savedPromise != p.Promise || p.role == roleFollower {
 		return // PromiseSaved asks once the leader's own promise is durable
 	}
@@ -27,19 +27,19 @@ func (r *Replicator) requestPromise(p *partition, f *follower) {
 
 // reportPosition sends a leader this replica's promise and log end.
 func (r *Replicator) reportPosition(c *peer, p *partition, flags uint8) {
-	a := answer{partition: p.id, epoch: p.Promise.Epoch, flags: flags}
+	a := response{partition: p.id, epoch: p.Promise.Epoch, flags: flags}
 	if p.Suspect {
-		a.flags |= answerSuspect
+		a.flags |= responseSuspect
 	}
 	if p.restarted && r.Safeguards {
-		a.flags |= answerRestarted
+		a.flags |= responseRestarted
 	}
 	a.describeLog(p.log)
-	r.sendAnswer(c, &a)
+	r.sendResponse(c, &a)
 }
 
-func (r *Replicator) sendAnswer(c *peer, a *answer) {
-	c.answers.add(messageAnswer, appendAnswer(c.answers.body, a))
+func (r *Replicator) sendResponse(c *peer, a *response) {
+	c.responses.add(messageResponse, appendResponse(c.responses.body, a))
 	r.queueFlush(c)
 }
 
@@ -48,13 +48,13 @@ func (r *Replicator) sendAnswer(c *peer, a *answer) {
 func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 	s, known := r.slots[a.partition]
 	if !known {
-		r.sendAnswer(c, &answer{partition: a.partition, epoch: a.epoch, flags: answerRetry})
+		r.sendResponse(c, &response{partition: a.partition, epoch: a.epoch, flags: responseRetry})
 		return
 	}
 	p := &r.partitions[s]
 	before := p.Promise
 	if _, ok := p.Fence(a.epoch, c.Node, p.log); !ok {
-		r.reportPosition(c, p, answerFenced)
+		r.reportPosition(c, p, responseFenced)
 		return
 	}
 	r.promiseChanged(s, p, before)
@@ -63,7 +63,7 @@ func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 }
 
 // handleAnswer handles a replica's response with its promise and log end.
-func (r *Replicator) handleAnswer(from core.NodeID, a *answer) {
+func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 	s, known := r.slots[a.partition]
 	if !known {
 		return
@@ -75,25 +75,25 @@ func (r *Replicator) handleAnswer(from core.NodeID, a *answer) {
 	}
 	f := &p.followers[at]
 	f.last = a.last
-	answer := Answer{Epoch: a.epoch, Last: a.last, Suspect: a.flags&answerSuspect != 0}
+	response := Response{Epoch: a.epoch, Last: a.last, Suspect: a.flags&responseSuspect != 0}
 	r.wake(s)
 	switch {
-	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerFenced != 0:
+	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&responseFenced != 0:
 		r.resign(s, p) // another leader has replaced this node
-	case a.flags&answerRetry != 0:
+	case a.flags&responseRetry != 0:
 		r.becomeProbe(f)
 		r.retries = append(r.retries, followerID{s, uint32(at), f.stream})
 	case p.leading():
 		// Uncommitted entries that were in flight when the link broke are resent, because their
 		// acks may be lost. The epoch's first entry is always sent, and its ack covers all earlier
 		// entries.
-		f.answer, f.commonIndex = answer, lastCommonIndex(p.log, a)
+		f.response, f.commonIndex = response, lastCommonIndex(p.log, a)
 		r.startStream(s, p, at, min(f.commonIndex, max(p.commit, p.epochStart-1)))
 		f.needsCommitNotice = true
 		r.queueCommitNotice(s, p)
-	case a.flags&answerPromised != 0:
-		f.answered, f.commonKnown, f.restarted = true, true, a.flags&answerRestarted != 0
-		f.answer, f.commonIndex = answer, lastCommonIndex(p.log, a)
+	case a.flags&responsePromised != 0:
+		f.responded, f.commonKnown, f.restarted = true, true, a.flags&responseRestarted != 0
+		f.response, f.commonIndex = response, lastCommonIndex(p.log, a)
 		r.markDirty(s, p)
 	}
 }
@@ -112,7 +112,7 @@ func (r *Replicator) resign(s Slot, p *partition) {
 func (r *Replicator) openEpoch(s Slot, p *partition) {
 	var newer *follower
 	for i := range p.followers {
-		if f := &p.followers[i]; f.answered && p.RecordPromise(f.node, f.answer, p.log) {
+		if f := &p.followers[i]; f.responded && p.RecordPromise(f.node, f.response, p.log) {
 			newer = f
 		}
 	}
@@ -130,9 +130,9 @@ func (r *Replicator) openEpoch(s Slot, p *partition) {
 	p.Open(first)
 	p.opened, p.closed, p.openedAt = true, last, r.now
 	for i := range p.followers {
-		if f := &p.followers[i]; f.answered && f.commonKnown {
+		if f := &p.followers[i]; f.responded && f.commonKnown {
 			r.startStream(s, p, i, f.commonIndex)
-			f.needsCommitNotice = f.answer.Suspect
+			f.needsCommitNotice = f.response.Suspect
 		} else {
 			r.requestPromise(p, f)
 		}
@@ -175,7 +175,7 @@ func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
 	}
 	p := &r.partitions[s]
 	at := p.followerIndex(from)
-	if at < 0 || !p.IsOpening() || p.Promise.Epoch != t.epoch || !p.followers[at].answered {
+	if at < 0 || !p.IsOpening() || p.Promise.Epoch != t.epoch || !p.followers[at].responded {
 		return
 	}
 	f := &p.followers[at]

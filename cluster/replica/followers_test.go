@@ -7,20 +7,20 @@ import (
 )
 
 // withLearner returns a cluster in which node 1 leads, nodes 1 and 2 vote, and node 3 is a learner.
-func withLearner() (*direct, Appointment) {
+func withLearner() (*direct, LeaderAssignment) {
 	d := newDirect(3, 1)
-	a := Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2),
+	a := LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2),
 		Target: voters(1, 3)}
-	d.appoint(a)
+	d.assignLeader(a)
 	a.Active = true
-	d.appoint(a)
+	d.assignLeader(a)
 	d.heard()
 	return d, a
 }
 
-func (d *direct) appoint(a Appointment) {
+func (d *direct) assignLeader(a LeaderAssignment) {
 	for _, r := range d.replicators {
-		r.Appointed(0, a)
+		r.ApplyLeaderAssignment(0, a)
 	}
 	d.settle()
 }
@@ -48,10 +48,10 @@ func TestLearnerIsSentTheLogAndDoesNotCount(t *testing.T) {
 
 func TestLearnerLeavesWithItsPlan(t *testing.T) {
 	d, a := withLearner()
-	d.appoint(a)
+	d.assignLeader(a)
 	d.want(t, "a plan that stands", "")
 	a.Target = Voters{}
-	d.appoint(a)
+	d.assignLeader(a)
 	d.want(t, "a plan that is given up", "3: left")
 	if d.replicators[0].partitions[0].followerIndex(3) >= 0 {
 		t.Error("the leader goes on sending to the learner")
@@ -63,7 +63,7 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 func TestNewerLeaderAssignmentDeposesImmediately(t *testing.T) {
 	d, a := withLearner()
 	a.Epoch, a.Leader, a.Active = 6, 2, false
-	d.replicators[0].Appointed(0, a)
+	d.replicators[0].ApplyLeaderAssignment(0, a)
 	d.want(t, "an appointment of another node", "1: leads false")
 }
 
@@ -71,14 +71,14 @@ func TestNewerLeaderAssignmentDeposesImmediately(t *testing.T) {
 // epoch would have two different histories.
 func TestActiveEpochIsNotOpenedAgain(t *testing.T) {
 	d := newDirect(1, 1)
-	d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Base: voters(1), Active: true})
+	d.assignLeader(LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1), Base: voters(1), Active: true})
 	d.want(t, "an active epoch", "1: resigned from 5")
 }
 
 func TestDiskStallsAndRecovers(t *testing.T) {
 	d := newDirect(2, 1)
 	r := d.replicators[1]
-	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2)})
+	r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2)})
 	look := func() bool {
 		for range ticksPerCheck {
 			r.Tick(r.now + int64(TickInterval))
@@ -96,8 +96,8 @@ func TestDiskStallsAndRecovers(t *testing.T) {
 
 func TestIdleLeaderLearnsOfItsSuccessorFromAFollower(t *testing.T) {
 	d, _ := withLearner()
-	d.replicators[1].Appointed(0,
-		Appointment{Epoch: 6, Leader: 3, Voters: voters(2, 3), Base: voters(1, 2)})
+	d.replicators[1].ApplyLeaderAssignment(0,
+		LeaderAssignment{Epoch: 6, Leader: 3, Voters: voters(2, 3), Base: voters(1, 2)})
 	if d.settle(); d.replicators[0].IsLeader(0) {
 		t.Error("it leads on")
 	}
@@ -108,9 +108,9 @@ func TestIdleLeaderLearnsOfItsSuccessorFromAFollower(t *testing.T) {
 func TestFirstEntryIsCommittedWhenTheEpochBecomesActive(t *testing.T) {
 	d, _ := withLearner()
 	d.logs[1][0].lost = 1
-	a := Appointment{Epoch: 6, Leader: 1, Voters: voters(1), Base: voters(1, 2)}
+	a := LeaderAssignment{Epoch: 6, Leader: 1, Voters: voters(1), Base: voters(1, 2)}
 	for _, want := range []core.Index{1, 2} {
-		d.replicators[0].Appointed(0, a)
+		d.replicators[0].ApplyLeaderAssignment(0, a)
 		d.settle()
 		if got := d.replicators[0].Replica(0).CommittedIndex(); got != want {
 			t.Errorf("active %v: entry %d is committed", a.Active, got)

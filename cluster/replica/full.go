@@ -50,8 +50,8 @@ func (r *Replicator) announceFull() {
 // reportFull tells a leader which entry this follower has no room for, if its disk is full.
 func (r *Replicator) reportFull(c *peer, p *partition, index core.Index) {
 	if r.diskFull() {
-		c.answers.add(messageDiskFull,
-			appendLogRange(c.answers.body, logRange{p.id, p.Promise.Epoch, Position{Index: index}}))
+		c.responses.add(messageDiskFull,
+			appendLogRange(c.responses.body, logRange{p.id, p.Promise.Epoch, Position{Index: index}}))
 		r.queueFlush(c)
 	}
 }
@@ -136,7 +136,7 @@ func (r *Replicator) recreate(l *Replicated, m logStart) {
 // records that it needs to open its epoch. It resigns, and the controller then appoints the replica
 // that has them.
 func (r *Replicator) resignIfFull(s Slot, p *partition) {
-	newer := func(f follower) bool { return f.answered && p.log.Last().olderThan(f.answer.Last) }
+	newer := func(f follower) bool { return f.responded && p.log.Last().olderThan(f.response.Last) }
 	if p.IsOpening() && r.diskFull() && slices.ContainsFunc(p.followers, newer) {
 		r.resign(s, p)
 	}

@@ -116,9 +116,9 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 	full := s.nodes[1]
 	s.fill(full)
 	s.append()
-	next := Appointment{Epoch: full.State().Promise.Epoch + 1, Leader: 2, Voters: both, Base: both}
+	next := LeaderAssignment{Epoch: full.State().Promise.Epoch + 1, Leader: 2, Voters: both, Base: both}
 	for _, n := range s.nodes {
-		n.replicator.Appointed(0, next)
+		n.replicator.ApplyLeaderAssignment(0, next)
 	}
 	if !full.State().IsOpening() {
 		t.Fatal("node 2 did not accept its appointment")
@@ -135,7 +135,7 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 func (s *stored) reappoint(voters Voters, step core.Term) {
 	if leader := s.nodes[0]; !leader.LeadsOrOpens() {
 		leader.Resign()
-		leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + step,
+		leader.replicator.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: leader.State().Promise.Epoch + step,
 			Leader: 1, Voters: voters, Base: voters})
 	}
 }
@@ -179,7 +179,7 @@ func TestNewLeaderHoldsBackOlderEntriesWhileItLacksRoom(t *testing.T) {
 		for i := range full {
 			r.handleDiskFull(r.peer(link.Address{Node: core.NodeID(5 - i)}), logRange{})
 		}
-		r.Appointed(0, Appointment{Epoch: 6, Leader: 1, Voters: all, Base: all})
+		r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 6, Leader: 1, Voters: all, Base: all})
 		d.settle()
 		p := &r.partitions[0]
 		roomy := &p.followers[p.followerIndex(2)]

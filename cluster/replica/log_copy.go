@@ -123,7 +123,7 @@ func (r *Replicator) tickCopies() {
 }
 
 func (r *Replicator) requestPiece(f *logCopy) {
-	p, m := f.log.partition(), &f.source.answers
+	p, m := f.log.partition(), &f.source.responses
 	w := pieceRequest{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
 	if p.role == roleFollower && p.savedPromise == p.Promise {
 		// Once a follower has rejected an entry, the leader ignores its batch acks. The follower
@@ -199,7 +199,7 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	p.commit = end
 	r.dropWaits(p)
 	if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
-		p.leader.answerDue = true
+		p.leader.responseDue = true
 	}
 	r.markDirty(l.Slot, p)
 }

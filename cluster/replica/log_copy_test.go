@@ -92,10 +92,10 @@ func newStored(t *testing.T, voters Voters) *stored {
 	for id := core.NodeID(1); id <= 2; id++ {
 		n := &storedNode{fs: mem.New()}
 		n.driver = n.fs.Driver(mem.DriverOptions{})
-		folder, err := datafolder.Open(n.fs,
+		dir, err := datafolder.Open(n.fs,
 			datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
 		s.must(err)
-		store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.driver, FS: n.fs, Clock: s,
+		store, err := segment.OpenStore(dir, 0, segment.Ports{Disk: n.driver, FS: n.fs, Clock: s,
 			Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}},
 			segment.Options{CacheBytes: 1 << 20, ScrubNanos: 2e9, ScrubBytesPerSecond: 1 << 30})
 		s.must(err)
@@ -113,7 +113,7 @@ func newStored(t *testing.T, voters Voters) *stored {
 		s.nodes, s.links, s.replicators = append(s.nodes, n), append(s.links, links),
 			append(s.replicators, r)
 	}
-	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: voters, Base: voters})
+	s.replicators[0].ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 1, Leader: 1, Voters: voters, Base: voters})
 	s.until("the opening of the epoch", s.nodes[0].MayServe)
 	return s
 }
@@ -270,7 +270,7 @@ func TestCorruptionOnEveryReplicaIsNotCopied(t *testing.T) {
 
 // planLearner adds node 2 as a learner.
 func (s *stored) planLearner() {
-	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
+	s.replicators[0].ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
 		Target: Voters{1, 2}})
 }
 
@@ -302,7 +302,7 @@ func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
 // leader's copy of that record is corrupt. In the second test case, the leader's next record is
 // corrupt too. The follower must keep the record that it has.
 func TestFollowerKeepsEntriesThatItsLeaderHasLost(t *testing.T) {
-	for _, damaged := range [][]int{{2}, {2, 3}} {
+	for _, corrupt := range [][]int{{2}, {2, 3}} {
 		s := newStored(t, Voters{1})
 		leader, follower := s.nodes[0], s.nodes[1]
 		s.planLearner()
@@ -313,14 +313,14 @@ func TestFollowerKeepsEntriesThatItsLeaderHasLost(t *testing.T) {
 		s.disconnect()
 		s.produce(20)
 		follower.State().matched = 0
-		for _, offset := range damaged {
+		for _, offset := range corrupt {
 			s.hurt(leader, offset)
 		}
 		leader.replicator.Connected(2, 1)
 		s.until("catching up", s.same)
-		if lost := follower.corruptRanges(); len(lost) != len(damaged)-1 ||
+		if lost := follower.corruptRanges(); len(lost) != len(corrupt)-1 ||
 			lost != nil && lost[0].Start != 3 {
-			t.Errorf("the leader has lost %v, the follower %v", damaged, lost)
+			t.Errorf("the leader has lost %v, the follower %v", corrupt, lost)
 		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 	messagePromiseRequest link.MessageKind = 0x10 + iota
 	// messageAnswer carries the promise and log end: partition u64, epoch u32, last term u32, last
 	// index u64, flags u8, count u8, and count term starts, newest first: term u32, index u64.
-	messageAnswer
+	messageResponse
 	// messageTailRequest requests the entries after a position: partition u64, epoch u32, term u32,
 	// index u64.
 	messageTailRequest
@@ -57,7 +57,7 @@ const (
 
 const (
 	promiseRequestBytes   = 12
-	answerBytes           = 26
+	responseBytes         = 26
 	startBytes            = 12
 	logRangeBytes         = 24
 	confirmBytes          = 16
@@ -97,22 +97,22 @@ func parsePromiseRequest(b []byte) (promiseRequest, []byte, error) {
 
 const (
 	// answerSuspect: the log may lack entries that the replica has acknowledged.
-	answerSuspect uint8 = 1 << iota
+	responseSuspect uint8 = 1 << iota
 	// answerFenced: the epoch is not promised to the requester.
-	answerFenced
+	responseFenced
 	// answerRetry: the leader must retry later, for example because the responding node does not
 	// have the replica or has no room for the entry.
-	answerRetry
+	responseRetry
 	// answerPromised: the epoch is durably promised to the requester.
-	answerPromised
+	responsePromised
 	// answerRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
-	answerRestarted
+	responseRestarted
 
-	answerFlags = answerSuspect | answerFenced | answerRetry | answerPromised | answerRestarted
+	responseFlags = responseSuspect | responseFenced | responseRetry | responsePromised | responseRestarted
 )
 
 // answer is an item of messageAnswer.
-type answer struct {
+type response struct {
 	partition core.PartitionID
 	epoch     core.Term // the last epoch promised to any leader
 	last      Position
@@ -122,7 +122,7 @@ type answer struct {
 }
 
 // describeLog fills in where a log ends and where its newest terms begin.
-func (a *answer) describeLog(log Log) {
+func (a *response) describeLog(log Log) {
 	a.last = log.Last()
 	starts := log.TermStarts()
 	for a.count = 0; int(a.count) < min(len(starts), startsMax); a.count++ {
@@ -131,7 +131,7 @@ func (a *answer) describeLog(log Log) {
 	}
 }
 
-func appendAnswer(b []byte, a *answer) []byte {
+func appendResponse(b []byte, a *response) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(a.partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(a.epoch))
 	b = appendPosition(b, a.last)
@@ -143,17 +143,17 @@ func appendAnswer(b []byte, a *answer) []byte {
 }
 
 // parseAnswer parses one item into a. Its term starts must decrease in both term and index.
-func parseAnswer(a *answer, b []byte) ([]byte, error) {
-	if len(b) < answerBytes || b[25] > startsMax || len(b) < answerBytes+int(b[25])*startBytes {
+func parseResponse(a *response, b []byte) ([]byte, error) {
+	if len(b) < responseBytes || b[25] > startsMax || len(b) < responseBytes+int(b[25])*startBytes {
 		return nil, fmt.Errorf("%w: a response has an invalid length (%d bytes)", errMessage, len(b))
 	}
 	a.partition = core.PartitionID(binary.BigEndian.Uint64(b))
 	a.epoch = core.Term(binary.BigEndian.Uint32(b[8:]))
 	a.last, a.flags, a.count = parsePosition(b[12:]), b[24], b[25]
-	if a.flags&^answerFlags != 0 {
+	if a.flags&^responseFlags != 0 {
 		return nil, fmt.Errorf("%w: a response has unknown flags (%#x)", errMessage, a.flags)
 	}
-	b = b[answerBytes:]
+	b = b[responseBytes:]
 	newer := Position{a.last.Term + 1, a.last.Index + 1}
 	for i := range a.count {
 		s := parsePosition(b)

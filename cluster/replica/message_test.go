@@ -22,14 +22,14 @@ var testMessages = []struct {
 	body []byte
 }{
 	{"ask", messagePromiseRequest, appendPromiseRequest(appendPromiseRequest(nil, promiseRequest{17, 5}), promiseRequest{18, 6})},
-	{"answer", messageAnswer, appendAnswer(nil, &answer{
-		partition: 17, epoch: 5, last: Position{4, 99}, flags: answerSuspect | answerPromised,
+	{"answer", messageResponse, appendResponse(nil, &response{
+		partition: 17, epoch: 5, last: Position{4, 99}, flags: responseSuspect | responsePromised,
 		count: 2, starts: [startsMax]Position{{4, 80}, {2, 1}},
 	})},
-	{"answer-later", messageAnswer, appendAnswer(nil,
-		&answer{partition: 17, epoch: 5, flags: answerRetry})},
-	{"answer-refused", messageAnswer,
-		appendAnswer(nil, &answer{partition: 17, epoch: 9, flags: answerFenced})},
+	{"answer-later", messageResponse, appendResponse(nil,
+		&response{partition: 17, epoch: 5, flags: responseRetry})},
+	{"answer-refused", messageResponse,
+		appendResponse(nil, &response{partition: 17, epoch: 9, flags: responseFenced})},
 	{"copy", messageTailRequest, appendLogRange(nil, logRange{17, 5, Position{4, 79}})},
 	{"tail", messageTail, append(appendLogRange(nil, logRange{17, 5, Position{4, 79}}),
 		testFrame(17, Position{4, 80}, "hi")...)},
@@ -78,10 +78,10 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	switch kind {
 	case messagePromiseRequest:
 		err = each(body, parsePromiseRequest, func(a promiseRequest) { b = appendPromiseRequest(b, a) })
-	case messageAnswer:
-		for a := (answer{}); len(body) > 0 && err == nil; {
-			if body, err = parseAnswer(&a, body); err == nil {
-				b = appendAnswer(b, &a)
+	case messageResponse:
+		for a := (response{}); len(body) > 0 && err == nil; {
+			if body, err = parseResponse(&a, body); err == nil {
+				b = appendResponse(b, &a)
 			}
 		}
 	case messageCorrupt, messageIntact:
@@ -113,11 +113,11 @@ func FuzzMessage(f *testing.F) {
 			r := newPair(t).replicators[0]
 			s := r.slots[17]
 			if p := &r.partitions[s]; role != p.role {
-				r.Appointed(s, Appointment{Epoch: 5, Leader: 1, Voters: Voters{1, 2},
+				r.ApplyLeaderAssignment(s, LeaderAssignment{Epoch: 5, Leader: 1, Voters: Voters{1, 2},
 					Base: Voters{1, 2}})
 				r.PromiseSaved(s, p.Promise)
 				if role == roleLeader {
-					r.handleAnswer(2, &answer{partition: 17, epoch: 5, flags: answerPromised})
+					r.handleResponse(2, &response{partition: 17, epoch: 5, flags: responsePromised})
 				}
 				r.Flush()
 			}

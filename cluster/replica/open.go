@@ -9,7 +9,7 @@ import "github.com/pulsemq/pulsemq/core"
 // If that log has entries of a later epoch, this replica gives up its own epoch without opening it.
 // The entries prove that the later epoch exists, even if the other replica lost its promise for
 // that epoch in a crash.
-func (s *State) RecordPromise(from core.NodeID, a Answer, log LogView) (newer bool) {
+func (s *State) RecordPromise(from core.NodeID, a Response, log LogView) (newer bool) {
 	p := s.member(from)
 	if s.role != roleOpening || a.Epoch != s.Promise.Epoch || p == nil {
 		return false
@@ -21,7 +21,7 @@ func (s *State) RecordPromise(from core.NodeID, a Answer, log LogView) (newer bo
 	if log.Last().olderThan(a.Last) {
 		return true
 	}
-	if p.flags |= hasAnswered; !a.Suspect {
+	if p.flags |= hasResponded; !a.Suspect {
 		p.flags |= hasPromised
 	}
 	return false
@@ -42,7 +42,7 @@ func (s *State) AcceptTailEntry(e *Entry, log LogView) Verdict {
 // lost entries. If the whole base has responded, those replicas count too, because there is no
 // other replica that could have more entries.
 func (s *State) MayOpen() bool {
-	return s.role == roleOpening && (s.majority(isBase, hasPromised) || s.all(isBase, hasAnswered))
+	return s.role == roleOpening && (s.majority(isBase, hasPromised) || s.all(isBase, hasResponded))
 }
 
 // Open starts leading. first is the index of the epoch's first entry.

@@ -88,8 +88,8 @@ const (
 
 // leaderRef identifies a follower's leader, and records whether the follower owes it a response.
 type leaderRef struct {
-	peer      *peer
-	answerDue bool
+	peer        *peer
+	responseDue bool
 }
 
 // follower is a leader's state for another replica.
@@ -109,10 +109,10 @@ type follower struct {
 	// These fields hold the follower's last response, and the index up to which its log matched the
 	// leader's at that time. The three booleans are used only while an epoch is opening.
 	// commonKnown is false if the leader's log has changed since the response.
-	answered, commonKnown bool
-	restarted             bool
-	answer                Answer
-	commonIndex           core.Index
+	responded, commonKnown bool
+	restarted              bool
+	response               Response
+	commonIndex            core.Index
 
 	last             Position     // its reported log end
 	copyingUntil     int64        // monotonic; it requested a piece recently

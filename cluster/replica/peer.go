@@ -39,8 +39,8 @@ type peer struct {
 
 	// Responses and acks are sent on the connection that the other shard opened. If an entry is
 	// rejected, the rejection arrives before the ack for the entry's batch.
-	answers outbox
-	acks    []Delivery
+	responses outbox
+	acks      []Delivery
 }
 
 // pendingBatch is a batch under construction.
@@ -90,7 +90,7 @@ func (r *Replicator) flushPeer(c *peer) bool {
 		r.flushBatch(c, &c.batches[i])
 	}
 	all := c.node.shards == 0 || c.outbox.send(c.Address, r.ports.Links.Send)
-	if !c.answers.send(c.Address, r.ports.Links.Answer) {
+	if !c.responses.send(c.Address, r.ports.Links.Respond) {
 		return false
 	}
 	for i := range c.acks {

@@ -40,7 +40,7 @@ type Links interface {
 	Send(to link.Address, kind link.MessageKind, body []byte) bool
 	// Answer sends a message on the link that the other shard dialed. It returns false if there is
 	// no credit. A message for a closed link counts as sent.
-	Answer(to link.Address, kind link.MessageKind, body []byte) bool
+	Respond(to link.Address, kind link.MessageKind, body []byte) bool
 	// Ack acknowledges a batch, unless its connection is gone.
 	Ack(d *Delivery)
 }

@@ -11,7 +11,7 @@ type Promise struct {
 
 // Answer is a replica's response to a leader that asked for its promise. It includes the position
 // of the replica's last appended entry, durable or not.
-type Answer struct {
+type Response struct {
 	Epoch   core.Term
 	Last    Position
 	Suspect bool
@@ -19,14 +19,14 @@ type Answer struct {
 
 // Fence promises an epoch to its leader. It returns false if that conflicts with an existing
 // promise. The response may be sent only once the promise is durable.
-func (s *State) Fence(epoch core.Term, leader core.NodeID, log LogView) (Answer, bool) {
+func (s *State) Fence(epoch core.Term, leader core.NodeID, log LogView) (Response, bool) {
 	if !s.acceptsLeader(epoch, leader) {
-		return Answer{}, false
+		return Response{}, false
 	}
 	if epoch > s.Promise.Epoch {
 		s.promise(epoch, leader)
 	}
-	return Answer{Epoch: epoch, Last: log.Last(), Suspect: s.Suspect}, true
+	return Response{Epoch: epoch, Last: log.Last(), Suspect: s.Suspect}, true
 }
 
 // acceptsLeader reports whether this replica still accepts messages from a leader of an epoch.

@@ -13,13 +13,13 @@ func (r *Replicator) Message(m *link.Message) error {
 	switch m.Kind {
 	case messagePromiseRequest:
 		return each(m.Body, parsePromiseRequest, func(a promiseRequest) { r.handlePromiseRequest(c, a) })
-	case messageAnswer:
+	case messageResponse:
 		for body := m.Body; len(body) > 0; {
 			var err error
-			if body, err = parseAnswer(&r.scratchAnswer, body); err != nil {
+			if body, err = parseResponse(&r.scratchResponse, body); err != nil {
 				return err
 			}
-			r.handleAnswer(c.Node, &r.scratchAnswer)
+			r.handleResponse(c.Node, &r.scratchResponse)
 		}
 		return nil
 	case messageTailRequest:

@@ -34,7 +34,7 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 		frames = frames[e.Bytes:]
 		s, known := r.slots[e.Partition]
 		if !known {
-			r.sendAnswer(c, &answer{partition: e.Partition, epoch: e.Epoch, flags: answerRetry})
+			r.sendResponse(c, &response{partition: e.Partition, epoch: e.Epoch, flags: responseRetry})
 			continue
 		}
 		p := &r.partitions[s]
@@ -61,7 +61,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	h, previous := &r.header, Position{e.PreviousTerm, e.PreviousIndex}
 	payload, rest, err := parseEntry(h, frame, p.id, previous, e.Epoch)
 	if err != nil || len(rest) > 0 {
-		r.reject(p, c, e, answerRetry) // corrupted in transit; the leader reads it again
+		r.reject(p, c, e, responseRetry) // corrupted in transit; the leader reads it again
 		return 0
 	}
 	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Prev: previous, At: Position{h.Term, h.Index}}
@@ -69,7 +69,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 		if e.Epoch == p.Promise.Epoch {
 			r.replaceDiverged(s, p, c)
 		}
-		r.sendAnswer(c, &answer{partition: p.id, epoch: e.Epoch, flags: answerRetry})
+		r.sendResponse(c, &response{partition: p.id, epoch: e.Epoch, flags: responseRetry})
 		p.rejected = true
 		return 0
 	}
@@ -78,7 +78,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	r.promiseChanged(s, p, before)
 	switch verdict {
 	case VerdictFenced:
-		r.reject(p, c, e, answerFenced)
+		r.reject(p, c, e, responseFenced)
 		return 0
 	case VerdictMismatch:
 		r.reject(p, c, e, 0)
@@ -90,7 +90,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 		if h.Kind == format.FrameData && !p.rejected {
 			r.reportFull(c, p, h.Index)
 		}
-		r.reject(p, c, e, answerRetry)
+		r.reject(p, c, e, responseRetry)
 		return 0
 	}
 	p.leader.peer, p.rejected = c, false
@@ -130,7 +130,7 @@ func (r *Replicator) handleCommitNotice(s Slot, p *partition, c *peer, e *link.E
 // reject tells a leader why an entry was rejected. Later entries that were already in flight get no
 // response of their own.
 func (r *Replicator) reject(p *partition, c *peer, e *link.Entry, flags uint8) {
-	if flags&answerFenced != 0 {
+	if flags&responseFenced != 0 {
 		r.reportPosition(c, p, flags)
 		return
 	}
@@ -171,7 +171,7 @@ func (r *Replicator) dropWaits(p *partition) {
 	for p.firstWait != 0 {
 		d := r.waits.items[p.firstWait-1].delivery
 		if c := r.peer(r.deliveries.items[d].From); c != notified {
-			r.reportPosition(c, p, answerRetry)
+			r.reportPosition(c, p, responseRetry)
 			notified = c
 		}
 		r.endWait(p)

@@ -32,7 +32,7 @@ func (l *Replicated) Refilled() {
 	p := l.partition()
 	p.commit = l.log.LastIndex()
 	if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
-		p.leader.answerDue = true
+		p.leader.responseDue = true
 	}
 	l.GiveUpEpoch()
 	l.Retry()

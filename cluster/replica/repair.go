@@ -47,8 +47,8 @@ func (r *Replicator) reportCorruption(p *partition) {
 	}
 	if all := p.stored.corruptRanges(); len(all) > 0 {
 		offset := all[r.ticks/ticksPerCheck%len(all)].Start
-		c.answers.add(messageCorrupt,
-			appendCorruptionReport(c.answers.body, corruptionReport{p.id, offset}))
+		c.responses.add(messageCorrupt,
+			appendCorruptionReport(c.responses.body, corruptionReport{p.id, offset}))
 		r.queueFlush(c)
 	}
 }

@@ -31,10 +31,10 @@ func (r *Replica) BytesFrom(offset core.Offset) int64 { return r.log.BytesFrom(o
 func (r *Replica) Sync() { r.store.Sync(r.log) }
 
 // HoldCompaction keeps compaction from starting, and reports whether none is running.
-func (r *Replica) HoldCompaction() bool { return r.store.HoldCompaction(r.log) }
+func (r *Replica) PauseCompaction() bool { return r.store.PauseCompaction(r.log) }
 
 // ReleaseCompaction undoes HoldCompaction.
-func (r *Replica) ReleaseCompaction() { r.log.ReleaseCompaction() }
+func (r *Replica) ResumeCompaction() { r.log.ResumeCompaction() }
 
 // CompactionID returns a number that changes whenever compaction rewrites a part of the log.
 func (r *Replica) CompactionID() uint64 { return r.log.CompactionID() }

@@ -80,7 +80,7 @@ func (l *Replicated) SetDurability(level core.Durability) {
 		// While the replica refused to follow, it withheld its response to the leader (see
 		// awaitsCopy). The leader sends no entries until it gets that response, so send it now.
 		if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
-			p.leader.answerDue = true
+			p.leader.responseDue = true
 		}
 	}
 	l.replicator.Advanced(l.Slot)

@@ -42,9 +42,9 @@ type Replicator struct {
 	waits      pool[wait]
 	deliveries pool[delivery]
 
-	scratchBatch  pendingBatch       // scratch space
-	scratchAnswer answer             // scratch space
-	header        format.FrameHeader // scratch space
+	scratchBatch    pendingBatch       // scratch space
+	scratchResponse response           // scratch space
+	header          format.FrameHeader // scratch space
 
 	commitNotices []Slot       // partitions with a commit index not yet sent to followers
 	scratchSlots  []Slot       // scratch space
@@ -117,14 +117,14 @@ func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
 func (r *Replicator) IsLeader(s Slot) bool { return r.partitions[s].leading() }
 
 // Appointed applies a partition's appointment. Call it whenever the appointment changes.
-func (r *Replicator) Appointed(s Slot, a Appointment) {
+func (r *Replicator) ApplyLeaderAssignment(s Slot, a LeaderAssignment) {
 	p := &r.partitions[s]
 	before := p.Promise
 	switch {
 	case a.Leader == r.id && !a.Active:
 		// Only an epoch that is not active yet may be opened. If it is already active, this node
 		// opened it earlier, with a data directory that has since been lost.
-		if p.Appoint(a, p.log) {
+		if p.AssignLeader(a, p.log) {
 			p.baseReduced = a.BaseReduced
 		}
 	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
@@ -168,7 +168,7 @@ func (r *Replicator) promiseChanged(s Slot, p *partition, before Promise) {
 	// it has no other way to find out, and neither do the consumers waiting on it.
 	if c := p.leader.peer; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
 		p.Promise.Leader != 0 {
-		r.reportPosition(c, p, answerFenced)
+		r.reportPosition(c, p, responseFenced)
 	}
 	p.log.SavePromise(p.Promise)
 	r.markDirty(s, p)
@@ -182,7 +182,7 @@ func (r *Replicator) resetEpoch(s Slot, p *partition) {
 	}
 	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
 	p.opened, p.activeReported, p.fetchingTail = false, false, false
-	p.rejected, p.confirmAgain, p.leader.answerDue = false, false, false
+	p.rejected, p.confirmAgain, p.leader.responseDue = false, false, false
 	if p.confirmState == confirmSent {
 		p.confirmState = confirmNone
 	}
@@ -217,7 +217,7 @@ func (r *Replicator) LostTail(s Slot) {
 		r.resetEpoch(s, p)
 	} else {
 		r.dropWaits(p)
-		p.leader.answerDue = p.leader.peer != nil
+		p.leader.responseDue = p.leader.peer != nil
 	}
 	r.markDirty(s, p)
 }
@@ -265,9 +265,9 @@ func (r *Replicator) process(s Slot, p *partition) {
 			r.openEpoch(s, p)
 		case p.role == roleFollower:
 			r.acknowledge(p)
-			if p.leader.answerDue {
-				r.reportPosition(p.leader.peer, p, answerPromised)
-				p.leader.answerDue = false
+			if p.leader.responseDue {
+				r.reportPosition(p.leader.peer, p, responsePromised)
+				p.leader.responseDue = false
 			}
 		}
 	}

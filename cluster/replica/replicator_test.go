@@ -13,15 +13,15 @@ import (
 // The heard method returns the calls that the replicators have made to their Owner since it was
 // last called.
 func (d *direct) heard() string {
-	told := strings.Join(d.told, "; ")
-	d.told = nil
-	return told
+	reported := strings.Join(d.reported, "; ")
+	d.reported = nil
+	return reported
 }
 
-func (d *direct) want(t *testing.T, what, told string) {
+func (d *direct) want(t *testing.T, what, reported string) {
 	t.Helper()
-	if got := d.heard(); got != told {
-		t.Errorf("%s\ntells %q\nwant  %q", what, got, told)
+	if got := d.heard(); got != reported {
+		t.Errorf("%s\ntells %q\nwant  %q", what, got, reported)
 	}
 }
 
@@ -115,7 +115,7 @@ func TestPromiseIsDurableFirst(t *testing.T) {
 	d := newPair(t)
 	both := Voters{1, 2}
 	leader, follower := d.replicators[0], d.replicators[1]
-	leader.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: both, Base: both})
+	leader.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 5, Leader: 1, Voters: both, Base: both})
 	if sent := d.sent(1); sent != nil {
 		t.Errorf("the leader sends %v before its own promise is durable", sent)
 	}
@@ -125,7 +125,7 @@ func TestPromiseIsDurableFirst(t *testing.T) {
 		t.Errorf("the follower sends %v before its promise is durable", sent)
 	}
 	follower.PromiseSaved(0, Promise{Epoch: 5, Leader: 1})
-	if sent := d.sent(2); !slices.Equal(sent, []link.MessageKind{messageAnswer}) {
+	if sent := d.sent(2); !slices.Equal(sent, []link.MessageKind{messageResponse}) {
 		t.Errorf("the follower sends %v when its promise is durable", sent)
 	}
 }
@@ -149,8 +149,8 @@ func TestEntriesOfEarlierLeaderAreRejected(t *testing.T) {
 	d.heard()
 	d.entry()
 	all := Voters{1, 2, 3}
-	d.replicators[2].Appointed(0, Appointment{Epoch: 6, Leader: 3, Voters: all, Base: all})
-	if sent := d.sent(3); !slices.Equal(sent, []link.MessageKind{messageAnswer}) ||
+	d.replicators[2].ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 6, Leader: 3, Voters: all, Base: all})
+	if sent := d.sent(3); !slices.Equal(sent, []link.MessageKind{messageResponse}) ||
 		len(d.links[2].acks[1]) != 8 {
 		t.Errorf("it sends %v and %d acks", sent, len(d.links[2].acks[1])/8)
 	}
@@ -216,7 +216,7 @@ func TestOtherNodesHaveOtherShards(t *testing.T) {
 	d.replicators[0].Connected(2, 4)
 	both := Voters{1, 2}
 	for s := range Slot(20) {
-		d.replicators[0].Appointed(s, Appointment{Epoch: 5, Leader: 1, Voters: both, Base: both})
+		d.replicators[0].ApplyLeaderAssignment(s, LeaderAssignment{Epoch: 5, Leader: 1, Voters: both, Base: both})
 		d.replicators[0].PromiseSaved(s, Promise{Epoch: 5, Leader: 1})
 	}
 	d.replicators[0].Flush()
@@ -240,12 +240,12 @@ func TestOtherNodesHaveOtherShards(t *testing.T) {
 // previous epoch.
 func TestRemovedReplicasAreSentNothing(t *testing.T) {
 	d := newDirect(3, 1)
-	a := Appointment{Epoch: 5, Leader: 1, Voters: Voters{2, 1}, Base: Voters{3, 1, 2}}
-	d.replicators[0].Appointed(0, a)
+	a := LeaderAssignment{Epoch: 5, Leader: 1, Voters: Voters{2, 1}, Base: Voters{3, 1, 2}}
+	d.replicators[0].ApplyLeaderAssignment(0, a)
 	d.settle()
 	a.Active = true
 	for _, r := range d.replicators {
-		r.Appointed(0, a)
+		r.ApplyLeaderAssignment(0, a)
 	}
 	d.settle()
 	d.want(t, "a smaller set", "1: leads true; 1: committed 1; 1: holds 5; 3: left")
@@ -301,22 +301,22 @@ func TestPartitionsShareOneLeadershipConfirmation(t *testing.T) {
 		t.Errorf("a question during round 1 is answered by round %d", round)
 	}
 	d.settle()
-	if told := d.heard(); strings.Count(told, "newest 1") != 50 ||
-		strings.Count(told, "newest 2") != 1 {
-		t.Errorf("the owner hears %s", told)
+	if reported := d.heard(); strings.Count(reported, "newest 1") != 50 ||
+		strings.Count(reported, "newest 2") != 1 {
+		t.Errorf("the owner hears %s", reported)
 	}
 	// The other two nodes have promised later epochs, so the old leader has no quorum and cannot
 	// confirm its leadership.
 	all := Voters{1, 2, 3}
-	d.replicators[2].Appointed(0, Appointment{Epoch: 6, Leader: 3, Voters: all, Base: all})
-	d.replicators[1].Appointed(0, Appointment{Epoch: 7, Leader: 2, Voters: all, Base: all})
+	d.replicators[2].ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 6, Leader: 3, Voters: all, Base: all})
+	d.replicators[1].ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 7, Leader: 2, Voters: all, Base: all})
 	leader.ConfirmLeadership(0)
 	d.deliver(1)
 	d.deliver(2)
 	d.deliver(3)
 	leader.Flush()
-	if told := d.heard(); strings.Contains(told, "newest") {
-		t.Errorf("a leader that others have followed hears %s", told)
+	if reported := d.heard(); strings.Contains(reported, "newest") {
+		t.Errorf("a leader that others have followed hears %s", reported)
 	}
 }
 
@@ -394,7 +394,7 @@ func TestPart(t *testing.T) {
 			}
 			return l
 		}
-		var a answer
+		var a response
 		a.describeLog(log(test.theirs))
 		if got := lastCommonIndex(log(test.ours), &a); got != test.want {
 			t.Errorf("%s: %s and %s part behind entry %d, want %d", test.name, test.ours,
@@ -409,9 +409,9 @@ func TestPromiseResponseListsTheNewestTerms(t *testing.T) {
 	for term := core.Term(1); term <= 3*startsMax; term++ {
 		l.append(term)
 	}
-	var a, b answer
+	var a, b response
 	a.describeLog(l)
-	if rest, err := parseAnswer(&b, appendAnswer(nil, &a)); err != nil || len(rest) > 0 || b != a {
+	if rest, err := parseResponse(&b, appendResponse(nil, &a)); err != nil || len(rest) > 0 || b != a {
 		t.Errorf("%v: %+v is read as %+v", err, a, b)
 	}
 	if a.count != startsMax || a.starts[0] != (Position{3 * startsMax, 3 * startsMax}) {
@@ -458,9 +458,9 @@ func TestCorruptEntriesAreRejected(t *testing.T) {
 		follower.Received(Delivery{From: link.Address{Node: 1}, Sequence: 99},
 			&link.Batch{Entries: link.Entries(head[len(head)-link.EntryBytes:]), Frames: frame})
 		follower.Flush()
-		taken, told := d.logs[1][0].last.Index == 2, len(d.links[1].messages) == 1
-		if taken != (name == "good") || told == taken || len(d.links[1].acks[1]) != 8 {
-			t.Errorf("a frame that is %s: taken %v, refusal sent %v, acks %d", name, taken, told,
+		taken, reported := d.logs[1][0].last.Index == 2, len(d.links[1].messages) == 1
+		if taken != (name == "good") || reported == taken || len(d.links[1].acks[1]) != 8 {
+			t.Errorf("a frame that is %s: taken %v, refusal sent %v, acks %d", name, taken, reported,
 				len(d.links[1].acks[1])/8)
 		}
 	}

@@ -30,7 +30,7 @@ func (p *partition) hasCommitOf(e *link.Entry) bool {
 // is newer than the leader's. It also returns false for a topic without fsync, whose replicas are
 // assumed to have lost entries after any reboot.
 func (p *partition) needsRestarted() bool {
-	if !p.synced || p.all(isBase, hasAnswered) {
+	if !p.synced || p.all(isBase, hasResponded) {
 		return false
 	}
 	margin := 0

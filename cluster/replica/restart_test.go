@@ -20,7 +20,7 @@ func (d *direct) electWithoutNode1() {
 	d.links[0].noCredit = true
 	for _, r := range d.replicators {
 		r.Safeguards = true
-		r.Appointed(0, Appointment{Epoch: 6, Leader: 2, Voters: all, Base: all})
+		r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 6, Leader: 2, Voters: all, Base: all})
 	}
 	d.settle()
 }

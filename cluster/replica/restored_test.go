@@ -12,15 +12,15 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 	s := newStored(t, both)
 	leader, follower := s.nodes[0], s.nodes[1]
 	s.produce(1)
-	appoint := func(epoch core.Term) {
-		leader.replicator.Appointed(0, Appointment{Epoch: epoch, Leader: 1, Voters: both, Base: both})
+	assignLeader := func(epoch core.Term) {
+		leader.replicator.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: epoch, Leader: 1, Voters: both, Base: both})
 	}
 	serve := func(epoch core.Term) {
-		appoint(epoch)
+		assignLeader(epoch)
 		s.until("the epoch", func() bool { return leader.MayServe() && s.same() })
 	}
 	serve(2)
-	appoint(2 + core.LeaderEpochGap) // this epoch ends before it has written anything
+	assignLeader(2 + core.LeaderEpochGap) // this epoch ends before it has written anything
 	serve(3 + core.LeaderEpochGap)
 	serve(4 + core.LeaderEpochGap)
 	serve(4 + 2*core.LeaderEpochGap)
@@ -37,10 +37,10 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 func TestLeaderResignsFromAnEpochThatAbandonActivated(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader := s.nodes[0]
-	a := Appointment{Epoch: 1 + core.LeaderEpochGap, Leader: 1, Voters: Voters{1}, Base: Voters{1, 2}}
-	leader.replicator.Appointed(0, a)
+	a := LeaderAssignment{Epoch: 1 + core.LeaderEpochGap, Leader: 1, Voters: Voters{1}, Base: Voters{1, 2}}
+	leader.replicator.ApplyLeaderAssignment(0, a)
 	a.Active, a.Base = true, Voters{}
-	if leader.replicator.Appointed(0, a); !leader.State().HasResigned(a) {
+	if leader.replicator.ApplyLeaderAssignment(0, a); !leader.State().HasResigned(a) {
 		t.Error("the leader still waits for the promises of the abandoned nodes")
 	}
 }

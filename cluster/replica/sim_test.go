@@ -48,7 +48,7 @@ type simNode struct {
 // simPartition holds a partition's metadata and a ledger of its committed entries.
 type simPartition struct {
 	id       core.PartitionID
-	word     Appointment
+	word     LeaderAssignment
 	holds    bool // the leader has reported the latest epoch as active
 	resigned bool // its leader has resigned
 	since    int64
@@ -72,14 +72,14 @@ func newSim(seed uint64, nodes, partitions int) *sim {
 	for i := range partitions {
 		p := &simPartition{id: core.PartitionIDFirst + core.PartitionID(i)}
 		set := s.voters(min(3, nodes))
-		p.word = Appointment{Voters: set, Base: set}
+		p.word = LeaderAssignment{Voters: set, Base: set}
 		s.partitions = append(s.partitions, p)
 	}
 	for _, n := range s.nodes {
 		n.start()
 	}
 	for i := range s.partitions {
-		s.appoint(i)
+		s.assignLeader(i)
 	}
 	return s
 }
@@ -124,7 +124,7 @@ func (n *simNode) hear(i int) {
 		}
 		n.add(i, &simLog{r: n.sim.r, partition: p.id, synced: i%2 == 0, kept: n.left[i]}, false)
 	}
-	n.Appointed(n.slot[i], p.word)
+	n.ApplyLeaderAssignment(n.slot[i], p.word)
 }
 
 func (n *simNode) crash() {
@@ -297,9 +297,9 @@ func (o simOwner) Left(s Slot) {
 }
 
 // appoint starts a new epoch with a random leader, and sometimes changes the voters.
-func (s *sim) appoint(i int) {
+func (s *sim) assignLeader(i int) {
 	p := s.partitions[i]
-	a := Appointment{Epoch: p.word.Epoch + 1, Voters: p.word.Voters, Base: p.word.Base}
+	a := LeaderAssignment{Epoch: p.word.Epoch + 1, Voters: p.word.Voters, Base: p.word.Base}
 	if p.word.Active {
 		a.Base = p.word.Voters
 	}
@@ -370,7 +370,7 @@ func (s *sim) step() {
 		}
 		if !s.healed && s.r.IntN(2000) == 0 ||
 			s.now-p.since > 3000 && !(s.led(i) && p.word.Active) {
-			s.appoint(i)
+			s.assignLeader(i)
 		}
 	}
 }
@@ -386,7 +386,7 @@ func (p *partition) String() string {
 		p.role, p.savedPromise, p.matched, p.epochStart, p.rejected)
 	for _, f := range p.followers {
 		text += fmt.Sprintf("; %d: mode %d, next %d, answered %v, linked %v", f.node, f.state,
-			f.next, f.answered, f.peer != nil)
+			f.next, f.responded, f.peer != nil)
 		if f.peer != nil {
 			n := f.peer.node
 			text += fmt.Sprintf(" (behind %d, copied %d, under way %d)", n.catchUpQueue.count, n.catchUpBytes,

@@ -74,7 +74,7 @@ func (e *wireEnd) Acked(s *link.Session, a *link.Ack) {
 	}
 }
 func (e *wireEnd) Closed(s *link.Session, err error) {
-	if why, ok := err.(*link.Refusal); ok && why.Reason != link.ReasonTimeout {
+	if why, ok := err.(*link.Rejection); ok && why.Reason != link.ReasonTimeout {
 		panic(err)
 	}
 }
@@ -102,7 +102,7 @@ func (l simLinks) Send(to link.Address, kind link.MessageKind, body []byte) bool
 	return w.connection != 0 && w.ends[0].session.SendMessage(0, to.Shard, kind, body)
 }
 
-func (l simLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
+func (l simLinks) Respond(to link.Address, kind link.MessageKind, body []byte) bool {
 	w := l.wire(to.Node, l.node.id)
 	return w.connection == 0 || !w.ends[1].session.Open() ||
 		w.ends[1].session.SendMessage(0, to.Shard, kind, body)

@@ -53,7 +53,7 @@ const (
 	isVoter memberFlags = 1 << iota
 	isBase
 	hasPromised // and is not suspect
-	hasAnswered
+	hasResponded
 	hasConfirmed
 )
 

@@ -23,14 +23,14 @@ func (s *State) ClearSuspect() bool {
 // WaitsForSuspects reports whether a majority of the base has responded, but the epoch cannot open
 // because too many of those replicas may have lost entries.
 func (s *State) WaitsForSuspects() bool {
-	return s.role == roleOpening && !s.MayOpen() && s.majority(isBase, hasAnswered)
+	return s.role == roleOpening && !s.MayOpen() && s.majority(isBase, hasResponded)
 }
 
 // CountSuspects makes the promises of suspect replicas count toward the majority, which overrides
 // rule 6 in the package comment. An entry is lost if only unreachable replicas have it.
 func (s *State) CountSuspects() {
 	for i := range s.members {
-		if p := &s.members[i]; p.flags&hasAnswered != 0 {
+		if p := &s.members[i]; p.flags&hasResponded != 0 {
 			p.flags |= hasPromised
 		}
 	}

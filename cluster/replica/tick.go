@@ -104,7 +104,7 @@ func (p *partition) reachesQuorum(r *Replicator) bool {
 func (r *Replicator) checkLeader(s Slot, p *partition) {
 	p.activeReported, p.fetchingTail = false, false
 	for i := range p.followers {
-		if f := &p.followers[i]; f.state == stateProbe && (p.opened || !f.answered) {
+		if f := &p.followers[i]; f.state == stateProbe && (p.opened || !f.responded) {
 			r.requestPromise(p, f)
 		}
 		if p.followers[i].state == stateNeedsCopy {

@@ -20,14 +20,14 @@ func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
 			r.partitions[0].Suspect, r.partitions[0].synced = true, synced
 			r.Disconnected(3)
 		}
-		d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2, 3), Base: voters(1, 2, 3)})
+		d.assignLeader(LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1, 2, 3), Base: voters(1, 2, 3)})
 		for i, want := range []bool{false, !synced} {
 			for range 3 * ticksPerCheck {
 				d.tick(3)
 			}
-			told := d.heard()
-			if d.replicators[0].IsLeader(0) != want || strings.Contains(told, "unclean") != want {
-				t.Errorf("synced %v, after %d seconds: %q", synced, 3*(i+1), told)
+			reported := d.heard()
+			if d.replicators[0].IsLeader(0) != want || strings.Contains(reported, "unclean") != want {
+				t.Errorf("synced %v, after %d seconds: %q", synced, 3*(i+1), reported)
 			}
 		}
 	}
@@ -44,7 +44,7 @@ func diverge(t *testing.T, level core.Durability) (s *stored, returned, leader *
 	leader.SetDurability(level)
 	returned.Resign()
 	for _, r := range s.replicators {
-		r.Appointed(0, Appointment{Epoch: 2, Leader: 2, Voters: Voters{2}, Base: Voters{2},
+		r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 2, Leader: 2, Voters: Voters{2}, Base: Voters{2},
 			Target: Voters{1, 2}})
 	}
 	return s, returned, leader
@@ -103,9 +103,9 @@ func TestDivergedReplicaIsCopiedFromScratch(t *testing.T) {
 // restart opens a node's replica as the next process would after a power cut.
 func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*segment.Store)) *Replicated {
 	n := &storedNode{fs: old.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop})}
-	folder, err := datafolder.Open(n.fs, datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
+	dir, err := datafolder.Open(n.fs, datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
 	s.must(err)
-	store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.fs.Driver(mem.DriverOptions{}),
+	store, err := segment.OpenStore(dir, 0, segment.Ports{Disk: n.fs.Driver(mem.DriverOptions{}),
 		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}}, segment.Options{})
 	s.must(err)
 	prepare(store)

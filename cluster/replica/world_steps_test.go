@@ -30,7 +30,7 @@ func (b *bounds) steps(w *world, visit func(step, *world)) {
 			}
 		}
 	}
-	b.appoint(w, try)
+	b.assignLeader(w, try)
 	for i := range b.nodes {
 		n := &w.nodes[i]
 		if n.gone {
@@ -62,7 +62,7 @@ func (b *bounds) steps(w *world, visit func(step, *world)) {
 type tryStep = func(step, func(*world) bool)
 
 // appoint tries every appointment. The metadata group may switch to any voter set at any time.
-func (b *bounds) appoint(w *world, try tryStep) {
+func (b *bounds) assignLeader(w *world, try tryStep) {
 	newest := w.epoch
 	if newest >= b.epochs {
 		return
@@ -75,7 +75,7 @@ func (b *bounds) appoint(w *world, try tryStep) {
 			try(step{kind: "appoint", node: leader, epoch: newest + 1, set: uint8(s)},
 				func(w *world) bool {
 					w.epoch = newest + 1
-					w.meta[w.epoch] = worldEpoch{Appointment: Appointment{Epoch: w.epoch,
+					w.meta[w.epoch] = worldEpoch{LeaderAssignment: LeaderAssignment{Epoch: w.epoch,
 						Leader: leader, Voters: voters(set...), Base: w.base}}
 					return true
 				})
@@ -89,10 +89,10 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 	if m.Leader == id {
 		try(step{kind: "begin", node: id, epoch: epoch}, func(w *world) bool {
 			n := &w.nodes[i]
-			if !n.Appoint(w.meta[epoch].Appointment, &n.log) {
+			if !n.AssignLeader(w.meta[epoch].LeaderAssignment, &n.log) {
 				return false
 			}
-			n.answers = [nodesMax]Answer{}
+			n.responses = [nodesMax]Response{}
 			w.meta[epoch].asked = true
 			return b.open(w, n)
 		})
@@ -100,10 +100,10 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 		if m.asked {
 			try(step{kind: "fence", node: id, epoch: epoch}, func(w *world) bool {
 				n, leader := &w.nodes[i], &w.nodes[m.Leader-1]
-				answer, ok := n.Fence(epoch, m.Leader, &n.log)
+				response, ok := n.Fence(epoch, m.Leader, &n.log)
 				if ok && leader.IsOpening() && leader.Promise.Epoch == epoch &&
 					leader.member(id).flags&hasPromised == 0 {
-					leader.answers[i] = answer
+					leader.responses[i] = response
 				}
 				return ok
 			})
@@ -141,14 +141,14 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 	if m.Active || b.leaves {
 		try(step{kind: "word", node: id, epoch: epoch}, func(w *world) bool {
 			n, m := &w.nodes[i], &w.meta[epoch]
-			if b.leaves && n.Leave(m.Appointment) {
+			if b.leaves && n.Leave(m.LeaderAssignment) {
 				n.log = smallLog{}
 				return true
 			}
 			if !m.Active || !m.Voters.Has(id) || epoch < n.latestEpoch {
 				return false
 			}
-			n.Activate(m.Appointment)
+			n.Activate(m.LeaderAssignment)
 			return true
 		})
 	}
@@ -203,7 +203,7 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	if n.IsOpening() {
 		for j := range b.nodes {
-			if n.answers[j].Epoch != 0 {
+			if n.responses[j].Epoch != 0 {
 				try(step{kind: "hear", node: n.Node, other: core.NodeID(j + 1)},
 					func(w *world) bool {
 						return b.hear(w, i, j)
@@ -225,7 +225,7 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 			return b.append(w, &w.nodes[i], records+1)
 		})
 	}
-	for at := uint8(0); b.damage && at < n.log.end; at++ {
+	for at := uint8(0); b.corrupt && at < n.log.end; at++ {
 		try(step{kind: "discard", node: n.Node, n: at + 1}, func(w *world) bool {
 			return w.discard(i, at)
 		})
@@ -283,12 +283,12 @@ func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 
 func (b *bounds) hear(w *world, i, j int) bool {
 	n, other := &w.nodes[i], &w.nodes[j]
-	answer := n.answers[j]
-	if !n.RecordPromise(other.Node, answer, &n.log) {
-		n.answers[j] = Answer{}
+	response := n.responses[j]
+	if !n.RecordPromise(other.Node, response, &n.log) {
+		n.responses[j] = Response{}
 		return b.open(w, n)
 	}
-	if other.log.Last() != answer.Last {
+	if other.log.Last() != response.Last {
 		return false // its log has changed since it responded, so it will be asked again
 	}
 	// Copy one entry of the newer log per step, so that other events can interleave.
@@ -296,7 +296,7 @@ func (b *bounds) hear(w *world, i, j int) bool {
 	for at < n.log.end && n.log.entries[at] == other.log.entries[at] {
 		at++
 	}
-	e := Entry{Epoch: answer.Epoch, Leader: n.Node, Prev: other.log.position(core.Index(at)),
+	e := Entry{Epoch: response.Epoch, Leader: n.Node, Prev: other.log.position(core.Index(at)),
 		At: other.log.position(core.Index(at) + 1)}
 	switch n.AcceptTailEntry(&e, &n.log) {
 	case VerdictFenced, VerdictMismatch, VerdictDuplicate:

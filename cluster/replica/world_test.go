@@ -61,16 +61,16 @@ func (l *smallLog) add(e entry) {
 
 type worldNode struct {
 	State
-	log     smallLog
-	answers [nodesMax]Answer // promise responses in flight to this node
-	gone    bool             // its disk was wiped, and it has not rejoined yet
+	log       smallLog
+	responses [nodesMax]Response // promise responses in flight to this node
+	gone      bool               // its disk was wiped, and it has not rejoined yet
 	// The uncommitted field is set when the node resigns in order to discard entries. It is the
 	// position of the first such entry, and is kept in memory only.
 	uncommitted Position
 }
 
 type worldEpoch struct {
-	Appointment
+	LeaderAssignment
 	asked    bool // the leader has started requesting promises
 	reported bool
 }
@@ -129,7 +129,7 @@ type bounds struct {
 	lossy   bool            // a crash may lose acked entries, on one replica at a time
 	leaves  bool            // removed replicas delete their logs
 	copies  bool            // whole logs are copied, and may be installed late
-	damage  bool            // a leader may be unable to read any entry
+	corrupt bool            // a leader may be unable to read any entry
 	full    bool            // a leader may resign to discard any uncommitted entry of its own
 	unaware bool            // followers never learn the commit index
 	reads   bool
@@ -177,7 +177,7 @@ func (b *bounds) open(w *world, n *worldNode) bool {
 		w.fault = faultLeaderLacks
 	}
 	n.Open(core.Index(n.log.end) + 1)
-	n.answers = [nodesMax]Answer{}
+	n.responses = [nodesMax]Response{}
 	return b.append(w, n, 0)
 }
 

@@ -96,10 +96,10 @@ func TestRestoreCanBeRepeatedAfterAPowerLoss(t *testing.T) {
 			return
 		}
 		files = files.Crash(uint64(at), mem.CrashOptions{})
-		if _, refused := datafolder.CheckRestorable(files); refused == nil {
+		if _, rejected := datafolder.CheckRestorable(files); rejected == nil {
 			wantUnfinished(t, files)
 			err = n.tryRestore(files, o)
-		} else if errors.Is(refused, datafolder.ErrNotEmpty) {
+		} else if errors.Is(rejected, datafolder.ErrNotEmpty) {
 			err = nil // only the last fsync has failed, so the directory must be complete
 		}
 		if err != nil {

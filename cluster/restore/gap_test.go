@@ -32,7 +32,7 @@ func TestRestoredGroupHasNoLagBeforeAFinalGap(t *testing.T) {
 			id := n.tiered("t")
 			end(n, id)
 			n.Own(id, "billing", 1)
-			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "billing", Owner: 1, Offset: 2, LastEpoch: -1})
+			n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "billing", Owner: 1, Offset: 2, LastEpoch: -1})
 			wantLag := func(when string, want int64) {
 				t.Helper()
 				if lags := n.Owner(id).Snapshot().Lags; len(lags) != 1 || lags[0].Records != want {

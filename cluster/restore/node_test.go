@@ -115,7 +115,7 @@ func (n *node) ReadAll(id core.PartitionID) (records []proto.Record) {
 	}
 	for next := log.StartOffset(); ; {
 		before := len(records)
-		for got := n.Ask(n.FetchRequest(id, next)); len(got) > 0; got = n.Answers() {
+		for got := n.Ask(n.FetchRequest(id, next)); len(got) > 0; got = n.Responses() {
 			if len(got) != 1 || got[0].Err != nil {
 				n.T.Fatalf("reading offset %d: %+v", next, got)
 			}

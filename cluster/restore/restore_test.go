@@ -63,7 +63,7 @@ func TestRestoreKeepsSettingsAndState(t *testing.T) {
 	n.One(n.ProduceRequest(id, idempotent))
 	n.ProduceAttributes(id, proto.Attributes{ID: []byte("order-1")})
 	n.Own(id, "billing", 1)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "billing", Owner: 1, Offset: 4, LastEpoch: -1})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "billing", Owner: 1, Offset: 4, LastEpoch: -1})
 	worker := n.Worker(id, 1)
 	worker.Lease(0)
 	worker.Credit(3)
@@ -82,7 +82,7 @@ func TestRestoreKeepsSettingsAndState(t *testing.T) {
 	if got := len(n.ReadAll(id)); got != 11 {
 		t.Errorf("the topic has %d records instead of 11, so it has forgotten a producer or a message ID", got)
 	}
-	if got := n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "billing", Owner: 2}).Offset; got != 4 {
+	if got := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "billing", Owner: 2}).Offset; got != 4 {
 		t.Errorf("the group is at offset %d instead of 4", got)
 	}
 	worker = n.Worker(id, 2)
@@ -173,11 +173,11 @@ func TestEveryRestoreBeginsALaterEra(t *testing.T) {
 func TestRestoredEpochFollowsTheSnapshotAndTheRestorePoint(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	state := n.Service().State()
-	appointed, _ := state.Appointment(id)
+	assigned, _ := state.LeaderAssignment(id)
 	for _, point := range []core.Term{0, 5000} {
-		want := max(core.Term(max(0, appointed.Epoch)), point) + core.LeaderEpochGap
+		want := max(core.Term(max(0, assigned.Epoch)), point) + core.LeaderEpochGap
 		if got, ok := state.EpochAfterRestore(id, point); !ok || got != want {
-			t.Errorf("after the epochs %d and %d, the partition continues in %d, want %d", appointed.Epoch, point, got, want)
+			t.Errorf("after the epochs %d and %d, the partition continues in %d, want %d", assigned.Epoch, point, got, want)
 		}
 	}
 }

@@ -204,7 +204,7 @@ func TestRecordsThatBecomeVisibleLateAreNotLost(t *testing.T) {
 
 func TestRejectedBatchesAreReplaced(t *testing.T) {
 	b := startFake(t)
-	b.refuse = 4
+	b.reject = 4
 	code, stdout, stderr := call(t, small(b, "produce", "--json", "-")...)
 	if o := resultOf(t, stdout); code != exitOK || o.Records != 600 || o.Errors != 4 {
 		t.Errorf("exit code %d, %+v, %s", code, o, stderr)

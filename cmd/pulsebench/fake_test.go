@@ -25,7 +25,7 @@ type fakeBroker struct {
 	duplicate bool // store the fifth batch twice
 	reorder   bool // store the fifth batch of a partition before the one that came before it
 	corrupt   bool // change a byte of the fifth batch
-	refuse    int  // refuse so many PRODUCE requests with OVERLOADED
+	reject    int  // refuse so many PRODUCE requests with OVERLOADED
 	// hide the last batch from this many FETCH requests, as if it were not written yet
 	late      int
 	broken    bool // refuse every PRODUCE for good
@@ -84,22 +84,22 @@ func (b *fakeBroker) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, payload); err != nil {
 			return
 		}
-		answer, err := b.answer(&h, payload)
+		response, err := b.respond(&h, payload)
 		if err == io.EOF {
 			return
 		} else if err != nil {
-			answer = proto.AsError(err)
+			response = proto.AsError(err)
 		}
-		if answer == nil {
+		if response == nil {
 			continue
 		}
-		if _, err := conn.Write(proto.AppendFrame(nil, h.RequestID, answer)); err != nil {
+		if _, err := conn.Write(proto.AppendFrame(nil, h.RequestID, response)); err != nil {
 			return
 		}
 	}
 }
 
-func (b *fakeBroker) answer(h *proto.FrameHeader, payload []byte) (proto.Message, error) {
+func (b *fakeBroker) respond(h *proto.FrameHeader, payload []byte) (proto.Message, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch h.Command {
@@ -168,12 +168,12 @@ func (b *fakeBroker) metadata(payload []byte) (proto.Message, error) {
 	}
 	host, port, _ := net.SplitHostPort(b.address())
 	number, _ := strconv.Atoi(port)
-	answer := &proto.MetadataResponse{MetadataEpoch: 1, ClusterID: "fake",
+	response := &proto.MetadataResponse{MetadataEpoch: 1, ClusterID: "fake",
 		Brokers: []proto.MetadataBroker{{NodeID: 1, Host: host, Port: uint16(number)}}}
 	for _, name := range request.Names {
 		topic := b.topics[name]
 		if topic == nil {
-			answer.Topics = append(answer.Topics,
+			response.Topics = append(response.Topics,
 				proto.MetadataTopic{Name: name, Error: proto.Error{Code: proto.CodeUnknownTopic}})
 			continue
 		}
@@ -182,9 +182,9 @@ func (b *fakeBroker) metadata(payload []byte) (proto.Message, error) {
 			shown.Partitions = append(shown.Partitions,
 				proto.MetadataPartition{Leader: 1, LeaderEpoch: 1, Replicas: []uint32{1}})
 		}
-		answer.Topics = append(answer.Topics, shown)
+		response.Topics = append(response.Topics, shown)
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (b *fakeBroker) create(payload []byte) (proto.Message, error) {
@@ -216,7 +216,7 @@ func (b *fakeBroker) offsets(payload []byte) (proto.Message, error) {
 	if err := request.Decode(payload); err != nil {
 		return nil, err
 	}
-	answer := new(proto.ListOffsetsResponse)
+	response := new(proto.ListOffsetsResponse)
 	for _, item := range request.Items {
 		topic, err := b.byID(item.TopicID)
 		if err != nil {
@@ -226,9 +226,9 @@ func (b *fakeBroker) offsets(payload []byte) (proto.Message, error) {
 		if item.Kind == proto.OffsetKindLatest {
 			result.Offset = topic.ends[item.Partition]
 		}
-		answer.Items = append(answer.Items, result)
+		response.Items = append(response.Items, result)
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (b *fakeBroker) produce(payload []byte) (proto.Message, error) {
@@ -246,8 +246,8 @@ func (b *fakeBroker) produce(payload []byte) (proto.Message, error) {
 	if b.broken {
 		return nil, proto.CodeCorruptBatch.Errorf("no")
 	}
-	if b.refuse > 0 {
-		b.refuse--
+	if b.reject > 0 {
+		b.reject--
 		return nil, &proto.Error{Code: proto.CodeOverloaded, Text: "later", WaitMs: 1}
 	}
 	batch, err := proto.ParseBatch(bytes.Clone(request.Batch))
@@ -305,16 +305,16 @@ func (b *fakeBroker) fetch(payload []byte) (proto.Message, error) {
 		return nil, err
 	}
 	batches := topic.partitions[request.Partition]
-	answer := &proto.FetchResponse{LeaderEpoch: 1, HighWatermark: topic.ends[request.Partition],
+	response := &proto.FetchResponse{LeaderEpoch: 1, HighWatermark: topic.ends[request.Partition],
 		LogEndOffset: topic.ends[request.Partition]}
 	if n := len(batches); b.late > 0 && n > 0 {
 		b.late--
-		answer.HighWatermark = batches[n-1].BaseOffset()
+		response.HighWatermark = batches[n-1].BaseOffset()
 		batches = batches[:n-1]
 	}
 	if i := slices.IndexFunc(batches,
 		func(batch proto.Batch) bool { return batch.LastOffset() >= request.Offset }); i >= 0 {
-		answer.Batches = batches[i]
+		response.Batches = batches[i]
 	}
-	return answer, nil
+	return response, nil
 }

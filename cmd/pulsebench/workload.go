@@ -263,30 +263,30 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 
 // validateClient rejects flags that don't apply to the selected client.
 func (w *runFlags) validateClient() (errs []error) {
-	refuse := func(flag, why string) {
+	reject := func(flag, why string) {
 		if w.changed(flag) {
 			errs = append(errs, fmt.Errorf("--%s %s", flag, why))
 		}
 	}
 	if !w.SDK {
-		refuse("producers", "requires --sdk; without it, use --connections")
-		refuse("consumers", "requires --sdk; without it, use --connections")
-		refuse("reuse", "requires --sdk")
-		refuse("queue", "requires --sdk")
-		refuse("group", "requires --sdk")
+		reject("producers", "requires --sdk; without it, use --connections")
+		reject("consumers", "requires --sdk; without it, use --connections")
+		reject("reuse", "requires --sdk")
+		reject("queue", "requires --sdk")
+		reject("group", "requires --sdk")
 		return errs
 	}
-	refuse("fetch-size", "cannot be used with --sdk")
-	refuse("connections", "cannot be used with --sdk; use --producers and --consumers")
+	reject("fetch-size", "cannot be used with --sdk")
+	reject("connections", "cannot be used with --sdk; use --producers and --consumers")
 	if w.Queue == "" {
-		refuse("prefetch", "requires --queue")
+		reject("prefetch", "requires --queue")
 	} else {
 		if w.Prefetch < 0 || w.Prefetch > prefetchMax {
 			errs = append(errs, fmt.Errorf("--prefetch %d: must be 0 to %d", w.Prefetch,
 				prefetchMax))
 		}
-		refuse("group", "selects a consumer group, but --queue selects a queue group: use only one of them")
-		refuse("reuse",
+		reject("group", "selects a consumer group, but --queue selects a queue group: use only one of them")
+		reject("reuse",
 			"cannot be used with --queue")
 	}
 	if w.Acks == proto.AcksNone {

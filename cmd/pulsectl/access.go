@@ -69,15 +69,15 @@ func newAccessExplain(s *session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			told, p, err := s.describeAccess(cmd.Context())
+			reported, p, err := s.describeAccess(cmd.Context())
 			if err != nil {
 				return err
 			}
 			id := &access.Identity{Name: principalOf(access.User, args[0])}
-			if id.Name == told.Caller {
-				id.Groups = told.CallerGroups
-			} else if !told.Complete {
-				return lacksSecure(told)
+			if id.Name == reported.Caller {
+				id.Groups = reported.CallerGroups
+			} else if !reported.Complete {
+				return lacksSecure(reported)
 			}
 			for _, group := range groups {
 				id.Groups = append(id.Groups, access.Group+group)
@@ -151,15 +151,15 @@ func newAccessWhoAmI(s *session) *cobra.Command {
 		Example: "  pulsectl access whoami",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			told, p, err := s.describeAccess(cmd.Context())
+			reported, p, err := s.describeAccess(cmd.Context())
 			if err != nil {
 				return err
 			}
 			var entries []*access.Entry
-			for _, name := range append([]string{told.Caller}, told.CallerGroups...) {
+			for _, name := range append([]string{reported.Caller}, reported.CallerGroups...) {
 				entries = append(entries, cmp.Or(p.Entry(name), &access.Entry{Name: name}))
 			}
-			id := &access.Identity{Name: told.Caller, Groups: told.CallerGroups}
+			id := &access.Identity{Name: reported.Caller, Groups: reported.CallerGroups}
 			for _, e := range p.Sources(id) {
 				if !slices.Contains(entries, e) {
 					entries = append(entries, e)

@@ -23,9 +23,9 @@ group settings. With --users, it also includes users, their password hashes and 
 A later backup to the same directory copies only what is new. The MISSED column counts
 offsets that were corrupt, or were deleted between two backups.`,
 		Example: "  pulsectl backup /backups/monday\n  pulsectl backup /backups/orders orders orders.dead",
-		Args:    folderArgument,
+		Args:    dirArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			job.Folder, job.Topics = args[0], args[1:]
+			job.Dir, job.Topics = args[0], args[1:]
 			err := users.check(&job)
 			if err == nil && users.wanted() {
 				err = s.copyUsers(cmd.Context(), &job, "Backed up", job.BackUpUsers)
@@ -37,7 +37,7 @@ offsets that were corrupt, or were deleted between two backups.`,
 		},
 	}
 	users.declare(cmd, "back up")
-	cmd.Flags().BoolVar(&job.SkipDamaged, "skip-damaged", false,
+	cmd.Flags().BoolVar(&job.SkipCorrupt, "skip-damaged", false,
 		"skip corrupt messages instead of failing")
 	return cmd
 }
@@ -55,9 +55,9 @@ Offsets are renumbered from 0.
 A restore never changes an existing topic or user. Stop the topics' producers and consumers
 first.`,
 		Example: "  pulsectl restore /backups/monday --dry-run\n  pulsectl restore /backups/monday orders",
-		Args:    folderArgument,
+		Args:    dirArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			job := backup.Job{Folder: args[0], Topics: args[1:]}
+			job := backup.Job{Dir: args[0], Topics: args[1:]}
 			if err := users.check(&job); err != nil {
 				return err
 			}
@@ -99,7 +99,7 @@ func (s *session) verifyBackup(ctx context.Context, job *backup.Job, users users
 	return err
 }
 
-func folderArgument(cmd *cobra.Command, args []string) error {
+func dirArgument(cmd *cobra.Command, args []string) error {
 	return oneArgument("DIR")(cmd, args[:min(len(args), 1)])
 }
 

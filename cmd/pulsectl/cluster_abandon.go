@@ -27,7 +27,7 @@ This command requires a controller. If there is none, see the broker setting
 cluster.force-controller.`,
 		Example: "  pulsectl cluster abandon 2 3\n  pulsectl cluster abandon 2 3 --execute",
 		Args:    cobra.ArbitraryArgs,
-	}, func(args []string) (*clusterOrder, error) {
+	}, func(args []string) (*clusterCommand, error) {
 		if len(args) == 0 {
 			return nil, usagef("missing argument NODE: list all the nodes that are lost")
 		}
@@ -39,7 +39,7 @@ cluster.force-controller.`,
 			}
 			nodes = append(nodes, node)
 		}
-		return &clusterOrder{change: pulsemq.AbandonNodes(nodes...), warning: abandonWarning,
+		return &clusterCommand{change: pulsemq.AbandonNodes(nodes...), warning: abandonWarning,
 			outcome: func(c *operate.ClusterState) (string, error) {
 				if slices.ContainsFunc(nodes, func(node uint32) bool {
 					return c.Node(node).State == pulsemq.NodeReplacing

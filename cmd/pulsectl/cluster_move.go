@@ -41,14 +41,14 @@ balanced. To cancel a move, run this command with the partition's current nodes.
 	}
 	to := cmd.Flags().StringSlice("to", nil, "IDs of all the nodes that should have a replica")
 	_ = cmd.MarkFlagRequired("to")
-	return s.ordering(cmd, func(args []string) (*clusterOrder, error) {
+	return s.ordering(cmd, func(args []string) (*clusterCommand, error) {
 		p, err := partitionArguments(args)
 		nodes := make([]uint32, len(*to))
 		for i := 0; i < len(nodes) && err == nil; i++ {
 			nodes[i], err = nodeArgument((*to)[i])
 		}
 		slices.Sort(nodes)
-		return &clusterOrder{
+		return &clusterCommand{
 			change:   pulsemq.MovePartition(p.topic, p.number, nodes),
 			concerns: func(m pulsemq.Move) bool { return p == partitionName{m.Topic, m.Partition} },
 			outcome: func(c *operate.ClusterState) (string, error) {
@@ -76,11 +76,11 @@ places a partition's replicas in different racks. The cluster does this automati
 a node joins.`,
 		Example: "  pulsectl cluster balance\n  pulsectl cluster balance --execute",
 		Args:    noArgument,
-	}, func([]string) (*clusterOrder, error) { return balanceOrder(pulsemq.Balance()), nil })
+	}, func([]string) (*clusterCommand, error) { return balanceCommand(pulsemq.Balance()), nil })
 }
 
-func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
-	return &clusterOrder{change: change, outcome: func(c *operate.ClusterState) (string, error) {
+func balanceCommand(change pulsemq.ClusterChange) *clusterCommand {
+	return &clusterCommand{change: change, outcome: func(c *operate.ClusterState) (string, error) {
 		if c.Balancing {
 			return "", nil
 		}
@@ -89,8 +89,8 @@ func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
 }
 
 // replicasOrder returns an order that sets a topic's replication factor.
-func replicasOrder(topic string, replicas uint16) *clusterOrder {
-	return &clusterOrder{
+func replicasCommand(topic string, replicas uint16) *clusterCommand {
+	return &clusterCommand{
 		change:   pulsemq.SetReplicas(topic, replicas),
 		concerns: func(m pulsemq.Move) bool { return m.Topic == topic },
 		outcome: func(c *operate.ClusterState) (string, error) {

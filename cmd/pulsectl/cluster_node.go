@@ -43,12 +43,12 @@ down.`,
 		Args:    oneArgument("NODE"),
 	}
 	undo := cmd.Flags().Bool("undo", false, "cancel a drain or decommission, and balance the cluster")
-	return s.ordering(cmd, func(args []string) (*clusterOrder, error) {
+	return s.ordering(cmd, func(args []string) (*clusterCommand, error) {
 		node, err := nodeArgument(args[0])
 		if *undo {
-			return balanceOrder(pulsemq.UndrainNode(node)), err
+			return balanceCommand(pulsemq.UndrainNode(node)), err
 		}
-		return &clusterOrder{change: pulsemq.DrainNode(node), concerns: leaving(node),
+		return &clusterCommand{change: pulsemq.DrainNode(node), concerns: leaving(node),
 			outcome: func(c *operate.ClusterState) (string, error) {
 				n := c.Node(node)
 				switch {
@@ -75,9 +75,9 @@ You can cancel with drain --undo until the node has been removed. After that, th
 shuts down and can never rejoin with the same data directory.`,
 		Example: "  pulsectl cluster decommission 4\n  pulsectl cluster decommission 4 --execute",
 		Args:    oneArgument("NODE"),
-	}, func(args []string) (*clusterOrder, error) {
+	}, func(args []string) (*clusterCommand, error) {
 		node, err := nodeArgument(args[0])
-		return &clusterOrder{change: pulsemq.DecommissionNode(node), concerns: leaving(node),
+		return &clusterCommand{change: pulsemq.DecommissionNode(node), concerns: leaving(node),
 			outcome: func(c *operate.ClusterState) (string, error) {
 				switch n := c.Node(node); {
 				case n.ID == 0:
@@ -103,9 +103,9 @@ The node must be down. Afterward, start it with an empty data directory, and it 
 data from the other nodes.`,
 		Example: "  pulsectl cluster replace 2 --execute",
 		Args:    oneArgument("NODE"),
-	}, func(args []string) (*clusterOrder, error) {
+	}, func(args []string) (*clusterCommand, error) {
 		node, err := nodeArgument(args[0])
-		return &clusterOrder{change: pulsemq.ReplaceNode(node),
+		return &clusterCommand{change: pulsemq.ReplaceNode(node),
 			concerns: func(m pulsemq.Move) bool {
 				return slices.Contains(m.Replicas, node) != slices.Contains(m.NextReplicas, node)
 			},

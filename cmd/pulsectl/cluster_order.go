@@ -14,7 +14,7 @@ import (
 )
 
 // orderHelp is help text for commands that move data.
-const orderHelp = `By default, this command only shows what would move. With --execute, it starts the change
+const clusterCommandHelp = `By default, this command only shows what would move. With --execute, it starts the change
 and shows progress until it is done. If you interrupt the command, the change continues in
 the background.`
 
@@ -26,7 +26,7 @@ const progressLineEvery = 5 * time.Second
 const failureConfirmTime = 5 * time.Second
 
 // clusterOrder is a change that the cluster applies asynchronously, with a check for completion.
-type clusterOrder struct {
+type clusterCommand struct {
 	change pulsemq.ClusterChange
 	// concerns reports whether a move belongs to this order. If it is nil, all moves do.
 	concerns func(pulsemq.Move) bool
@@ -40,12 +40,12 @@ type clusterOrder struct {
 
 // ordering makes cmd submit the order built from its arguments.
 func (s *session) ordering(cmd *cobra.Command,
-	order func(args []string) (*clusterOrder, error)) *cobra.Command {
+	command func(args []string) (*clusterCommand, error)) *cobra.Command {
 	var doing change
 	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the cluster accepts the change")
-	cmd.Long += "\n\n" + orderHelp
+	cmd.Long += "\n\n" + clusterCommandHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o, err := order(args)
+		o, err := command(args)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (s *session) ordering(cmd *cobra.Command,
 }
 
 // orderResult is an order in JSON output.
-type orderResult struct {
+type clusterCommandResult struct {
 	Executed bool                  `json:"executed"`
 	Done     bool                  `json:"done"`
 	Result   string                `json:"result"`
@@ -80,7 +80,7 @@ type orderResult struct {
 }
 
 // give submits an order, shows the moves unless the output is JSON, and waits for the outcome.
-func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (*orderResult,
+func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand) (*clusterCommandResult,
 	error) {
 	s.outage.mute()
 	c, err := s.lookAtCluster(ctx, a)
@@ -96,7 +96,7 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 	if c.Moves, err = call(within, o.change); err != nil {
 		return nil, err
 	}
-	r := &orderResult{Executed: !o.dryRun}
+	r := &clusterCommandResult{Executed: !o.dryRun}
 	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); o.warning != nil {
 		r.Warning = o.warning(within, a, r.Moves)
 	}
@@ -116,7 +116,7 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 	return r, err
 }
 
-func (s *session) printMoves(r *orderResult) error {
+func (s *session) printMoves(r *clusterCommandResult) error {
 	var rows [][]string
 	for _, m := range r.Moves {
 		what := fmt.Sprintf("replicas %s -> %s", nodeList(m.Replicas...),
@@ -137,9 +137,9 @@ func (s *session) printMoves(r *orderResult) error {
 }
 
 // await polls the cluster until an order completes, even across failovers.
-func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (string, error) {
+func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand) (string, error) {
 	defer s.err.hide()
-	began, told, most := time.Now(), time.Now(), uint64(0)
+	began, reported, most := time.Now(), time.Now(), uint64(0)
 	failures := 0 // consecutive
 	for pause(ctx, lookEvery) {
 		c, err := s.lookAtCluster(ctx, a)
@@ -167,8 +167,8 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 		}
 		if s.err.terminal {
 			s.err.show(text)
-		} else if time.Since(told) >= progressLineEvery {
-			told = time.Now()
+		} else if time.Since(reported) >= progressLineEvery {
+			reported = time.Now()
 			fmt.Fprintln(s.err, text)
 		}
 	}

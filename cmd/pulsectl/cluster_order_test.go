@@ -18,7 +18,7 @@ func TestProgressOfAMove(t *testing.T) {
 			Followers: []pulsemq.Follower{{Node: 2, LagBytes: 20e6}}}}}
 	c.Moves = []pulsemq.Move{{Topic: "t", Replicas: []uint32{1}, NextReplicas: []uint32{1, 2, 3}},
 		{Topic: "other"}}
-	moves, bytes := c.MovesLeft(replicasOrder("t", 3).concerns)
+	moves, bytes := c.MovesLeft(replicasCommand("t", 3).concerns)
 	got := movesLeft(len(moves), bytes, 80e6, 8*time.Second)
 	if want := "1 move, 120.0 MB to copy at 10.0 MB/s, about 12s left"; got != want {
 		t.Errorf("%s, want %s", got, want)
@@ -29,14 +29,14 @@ func TestProgressOfAMove(t *testing.T) {
 func TestCommandThatBrieflyLooksFailedSucceeds(t *testing.T) {
 	client := processtest.Start(t).Connect()
 	looks := 0
-	order := &clusterOrder{outcome: func(*operate.ClusterState) (string, error) {
+	command := &clusterCommand{outcome: func(*operate.ClusterState) (string, error) {
 		if looks++; looks < 3 {
 			return "", errors.New("canceled")
 		}
 		return "done", nil
 	}}
 	s := &session{err: newConsole(io.Discard), timeout: time.Minute}
-	if result, err := s.await(t.Context(), client.Admin(), order); result != "done" || err != nil {
+	if result, err := s.await(t.Context(), client.Admin(), command); result != "done" || err != nil {
 		t.Errorf("got %q, %v; want done", result, err)
 	}
 }

@@ -113,7 +113,7 @@ type recordPrinter interface {
 }
 
 func (s *session) consume(ctx context.Context, f *consumeFlags) error {
-	from, err := operate.ParsePlace("--from", f.from, time.Now())
+	from, err := operate.ParsePosition("--from", f.from, time.Now())
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (s *session) printRecords(ctx context.Context, consumer *pulsemq.Consumer,
 			if err := printer.flush(); err != nil { // keep stdout and stderr in order
 				return fmt.Errorf("write: %w", err)
 			}
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped, continuing at offset %d\n", s.tell(err),
+			fmt.Fprintf(s.err, "pulsectl: %s; skipped, continuing at offset %d\n", s.formatError(err),
 				lost.Next)
 			continue
 		}

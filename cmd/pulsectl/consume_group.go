@@ -53,7 +53,7 @@ func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsume
 	defer stop()
 	for record, err := range consumer.Records(running) {
 		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
-			fmt.Fprintf(s.err, "pulsectl: %s; continuing at offset %d\n", s.tell(err),
+			fmt.Fprintf(s.err, "pulsectl: %s; continuing at offset %d\n", s.formatError(err),
 				lost.Next)
 			continue
 		}

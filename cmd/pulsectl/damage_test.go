@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	damagePartitions = 2
-	damageRecords    = 8_000 // of each partition: several segments
-	damageValueBytes = 300
-	damageBatch      = 100
+	corruptionPartitions = 2
+	corruptionRecords    = 8_000 // of each partition: several segments
+	corruptionValueBytes = 300
+	corruptionBatch      = 100
 )
 
 // damageRoundsEnv says how often each kind of file is hurt; each round has a seed of its own.
-const damageRoundsEnv = "DAMAGE_ROUNDS"
+const corruptionRoundsEnv = "DAMAGE_ROUNDS"
 
 // TestBitsFlipOnDisk flips bits in the files of a real broker, stopped and running,
 // and cuts its indexes. It starts, serves every record that is not hurt exactly,
@@ -35,16 +35,16 @@ const damageRoundsEnv = "DAMAGE_ROUNDS"
 // and states cost no record.
 func TestBitsFlipOnDisk(t *testing.T) {
 	t.Parallel()
-	d := newDamageBroker(t)
+	d := newCorruptionBroker(t)
 	d.begin()
 	d.fill()
 	d.end()
 	whole := d.Data
 	rounds := 1
-	if text := os.Getenv(damageRoundsEnv); text != "" {
+	if text := os.Getenv(corruptionRoundsEnv); text != "" {
 		var err error
 		if rounds, err = strconv.Atoi(text); err != nil || rounds < 1 {
-			t.Fatalf("%s=%q: a number of rounds, at least 1", damageRoundsEnv, text)
+			t.Fatalf("%s=%q: a number of rounds, at least 1", corruptionRoundsEnv, text)
 		}
 	}
 	for _, c := range []struct {
@@ -69,7 +69,7 @@ func TestBitsFlipOnDisk(t *testing.T) {
 				if rounds > 1 {
 					seed = rand.Uint64()
 				}
-				d := newDamageBroker(t)
+				d := newCorruptionBroker(t)
 				d.round(t, whole, seed, func(r *rand.Rand) (hurt int) {
 					names, err := filepath.Glob(filepath.Join(d.Data,
 						filepath.FromSlash(c.pattern)))
@@ -90,63 +90,63 @@ func TestBitsFlipOnDisk(t *testing.T) {
 }
 
 // damageBroker is a real broker with known records.
-type damageBroker struct {
+type corruptionBroker struct {
 	*processtest.Node
 	t      *testing.T
 	client *pulsemq.Client
 }
 
-func newDamageBroker(t *testing.T) *damageBroker {
-	return &damageBroker{t: t, Node: processtest.NewNode(t, "storage.scrub-interval=unlimited",
+func newCorruptionBroker(t *testing.T) *corruptionBroker {
+	return &corruptionBroker{t: t, Node: processtest.NewNode(t, "storage.scrub-interval=unlimited",
 		"storage.scrub-rate=1GiB", "storage.tail-cache=8MiB")}
 }
 
-func (d *damageBroker) begin() {
+func (d *corruptionBroker) begin() {
 	d.t.Helper()
 	d.Start()
 	d.client = d.Connect()
 }
 
-func (d *damageBroker) end() {
+func (d *corruptionBroker) end() {
 	d.t.Helper()
 	_ = d.client.Close()
 	d.Stop()
 }
 
 // damageValue is the value of a record: no other has it, and every bit is told by its place.
-func damageValue(partition uint32, offset int64) []byte {
+func corruptionValue(partition uint32, offset int64) []byte {
 	b := binary.BigEndian.AppendUint64([]byte("damage test value"),
 		uint64(offset)<<8|uint64(partition))
 	r := rand.New(rand.NewPCG(uint64(partition), uint64(offset)))
-	for len(b) < damageValueBytes {
+	for len(b) < corruptionValueBytes {
 		b = append(b, byte(r.Uint32()))
 	}
 	return b
 }
 
-func (d *damageBroker) fill() {
+func (d *corruptionBroker) fill() {
 	d.t.Helper()
 	_, err := d.client.Admin().CreateTopic(processtest.Context(d.t),
-		pulsemq.TopicSpec{Name: "t", Partitions: damagePartitions,
+		pulsemq.TopicSpec{Name: "t", Partitions: corruptionPartitions,
 			Config: map[string]string{"segment.bytes": "1040KiB"}})
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	d.produce(0, damageRecords)
+	d.produce(0, corruptionRecords)
 }
 
 // produce sends the records [from, to) of each partition, which get these offsets.
-func (d *damageBroker) produce(from, to int64) {
+func (d *corruptionBroker) produce(from, to int64) {
 	d.t.Helper()
-	p, err := d.client.NewProducer(pulsemq.ProducerBatchRecords(damageBatch))
+	p, err := d.client.NewProducer(pulsemq.ProducerBatchRecords(corruptionBatch))
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	ctx := processtest.Context(d.t)
 	for offset := from; offset < to; offset++ {
-		for n := range uint32(damagePartitions) {
+		for n := range uint32(corruptionPartitions) {
 			m := &pulsemq.Message{Topic: "t", Partition: pulsemq.PartitionNumber(n),
-				Value: damageValue(n, offset)}
+				Value: corruptionValue(n, offset)}
 			if err := p.SendAsync(ctx, m, func(r pulsemq.Result, err error) {
 				if err != nil || r.Offset != offset {
 					d.t.Errorf("partition %d: %+v, %v, want offset %d", n, r, err, offset)
@@ -163,7 +163,7 @@ func (d *damageBroker) produce(from, to int64) {
 
 // consume reads everything up to an end, and returns the ranges that were said to be
 // damaged. What is neither read nor among them is a loss that nobody told of.
-func (d *damageBroker) consume(t *testing.T, end int64) (lost []offsetRange) {
+func (d *corruptionBroker) consume(t *testing.T, end int64) (lost []offsetRange) {
 	t.Helper()
 	k, err := d.client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true))
 	if err != nil {
@@ -173,24 +173,24 @@ func (d *damageBroker) consume(t *testing.T, end int64) (lost []offsetRange) {
 	if err := k.AssignTopic(processtest.Context(d.t), "t", pulsemq.StartEarliest()); err != nil {
 		t.Fatal(err)
 	}
-	next := make([]int64, damagePartitions)
+	next := make([]int64, corruptionPartitions)
 	for r, err := range k.Records(processtest.Context(d.t)) {
-		if told := (*pulsemq.PartitionError)(nil); errors.As(err, &told) &&
-			errors.Is(err, pulsemq.ErrCorruptRecord) && !told.Stopped {
-			var refusal *pulsemq.Error
-			if !errors.As(err, &refusal) || refusal.Damage == nil ||
-				refusal.Damage.NextOffset != told.Next || told.Base != next[told.Partition] {
-				t.Fatalf("at offset %d: %+v, %+v", next[told.Partition], told, refusal)
+		if reported := (*pulsemq.PartitionError)(nil); errors.As(err, &reported) &&
+			errors.Is(err, pulsemq.ErrCorruptRecord) && !reported.Stopped {
+			var rejection *pulsemq.Error
+			if !errors.As(err, &rejection) || rejection.Damage == nil ||
+				rejection.Damage.NextOffset != reported.Next || reported.Base != next[reported.Partition] {
+				t.Fatalf("at offset %d: %+v, %+v", next[reported.Partition], reported, rejection)
 			}
-			lost = append(lost, offsetRange{told.Partition, told.Base, told.Next})
-			next[told.Partition] = told.Next
+			lost = append(lost, offsetRange{reported.Partition, reported.Base, reported.Next})
+			next[reported.Partition] = reported.Next
 			continue
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		if r.Offset != next[r.Partition] ||
-			!bytes.Equal(r.Value, damageValue(r.Partition, r.Offset)) {
+			!bytes.Equal(r.Value, corruptionValue(r.Partition, r.Offset)) {
 			t.Fatalf("partition %d: offset %d with a value of %d bytes where %d is next",
 				r.Partition, r.Offset, len(r.Value), next[r.Partition])
 		}
@@ -226,7 +226,7 @@ func joined(ranges []offsetRange) (out []offsetRange) {
 
 // damages are the ranges that the broker lists, after it has read everything again
 // when verify is set.
-func (d *damageBroker) damages(t *testing.T, verify bool) (listed []offsetRange) {
+func (d *corruptionBroker) corruptions(t *testing.T, verify bool) (listed []offsetRange) {
 	t.Helper()
 	admin := d.client.Admin()
 	if verify {
@@ -252,7 +252,7 @@ func (d *damageBroker) damages(t *testing.T, verify bool) (listed []offsetRange)
 	return listed
 }
 
-func (d *damageBroker) round(t *testing.T, whole string, seed uint64, hurt func(*rand.Rand) int,
+func (d *corruptionBroker) round(t *testing.T, whole string, seed uint64, hurt func(*rand.Rand) int,
 	running, lossy bool) {
 	if err := os.CopyFS(d.Data, os.DirFS(whole)); err != nil {
 		t.Fatal(err)
@@ -260,22 +260,22 @@ func (d *damageBroker) round(t *testing.T, whole string, seed uint64, hurt func(
 	defer os.RemoveAll(d.Data)
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 11))
-	var places int
+	var positions int
 	if !running {
-		places = hurt(random)
+		positions = hurt(random)
 	}
 	d.begin()
 	if running {
-		if lost := d.consume(t, damageRecords); len(lost) > 0 {
+		if lost := d.consume(t, corruptionRecords); len(lost) > 0 {
 			t.Fatalf("before anything was hurt: %v", lost)
 		}
-		places = hurt(random)
+		positions = hurt(random)
 	}
-	if places == 0 {
+	if positions == 0 {
 		t.Fatal("nothing was hurt")
 	}
-	found := d.damages(t, true)
-	lost := d.consume(t, damageRecords)
+	found := d.corruptions(t, true)
+	lost := d.consume(t, corruptionRecords)
 	records := int64(0)
 	for _, r := range lost {
 		records += r.next - r.base
@@ -285,21 +285,21 @@ func (d *damageBroker) round(t *testing.T, whole string, seed uint64, hurt func(
 			t.Errorf("reading again did not find %v, only %v", r, found)
 		}
 	}
-	t.Logf("%d places hurt: %d ranges with %d records are lost, %d are listed", places, len(lost),
+	t.Logf("%d places hurt: %d ranges with %d records are lost, %d are listed", positions, len(lost),
 		records, len(found))
 	switch {
 	case !lossy && len(lost)+len(found) > 0:
 		t.Errorf("no record was hurt, and %v are lost, %v listed", lost, found)
-	case len(lost) > len(found) || len(found) > places || records > int64(places)*10*damageBatch:
-		t.Errorf("%d places were hurt, and %v are lost, %v listed", places, lost, found)
+	case len(lost) > len(found) || len(found) > positions || records > int64(positions)*10*corruptionBatch:
+		t.Errorf("%d places were hurt, and %v are lost, %v listed", positions, lost, found)
 	}
-	d.produce(damageRecords, damageRecords+10)
+	d.produce(corruptionRecords, corruptionRecords+10)
 	d.end()
 	// The next start knows as much, without reading everything. What the journal still holds of the
 	// newest records it makes good.
 	d.begin()
 	before := joined(lost)
-	for _, r := range joined(d.consume(t, damageRecords+10)) {
+	for _, r := range joined(d.consume(t, corruptionRecords+10)) {
 		if !slices.ContainsFunc(before, func(l offsetRange) bool {
 			return l.partition == r.partition && l.base <= r.base && l.next >= r.next
 		}) {
@@ -358,16 +358,16 @@ func flipValue(r *rand.Rand, name string) int {
 	if err != nil {
 		panic(err)
 	}
-	var places []int
+	var positions []int
 	for at := 0; ; {
 		i := bytes.Index(b[at:], []byte("damage test value"))
 		if i < 0 {
 			break
 		}
-		places = append(places, at+i)
+		positions = append(positions, at+i)
 		at += i + 1
 	}
-	if len(places) == 0 {
+	if len(positions) == 0 {
 		return 0
 	}
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -375,7 +375,7 @@ func flipValue(r *rand.Rand, name string) int {
 		panic(err)
 	}
 	defer f.Close()
-	at := places[r.IntN(len(places))] + r.IntN(damageValueBytes)
+	at := positions[r.IntN(len(positions))] + r.IntN(corruptionValueBytes)
 	if _, err := f.WriteAt([]byte{b[at] ^ 1}, int64(at)); err != nil {
 		panic(fmt.Errorf("%s: %w", name, err))
 	}

@@ -45,13 +45,13 @@ torn.`,
   pulsectl debug dump-segment data/layout-1/shard-00/journal-0001.jnl -o json`,
 		Args: oneArgument("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			folder, err := posix.OpenDir(filepath.Dir(args[0]), posix.DirOptions{})
+			dir, err := posix.OpenDir(filepath.Dir(args[0]), posix.DirOptions{})
 			if err != nil {
 				return err
 			}
-			defer folder.Close()
+			defer dir.Close()
 			report := inspect.NewReport(s.out, s.output == outputJSON)
-			err = inspect.Dump(folder.FS(), filepath.Base(args[0]), report)
+			err = inspect.Dump(dir.FS(), filepath.Base(args[0]), report)
 			if err := errors.Join(err, report.Flush()); err != nil {
 				return err
 			}
@@ -83,25 +83,25 @@ a copy, give the copy of the journal directory with --journal-dir.`,
   pulsectl debug verify ./data -o json`,
 		Args: oneArgument("DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			folder, err := posix.OpenDir(args[0], posix.DirOptions{Lock: !force})
+			dir, err := posix.OpenDir(args[0], posix.DirOptions{Lock: !force})
 			if errors.Is(err, posix.ErrLocked) {
 				return fmt.Errorf("%w; use --force to verify it anyway", err)
 			}
 			if err != nil {
 				return err
 			}
-			defer folder.Close()
-			journal, err := openJournalDir(folder, journalDir, force)
+			defer dir.Close()
+			journal, err := openJournalDir(dir, journalDir, force)
 			if err != nil {
 				return err
 			}
-			if journal != folder {
+			if journal != dir {
 				defer journal.Close()
 			}
 			report := inspect.NewReport(s.out, s.output == outputJSON)
-			files := newReadFiles(folder.FS())
+			files := newReadFiles(dir.FS())
 			journalFiles := core.FS(files)
-			if journal != folder {
+			if journal != dir {
 				journalFiles = journal.FS()
 			}
 			stop := s.progress(files.progress)

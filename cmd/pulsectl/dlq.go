@@ -64,12 +64,12 @@ shows all.
 				for _, t := range topics {
 					all = append(all, &deadLetterTopic{DeadLetterTopic: t})
 				}
-				if err := s.oldestLetters(ctx, all); err != nil {
+				if err := s.oldestDeadLetters(ctx, all); err != nil {
 					return err
 				}
 				counts, err := operate.CountReplayed(ctx, a, topics)
 				if errors.Is(err, pulsemq.ErrNotAllowed) { // the list is useful without them
-					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n", s.tell(err))
+					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n", s.formatError(err))
 					err = nil
 				}
 				for i, d := range all {
@@ -112,7 +112,7 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 }
 
 // oldestLetters reads the first record of each partition that has one.
-func (s *session) oldestLetters(ctx context.Context, all []*deadLetterTopic) error {
+func (s *session) oldestDeadLetters(ctx context.Context, all []*deadLetterTopic) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err

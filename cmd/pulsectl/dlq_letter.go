@@ -15,14 +15,14 @@ must match. NAME is one of:
   state                     waiting, replayed or discarded
   header.NAME               a message header`
 
-func parseFilters(texts []string) ([]operate.LetterFilter, error) {
-	var filters []operate.LetterFilter
+func parseFilters(texts []string) ([]operate.DeadLetterFilter, error) {
+	var filters []operate.DeadLetterFilter
 	for _, text := range texts {
 		name, value, err := splitPair("--filter", text)
 		if err != nil {
 			return nil, err
 		}
-		filter, err := operate.NewLetterFilter(name, value)
+		filter, err := operate.NewDeadLetterFilter(name, value)
 		if err != nil {
 			return nil, usagef("--filter %s: %w", text, err)
 		}

@@ -33,7 +33,7 @@ type peekFlags struct {
 }
 
 // peekedLetter is a dead-lettered message's metadata in JSON output of peek.
-type peekedLetter struct {
+type peekedDeadLetter struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
 	Offset    int64  `json:"offset"`
@@ -88,7 +88,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	if err != nil {
 		return err
 	}
-	from, err := operate.ParsePlace("--from", f.from, time.Now())
+	from, err := operate.ParsePosition("--from", f.from, time.Now())
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		from.Start()); err != nil {
 		return err
 	}
-	states, err := s.letterStates(ctx, client.Admin(), f)
+	states, err := s.deadLetterStates(ctx, client.Admin(), f)
 	if err != nil {
 		return err
 	}
@@ -124,14 +124,14 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 			break
 		}
 		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.tell(err))
+			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.formatError(err))
 			continue
 		}
 		if err != nil {
 			return errors.Join(err, show.finish())
 		}
 		for i := range records {
-			l := states[records[i].Partition].Letter(&records[i])
+			l := states[records[i].Partition].CountDeadLetter(&records[i])
 			show.sawDeadLetter = show.sawDeadLetter || l.Foreign == nil
 			if left == 0 || !operate.AllHold(filters, &l) {
 				continue
@@ -146,15 +146,15 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 }
 
 // letterStates returns the states of the partitions to peek at, by partition.
-func (s *session) letterStates(ctx context.Context, a *pulsemq.Admin, f *peekFlags) (map[uint32]*operate.LetterStates, error) {
+func (s *session) deadLetterStates(ctx context.Context, a *pulsemq.Admin, f *peekFlags) (map[uint32]*operate.DeadLetterStates, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	partition := int64(operate.AllPartitions)
 	if f.partitionGiven {
 		partition = int64(f.partition)
 	}
-	list, err := operate.ReadLetterStates(ctx, a, f.topic, partition)
-	states := map[uint32]*operate.LetterStates{}
+	list, err := operate.ReadDeadLetterStates(ctx, a, f.topic, partition)
+	states := map[uint32]*operate.DeadLetterStates{}
 	for i, one := range list {
 		states[f.partition+uint32(i)] = one
 	}
@@ -194,14 +194,14 @@ func newPeekPrinter(s *session) *peekPrinter {
 	return &peekPrinter{session: s, lines: newRecordLines(s.out)}
 }
 
-func (p *peekPrinter) print(l *operate.Letter) error {
+func (p *peekPrinter) print(l *operate.DeadLetter) error {
 	if p.session.output == outputJSON {
 		if l.Foreign != nil {
 			return p.lines.printWith(l.Record, "dead_letter", nil)
 		}
 		o := &l.Provenance
 		return p.lines.printWith(l.Record, "dead_letter",
-			&peekedLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
+			&peekedDeadLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
 				o.Reason, o.Text, l.State.String()})
 	}
 	origin, group, attempts, reason := "-", "-", "-", "not dead-lettered: "

@@ -105,14 +105,14 @@ func (s *session) runReplay(ctx context.Context, filters []string, o operate.Rep
 	}
 	defer client.Close()
 	o.Timeout = s.timeout
-	o.PassedOver = func(err error) { fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.tell(err)) }
+	o.PassedOver = func(err error) { fmt.Fprintf(s.err, "pulsectl: %s; skipped\n", s.formatError(err)) }
 	r, err := operate.NewReplay(ctx, client, o)
 	if err != nil {
 		return nil, err
 	}
 	stop := s.progress(func() string {
-		passed, letters := r.Progress()
-		return fmt.Sprintf("%d of %s", passed, counted(letters, "message"))
+		passed, deadLetters := r.Progress()
+		return fmt.Sprintf("%d of %s", passed, counted(deadLetters, "message"))
 	})
 	done, err := r.Run(ctx)
 	if stop(); err == nil && done.Records == 0 {
@@ -160,7 +160,7 @@ func replaySummary(done *operate.Replayed) string {
 	if done.Incomplete != "" {
 		fmt.Fprintf(&b, "The list of groups above may be incomplete: %s\n", printable(done.Incomplete))
 	}
-	for _, t := range done.Refused {
+	for _, t := range done.Rejected {
 		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
 	}

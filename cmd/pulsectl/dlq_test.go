@@ -19,7 +19,7 @@ import (
 )
 
 // scriptLetter is a line of a script's file of dead letters.
-type scriptLetter struct {
+type scriptDeadLetter struct {
 	Partition  uint32
 	Provenance *deadletter.Provenance
 	Key        *string
@@ -29,7 +29,7 @@ type scriptLetter struct {
 
 // cmdLetters writes dead letters as a broker does, one to each line of a file: clients refuse the
 // broker's headers.
-func cmdLetters(ts *testscript.TestScript, _ bool, args []string) {
+func cmdDeadLetters(ts *testscript.TestScript, _ bool, args []string) {
 	if len(args) != 2 {
 		ts.Fatalf("usage: letters TOPIC FILE")
 	}
@@ -48,10 +48,10 @@ func cmdLetters(ts *testscript.TestScript, _ bool, args []string) {
 	_, err = c.Write(proto.AppendFrame(nil, 1,
 		&proto.HelloRequest{Magic: proto.Magic, ClientName: "script"}))
 	ts.Check(err)
-	ts.Check(answered(c, 1, &proto.HelloResponse{}))
+	ts.Check(awaitResponse(c, 1, &proto.HelloResponse{}))
 	id := uint64(1)
 	for line := range strings.Lines(ts.ReadFile(args[1])) {
-		var l scriptLetter
+		var l scriptDeadLetter
 		ts.Check(json.Unmarshal([]byte(line), &l))
 		r := proto.Record{Timestamp: time.Now().UnixMilli()}
 		for key, value := range l.Headers {
@@ -75,12 +75,12 @@ func cmdLetters(ts *testscript.TestScript, _ bool, args []string) {
 			&proto.ProduceRequest{TopicID: d.ID, Partition: l.Partition, LeaderEpoch: -1,
 				Acks: proto.AcksDurable, Batch: batch}))
 		ts.Check(err)
-		ts.Check(answered(c, id, &proto.ProduceResponse{}))
+		ts.Check(awaitResponse(c, id, &proto.ProduceResponse{}))
 	}
 }
 
 // answered reads frames up to the answer to a request.
-func answered(c net.Conn, id uint64, m interface{ Decode([]byte) error }) error {
+func awaitResponse(c net.Conn, id uint64, m interface{ Decode([]byte) error }) error {
 	for {
 		head := make([]byte, proto.FrameHeaderBytes)
 		if _, err := io.ReadFull(c, head); err != nil {
@@ -110,7 +110,7 @@ func TestFilters(t *testing.T) {
 			t.Errorf("--filter %s is accepted", text)
 		}
 	}
-	l := &operate.Letter{Record: &pulsemq.Record{Key: []byte("k"),
+	l := &operate.DeadLetter{Record: &pulsemq.Record{Key: []byte("k"),
 		Headers: []pulsemq.Header{{Key: "a", Value: []byte("1")},
 			{Key: "a", Value: []byte("2=3")}}},
 		Provenance: deadletter.Provenance{Topic: "orders", Partition: 4, Group: "billing",

@@ -93,16 +93,16 @@ func TestDocumentedCommandsWork(t *testing.T) {
 // shownReader types what a document shows.
 type shownReader struct {
 	*testing.T
-	folder string
+	dir    string
 	broker *processtest.Node
 	env    []string
 }
 
 func newShownReader(t *testing.T, programs map[string]string) *shownReader {
-	r := &shownReader{T: t, folder: t.TempDir()}
+	r := &shownReader{T: t, dir: t.TempDir()}
 	r.broker = processtest.NewNode(t)
-	r.broker.Data, r.env = filepath.Join(r.folder, "data"), append(os.Environ(), brokersEnv+"="+r.broker.Clients)
-	if err := os.Mkdir(filepath.Join(r.folder, "bin"), 0o777); err != nil {
+	r.broker.Data, r.env = filepath.Join(r.dir, "data"), append(os.Environ(), brokersEnv+"="+r.broker.Clients)
+	if err := os.Mkdir(filepath.Join(r.dir, "bin"), 0o777); err != nil {
 		t.Fatal(err)
 	}
 	ctl, err := exec.LookPath("pulsectl") // this test, as testscript.Main has put it there
@@ -111,7 +111,7 @@ func newShownReader(t *testing.T, programs map[string]string) *shownReader {
 	}
 	for name, target := range map[string]string{"pulsectl": ctl, "pulsemq": programs["pulsemq"],
 		"pulsebench": programs["pulsebench"]} {
-		if err := os.Symlink(target, filepath.Join(r.folder, "bin", name)); err != nil {
+		if err := os.Symlink(target, filepath.Join(r.dir, "bin", name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -188,7 +188,7 @@ func shortened(command string) string {
 
 func (r *shownReader) command(line string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", line)
-	cmd.Dir, cmd.Env = r.folder, r.env
+	cmd.Dir, cmd.Env = r.dir, r.env
 	return cmd
 }
 

@@ -23,7 +23,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 
 // tell formats an error for the command line. It removes the client library's references to itself
 // and its API, which mean nothing to a CLI user.
-func (s *session) tell(err error) string {
+func (s *session) formatError(err error) string {
 	var p *pulsemq.PartitionError
 	if errors.As(err, &p) {
 		err = fmt.Errorf("topic %q partition %d: %w", p.Topic, p.Partition, p.Err)

@@ -19,7 +19,7 @@ func TestAFailedAuthenticationIsReportedOnce(t *testing.T) {
 	} {
 		s := &session{login: login}
 		err := s.explainConnect(errors.Join(one, one, one))
-		if got := s.tell(err); got != want || !errors.Is(err, pulsemq.ErrUnauthenticated) {
+		if got := s.formatError(err); got != want || !errors.Is(err, pulsemq.ErrUnauthenticated) {
 			t.Errorf("got %q, want %q with the code UNAUTHENTICATED", got, want)
 		}
 	}

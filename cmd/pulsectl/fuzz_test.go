@@ -50,7 +50,7 @@ func FuzzMoment(f *testing.F) {
 		if at, err := operate.ParseMoment("--at", text, now); err == nil && at.IsZero() {
 			t.Fatalf("%q is no time at all", text)
 		}
-		_, _ = operate.ParsePlace("--from", text, now)
+		_, _ = operate.ParsePosition("--from", text, now)
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-const rightsHelp = `Permissions:
+const permissionsHelp = `Permissions:
   on a topic         see, produce, consume, manage
   on a group         see, join, manage
   on a transaction   see, produce, manage (NAME is a Kafka client's transactional.id)
@@ -43,7 +43,7 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 	cmd := &cobra.Command{
 		Use:   ofGrant.String() + " PERMISSION[,PERMISSION] [NAME] | role:NAME",
 		Short: short,
-		Long:  short + ".\n\n" + rightsHelp,
+		Long:  short + ".\n\n" + permissionsHelp,
 		Args:  cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			principal := principalOf(access.User, principal)
@@ -85,10 +85,10 @@ func (w *grantWords) flags(cmd *cobra.Command) {
 		"resource type: topic, group, transaction or cluster (default: group for join, cluster for operate and secure, otherwise topic)")
 }
 
-func (w grantWords) readAll(rights string, name []string, group string) ([]*access.Grant, error) {
+func (w grantWords) readAll(permissions string, name []string, group string) ([]*access.Grant, error) {
 	var grants []*access.Grant
-	for right := range strings.SplitSeq(rights, ",") {
-		g, err := w.read(right, name)
+	for permission := range strings.SplitSeq(permissions, ",") {
+		g, err := w.read(permission, name)
 		if err != nil {
 			return nil, err
 		}
@@ -102,17 +102,17 @@ func (w grantWords) readAll(rights string, name []string, group string) ([]*acce
 }
 
 // read builds a grant from a permission and an optional name.
-func (w grantWords) read(right string, name []string) (*access.Grant, error) {
+func (w grantWords) read(permission string, name []string) (*access.Grant, error) {
 	switch {
 	case w.on != "":
-	case right == "join":
+	case permission == "join":
 		w.on = "group"
-	case right == "operate" || right == "secure":
+	case permission == "operate" || permission == "secure":
 		w.on = "cluster"
 	default:
 		w.on = "topic"
 	}
-	g, err := access.NewGrant(right, w.on, strings.Join(name, ""), w.exact)
+	g, err := access.NewGrant(permission, w.on, strings.Join(name, ""), w.exact)
 	if err != nil {
 		return nil, usageError{err}
 	}

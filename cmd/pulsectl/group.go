@@ -118,9 +118,9 @@ type describedGroup struct {
 	Queue []queuePartition `json:"queue,omitempty"` // of a queue group
 }
 
-func groupPartitions(places []pulsemq.GroupPlace) []groupPartition {
+func groupPartitions(positions []pulsemq.GroupPlace) []groupPartition {
 	list := []groupPartition{}
-	for _, p := range places {
+	for _, p := range positions {
 		list = append(list, groupPartition{p.Topic, p.Partition})
 	}
 	return list

@@ -68,9 +68,9 @@ with 1.`,
 					shown = true
 				case watch && errors.Is(err, pulsemq.ErrPartial):
 					shown = true
-					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
+					fmt.Fprintf(s.err, "pulsectl: %s\n", s.formatError(err))
 				case shown && (pulsemq.Retriable(err) || errors.Is(err, context.DeadlineExceeded)):
-					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
+					fmt.Fprintf(s.err, "pulsectl: %s\n", s.formatError(err))
 				default:
 					return err
 				}
@@ -152,15 +152,15 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	if err != nil {
 		return nil, err
 	}
-	type place struct {
+	type position struct {
 		topic  pulsemq.TopicID
 		number uint32
 	}
-	readers := map[place]string{}
-	others := map[place]int{} // of a queue group
+	readers := map[position]string{}
+	others := map[position]int{} // of a queue group
 	for _, m := range d.Members {
 		for _, p := range m.Partitions {
-			at := place{p.TopicID, p.Partition}
+			at := position{p.TopicID, p.Partition}
 			if readers[at] == "" {
 				readers[at] = m.ID
 			} else {
@@ -179,7 +179,7 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	for _, o := range offsets {
 		lags = append(lags, groupLag{Group: group, Topic: o.Topic, Partition: o.Partition,
 			Committed: o.Committed, End: o.HighWatermark, Lag: o.Lag(),
-			Member: readers[place{o.TopicID, o.Partition}]})
+			Member: readers[position{o.TopicID, o.Partition}]})
 	}
 	slices.SortFunc(lags, func(a, b groupLag) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

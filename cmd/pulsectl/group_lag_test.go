@@ -87,17 +87,17 @@ func TestLagIsWatched(t *testing.T) {
 	b.Ctl.Run("produce t", "1\n")
 	b.Ctl.Run("group seek g --topic t --to start --create --execute")
 	out, in := io.Pipe()
-	problems, told := io.Pipe()
+	problems, reported := io.Pipe()
 	ctx, interrupt := context.WithCancel(context.Background())
 	defer interrupt()
 	var watching sync.WaitGroup
 	code := -1
 	watching.Go(func() {
-		code = execute(ctx, streams{strings.NewReader(""), in, told},
+		code = execute(ctx, streams{strings.NewReader(""), in, reported},
 			[]string{"--brokers", b.Address, "--timeout", "3s",
 				"group", "lag", "g", "--watch", "--every", "10ms", "-o", "json"})
 		in.Close()
-		told.Close()
+		reported.Close()
 	})
 	lines, warnings := make(chan string), make(chan string)
 	follow := func(from io.Reader, to chan string) {

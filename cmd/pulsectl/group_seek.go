@@ -88,7 +88,7 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 		Shift: f.shift, Force: f.force, Execute: f.execute}
 	offset := int64(0)
 	if f.toGiven {
-		to, err := operate.ParsePlace("--to", f.to, time.Now())
+		to, err := operate.ParsePosition("--to", f.to, time.Now())
 		if err != nil {
 			return err
 		}

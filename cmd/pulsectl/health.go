@@ -52,7 +52,7 @@ otherwise.`,
 					return err
 				case err == nil, errors.Is(err, errFindings), ctx.Err() != nil:
 				case pulsemq.Retriable(err), errors.Is(err, context.DeadlineExceeded):
-					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
+					fmt.Fprintf(s.err, "pulsectl: %s\n", s.formatError(err))
 				default:
 					return err
 				}
@@ -120,7 +120,7 @@ func diskLines(brokers []report.Broker, findings []alarm.Finding) (lines string)
 		lines += fmt.Sprintf("Disk of node %d: %s free", b.Node,
 			words.Bytes(float64(b.DiskFreeBytes)))
 		alerted := slices.ContainsFunc(findings, func(f alarm.Finding) bool {
-			return f.Alarm == "DiskFillsUp" && f.Subject == fmt.Sprint(b.Node)
+			return f.Alert == "DiskFillsUp" && f.Subject == fmt.Sprint(b.Node)
 		})
 		if b.DiskSecondsLeft > 0 {
 			lines += ", full in " + words.Seconds(b.DiskSecondsLeft) + " at the current rate"

@@ -54,7 +54,7 @@ func (o *outage) note(address string, err error) {
 		clear(o.gone)
 		return
 	}
-	if told, known := o.gone[address]; !known || !told {
+	if reported, known := o.gone[address]; !known || !reported {
 		o.gone[address] = false
 	}
 	// At first, any one broker is enough. After that, every unreachable broker is reported.

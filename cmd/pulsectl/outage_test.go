@@ -22,11 +22,11 @@ func TestConsumeReportsAnUnreachableBroker(t *testing.T) {
 		b.Ctl.Run("produce t", "one")
 		ctx, cancel := context.WithCancel(t.Context())
 		out, printed := io.Pipe()
-		said, told := io.Pipe()
+		said, reported := io.Pipe()
 		go func() {
-			execute(ctx, streams{strings.NewReader(""), printed, told},
+			execute(ctx, streams{strings.NewReader(""), printed, reported},
 				append(append(brokers, "consume", "t"), args...))
-			told.Close()
+			reported.Close()
 		}()
 		if line, err := bufio.NewReader(out).ReadString('\n'); line != "one\n" {
 			t.Fatalf("%q prints %q (%v)", args, line, err)
@@ -38,10 +38,10 @@ func TestConsumeReportsAnUnreachableBroker(t *testing.T) {
 		// The kernel closes a killed process's sockets one by one. A client that reconnects before
 		// the listener has been closed is reset, and one that reconnects later is refused.
 		prefix := "pulsectl: cannot connect to " + address
-		refused, reset := prefix+" (connection refused); retrying\n",
+		rejected, reset := prefix+" (connection refused); retrying\n",
 			prefix+" (connection reset by peer); retrying\n"
-		if line != refused && line != reset {
-			t.Errorf("%q says %q (%v), want %q or %q", args, line, err, refused, reset)
+		if line != rejected && line != reset {
+			t.Errorf("%q says %q (%v), want %q or %q", args, line, err, rejected, reset)
 		}
 		// it tries to leave its group for as long as --timeout says, which is not waited for
 		cancel()
@@ -53,18 +53,18 @@ func TestOutage(t *testing.T) {
 	var said bytes.Buffer
 	s := &session{err: newConsole(&said), brokers: "a:1,b:1", timeout: time.Second}
 	o := &outage{session: s, gone: map[string]bool{}}
-	refused := errors.New("refused")
+	rejected := errors.New("refused")
 	for _, c := range []struct {
 		address string
 		err     error
 		says    string
 	}{
-		{"a:1", refused, ""}, // the other may answer
-		{"a:1", refused, ""},
-		{"b:1", refused, "pulsectl: cannot connect to b:1 (refused); retrying\n"},
-		{"b:1", refused, ""},
+		{"a:1", rejected, ""}, // the other may answer
+		{"a:1", rejected, ""},
+		{"b:1", rejected, "pulsectl: cannot connect to b:1 (refused); retrying\n"},
+		{"b:1", rejected, ""},
 		{"b:1", nil, "pulsectl: b:1 is reachable again\n"},
-		{"a:1", refused, "pulsectl: cannot connect to a:1 (refused); retrying\n"},
+		{"a:1", rejected, "pulsectl: cannot connect to a:1 (refused); retrying\n"},
 		{"a:1", nil, "pulsectl: a:1 is reachable again\n"},
 		{"a:1", nil, ""},
 	} {

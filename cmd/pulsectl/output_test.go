@@ -39,7 +39,7 @@ func TestHealthDoesNotContradictADiskAlert(t *testing.T) {
 	got := diskLines([]report.Broker{
 		{Node: 1, DiskFreeBytes: 1 << 30, DiskNoForecast: "too early"},
 		{Node: 2, DiskFreeBytes: 1 << 30, DiskNoForecast: "too early"},
-	}, []alarm.Finding{{Alarm: "DiskFillsUp", Subject: "1"}})
+	}, []alarm.Finding{{Alert: "DiskFillsUp", Subject: "1"}})
 	want := "Disk of node 1: 1 GiB free.\nDisk of node 2: 1 GiB free; no forecast: too early.\n"
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)

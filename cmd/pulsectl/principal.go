@@ -46,30 +46,30 @@ func principalOf(kind, name string) string {
 }
 
 // describeAccess also returns the response as a policy that can be queried.
-func (s *session) describeAccess(ctx context.Context) (told *pulsemq.Access, p *access.Policy,
+func (s *session) describeAccess(ctx context.Context) (reported *pulsemq.Access, p *access.Policy,
 	err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
-		if told, err = a.DescribeAccess(ctx); err == nil {
-			p, err = access.NewPolicy(told.Principals)
+		if reported, err = a.DescribeAccess(ctx); err == nil {
+			p, err = access.NewPolicy(reported.Principals)
 		}
 		return err
 	})
-	return told, p, err
+	return reported, p, err
 }
 
 // wholePolicy fails if the caller may see only part of the policy, so that a partial list does not
 // look complete.
 func (s *session) wholePolicy(ctx context.Context) (*access.Policy, error) {
-	told, p, err := s.describeAccess(ctx)
-	if err == nil && !told.Complete {
-		err = lacksSecure(told)
+	reported, p, err := s.describeAccess(ctx)
+	if err == nil && !reported.Complete {
+		err = lacksSecure(reported)
 	}
 	return p, err
 }
 
-func lacksSecure(told *pulsemq.Access) error {
+func lacksSecure(reported *pulsemq.Access) error {
 	return fmt.Errorf("%s does not have the secure permission on the cluster; authenticate as an administrator, or use --brokers unix:DATA/admin.sock",
-		told.Caller)
+		reported.Caller)
 }
 
 // alterAccess makes changes and prints them.

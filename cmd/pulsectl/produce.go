@@ -93,11 +93,11 @@ reports which lines were not stored.
 				fmt.Fprintln(s.err, "pulsectl: --id is empty, so messages are not deduplicated")
 			}
 			if changed("delimiter") {
-				letters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
-				if len(letters) != 1 || strings.ContainsRune("\"\r\n\x00", letters[0]) {
+				deadLetters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
+				if len(deadLetters) != 1 || strings.ContainsRune("\"\r\n\x00", deadLetters[0]) {
 					return usagef(`--delimiter %q: must be a single character (\t for a tab)`, delimiter)
 				}
-				f.delimiter = letters[0]
+				f.delimiter = deadLetters[0]
 			}
 			return s.produce(cmd.Context(), &f)
 		},
@@ -236,10 +236,10 @@ func (s *session) source(f *produceFlags, in io.Reader) (source, error) {
 	case inputCSV:
 		return newCSVSource(f, in)
 	}
-	told := false
+	reported := false
 	return newLineSource(f, in, func(seen string) {
-		if !told {
-			told = true
+		if !reported {
+			reported = true
 			fmt.Fprintf(s.err, "pulsectl: %s; use --input text to read the input as text\n", seen)
 		}
 	}), nil
@@ -283,7 +283,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 	if !typed {
 		stop = s.progress(func() string { return results.progress(in.read.Load(), size) })
 	}
-	defer s.tellStalls(producer, results)()
+	defer s.reportStalls(producer, results)()
 	source, sendErr := s.source(f, in)
 	if sendErr == nil {
 		sendErr = s.send(ctx, producer, source, &message, f.attributes.idFromKey, results)
@@ -319,7 +319,7 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 		receipt := results.expect(first, last)
 		receipt.hasID = m.ID != ""
 		if err := producer.SendAsync(ctx, &m, receipt.done); err != nil {
-			receipt.refuse(err) // it is reported with its line
+			receipt.reject(err) // it is reported with its line
 			return nil
 		}
 	}

@@ -36,8 +36,8 @@ type profiles struct {
 
 func readProfiles() (*profiles, error) {
 	p := &profiles{path: os.Getenv(profilesEnv)}
-	if folder, err := os.UserConfigDir(); p.path == "" && err == nil {
-		p.path = filepath.Join(folder, "pulsectl", "profiles.yaml")
+	if dir, err := os.UserConfigDir(); p.path == "" && err == nil {
+		p.path = filepath.Join(dir, "pulsectl", "profiles.yaml")
 	}
 	text, err := os.ReadFile(p.path)
 	if err == nil {

@@ -47,18 +47,18 @@ type queuePartition struct {
 	Available     uint64         `json:"available"`
 	Leased        uint64         `json:"leased"`
 	Delayed       uint64         `json:"delayed"`
-	Dying         uint64         `json:"dying"`
+	DeadLettering uint64         `json:"dying"`
 	Dead          uint64         `json:"dead"`
 	Window        uint64         `json:"window"`
 	WindowMax     uint64         `json:"window_max"`
 	Blockers      []queueBlocker `json:"blockers"`
-	DeadPlaces    []queuePlace   `json:"dead_places,omitempty"`
+	DeadRanges    []deadRange    `json:"dead_places,omitempty"`
 	KeyWaiting    uint64         `json:"key_waiting,omitempty"`
 	Hold          string         `json:"hold,omitempty"`
 }
 
 // queuePlace is an offset range [base, next) with dead records that the group has moved past.
-type queuePlace struct {
+type deadRange struct {
 	Base    int64  `json:"base"`
 	Next    int64  `json:"next"`
 	Attempt int    `json:"attempt"`
@@ -99,7 +99,7 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 				queueBlocker{b.Offset, b.Attempt, b.State.String(), b.MemberID, until, b.Reason})
 		}
 		for _, d := range p.DeadPlaces {
-			one.DeadPlaces = append(one.DeadPlaces, queuePlace(d))
+			one.DeadRanges = append(one.DeadRanges, deadRange(d))
 		}
 		list = append(list, one)
 	}
@@ -204,7 +204,7 @@ func (s *session) queueTables(list []queuePartition) error {
 		rows = append(rows, []string{p.Topic, number(uint64(p.Partition)),
 			strconv.FormatInt(p.Low, 10), strconv.FormatInt(p.High, 10),
 			strconv.FormatInt(p.HighWatermark, 10),
-			number(p.Available), number(p.Leased), number(p.Delayed), number(p.Dying),
+			number(p.Available), number(p.Leased), number(p.Delayed), number(p.DeadLettering),
 			number(p.Dead), number(p.Window) + "/" + number(p.WindowMax)})
 		for _, b := range p.Blockers {
 			until := "-"

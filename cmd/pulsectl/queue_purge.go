@@ -79,7 +79,7 @@ func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurg
 		} else {
 			_, err = fmt.Fprintf(s.out,
 				"topic %s: %s %s (%d ready, %d in flight, %d retrying, %d failed)\n", name, verb,
-				counted(t.Unfinished()+t.Dead, "job"), t.Ready, t.InFlight, t.Retrying, t.Dying+t.Dead)
+				counted(t.Unfinished()+t.Dead, "job"), t.Ready, t.InFlight, t.Retrying, t.DeadLettering+t.Dead)
 			if t.Scheduled > 0 {
 				fmt.Fprintf(s.out, "topic %s: %s will still be delivered (see pulsectl scheduled cancel --all)\n",
 					name, counted(t.Scheduled, "scheduled message"))

@@ -49,12 +49,12 @@ func (f *readFiles) progress() string {
 	return fmt.Sprintf("%d of %d MiB read", min(f.read.Load(), size)>>20, size>>20)
 }
 
-func sizeBelow(files core.FS, folder string) (size int64) {
-	entries, _ := files.List(folder) // the reader reports unreadable directories
+func sizeBelow(files core.FS, dir string) (size int64) {
+	entries, _ := files.List(dir) // the reader reports unreadable directories
 	for _, entry := range entries {
 		size += entry.Size
 		if entry.IsDir {
-			size += sizeBelow(files, path.Join(folder, entry.Name))
+			size += sizeBelow(files, path.Join(dir, entry.Name))
 		}
 	}
 	return size

@@ -83,7 +83,7 @@ func (r *receipt) done(result pulsemq.Result, err error) {
 }
 
 // refuse records the failure of a message that was never sent.
-func (r *receipt) refuse(err error) {
+func (r *receipt) reject(err error) {
 	r.sure = true
 	r.done(pulsemq.Result{}, err)
 }
@@ -103,8 +103,8 @@ func (p *receipts) print() {
 			<-r.ready
 		}
 		if r.err != nil {
-			err, refused := refusal(r.err)
-			p.unsure = p.unsure || !refused && !r.sure
+			err, rejected := rejection(r.err)
+			p.unsure = p.unsure || !rejected && !r.sure
 			if p.firstErr == nil {
 				p.firstErr = fmt.Errorf("line %d: %w", r.line, err)
 			}
@@ -176,13 +176,13 @@ func (p *receipts) summary() string {
 
 // refusal extracts the broker's error for an abandoned message, without the client's wrapping. It
 // returns false if there is none, in which case the message may have been stored.
-func refusal(err error) (error, bool) {
-	var refused *pulsemq.Error
-	if !errors.As(err, &refused) {
+func rejection(err error) (error, bool) {
+	var rejected *pulsemq.Error
+	if !errors.As(err, &rejected) {
 		return err, false
 	}
 	if errors.Is(err, pulsemq.ErrClosed) || errors.Is(err, pulsemq.ErrDeliveryTimeout) {
-		return refused, true
+		return rejected, true
 	}
 	return err, true
 }
@@ -218,7 +218,7 @@ const stallMax = 5 * time.Second
 
 // tellStalls warns once when messages are pending and none completes. The client library retries
 // silently, and reveals the cause only when it gives up.
-func (s *session) tellStalls(producer *pulsemq.Producer, results *receipts) (stop func()) {
+func (s *session) reportStalls(producer *pulsemq.Producer, results *receipts) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
 		for before := int64(-1); ; {

@@ -17,12 +17,12 @@ import (
 
 // When a line is refused, what was stored and what the error names make the whole input.
 func TestUnstoredLinesAreNamed(t *testing.T) {
-	const lines, refused = 30_000, 500
+	const lines, rejected = 30_000, 500
 	b := processtest.Start(t)
 	b.Ctl.Run("topic create t --partitions 3 --config max.message.bytes=1KiB")
 	var in strings.Builder
 	for i := 1; i <= lines; i++ {
-		if i == refused {
+		if i == rejected {
 			in.WriteString(strings.Repeat("x", 2000))
 		}
 		fmt.Fprintln(&in, i)
@@ -87,9 +87,9 @@ func TestMissingLines(t *testing.T) {
 func TestRejectionExtractsTheBrokersError(t *testing.T) {
 	full := pulsemq.ErrStorageFull.Errorf("the disk is full: nothing was stored")
 	for _, c := range []struct {
-		err     error
-		text    string
-		refused bool
+		err      error
+		text     string
+		rejected bool
 	}{
 		{fmt.Errorf("%w before it was acknowledged: it was never sent: %w", pulsemq.ErrClosed,
 			full), full.Error(), true},
@@ -98,8 +98,8 @@ func TestRejectionExtractsTheBrokersError(t *testing.T) {
 		{fmt.Errorf("topic %q: %w", "t", full), `topic "t": ` + full.Error(), true},
 		{pulsemq.ErrDeliveryTimeout, pulsemq.ErrDeliveryTimeout.Error(), false},
 	} {
-		if got, refused := refusal(c.err); got.Error() != c.text || refused != c.refused {
-			t.Errorf("%v becomes %v (%v)", c.err, got, refused)
+		if got, rejected := rejection(c.err); got.Error() != c.text || rejected != c.rejected {
+			t.Errorf("%v becomes %v (%v)", c.err, got, rejected)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func execute(ctx context.Context, s streams, args []string) int {
 	if errors.Is(err, errFindings) {
 		return exitFindings
 	}
-	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.tell(err), call.suggest(ctx, cmd, err))
+	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.formatError(err), call.suggest(ctx, cmd, err))
 	if usage := (usageError{}); errors.As(err, &usage) || errors.As(err, &operate.InputError{}) ||
 		!call.started {
 		fmt.Fprintf(s.err, "Run '%s --help' for usage.\n", cmd.CommandPath())

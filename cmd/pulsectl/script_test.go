@@ -88,7 +88,7 @@ func runScripts(t *testing.T, dir string) {
 			"glob":    cmdGlob,
 			"logged":  cmdLogged,
 			"written": cmdWritten,
-			"letters": cmdLetters,
+			"letters": cmdDeadLetters,
 
 			"transaction": cmdTransaction,
 		},

@@ -38,7 +38,7 @@ type verifiedPartition struct {
 	SealedBytes   uint64 `json:"sealed_bytes"`
 	VerifiedSince string `json:"verified_since,omitempty"`
 	Verifying     bool   `json:"verifying"`
-	Damages       uint32 `json:"damages"`
+	Corruptions   uint32 `json:"damages"`
 	Error         string `json:"error,omitempty"`
 }
 
@@ -77,7 +77,7 @@ Every segment sealed before VERIFIED SINCE has been checked after that time.`,
 				}
 				row := []string{p.Topic, strconv.FormatUint(uint64(p.Partition), 10),
 					strconv.FormatUint(p.SealedBytes, 10), state,
-					strconv.FormatUint(uint64(p.Damages), 10)}
+					strconv.FormatUint(uint64(p.Corruptions), 10)}
 				if p.Error != "" {
 					row = append(row, p.Error)
 				}
@@ -97,7 +97,7 @@ func verified(topic string, p *pulsemq.PartitionDescription) verifiedPartition {
 	case p.Storage == nil:
 		v.Error = "the broker is too old to report scrub status"
 	default:
-		v.SealedBytes, v.Verifying, v.Damages = p.Storage.SealedBytes, p.Storage.Verifying,
+		v.SealedBytes, v.Verifying, v.Corruptions = p.Storage.SealedBytes, p.Storage.Verifying,
 			p.Storage.DamagesTotal
 		if !p.Storage.VerifiedSince.IsZero() {
 			v.VerifiedSince = p.Storage.VerifiedSince.UTC().Format(time.RFC3339)
@@ -171,7 +171,7 @@ could not check.`,
 
 // awaitScrub waits for the topics' scrubs to finish, and lists any corruption.
 func (s *session) awaitScrub(ctx context.Context, topics []string) error {
-	var found []damage
+	var found []corruption
 	var skipped []string
 	var done, left atomic.Int64
 	stop := s.progress(func() string {
@@ -182,7 +182,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	for _, topic := range topics {
 		for {
 			busy := int64(0)
-			var here []damage
+			var here []corruption
 			var unchecked []string
 			if err := s.eachTopic(ctx, []string{topic}, func(d *pulsemq.TopicDescription) error {
 				for i := range d.Partitions {
@@ -191,7 +191,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 					}
 				}
 				left.Store(busy)
-				here, unchecked = append(damagesOf(d), followerDamagesOf(d)...), uncheckedReplicas(d)
+				here, unchecked = append(corruptionsOf(d), followerCorruptionsOf(d)...), uncheckedReplicas(d)
 				return nil
 			}); err != nil {
 				return err
@@ -221,19 +221,19 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 			counted(len(topics), "topic"))
 		return err
 	}
-	return errors.Join(s.printDamages(found),
+	return errors.Join(s.printCorruptions(found),
 		fmt.Errorf("found corruption in %s", counted(len(found), "range")))
 }
 
 // followerDamagesOf lists the corruption that the latest scrub found on followers.
-func followerDamagesOf(d *pulsemq.TopicDescription) (found []damage) {
+func followerCorruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
 	for _, p := range d.Partitions {
 		if p.Storage == nil {
 			continue
 		}
 		for _, f := range p.Storage.Followers {
 			for _, one := range f.Damages {
-				found = append(found, damage{Topic: d.Name, Partition: p.Number, BaseOffset: one.Base,
+				found = append(found, corruption{Topic: d.Name, Partition: p.Number, BaseOffset: one.Base,
 					NextOffset: one.Next, Found: time.Now().UTC().Format(time.RFC3339), Follower: f.Node,
 					Problem: fmt.Sprintf("corrupt on follower %d, which repairs its replica from the leader", f.Node)})
 			}

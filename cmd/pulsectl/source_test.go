@@ -100,7 +100,7 @@ func (r oneByte) Read(p []byte) (int, error) { return r.in.Read(p[:min(1, len(p)
 // A quote or a bracket that is never closed does not take the whole input into memory.
 func TestOneMessageIsBounded(t *testing.T) {
 	endless := func(head string) io.Reader {
-		return io.MultiReader(strings.NewReader(head), &letters{left: 1 << 40})
+		return io.MultiReader(strings.NewReader(head), &repeatedByte{left: 1 << 40})
 	}
 	for name, open := range map[string]func() (source, error){
 		"csv": func() (source, error) {
@@ -126,9 +126,9 @@ func TestOneMessageIsBounded(t *testing.T) {
 }
 
 // letters is an input of one letter without an end, nearly.
-type letters struct{ left int64 }
+type repeatedByte struct{ left int64 }
 
-func (l *letters) Read(p []byte) (int, error) {
+func (l *repeatedByte) Read(p []byte) (int, error) {
 	if l.left -= int64(len(p)); l.left < 0 {
 		return 0, io.EOF
 	}

@@ -24,7 +24,7 @@ func (storageErrors) Enabled(_ context.Context, level slog.Level) bool {
 func (h storageErrors) Handle(_ context.Context, r slog.Record) error {
 	for attr := range r.Attrs {
 		if err, ok := attr.Value.Any().(error); ok && errors.Is(err, pulsemq.ErrStorageError) {
-			fmt.Fprintf(h.session.err, "pulsectl: %s; retrying\n", printable(h.session.tell(err)))
+			fmt.Fprintf(h.session.err, "pulsectl: %s; retrying\n", printable(h.session.formatError(err)))
 		}
 	}
 	return nil

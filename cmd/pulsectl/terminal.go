@@ -22,14 +22,14 @@ func isTerminal(stream any) bool {
 // ask prompts on standard error and reports whether the answer starts with y.
 func (s *session) ask(ctx context.Context, question string) (bool, error) {
 	fmt.Fprintf(s.err, "%s [y/N] ", question)
-	answer, err := bufio.NewReader(newInterruptible(ctx, s.in)).ReadString('\n')
+	response, err := bufio.NewReader(newInterruptible(ctx, s.in)).ReadString('\n')
 	if err != nil {
 		fmt.Fprintln(s.err)
 	}
 	if err == io.EOF { // no answer
 		err = nil
 	}
-	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y"), err
+	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(response)), "y"), err
 }
 
 // console wraps standard error. On a terminal it can show a status line that is updated in place

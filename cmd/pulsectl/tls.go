@@ -15,7 +15,7 @@ func newTLS(s *session) *cobra.Command {
 }
 
 func newTLSIssue(s *session) *cobra.Command {
-	var folder, valid string
+	var dir, valid string
 	var client, node bool
 	cmd := &cobra.Command{
 		Use:   "issue NAME...",
@@ -48,11 +48,11 @@ This command runs locally and does not contact a broker. Brokers do not need ca.
 			if client || node {
 				uses = append(uses, x509.ExtKeyUsageClientAuth)
 			}
-			authority, err := secure.OpenCA(folder)
+			authority, err := secure.OpenCA(dir)
 			if err != nil {
 				return err
 			}
-			files := secure.FilesOf(folder, names[0])
+			files := secure.FilesOf(dir, names[0])
 			if err := authority.Issue(files, names, life, uses...); err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ This command runs locally and does not contact a broker. Brokers do not need ca.
 				[][]string{{files.Cert, files.Key, authority.Cert}})
 		},
 	}
-	cmd.Flags().StringVar(&folder, "dir", "tls", "`directory` for the CA and the new files")
+	cmd.Flags().StringVar(&dir, "dir", "tls", "`directory` for the CA and the new files")
 	cmd.Flags().StringVar(&valid, "valid", "365d", "how long the certificate is valid")
 	cmd.Flags().BoolVar(&client, "client", false, "issue a client certificate, which authenticates as cert:NAME")
 	cmd.Flags().BoolVar(&node, "node", false, "issue a certificate for connections between nodes (NAME must be node-ID)")

@@ -22,7 +22,7 @@ Messages are ordered within each partition.`,
 		},
 	}
 	cmd.AddCommand(newTopicCreate(s), newTopicList(s), newTopicDescribe(s), newTopicDelete(s),
-		newTopicAlter(s), newTopicOffsets(s), newTopicKeys(s), newTopicTrim(s), newTopicDamage(s))
+		newTopicAlter(s), newTopicOffsets(s), newTopicKeys(s), newTopicTrim(s), newTopicCorruption(s))
 	return cmd
 }
 

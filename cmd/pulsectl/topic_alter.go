@@ -49,17 +49,17 @@ unfinished jobs each queue group would lose.
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				result := alteredTopic{Topic: args[0], Replicas: replicas}
-				order := replicasOrder(args[0], replicas)
-				order.dryRun, order.noWait = change.ValidateOnly, !wait
+				command := replicasCommand(args[0], replicas)
+				command.dryRun, command.noWait = change.ValidateOnly, !wait
 				if replicas > 0 { // checked first, so that a refusal of either part changes nothing
-					_, err = a.PlanCluster(ctx, order.change)
+					_, err = a.PlanCluster(ctx, command.change)
 				}
 				if err == nil {
 					result.Partitions, err = a.AlterTopic(ctx, args[0], change)
 				}
 				if err == nil && replicas > 0 {
 					s.warnOfTwoReplicas(replicas)
-					result.orderResult, err = s.give(cmd.Context(), a, order)
+					result.clusterCommandResult, err = s.give(cmd.Context(), a, command)
 				}
 				if err != nil {
 					return err
@@ -90,7 +90,7 @@ type alteredTopic struct {
 	Topic      string `json:"topic"`
 	Partitions uint32 `json:"partitions"`
 	Replicas   uint16 `json:"replicas,omitempty"`
-	*orderResult
+	*clusterCommandResult
 	operate.Losses
 }
 
@@ -102,7 +102,7 @@ func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
 	if dryRun {
 		verb = "could be altered"
 	}
-	if t.orderResult != nil {
+	if t.clusterCommandResult != nil {
 		shape += ", " + counted(t.Replicas, "replica") + "\n" + t.Result
 	}
 	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n%s", t.Topic, verb, shape,

@@ -14,7 +14,7 @@ import (
 )
 
 // damage is a corrupt range in JSON output.
-type damage struct {
+type corruption struct {
 	Topic      string `json:"topic"`
 	Partition  uint32 `json:"partition"`
 	BaseOffset int64  `json:"base_offset"`
@@ -28,7 +28,7 @@ type damage struct {
 	Unlisted uint32 `json:"unlisted,omitempty"`
 }
 
-func newTopicDamage(s *session) *cobra.Command {
+func newTopicCorruption(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "damage [NAME...]",
 		Short: "List corrupt offset ranges",
@@ -40,31 +40,31 @@ check now, run pulsectl scrub start.`,
   pulsectl topic damage orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var found []damage
+			var found []corruption
 			if err := s.eachTopic(cmd.Context(), args, func(d *pulsemq.TopicDescription) error {
-				found = append(found, damagesOf(d)...)
+				found = append(found, corruptionsOf(d)...)
 				for _, p := range d.Partitions {
 					if p.Err != nil {
 						fmt.Fprintf(s.err, "pulsectl: warning: could not check topic %s partition %d: %s\n",
-							d.Name, p.Number, s.tell(p.Err))
+							d.Name, p.Number, s.formatError(p.Err))
 					}
 				}
 				return nil
 			}); err != nil {
 				return err
 			}
-			return s.printDamages(found)
+			return s.printCorruptions(found)
 		},
 	}
 }
 
-func damagesOf(d *pulsemq.TopicDescription) (found []damage) {
+func corruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
 	for _, p := range d.Partitions {
 		if p.Storage == nil {
 			continue
 		}
 		for i, one := range p.Storage.Damages {
-			found = append(found, damage{Topic: d.Name, Partition: p.Number, BaseOffset: one.Base,
+			found = append(found, corruption{Topic: d.Name, Partition: p.Number, BaseOffset: one.Base,
 				NextOffset: one.Next,
 				Found:      one.Found.UTC().Format(time.RFC3339), File: one.File,
 				Problem: one.Text})
@@ -77,7 +77,7 @@ func damagesOf(d *pulsemq.TopicDescription) (found []damage) {
 	return found
 }
 
-func (s *session) printDamages(found []damage) error {
+func (s *session) printCorruptions(found []corruption) error {
 	if s.output == outputJSON {
 		return printJSON(s, found...)
 	}

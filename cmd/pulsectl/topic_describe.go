@@ -23,16 +23,16 @@ type topicDescription struct {
 }
 
 type partitionDescription struct {
-	Partition      uint32   `json:"partition"`
-	Leader         uint32   `json:"leader"`
-	LeaderEpoch    int32    `json:"leader_epoch"`
-	Replicas       []uint32 `json:"replicas"`
-	LogStartOffset int64    `json:"log_start_offset"`
-	HighWatermark  int64    `json:"high_watermark"`
-	LogEndOffset   int64    `json:"log_end_offset"`
-	SizeBytes      uint64   `json:"size_bytes"`
-	Damages        []damage `json:"damages,omitempty"`
-	Error          string   `json:"error,omitempty"`
+	Partition      uint32       `json:"partition"`
+	Leader         uint32       `json:"leader"`
+	LeaderEpoch    int32        `json:"leader_epoch"`
+	Replicas       []uint32     `json:"replicas"`
+	LogStartOffset int64        `json:"log_start_offset"`
+	HighWatermark  int64        `json:"high_watermark"`
+	LogEndOffset   int64        `json:"log_end_offset"`
+	SizeBytes      uint64       `json:"size_bytes"`
+	Corruptions    []corruption `json:"damages,omitempty"`
+	Error          string       `json:"error,omitempty"`
 
 	Remote *operate.RemotePartition `json:"remote,omitempty"` // only if the topic uses the bucket
 }
@@ -80,8 +80,8 @@ func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartiti
 		Topic: d.Name, ID: d.ID.String(), Replicas: int(d.Replicas),
 		Partitions: []partitionDescription{}, Config: []configEntry{},
 	}
-	lost := map[uint32][]damage{}
-	for _, one := range damagesOf(d) {
+	lost := map[uint32][]corruption{}
+	for _, one := range corruptionsOf(d) {
 		lost[one.Partition] = append(lost[one.Partition], one)
 	}
 	for _, p := range d.Partitions {
@@ -93,7 +93,7 @@ func descriptionJSON(d *pulsemq.TopicDescription, remote []operate.RemotePartiti
 		if p.Err != nil {
 			one.Error = p.Err.Error()
 		}
-		one.Damages = lost[p.Number]
+		one.Corruptions = lost[p.Number]
 		if int(p.Number) < len(remote) {
 			one.Remote = &remote[p.Number]
 		}
@@ -143,10 +143,10 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 		return err
 	}
 	fmt.Fprintln(s.out)
-	if found := damagesOf(d); len(found) > 0 {
+	if found := corruptionsOf(d); len(found) > 0 {
 		fmt.Fprintln(s.out,
 			"CORRUPT: reading these offsets returns CORRUPT_RECORD. All other offsets are readable.")
-		if err := s.printDamages(found); err != nil {
+		if err := s.printCorruptions(found); err != nil {
 			return err
 		}
 		fmt.Fprintln(s.out)

@@ -34,7 +34,7 @@ all).
 		Args:              oneArgument("NAME"),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			to, err := operate.ParsePlace("--before", keep, time.Now())
+			to, err := operate.ParsePosition("--before", keep, time.Now())
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ all).
 
 // offsetAt resolves a position to an offset. A time after the last record resolves to the log end.
 func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
-	at operate.Place) (offset int64, err error) {
+	at operate.Position) (offset int64, err error) {
 	if offset, is := at.Offset(); is {
 		return offset, nil
 	}

@@ -35,14 +35,14 @@ connected clients have sent.`,
 				if err != nil {
 					return err
 				}
-				answer := "yes"
+				response := "yes"
 				if !v.OK {
-					answer, err = "no", errFindings
+					response, err = "no", errFindings
 				}
 				if s.output == outputJSON {
 					return cmp.Or(printJSON(s, v), err)
 				}
-				fmt.Fprintln(s.out, answer)
+				fmt.Fprintln(s.out, response)
 				for _, text := range v.Objections {
 					fmt.Fprintln(s.out, "  "+printable(text))
 				}

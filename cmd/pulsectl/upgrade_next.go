@@ -65,7 +65,7 @@ down.`,
 // awaitUpgradeStep waits for the next step, printing the obstacle whenever it changes.
 func (s *session) awaitUpgradeStep(ctx context.Context, version string,
 	wait bool) (step upgradeStep, err error) {
-	for told := ""; ; {
+	for reported := ""; ; {
 		err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
 			step, err = nextUpgradeStep(ctx, a, version)
 			return err
@@ -73,8 +73,8 @@ func (s *session) awaitUpgradeStep(ctx context.Context, version string,
 		if step.OK || err != nil && (!wait || !passing(err)) {
 			return step, err
 		}
-		if text := cmp.Or(strings.Join(step.Objections, " "), "No node is reachable."); text != told {
-			told = text
+		if text := cmp.Or(strings.Join(step.Objections, " "), "No node is reachable."); text != reported {
+			reported = text
 			fmt.Fprintln(s.err, "Not safe to restart yet.", printable(text))
 		}
 		if !wait || !pause(ctx, time.Second) {

@@ -34,8 +34,8 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 			if err != nil {
 				return err
 			}
-			rights := permissions.On(proto.ResourceTopic, topic.Name)
-			if !rights.Has(proto.RightManage) || !rights.Has(proto.RightProduce) {
+			permissions := permissions.On(proto.ResourceTopic, topic.Name)
+			if !permissions.Has(proto.RightManage) || !permissions.Has(proto.RightProduce) {
 				continue
 			}
 			scheduled, err := a.DescribeScheduled(ctx, topic.Name, 0, nil)

@@ -49,12 +49,12 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		TLS: b.security.certificates.nodes}
 	for warned := time.Now(); ; {
 		inCluster, err := peer.Probe(ctx, seed, options)
-		refusal, refused := errors.AsType[*link.Refusal](err)
+		rejection, rejected := errors.AsType[*link.Rejection](err)
 		switch {
-		case inCluster, refused && refusal.Reason == link.ReasonDirectoryID:
+		case inCluster, rejected && rejection.Reason == link.ReasonDirectoryID:
 			return fmt.Errorf("%w, and the seed %s already belongs to a cluster: to join it, use an empty data directory",
 				metadata.ErrHasData, seed)
-		case refused:
+		case rejected:
 			return fmt.Errorf("the seed %s refused this node: %w", seed, err)
 		case err == nil:
 			return nil

@@ -32,7 +32,7 @@ type broker struct {
 	share    descriptors
 	memory   memory
 	layout   layout
-	folder   *disk.Dir
+	dir      *disk.Dir
 	bucket   *bucket.Driver // nil on a cluster node without remote.url
 	device   *bulk.Device   // nil without a bucket
 	progress *startProgress
@@ -64,12 +64,12 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	b.memory = limitMemory(b.config, log)
 	go b.memory.keepHeadroom(ctx)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
-	folder, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
+	dir, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory %s: %w", cfg.Storage.DataDir, err)
 	}
-	defer folder.Close()
-	b.folder = folder
+	defer dir.Close()
+	b.dir = dir
 	if missing != nil {
 		log.Info("the data folder is new; its journal takes storage.journal-size for each shard at once",
 			"data_dir", cfg.Storage.DataDir, "journal_size", cfg.Storage.JournalSize.String(),
@@ -142,7 +142,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	options := loop.Options{
-		Config: b.config, Disks: loop.NewDirDisks(b.folder, b.log), Clock: b.clock,
+		Config: b.config, Disks: loop.NewDirDisks(b.dir, b.log), Clock: b.clock,
 		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool,
@@ -211,7 +211,7 @@ func (b *broker) start(ctx context.Context) error {
 		admin.Address().String(), "version", core.Version,
 		"node", int(b.config.Broker.NodeID), "cluster", node.Views.Load().ClusterID(), "data_dir",
 		b.config.Storage.DataDir,
-		"disk", b.folder.Choice().Driver.String(), "shards", b.config.Broker.Shards, "reactors",
+		"disk", b.dir.Choice().Driver.String(), "shards", b.config.Broker.Shards, "reactors",
 		b.config.Broker.Reactors,
 		"start_ms", time.Since(began).Milliseconds()), b.progress.stageFields()...)...)
 	return nil
@@ -238,12 +238,12 @@ func (b *broker) alive() error {
 func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
-		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.folder.Choice(),
+		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.dir.Choice(),
 			clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
-		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS(), nodes: b.nodes},
+		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes},
 	})
 }
 

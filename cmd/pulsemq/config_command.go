@@ -20,7 +20,7 @@ error, one per line, with its source. Exits with 2 if there are any errors.`,
 		Example: "  pulsemq config check --config /etc/pulsemq.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := loadOrTell(cmd.ErrOrStderr(), *sources); err != nil {
+			if _, err := loadOrReport(cmd.ErrOrStderr(), *sources); err != nil {
 				return err
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), "the configuration is valid")
@@ -38,7 +38,7 @@ comment. The output is YAML that you can pass to --config.`,
 		Example: "  pulsemq config print --set network.port=9191",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			loaded, err := loadOrTell(cmd.ErrOrStderr(), *sources)
+			loaded, err := loadOrReport(cmd.ErrOrStderr(), *sources)
 			if err != nil {
 				return err
 			}
@@ -48,7 +48,7 @@ comment. The output is YAML that you can pass to --config.`,
 }
 
 // loadOrTell is like load, but prints errors as plain lines.
-func loadOrTell(stderr io.Writer, sources config.Sources) (*config.Loaded, error) {
+func loadOrReport(stderr io.Writer, sources config.Sources) (*config.Loaded, error) {
 	loaded, code, err := load(sources)
 	var faults core.ConfigErrors
 	switch {

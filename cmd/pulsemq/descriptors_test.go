@@ -17,11 +17,11 @@ func TestDescriptorsAreShared(t *testing.T) {
 		c := core.Config{}
 		c.Broker.Shards, c.Storage.JournalSize, c.Storage.JournalFileSize = shards, 512<<20, 64<<20
 		c.Network.MaxConnections = 10_000
-		refused := 0
+		rejected := 0
 		for limit := 1; limit < 1<<21; limit += 1 + limit/20 {
 			d, err := shareDescriptors(limit, &c)
 			if err != nil {
-				refused = limit
+				rejected = limit
 				continue
 			}
 			used := descriptorsOwn + shards*(descriptorsOfShard+8+d.segmentFiles) + d.connections +
@@ -38,9 +38,9 @@ func TestDescriptorsAreShared(t *testing.T) {
 				t.Fatalf("%d connections of %d", at.Network.MaxConnections, d.connections)
 			}
 		}
-		if most := 60 + 30*shards; refused == 0 || refused > most {
+		if most := 60 + 30*shards; rejected == 0 || rejected > most {
 			t.Fatalf("%d shards: refused with %d descriptors; at most %d should be needed", shards,
-				refused, most)
+				rejected, most)
 		}
 	}
 }

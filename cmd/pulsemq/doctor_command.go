@@ -32,7 +32,7 @@ Exit codes: 0 if no check failed, 1 if one did, 2 for invalid usage or configura
 		if *output != "text" && *output != "json" {
 			return fmt.Errorf("--output %q: must be text or json", *output)
 		}
-		loaded, err := loadOrTell(cmd.ErrOrStderr(), *sources)
+		loaded, err := loadOrReport(cmd.ErrOrStderr(), *sources)
 		if err != nil {
 			return err
 		}

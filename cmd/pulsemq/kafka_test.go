@@ -21,10 +21,10 @@ func TestKafkaPortInUse(t *testing.T) {
 		config := core.DefaultConfig(core.Machine{CPUs: 2, MemoryBytes: core.GiB})
 		config.Kafka.Port, config.Kafka.Optional = taken.Addr().(*net.TCPAddr).Port, optional
 		b := &broker{config: &config, log: slog.New(slog.NewTextHandler(&log, nil))}
-		told, err := b.bindKafka()
+		reported, err := b.bindKafka()
 		if (err == nil) != optional || strings.Contains(log.String(), "kafka.port") != optional ||
-			len(told)+len(b.kafka) > 0 {
-			t.Errorf("optional %v: %v, %v, %s", optional, told, err, &log)
+			len(reported)+len(b.kafka) > 0 {
+			t.Errorf("optional %v: %v, %v, %s", optional, reported, err, &log)
 		}
 	}
 }

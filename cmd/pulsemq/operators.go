@@ -105,8 +105,8 @@ func connectOnce(ctx context.Context, address string,
 				stop(e.Err)
 			}
 		}))...)
-	if refusal := context.Cause(attempt); err != nil && refusal != nil && ctx.Err() == nil {
-		return nil, refusal
+	if rejection := context.Cause(attempt); err != nil && rejection != nil && ctx.Err() == nil {
+		return nil, rejection
 	}
 	return client, err
 }

@@ -31,7 +31,7 @@ Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or confi
 		if *output != "text" && *output != "json" {
 			return fmt.Errorf("--output %q: must be text or json", *output)
 		}
-		loaded, err := loadOrTell(cmd.ErrOrStderr(), *sources)
+		loaded, err := loadOrReport(cmd.ErrOrStderr(), *sources)
 		if err != nil {
 			return err
 		}

@@ -38,7 +38,7 @@ func openOfflineBucket(cmd *cobra.Command, sources config.Sources, output string
 	if output != "text" && output != "json" {
 		return nil, fmt.Errorf("--output %q: must be text or json", output)
 	}
-	loaded, err := loadOrTell(cmd.ErrOrStderr(), sources)
+	loaded, err := loadOrReport(cmd.ErrOrStderr(), sources)
 	if err != nil {
 		return nil, err
 	}

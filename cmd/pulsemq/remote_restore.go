@@ -109,13 +109,13 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 	if !execute {
 		return report, nil
 	}
-	folder, err := disk.Open(dir, core.DiskPosix)
+	directory, err := disk.Open(dir, core.DiskPosix)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the data directory %s: %w", dir, err)
 	}
-	defer folder.Close()
+	defer directory.Close()
 	reportedAt := time.Now()
-	report.NewCluster, err = plan.Execute(ctx, restore.Target{Files: folder.FS(), Rand: rand.Reader,
+	report.NewCluster, err = plan.Execute(ctx, restore.Target{Files: directory.FS(), Rand: rand.Reader,
 		Now: time.Now(), Log: newLogger(progress, b.config),
 		Progress: func(done, total int) {
 			if time.Since(reportedAt) >= restoreProgressInterval {
@@ -135,12 +135,12 @@ func checkRestorable(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	folder, err := posix.OpenDir(dir, posix.DirOptions{})
+	directory, err := posix.OpenDir(dir, posix.DirOptions{})
 	if err != nil {
 		return err
 	}
-	defer folder.Close()
-	_, err = datafolder.CheckRestorable(folder.FS())
+	defer directory.Close()
+	_, err = datafolder.CheckRestorable(directory.FS())
 	return err
 }
 

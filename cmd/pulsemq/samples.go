@@ -85,7 +85,7 @@ func (s *shardSamples) newest() *shard.Snapshot {
 func (s *shardSamples) ShardSample() *admin.ShardSample {
 	snapshot := s.newest()
 	return &admin.ShardSample{Snapshot: snapshot, Uring: s.choice.Driver == core.DiskUring,
-		UringRefused: s.choice.Refused != nil && runtime.GOOS == "linux",
+		UringRefused: s.choice.Unavailable != nil && runtime.GOOS == "linux",
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
 }
 

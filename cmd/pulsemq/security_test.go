@@ -11,7 +11,7 @@ import (
 )
 
 func TestUnauthenticatedBrokerWarnsUntilSilenced(t *testing.T) {
-	const refused = -1
+	const rejected = -1
 	for settings, want := range map[string]int{
 		"":                     0,
 		"network.host=0.0.0.0": 2,
@@ -23,13 +23,13 @@ func TestUnauthenticatedBrokerWarnsUntilSilenced(t *testing.T) {
 		"admin.host=0.0.0.0 security.login=required":                         1,
 		"admin.host=0.0.0.0 security.login=required network.plaintext=true":  0,
 		"cluster.listen=0.0.0.0:9091":                                        1,
-		"cluster.listen=0.0.0.0:9091 tls.cert-file=a tls.key-file=b":         refused,
-		"network.host=0.0.0.0 oidc.issuer=https://a.example oidc.audience=b": refused,
-		"oidc.issuer=http://a.example oidc.audience=b":                       refused,
-		"oidc.issuer=https://a.example":                                      refused,
-		"tls.client-ca-file=a":                                               refused,
+		"cluster.listen=0.0.0.0:9091 tls.cert-file=a tls.key-file=b":         rejected,
+		"network.host=0.0.0.0 oidc.issuer=https://a.example oidc.audience=b": rejected,
+		"oidc.issuer=http://a.example oidc.audience=b":                       rejected,
+		"oidc.issuer=https://a.example":                                      rejected,
+		"tls.client-ca-file=a":                                               rejected,
 	} {
-		got := refused
+		got := rejected
 		if loaded, _, err := load(config.Sources{Sets: strings.Fields(settings)}); err == nil {
 			s, err := openSecurity(&loaded.Config, slog.New(slog.DiscardHandler))
 			if err != nil {

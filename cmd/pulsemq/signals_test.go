@@ -83,11 +83,11 @@ func TestHangUp(t *testing.T) {
 		}
 	}
 	// A service says what it does and goes on.
-	told, write := io.Pipe()
+	reported, write := io.Pipe()
 	ctx, release := untilStopped(t.Context(), slog.New(slog.NewTextHandler(write, nil)), false)
 	hangUp()
 	line := make([]byte, 1000)
-	if n, err := told.Read(line); err != nil ||
+	if n, err := reported.Read(line); err != nil ||
 		!strings.Contains(string(line[:n]), "SIGHUP changes nothing") || ctx.Err() != nil {
 		t.Errorf("a service says %q, %v, and its context %v", line[:n], err, ctx.Err())
 	}

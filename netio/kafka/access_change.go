@@ -106,7 +106,7 @@ func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Err
 	result, p := errShuttingDown, &plan{session: s}
 	s.conn.BeginAccessChange()
 	s.unaudited = changes
-	p.admin(a, func(_ *mail.Answer, e *proto.Error) { result = e })
+	p.admin(a, func(_ *mail.Response, e *proto.Error) { result = e })
 	p.next(func() {
 		s.conn.EndAccessChange()
 		switch {

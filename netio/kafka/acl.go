@@ -16,7 +16,7 @@ const (
 )
 
 // operationsOfRights maps each permission to a bit set of Kafka operations.
-var operationsOfRights = map[proto.Resource]map[proto.Right]int32{
+var operationsOfPermissions = map[proto.Resource]map[proto.Right]int32{
 	proto.ResourceTopic: {
 		proto.RightSee:     operationsDescribe,
 		proto.RightConsume: 1 << kmsg.ACLOperationRead,
@@ -42,8 +42,8 @@ func (s *session) operations(requested bool, resource proto.Resource, name strin
 	if !requested {
 		return operationsNotRequested
 	}
-	for right, operations := range operationsOfRights[resource] {
-		if s.conn.May(resource, name, right) {
+	for permission, operations := range operationsOfPermissions[resource] {
+		if s.conn.May(resource, name, permission) {
 			bits |= operations
 		}
 	}

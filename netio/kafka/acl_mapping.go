@@ -22,14 +22,14 @@ func (s operationSet) has(o kmsg.ACLOperation) bool { return o >= 0 && o < 31 &&
 
 // aclMapping maps a permission to its Kafka operations.
 type aclMapping struct {
-	right      proto.Right
+	permission proto.Right
 	operations operationSet
 }
 
 // operationsManage are the operations of the manage permission on a topic.
 const operationsManage operationSet = operationsAlter | 1<<kmsg.ACLOperationDelete
 
-var aclRights = map[proto.Resource][]aclMapping{
+var aclPermissions = map[proto.Resource][]aclMapping{
 	proto.ResourceTopic: {
 		{proto.RightSee, operationsDescribe},
 		{proto.RightConsume, 1 << kmsg.ACLOperationRead},
@@ -75,9 +75,9 @@ type aclTarget struct {
 	prefix    bool
 }
 
-func (t aclTarget) change(op proto.AccessOp, right proto.Right) proto.AccessChange {
+func (t aclTarget) change(op proto.AccessOp, permission proto.Right) proto.AccessChange {
 	return proto.AccessChange{Op: op, Principal: t.principal,
-		Grant: &access.Grant{Right: right, Resource: t.resource, Name: t.name, Prefix: t.prefix}}
+		Grant: &access.Grant{Right: permission, Resource: t.resource, Name: t.name, Prefix: t.prefix}}
 }
 
 func (t aclTarget) acl(operation kmsg.ACLOperation) acl {
@@ -139,7 +139,7 @@ func targetOf(a *acl) (t aclTarget, e *proto.Error) {
 		t.name, t.prefix = "", true
 	}
 	if problem := access.GrantProblem(t.change(proto.AccessOpGrant,
-		aclRights[t.resource][0].right).Grant); problem != "" {
+		aclPermissions[t.resource][0].permission).Grant); problem != "" {
 		return t, invalidACL("%s", problem)
 	}
 	return t, nil
@@ -147,27 +147,27 @@ func targetOf(a *acl) (t aclTarget, e *proto.Error) {
 
 // rightsOf returns the permissions that a Kafka operation stands for. The result for ALL omits the
 // "see" permission, because the other permissions imply it.
-func rightsOf(resource proto.Resource, operation kmsg.ACLOperation) (rights []proto.Right) {
-	for _, r := range aclRights[resource] {
-		if r.operations.has(operation) || operation == kmsg.ACLOperationAll && r.right != proto.RightSee {
-			rights = append(rights, r.right)
+func permissionsOf(resource proto.Resource, operation kmsg.ACLOperation) (permissions []proto.Right) {
+	for _, r := range aclPermissions[resource] {
+		if r.operations.has(operation) || operation == kmsg.ACLOperationAll && r.permission != proto.RightSee {
+			permissions = append(permissions, r.permission)
 		}
 	}
-	return rights
+	return permissions
 }
 
 // rightsFor returns the permissions to grant for an operation. The requested argument holds every
 // operation that the same request asks for on the same target.
-func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
+func permissionsFor(resource proto.Resource, operation kmsg.ACLOperation,
 	requested operationSet) ([]proto.Right, *proto.Error) {
-	rights := rightsOf(resource, operation)
+	permissions := permissionsOf(resource, operation)
 	switch {
 	case resource == proto.ResourceTopic && operationsManage.has(operation) &&
 		requested&operationsManage != operationsManage && !requested.has(kmsg.ACLOperationAll):
 		return nil, invalidACL("%v on a topic cannot be granted alone, because PulseMQ combines CREATE, ALTER, ALTER_CONFIGS and DELETE in one permission (manage): request all four together, or ALL",
 			operation)
-	case len(rights) > 0:
-		return rights, nil
+	case len(permissions) > 0:
+		return permissions, nil
 	case resource == proto.ResourceCluster && operation == kmsg.ACLOperationIdempotentWrite:
 		return nil, nil // as in Kafka, Write on any topic is enough
 	}
@@ -177,9 +177,9 @@ func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
 
 // eachACL translates a principal's grants to ACLs and visits each ACL. The visitor also gets the
 // permissions that would be revoked if that ACL were deleted.
-func eachACL(e *access.Entry, visit func(t aclTarget, a acl, rights []proto.Right)) {
+func eachACL(e *access.Entry, visit func(t aclTarget, a acl, permissions []proto.Right)) {
 	var targets []aclTarget
-	held := make(map[aclTarget]access.Rights)
+	held := make(map[aclTarget]access.PermissionSet)
 	for _, g := range e.Grants {
 		t := aclTarget{e.Name, g.Resource, g.Name, g.Prefix}
 		if held[t] == 0 {
@@ -189,15 +189,15 @@ func eachACL(e *access.Entry, visit func(t aclTarget, a acl, rights []proto.Righ
 	}
 	for _, t := range targets {
 		for o := kmsg.ACLOperationAll; o <= kmsg.ACLOperationAlterConfigs; o++ {
-			needed := rightsOf(t.resource, o)
-			var rights []proto.Right
-			for _, right := range needed {
-				if held[t].Has(right) {
-					rights = append(rights, right)
+			needed := permissionsOf(t.resource, o)
+			var permissions []proto.Right
+			for _, permission := range needed {
+				if held[t].Has(permission) {
+					permissions = append(permissions, permission)
 				}
 			}
-			if len(rights) > 0 && (o != kmsg.ACLOperationAll || len(rights) == len(needed)) {
-				visit(t, t.acl(o), rights)
+			if len(permissions) > 0 && (o != kmsg.ACLOperationAll || len(permissions) == len(needed)) {
+				visit(t, t.acl(o), permissions)
 			}
 		}
 	}

@@ -46,9 +46,9 @@ func (s *session) matchingACLs(f *aclFilter, visit func(aclTarget, acl, []proto.
 		if e == nil || access.BuiltIn(e.Name) {
 			continue
 		}
-		eachACL(e, func(t aclTarget, a acl, rights []proto.Right) {
+		eachACL(e, func(t aclTarget, a acl, permissions []proto.Right) {
 			if f.matches(&a) {
-				visit(t, a, rights)
+				visit(t, a, permissions)
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func (s *session) describeACLs(m *kmsg.DescribeACLsRequest) {
 		}
 	}
 	response.ErrorCode, response.ErrorMessage = errorOf(e)
-	s.answer(response)
+	s.respond(response)
 }
 
 func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
@@ -104,14 +104,14 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 			continue
 		}
 		operation := m.Creations[i].Operation
-		rights, e := rightsFor(t.resource, operation, requested[t])
+		permissions, e := permissionsFor(t.resource, operation, requested[t])
 		if e != nil && operation == kmsg.ACLOperationCreate && s.isProducer(t, requested[t]) {
 			s.reactor.log.Warn("ignored a Create ACL for a producer: creating topics requires the manage permission",
 				"principal", t.principal, "topic", t.acl(operation).ResourceName)
 			continue
 		}
 		rejected[i] = e
-		grants.add(t, rights)
+		grants.add(t, permissions)
 	}
 	s.applyEdit(&grants.edit, func(failed map[string]*proto.Error) {
 		results := make([]kmsg.CreateACLsResponseResult, len(targets))
@@ -119,7 +119,7 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 			results[i].ErrorCode, results[i].ErrorMessage = errorOf(cmp.Or(rejected[i],
 				failed[t.principal]))
 		}
-		s.answer(&kmsg.CreateACLsResponse{Results: results})
+		s.respond(&kmsg.CreateACLsResponse{Results: results})
 	})
 }
 
@@ -152,8 +152,8 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 		remaining -= count
 		s.chargeResponse(count * aclBytes)
 		result.MatchingACLs = make([]kmsg.DeleteACLsResponseResultMatchingACL, 0, count)
-		s.matchingACLs(f, func(t aclTarget, a acl, rights []proto.Right) {
-			revocations.add(t, rights)
+		s.matchingACLs(f, func(t aclTarget, a acl, permissions []proto.Right) {
+			revocations.add(t, permissions)
 			result.MatchingACLs = append(result.MatchingACLs,
 				kmsg.DeleteACLsResponseResultMatchingACL{ResourceType: a.ResourceType,
 					ResourceName: a.ResourceName, ResourcePatternType: a.ResourcePatternType,
@@ -168,26 +168,26 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 				a.ErrorCode, a.ErrorMessage = errorOf(failed[principalOf(a.Principal)])
 			}
 		}
-		s.answer(&kmsg.DeleteACLsResponse{Results: results})
+		s.respond(&kmsg.DeleteACLsResponse{Results: results})
 	})
 }
 
 // grantEdit collects grants or revocations, each once: several ACLs can stand for one grant.
 type grantEdit struct {
 	op    proto.AccessOp
-	added map[aclTarget]access.Rights
+	added map[aclTarget]access.PermissionSet
 	edit  accessEdit
 }
 
 func newGrantEdit(op proto.AccessOp) *grantEdit {
-	return &grantEdit{op: op, added: make(map[aclTarget]access.Rights)}
+	return &grantEdit{op: op, added: make(map[aclTarget]access.PermissionSet)}
 }
 
-func (g *grantEdit) add(t aclTarget, rights []proto.Right) {
-	for _, right := range rights {
-		if !g.added[t].Has(right) {
-			g.added[t] |= 1 << right
-			g.edit.add(t.change(g.op, right))
+func (g *grantEdit) add(t aclTarget, permissions []proto.Right) {
+	for _, permission := range permissions {
+		if !g.added[t].Has(permission) {
+			g.added[t] |= 1 << permission
+			g.edit.add(t.change(g.op, permission))
 		}
 	}
 }

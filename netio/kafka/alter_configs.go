@@ -30,7 +30,7 @@ func (s *session) alterResources(m *kmsg.IncrementalAlterConfigsRequest) {
 		p.alterConfigs(r.ResourceType, &proto.AlterTopicRequest{Name: r.ResourceName,
 			ValidateOnly: m.ValidateOnly}, r.Configs, &results[i])
 	}
-	p.answer(&kmsg.IncrementalAlterConfigsResponse{Resources: results})
+	p.respond(&kmsg.IncrementalAlterConfigsResponse{Resources: results})
 }
 
 // alterConfigs handles AlterConfigs, the older, non-incremental request. It resets every Kafka
@@ -53,14 +53,14 @@ func (s *session) alterConfigs(m *kmsg.AlterConfigsRequest) {
 		p.alterConfigs(r.ResourceType, alter, changes,
 			(*kmsg.IncrementalAlterConfigsResponseResource)(&results[i]))
 	}
-	p.answer(&kmsg.AlterConfigsResponse{Resources: results})
+	p.respond(&kmsg.AlterConfigsResponse{Resources: results})
 }
 
 func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopicRequest,
 	changes []configChange, result *kmsg.IncrementalAlterConfigsResponseResource) {
 	s := p.session
 	result.ResourceType, result.ResourceName = kind, alter.Name
-	done := func(a *mail.Answer, e *proto.Error) {
+	done := func(a *mail.Response, e *proto.Error) {
 		result.ErrorCode, result.ErrorMessage = errorOf(e)
 		switch {
 		case a == nil || alter.ValidateOnly:

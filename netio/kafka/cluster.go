@@ -60,7 +60,7 @@ func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 	if m.Version >= 1 && m.EndpointType != endpointTypeBroker {
 		response.ErrorCode = int16(codeMismatchedEndpointType)
 		response.ErrorMessage = new("PulseMQ has no separate controllers: use bootstrap.servers")
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	response.ClusterAuthorizedOperations = s.operations(m.IncludeClusterAuthorizedOperations,
@@ -71,5 +71,5 @@ func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 		response.Brokers = append(response.Brokers, kmsg.DescribeClusterResponseBroker{
 			NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
 	}
-	s.answer(response)
+	s.respond(response)
 }

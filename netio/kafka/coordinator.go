@@ -20,7 +20,7 @@ const (
 // ensureGroupsTopic adds a step that creates core.GroupsTopic if it does not exist.
 func (p *plan) ensureGroupsTopic() {
 	if r := p.session.reactor; r.View().TopicByName(core.GroupsTopic) == nil {
-		p.admin(&mail.CreateGroupsTopic{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
+		p.admin(&mail.CreateGroupsTopic{}, func(*mail.Response, *proto.Error) { r.Refresh() })
 	}
 }
 
@@ -36,7 +36,7 @@ func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 	if m.CoordinatorType == coordinatorTypeGroup {
 		p.ensureGroupsTopic()
 	} else if r := s.reactor; slices.Contains(denied, nil) && r.View().TopicByName(core.TransactionsTopic) == nil {
-		p.admin(&mail.CreateTransactionsTopic{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
+		p.admin(&mail.CreateTransactionsTopic{}, func(*mail.Response, *proto.Error) { r.Refresh() })
 	}
 	p.then(func() kmsg.Response {
 		response := &kmsg.FindCoordinatorResponse{}
@@ -65,7 +65,7 @@ func (s *session) allowCoordinator(kind int8, key string) *proto.Error {
 }
 
 func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg.FindCoordinatorResponseCoordinator {
-	refused := func(c code, why string) kmsg.FindCoordinatorResponseCoordinator {
+	rejected := func(c code, why string) kmsg.FindCoordinatorResponseCoordinator {
 		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1,
 			ErrorCode: int16(c), ErrorMessage: &why}
 	}
@@ -78,20 +78,20 @@ func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg
 	switch {
 	case denied == nil:
 	case denied.Code.Retriable():
-		return refused(codeCoordinatorNotAvailable, denied.Text)
+		return rejected(codeCoordinatorNotAvailable, denied.Text)
 	case kind == coordinatorTypeTransaction && denied != errTransactionNotAllowed:
 		// This is the only code for which both Java and librdkafka give up and show the message.
 		s.logTransactionError(key, denied)
-		return refused(codeClusterNotAllowed, denied.Text)
+		return rejected(codeClusterNotAllowed, denied.Text)
 	default:
-		return refused(codeOf(denied), denied.Text)
+		return rejected(codeOf(denied), denied.Text)
 	}
 	if topic == nil {
-		return refused(codeCoordinatorNotAvailable, notReady.Text)
+		return rejected(codeCoordinatorNotAvailable, notReady.Text)
 	}
 	broker, ok := s.broker(topic.Partitions[number].Leader)
 	if !ok {
-		return refused(codeCoordinatorNotAvailable,
+		return rejected(codeCoordinatorNotAvailable,
 			"the coordinator is down or has no Kafka listener (kafka.port)")
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: broker.NodeID,

@@ -41,7 +41,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			continue
 		}
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
-		p.shareGroup(proto.RightSee, group, func(_ *mail.Answer, e *proto.Error) {
+		p.shareGroup(proto.RightSee, group, func(_ *mail.Response, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {
 				show(groupConfigs(group.Settings), nil)
 			} else {
@@ -49,7 +49,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			}
 		})
 	}
-	p.answer(&kmsg.DescribeConfigsResponse{Resources: results})
+	p.respond(&kmsg.DescribeConfigsResponse{Resources: results})
 }
 
 var errTooManyConfigs = &proto.Error{Code: proto.CodeInvalidRequest,

@@ -56,5 +56,5 @@ func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest
 			break
 		}
 	}
-	s.answer(response)
+	s.respond(response)
 }

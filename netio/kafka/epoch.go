@@ -36,7 +36,7 @@ func (s *session) offsetForLeaderEpoch(m *kmsg.OffsetForLeaderEpochRequest) {
 			if partition, e := s.partition(topic, requested.Partition); e == nil {
 				q.LeaderEpoch = expectedEpoch(partition, requested.CurrentLeaderEpoch)
 			}
-			p.add(topic, requested.Partition, q, func(a *mail.Answer, e *proto.Error) {
+			p.add(topic, requested.Partition, q, func(a *mail.Response, e *proto.Error) {
 				r := &results[i]
 				r.Partition, r.ErrorCode, r.LeaderEpoch, r.EndOffset = requested.Partition,
 					int16(codeOf(e)), -1, -1
@@ -48,5 +48,5 @@ func (s *session) offsetForLeaderEpoch(m *kmsg.OffsetForLeaderEpochRequest) {
 		response.Topics = append(response.Topics,
 			kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic, Partitions: results})
 	}
-	p.answer(response)
+	p.respond(response)
 }

@@ -11,13 +11,13 @@ import (
 // This file handles the reactor's calls to a session.
 
 // Answer handles a shard's response for this connection.
-func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
+func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	switch {
 	case s.ended:
 		s.reactor.Return(shard, a.Batches)
 		return
 	case a.ID&shareIDBit != 0:
-		s.shareAnswer(shard, a)
+		s.shareResponse(shard, a)
 		return
 	case a.ID&watchIDBit != 0:
 		s.watches.signal(a)
@@ -34,7 +34,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		s.produced(x, part, a)
 		s.advance()
 	case index == 0 && s.call != nil:
-		s.call.answer(shard, part, a)
+		s.call.handleResponse(shard, part, a)
 		s.advance()
 	default:
 		s.reactor.Return(shard, a.Batches)

@@ -161,7 +161,7 @@ type bench struct {
 	waiting    []mail.Request        // fetches
 	unreturned int                   // that are out
 	failing    *proto.Error          // what produces are answered with
-	refusal    *proto.Error          // the response to a fetch of one partition
+	rejection  *proto.Error          // the response to a fetch of one partition
 	epoch      uint64                // of the metadata; that of the view is 0
 	moves      []proto.PartitionMove // that are pending
 
@@ -184,7 +184,7 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 		logs: map[core.PartitionID][][]byte{}}
 	b.views.Publish(b.view)
 	b.link = &mail.Link{Requests: ring.NewSPSC[mail.Request](4096),
-		Answers: ring.NewSPSC[mail.Answer](4096), Shard: noKicks{}, Reactor: noKicks{},
+		Responses: ring.NewSPSC[mail.Response](4096), Shard: noKicks{}, Reactor: noKicks{},
 		Arena: b.slabs}
 	var security *netio.Security
 	if policy != nil {
@@ -236,13 +236,13 @@ func (b *bench) run() {
 			moved = true
 		}
 		b.reactor.Turn()
-		moved = moved || b.link.Requests.Len() > 0 || b.link.Answers.Len() > 0
+		moved = moved || b.link.Requests.Len() > 0 || b.link.Responses.Len() > 0
 	}
 }
 
-func (b *bench) answer(q *mail.Request, a mail.Answer) {
+func (b *bench) handleResponse(q *mail.Request, a mail.Response) {
 	a.Conn, a.ID, a.Partition = q.Conn, q.ID, q.Partition
-	if !b.link.Answers.Push(a) {
+	if !b.link.Responses.Push(a) {
 		b.t.Fatal("the ring of answers is full")
 	}
 }
@@ -253,14 +253,14 @@ func (b *bench) serve(q *mail.Request) {
 		batch := proto.Batch(bytes.Clone(q.Slab.Bytes[q.Start : q.Start+q.Bytes]))
 		q.Slab.Release()
 		if b.failing != nil {
-			b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: b.failing})
+			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: b.failing})
 			break
 		}
 		offset := len(b.logs[q.Partition])
 		batch.SetBaseOffset(int64(offset))
 		b.logs[q.Partition] = append(b.logs[q.Partition], batch)
 		if q.Acks == uint8(proto.AcksDurable) {
-			b.answer(q, mail.Answer{Kind: mail.AnswerProduce, Offset: core.Offset(offset),
+			b.handleResponse(q, mail.Response{Kind: mail.ResponseProduce, Offset: core.Offset(offset),
 				Timestamp: -1})
 		}
 		waiting := b.waiting
@@ -269,8 +269,8 @@ func (b *bench) serve(q *mail.Request) {
 			b.fetch(&waiting[i], false)
 		}
 	case mail.RequestFetch:
-		if b.refusal != nil {
-			b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: b.refusal})
+		if b.rejection != nil {
+			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: b.rejection})
 			break
 		}
 		b.fetch(q, q.BytesMin == 0 || q.Wait == 0)
@@ -281,25 +281,25 @@ func (b *bench) serve(q *mail.Request) {
 			b.unreturned--
 		}
 	case mail.RequestListOffset:
-		a := mail.Answer{Kind: mail.AnswerListOffset, Timestamp: -1, LeaderEpoch: 7}
+		a := mail.Response{Kind: mail.ResponseListOffset, Timestamp: -1, LeaderEpoch: 7}
 		if q.Lookup == mail.LookupLatest {
 			a.Offset = core.Offset(len(b.logs[q.Partition]))
 		}
-		b.answer(q, a)
+		b.handleResponse(q, a)
 	case mail.RequestDescribe, mail.RequestTrim:
-		b.answer(q, mail.Answer{Kind: mail.AnswerDescribe,
+		b.handleResponse(q, mail.Response{Kind: mail.ResponseDescribe,
 			HighWatermark: core.Offset(len(b.logs[q.Partition]))})
 	case mail.RequestGroup, mail.RequestTransaction:
-		a := mail.Answer{Kind: mail.AnswerError, Err: errShuttingDown}
+		a := mail.Response{Kind: mail.ResponseError, Err: errShuttingDown}
 		if command, ok := q.Body.(*mail.TransactionCommand); ok && b.coordinator != nil {
-			a = mail.Answer{Kind: mail.AnswerAdmin, Body: new(b.coordinator(command))}
+			a = mail.Response{Kind: mail.ResponseAdmin, Body: new(b.coordinator(command))}
 		} else if !ok && b.groups != nil {
 			b.groups(q.Body.(*mail.GroupCommand).Kafka.Request.(*mail.GroupOffsets))
-			a = mail.Answer{Kind: mail.AnswerAdmin}
+			a = mail.Response{Kind: mail.ResponseAdmin}
 		}
-		b.answer(q, a)
+		b.handleResponse(q, a)
 	case mail.RequestProducers:
-		b.answer(q, mail.Answer{Kind: mail.AnswerAdmin, Body: b.producers})
+		b.handleResponse(q, mail.Response{Kind: mail.ResponseAdmin, Body: b.producers})
 	case mail.RequestAdmin:
 		b.admin(q)
 	}
@@ -316,7 +316,7 @@ func (b *bench) admin(q *mail.Request) {
 		b.views.Publish(b.view)
 		return t
 	}
-	a := mail.Answer{Kind: mail.AnswerAdmin}
+	a := mail.Response{Kind: mail.ResponseAdmin}
 	switch m := q.Body.(type) {
 	case *proto.MetadataRequest:
 		for _, name := range m.Names {
@@ -324,7 +324,7 @@ func (b *bench) admin(q *mail.Request) {
 		}
 	case *proto.CreateTopicRequest:
 		if b.view.TopicByName(m.Name) != nil {
-			a = mail.Answer{Kind: mail.AnswerError,
+			a = mail.Response{Kind: mail.ResponseError,
 				Err: proto.CodeTopicExists.Errorf("there is a topic %s", m.Name)}
 			break
 		}
@@ -338,7 +338,7 @@ func (b *bench) admin(q *mail.Request) {
 	case *proto.InitProducerRequest:
 		a.Body = &proto.InitProducerResponse{ProducerID: 77}
 	}
-	b.answer(q, a)
+	b.handleResponse(q, a)
 }
 
 // read returns all batches of a partition from an offset on, or nil.
@@ -353,18 +353,18 @@ func (b *bench) read(id core.PartitionID, offset core.Offset) *mail.Batches {
 
 // fetch responds with all batches from an offset on, or parks the request if there are none.
 func (b *bench) fetch(q *mail.Request, late bool) {
-	a := mail.Answer{Kind: mail.AnswerFetch, HighWatermark: core.Offset(len(b.logs[q.Partition])),
+	a := mail.Response{Kind: mail.ResponseFetch, HighWatermark: core.Offset(len(b.logs[q.Partition])),
 		Batches: b.read(q.Partition, q.Offset)}
 	if a.Batches == nil && !late {
 		b.waiting = append(b.waiting, *q)
 		return
 	}
-	b.answer(q, a)
+	b.handleResponse(q, a)
 }
 
 // fetchSet reads all parts of a set, and watches nothing. Tests of watches use a shardBench.
 func (b *bench) fetchSet(q *mail.Request) {
-	a, parts := mail.Answer{Kind: mail.AnswerFetchSet}, q.Body.(*mail.FetchSet).Parts
+	a, parts := mail.Response{Kind: mail.ResponseFetchSet}, q.Body.(*mail.FetchSet).Parts
 	for i := range parts {
 		p := &parts[i]
 		p.Outcome, p.HighWatermark = mail.FetchRead, core.Offset(len(b.logs[p.Partition]))
@@ -375,7 +375,7 @@ func (b *bench) fetchSet(q *mail.Request) {
 			p.Batches.Next, a.Batches = a.Batches, p.Batches
 		}
 	}
-	b.answer(q, a)
+	b.handleResponse(q, a)
 }
 
 // expire times out all parked fetches.

@@ -54,7 +54,7 @@ type fetch struct {
 	wait     int64
 	deadline int64 // end of the wait, in Reactor.Uptime
 	pollAt   int64 // Reactor.Uptime of the next poll, if the connection has no watches
-	alarmSet bool
+	timerSet bool
 	due      bool // the wait is over
 	lastRead bool // records that arrive from now on are left for the next Fetch
 	skipped  bool // a shard had no room for a part with records
@@ -108,7 +108,7 @@ type logBounds struct{ start, stable, highWatermark core.Offset }
 
 var unknownBounds = logBounds{-1, -1, -1}
 
-func answerBounds(a *mail.Answer) logBounds {
+func responseBounds(a *mail.Response) logBounds {
 	return logBounds{a.LogStartOffset, a.HighWatermark, a.HighWatermark + a.Blocked}
 }
 
@@ -181,8 +181,8 @@ func (f *fetch) resume() {
 		f.askShards(true)
 	case f.due:
 		f.finish()
-	case f.available > 0 && !f.alarmSet && !polling:
-		f.setAlarm()
+	case f.available > 0 && !f.timerSet && !polling:
+		f.setTimer()
 	}
 }
 
@@ -213,19 +213,19 @@ func (f *fetch) request(kind mail.RequestKind, part int) mail.Request {
 
 // setAlarm has a shard end the wait on time, because records are waiting for it. The reactor's own
 // tick can be 100 ms late.
-func (f *fetch) setAlarm() {
+func (f *fetch) setTimer() {
 	s := f.session
-	q := f.request(mail.RequestAlarm, 0)
+	q := f.request(mail.RequestTimer, 0)
 	q.Wait = f.deadline - s.reactor.Uptime()
-	f.alarmSet = s.conn.TrySubmit(s.reactor.Shard(f.parts[0].partition.ID), &q)
+	f.timerSet = s.conn.TrySubmit(s.reactor.Shard(f.parts[0].partition.ID), &q)
 }
 
 // answer handles a shard's response.
-func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
+func (f *fetch) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 	switch p := &f.parts[part]; {
-	case a.Kind == mail.AnswerAlarm:
+	case a.Kind == mail.ResponseTimer:
 		f.due = true
-	case a.Kind == mail.AnswerFetchSet:
+	case a.Kind == mail.ResponseFetchSet:
 		f.storeSet(shard)
 	case a.Err != nil:
 		f.inFlight--
@@ -233,7 +233,7 @@ func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 	default:
 		core.Assert(!a.More, "a FETCH must get each partition's data in a single response")
 		f.inFlight--
-		p.bounds = answerBounds(a)
+		p.bounds = responseBounds(a)
 		f.storeBatches(p, shard, a.Batches)
 	}
 	f.resume()

@@ -53,7 +53,7 @@ func (f *fetch) finish() {
 	}
 	f.shrink()
 	s.call = nil
-	s.answered()
+	s.finishExchange()
 }
 
 // trim drops the batches that exceed the response's limit, because a shard returns at least one

@@ -107,8 +107,8 @@ func TestFollowerThatCannotServeRedirectsToTheLeader(t *testing.T) {
 		return &proto.Error{Code: proto.CodeNotLeader, Leader: &proto.LeaderHint{NodeID: node, LeaderEpoch: epoch}}
 	}
 	for name, change := range map[string]func(*bench){
-		"it lags":               func(b *bench) { b.refusal = notLeader(2, 5) },
-		"it has offloaded":      func(b *bench) { b.refusal = mail.ErrOffloadedOnFollower },
+		"it lags":               func(b *bench) { b.rejection = notLeader(2, 5) },
+		"it has offloaded":      func(b *bench) { b.rejection = mail.ErrOffloadedOnFollower },
 		"its replica has moved": func(b *bench) { b.view.topics[0].Partitions[0].Voters = []core.NodeID{2, 3} },
 	} {
 		b := newRackedBench(t, 2)
@@ -118,7 +118,7 @@ func TestFollowerThatCannotServeRedirectsToTheLeader(t *testing.T) {
 		}
 	}
 	b := newRackedBench(t, 2)
-	b.refusal = notLeader(3, 6)
+	b.rejection = notLeader(3, 6)
 	if _, p := fetchInRack(b, 16, "a", 5); p.ErrorCode != int16(codeNotLeader) || p.CurrentLeader.LeaderID != 3 {
 		t.Errorf("after an election: got %+v, want NOT_LEADER with node 3 as the leader", p)
 	}

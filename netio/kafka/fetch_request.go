@@ -23,7 +23,7 @@ func (f *fetch) parse(x *exchange) bool {
 		topics: f.topics[:0], parts: f.parts[:0], sets: f.sets, heads: f.heads[:0],
 		splices: f.splices[:0], largestBefore: f.largest, uncommitted: isolation == readUncommitted,
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
-		bytesMax: s.answerBytes(bytesMax)}
+		bytesMax: s.responseBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
 	if f.bytesMin == 0 {
 		f.wait = 0
@@ -47,7 +47,7 @@ func (f *fetch) parse(x *exchange) bool {
 }
 
 // answerBytes returns the maximum size of the records in a response.
-func (s *session) answerBytes(requested int32) int {
+func (s *session) responseBytes(requested int32) int {
 	limit := min(max(int(requested), 1), s.reactor.settings.FetchBytesMax)
 	if rate := s.conn.FetchQuota(); rate != 0 {
 		return int(min(uint64(limit), rate))
@@ -78,7 +78,7 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		if version >= 5 {
 			r.i64() // log start offset of a replica
 		}
-		p.bytesMax = min(max(int(r.i32()), 1), core.AnswerChunkBytesMax)
+		p.bytesMax = min(max(int(r.i32()), 1), core.ResponseChunkBytesMax)
 		r.tags(flexible)
 		var e *proto.Error
 		if p.partition, e = s.partition(topic, p.number); p.partition != nil && p.offset >= 0 {

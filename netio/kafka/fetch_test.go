@@ -346,7 +346,7 @@ func TestFetchAfterALostWrite(t *testing.T) {
 	b.produce(10, 0)
 	b.fetch(fetchFrom(12, 30_000, 1, 0))
 	for _, a := range b.node.LoseWrite(b.topic.Partitions[0].ID) {
-		b.links[0].Answers.Push(a)
+		b.links[0].Responses.Push(a)
 	}
 	b.run()
 	b.expectWaiting()

@@ -15,7 +15,7 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if lacksLeader(topic) {
-		s.answer(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
+		s.respond(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
 		return
 	}
 	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
@@ -23,7 +23,7 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 			continue
 		}
 		p.add(authorizedTopic{Topic: topic}, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
-			func(a *mail.Answer, e *proto.Error) {
+			func(a *mail.Response, e *proto.Error) {
 				if e != nil {
 					response.ErrorCode = int16(codeCoordinatorLoading)
 					return
@@ -35,7 +35,7 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 				}
 			})
 	}
-	p.answer(response)
+	p.respond(response)
 }
 
 // lacksLeader reports whether a partition of a coordinators' topic has no leader. Each node lists only
@@ -51,7 +51,7 @@ func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
 		g := &groups[i]
 		g.Default()
 		g.Group = name
-		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Response, e *proto.Error) {
 			if e == nil {
 				*g = *a.Body.(*kmsg.DescribeGroupsResponseGroup)
 				s.filterClassicGroup(g)
@@ -67,7 +67,7 @@ func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
 			}
 		})
 	}
-	p.answer(&kmsg.DescribeGroupsResponse{Groups: groups})
+	p.respond(&kmsg.DescribeGroupsResponse{Groups: groups})
 }
 
 func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
@@ -76,7 +76,7 @@ func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
 	for i, name := range names {
 		g := &groups[i]
 		g.Default()
-		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Response, e *proto.Error) {
 			if e != nil {
 				g.Group, g.ErrorCode, g.ErrorMessage = name, groupCodeOf(e), &e.Text
 				return
@@ -87,19 +87,19 @@ func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
 				proto.ResourceGroup, name)
 		})
 	}
-	p.answer(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})
+	p.respond(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})
 }
 
 func (s *session) deleteGroups(m *kmsg.DeleteGroupsRequest) {
 	p, names := &plan{session: s}, distinct(m.Groups, itself)
 	groups := make([]kmsg.DeleteGroupsResponseGroup, len(names))
 	for i, name := range names {
-		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(_ *mail.Answer, e *proto.Error) {
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(_ *mail.Response, e *proto.Error) {
 			groups[i].Group, groups[i].ErrorCode = name, groupCodeOf(e)
 			if e == nil {
 				s.logChange("a group was deleted", "group", name)
 			}
 		})
 	}
-	p.answer(&kmsg.DeleteGroupsResponse{Groups: groups})
+	p.respond(&kmsg.DeleteGroupsResponse{Groups: groups})
 }

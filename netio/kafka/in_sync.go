@@ -30,7 +30,7 @@ func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
 		}
 		r.laggingUntil = r.Uptime() + laggingAgeMax // other sessions do not wait for it
 		q := mail.Request{Kind: mail.RequestLagging, Partition: core.MetadataPartition}
-		p := &plan{session: s, steps: []step{{q, func(a *mail.Answer, e *proto.Error) {
+		p := &plan{session: s, steps: []step{{q, func(a *mail.Response, e *proto.Error) {
 			if e == nil {
 				r.lagging = a.Body.(mail.Lagging)
 			}

@@ -81,7 +81,7 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 	return l.session.reactor.Shard(partition.ID), nil
 }
 
-func (l *listOffsetsParts) done(part int, a *mail.Answer, e *proto.Error) {
+func (l *listOffsetsParts) done(part int, a *mail.Response, e *proto.Error) {
 	r := l.parts[part].result
 	r.Timestamp, r.Offset, r.LeaderEpoch = -1, -1, -1
 	switch {

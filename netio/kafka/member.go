@@ -14,12 +14,12 @@ import (
 
 // forward sends a request to the group's coordinator. If that fails, it calls the refused function
 // to build the error response.
-func (s *session) forward(command *mail.KafkaCommand, refused func(*proto.Error) kmsg.Response) {
+func (s *session) forward(command *mail.KafkaCommand, rejected func(*proto.Error) kmsg.Response) {
 	var response kmsg.Response
 	p := &plan{session: s}
-	p.group(command, func(a *mail.Answer, e *proto.Error) {
+	p.group(command, func(a *mail.Response, e *proto.Error) {
 		if e != nil {
-			response = refused(e)
+			response = rejected(e)
 		} else {
 			response = a.Body.(kmsg.Response)
 		}

@@ -181,7 +181,7 @@ func (w *memoryWait) resume() {
 	}
 }
 
-func (*memoryWait) answer(core.ShardID, int, *mail.Answer) {}
+func (*memoryWait) handleResponse(core.ShardID, int, *mail.Response) {}
 
 func (w *memoryWait) drop() {
 	r := w.session.reactor
@@ -217,7 +217,7 @@ func (s *session) chargeResponse(bytes int) {
 
 // answerBytes estimates the memory of a shard's response. It returns 0 for responses that the
 // request's own cost already covers.
-func answerBytes(body any) (bytes int) {
+func responseBytes(body any) (bytes int) {
 	const memberBytes, offsetBytes, groupBytes = 512, 256, 128
 	switch body := body.(type) {
 	case *proto.CreateTopicResponse:
@@ -248,7 +248,7 @@ func answerBytes(body any) (bytes int) {
 // transaction or list of producers, because its response has reached the limit. Clients retry only
 // the items that failed.
 func (s *session) responseFull(q *mail.Request) bool {
-	return (q.Kind == mail.RequestGroup || hasLargeAnswer(q)) && s.responseTooLarge() &&
+	return (q.Kind == mail.RequestGroup || hasLargeResponse(q)) && s.responseTooLarge() &&
 		(*s.exchanges.Front()).api != apiListGroups
 }
 
@@ -258,6 +258,6 @@ func (s *session) responseTooLarge() bool {
 }
 
 // hasLargeAnswer reports whether a shard may respond to q with thousands of items.
-func hasLargeAnswer(q *mail.Request) bool {
+func hasLargeResponse(q *mail.Request) bool {
 	return q.Kind == mail.RequestProducers || q.Kind == mail.RequestTransaction
 }

@@ -195,7 +195,7 @@ func TestDescribingLargeGroupsStopsAtTheLimit(t *testing.T) {
 	}
 	b.receive(request(1, m))
 	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
-		b.answer(&q, mail.Answer{Kind: mail.AnswerAdmin, Body: &kmsg.DescribeGroupsResponseGroup{
+		b.handleResponse(&q, mail.Response{Kind: mail.ResponseAdmin, Body: &kmsg.DescribeGroupsResponseGroup{
 			Members: []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: make([]byte, 20<<10)}}}})
 		b.reactor.Turn()
 	}
@@ -308,7 +308,7 @@ func TestOneTurnBuildsLimitedResponses(t *testing.T) {
 		b.receive(append(deleting(1), request(2, &kmsg.MetadataRequest{Version: 4})...))
 		sessions = append(sessions, b.session)
 	}
-	answered := func() (n int) {
+	onResponse := func() (n int) {
 		for _, s := range sessions {
 			if s.exchanges.Len() == 0 && !s.ended {
 				n++
@@ -319,14 +319,14 @@ func TestOneTurnBuildsLimitedResponses(t *testing.T) {
 	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
 		b.serve(&q)
 	}
-	if b.reactor.Turn(); answered() == 0 || answered() > connections/4 {
-		t.Errorf("one turn built %d of %d responses", answered(), connections)
+	if b.reactor.Turn(); onResponse() == 0 || onResponse() > connections/4 {
+		t.Errorf("one turn built %d of %d responses", onResponse(), connections)
 	}
 	for range connections {
 		b.reactor.Turn()
 	}
-	if answered() != connections {
-		t.Errorf("%d of %d requests were answered", answered(), connections)
+	if onResponse() != connections {
+		t.Errorf("%d of %d requests were answered", onResponse(), connections)
 	}
 }
 

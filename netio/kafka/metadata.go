@@ -36,7 +36,7 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		s.scatter(1, &autoCreateParts{session: s, request: m, missing: missing})
 		return
 	}
-	s.answer(s.metadataAnswer(m))
+	s.respond(s.metadataResponse(m))
 }
 
 // autoCreateParts creates the missing topics of a Metadata request and then responds.
@@ -51,15 +51,15 @@ func (t *autoCreateParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Er
 		Names: t.missing})
 }
 
-func (t *autoCreateParts) done(int, *mail.Answer, *proto.Error) {} // the View shows the outcome
+func (t *autoCreateParts) done(int, *mail.Response, *proto.Error) {} // the View shows the outcome
 
 func (t *autoCreateParts) finish() kmsg.Response {
 	t.session.reactor.Refresh()
-	return t.session.metadataAnswer(t.request)
+	return t.session.metadataResponse(t.request)
 }
 
 // metadataAnswer builds the response to a Metadata request.
-func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	response := kmsg.NewPtrMetadataResponse()
 	response.ClusterID = new(s.reactor.View().ClusterID())
 	response.ControllerID, response.Brokers = int32(s.reactor.settings.NodeID), s.brokers()

@@ -78,9 +78,9 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsCommit, Member: m.MemberID,
 		Instance: textOf(m.InstanceID), Generation: m.Generation}}
 	response := &kmsg.OffsetCommitResponse{}
-	_, right := s.memberRights(m.Group)
+	_, permission := s.memberPermissions(m.Group)
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, right)
+		topic := s.topic(t.Topic, permission)
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
@@ -90,12 +90,12 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 			kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
 	}
 	if len(w.Offsets) == 0 {
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	p := &plan{session: s}
 	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			for _, r := range w.results {
 				switch {
 				case e == nil:
@@ -107,7 +107,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 				}
 			}
 		})
-	p.answer(response)
+	p.respond(response)
 }
 
 func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
@@ -134,7 +134,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 	}
 	p := &plan{session: s}
 	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			if e != nil {
 				response.ErrorCode, response.Topics = groupCodeOf(e), nil
 				return
@@ -144,7 +144,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 			}
 			s.logChange("a group's offsets were deleted", "group", m.Group)
 		})
-	p.answer(response)
+	p.respond(response)
 }
 
 // textOf returns the value of a nullable string, or "" for null.

@@ -44,7 +44,7 @@ func (s *session) checkView(all bool, next func(current bool)) {
 		return
 	}
 	p, current := &plan{session: s}, false
-	p.admin(&mail.MetadataEpoch{}, func(a *mail.Answer, e *proto.Error) {
+	p.admin(&mail.MetadataEpoch{}, func(a *mail.Response, e *proto.Error) {
 		s.reactor.Refresh()
 		current = e == nil && s.reactor.View().Epoch() >= a.Body.(*mail.MetadataEpoch).Epoch
 	})
@@ -104,7 +104,7 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable b
 			kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, Partitions: results})
 	}
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: wanted},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			group.ErrorCode = fetchedCodeOf(wanted, e)
 			for i, index := range indexes {
 				*index = fetched(&wanted.Offsets[i])
@@ -116,7 +116,7 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable b
 func (p *plan) fetchAllOffsets(stable bool, group *kmsg.OffsetFetchResponseGroup) {
 	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll, Stable: stable}
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: found},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			group.ErrorCode = fetchedCodeOf(found, e)
 			for i := range found.Offsets {
 				o := &found.Offsets[i]

@@ -68,7 +68,7 @@ type parser struct {
 	body    []byte // pooled
 
 	exchange   *exchange
-	refusal    *proto.Error // rejects all batches of the request
+	rejection  *proto.Error // rejects all batches of the request
 	topicsLeft int
 	topic      produceTopic
 	partsLeft  int
@@ -179,7 +179,7 @@ func (s *session) parseHeader(r *reader) {
 	}
 	known := specOf(h.api)
 	if known == nil {
-		s.refuseAPI(h, "unsupported request type")
+		s.rejectAPI(h, "unsupported request type")
 		return
 	}
 	if !s.checkAuthenticated(h.api) {
@@ -211,7 +211,7 @@ func (s *session) parseHeader(r *reader) {
 	// ApiVersions gets a response at any version, so that the client can negotiate one.
 	unsupported := h.version < known.min || h.version > known.max
 	if unsupported && h.api != apiVersions {
-		s.refuseAPI(h, "unsupported request version")
+		s.rejectAPI(h, "unsupported request version")
 		return
 	}
 	h.flexible = h.version >= known.flexible
@@ -269,6 +269,6 @@ func (s *session) parseBody(b []byte) []byte {
 	return b[n:]
 }
 
-func (s *session) refuseAPI(h header, why string) {
+func (s *session) rejectAPI(h header, why string) {
 	s.end(why, proto.CodeUnsupportedVersion.Errorf("api %d, version %d", h.api, h.version))
 }

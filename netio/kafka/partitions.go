@@ -17,7 +17,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	p := &plan{session: s}
 	results := make([]kmsg.CreatePartitionsResponseTopic, len(m.Topics))
 	for i, t := range m.Topics {
-		done := func(_ *mail.Answer, e *proto.Error) {
+		done := func(_ *mail.Response, e *proto.Error) {
 			results[i].Topic = t.Topic
 			results[i].ErrorCode, results[i].ErrorMessage = errorOf(e)
 			if e == nil && !m.ValidateOnly {
@@ -43,7 +43,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 				ValidateOnly: m.ValidateOnly}, done)
 		}
 	}
-	p.answer(&kmsg.CreatePartitionsResponse{Topics: results})
+	p.respond(&kmsg.CreatePartitionsResponse{Topics: results})
 }
 
 // listsAllNodes reports whether replicas lists every node of the cluster. Such a replica assignment
@@ -71,7 +71,7 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 		for i, requested := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,
 				Offset: core.Offset(requested.Offset), Uncommitted: true}
-			p.add(topic, requested.Partition, q, func(a *mail.Answer, e *proto.Error) {
+			p.add(topic, requested.Partition, q, func(a *mail.Response, e *proto.Error) {
 				r := &results[i]
 				r.Partition, r.ErrorCode, r.LowWatermark = requested.Partition, int16(codeOf(e)), -1
 				if e == nil {
@@ -85,7 +85,7 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 		response.Topics = append(response.Topics,
 			kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: results})
 	}
-	p.answer(response)
+	p.respond(response)
 }
 
 // describeLogDirs returns the sizes of the partitions that this node leads.
@@ -106,7 +106,7 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 			}
 			p.add(authorizedTopic{Topic: t}, number, mail.Request{Kind: mail.RequestDescribe,
 				LeaderEpoch: -1},
-				func(a *mail.Answer, e *proto.Error) {
+				func(a *mail.Response, e *proto.Error) {
 					if e == nil {
 						result.Partitions = append(result.Partitions,
 							partitionSize{Partition: number, Size: a.SizeBytes})

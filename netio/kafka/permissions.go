@@ -21,27 +21,27 @@ type authorizedTopic struct {
 }
 
 // topic finds and authorizes a topic by name. A denial does not reveal whether it exists.
-func (s *session) topic(name string, right proto.Right) authorizedTopic {
-	return s.authorize(name, s.reactor.View().TopicByName(name), right)
+func (s *session) topic(name string, permission proto.Right) authorizedTopic {
+	return s.authorize(name, s.reactor.View().TopicByName(name), permission)
 }
 
 // authorize authorizes a topic that was already looked up. topic is nil if it does not exist.
-func (s *session) authorize(name string, topic *core.Topic, right proto.Right) authorizedTopic {
+func (s *session) authorize(name string, topic *core.Topic, permission proto.Right) authorizedTopic {
 	if topic == nil {
-		if e := s.conn.Allow(proto.ResourceTopic, name, right); e != nil {
+		if e := s.conn.Allow(proto.ResourceTopic, name, permission); e != nil {
 			return authorizedTopic{err: e}
 		}
 		return authorizedTopic{err: errUnknownTopic}
 	}
-	if e := s.conn.AllowTopic(topic, right); e != nil {
+	if e := s.conn.AllowTopic(topic, permission); e != nil {
 		return authorizedTopic{err: e}
 	}
 	return authorizedTopic{Topic: topic}
 }
 
 // topicByID finds and authorizes a topic by ID. A topic that the client may not see is unknown.
-func (s *session) topicByID(id core.TopicID, right proto.Right) authorizedTopic {
-	topic, e := s.conn.AllowTopicID(id, right)
+func (s *session) topicByID(id core.TopicID, permission proto.Right) authorizedTopic {
+	topic, e := s.conn.AllowTopicID(id, permission)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		e = errUnknownTopicID
 	}
@@ -60,8 +60,8 @@ var (
 		Text: "permission denied on the cluster; the broker's audit log names the missing permission"}
 )
 
-func (s *session) allowGroup(group string, right proto.Right) *proto.Error {
-	if s.conn.Allow(proto.ResourceGroup, group, right) != nil {
+func (s *session) allowGroup(group string, permission proto.Right) *proto.Error {
+	if s.conn.Allow(proto.ResourceGroup, group, permission) != nil {
 		return errGroupNotAllowed
 	}
 	return nil
@@ -77,7 +77,7 @@ func (s *session) allowOperator() *proto.Error {
 // memberRights returns the permissions that the client needs on a group and on the group's topics.
 // It is for operations that both group members and administrators may perform. A client with the
 // manage permission on the group is checked as an administrator, and any other as a member.
-func (s *session) memberRights(group string) (onGroup, onTopics proto.Right) {
+func (s *session) memberPermissions(group string) (onGroup, onTopics proto.Right) {
 	if s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
 		return proto.RightManage, proto.RightSee
 	}
@@ -87,31 +87,31 @@ func (s *session) memberRights(group string) (onGroup, onTopics proto.Right) {
 // allowCommand authorizes a coordinator request. A classic member's subscription is opaque, so its
 // topics are authorized when it fetches.
 func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
-	right := proto.RightManage
+	permission := proto.RightManage
 	var topics []string
 	var pattern string
 	switch m := command.Request.(type) {
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest:
-		right = proto.RightJoin
+		permission = proto.RightJoin
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		right, topics, pattern = proto.RightJoin, m.SubscribedTopicNames,
+		permission, topics, pattern = proto.RightJoin, m.SubscribedTopicNames,
 			textOf(m.SubscribedTopicRegex)
 	case *kmsg.ShareGroupHeartbeatRequest:
-		right, topics = proto.RightJoin, m.SubscribedTopicNames
+		permission, topics = proto.RightJoin, m.SubscribedTopicNames
 	case *kmsg.LeaveGroupRequest:
-		right, _ = s.memberRights(command.Group)
+		permission, _ = s.memberPermissions(command.Group)
 	case *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest,
 		*kmsg.ShareGroupDescribeRequest:
-		right = proto.RightSee
+		permission = proto.RightSee
 	case *mail.GroupOffsets:
 		switch m.Op {
 		case mail.OffsetsFetch, mail.OffsetsFetchAll:
-			right = proto.RightSee
+			permission = proto.RightSee
 		case mail.OffsetsCommit:
-			right, _ = s.memberRights(command.Group)
+			permission, _ = s.memberPermissions(command.Group)
 		}
 	}
-	e := s.allowGroup(command.Group, right)
+	e := s.allowGroup(command.Group, permission)
 	for i := 0; e == nil && i < len(topics); i++ {
 		e = s.conn.Allow(proto.ResourceTopic, topics[i], proto.RightConsume)
 	}

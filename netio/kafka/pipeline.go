@@ -40,9 +40,9 @@ func (s *session) advance() {
 				return
 			}
 			if !x.noResponse {
-				s.answerProduce(x)
+				s.respondToProduce(x)
 			}
-			s.answered()
+			s.finishExchange()
 			continue
 		}
 		// A byte quota must not delay heartbeats.
@@ -59,7 +59,7 @@ func (s *session) advance() {
 }
 
 // answered removes the oldest exchange after its response has been sent.
-func (s *session) answered() {
+func (s *session) finishExchange() {
 	if s.ended {
 		return
 	}
@@ -67,7 +67,7 @@ func (s *session) answered() {
 	s.first = (s.first + 1) & numberMask
 	s.releaseHeld(x.held)
 	s.parts -= len(x.topics) + len(x.parts)
-	s.reactor.Stats.Answered(commandOf(x.api), s.reactor.Now()-x.received)
+	s.reactor.Stats.RecordResponse(commandOf(x.api), s.reactor.Now()-x.received)
 	if x.memory.Bytes() > 0 {
 		s.reactor.wakeMemoryWait(s.conn.Principal)
 	}
@@ -76,7 +76,7 @@ func (s *session) answered() {
 
 // answer responds to the oldest exchange. It uses SendRecords even without records, because
 // Conn.Send would overtake earlier responses.
-func (s *session) answer(m kmsg.Response) {
+func (s *session) respond(m kmsg.Response) {
 	x := *s.exchanges.Front()
 	if x.api != apiVersions {
 		m.SetVersion(x.version)
@@ -87,5 +87,5 @@ func (s *session) answer(m kmsg.Response) {
 	w.b = m.AppendTo(w.b)
 	binary.BigEndian.PutUint32(w.b[len(b):], uint32(len(w.b)-len(b)-4))
 	s.conn.SendRecords(w.b, netio.Records{})
-	s.answered()
+	s.finishExchange()
 }

@@ -22,7 +22,7 @@ type step struct {
 }
 
 // resultFunc receives a shard's response or an error.
-type resultFunc func(a *mail.Answer, e *proto.Error)
+type resultFunc func(a *mail.Response, e *proto.Error)
 
 // add adds a request for a partition. It calls done with an error immediately if another node leads
 // the partition.
@@ -44,7 +44,7 @@ func (p *plan) admin(body any, done resultFunc) {
 
 // answer sends the plan's requests to the shards. Their callbacks fill in the given response, which
 // is then sent to the client.
-func (p *plan) answer(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
+func (p *plan) respond(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
 
 // then sends the requests, and builds the response after the last result.
 func (p *plan) then(response func() kmsg.Response) {
@@ -71,6 +71,6 @@ func (p *plan) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	return p.session.reactor.Shard(q.Partition), nil
 }
 
-func (p *plan) done(part int, a *mail.Answer, e *proto.Error) { p.steps[part].done(a, e) }
+func (p *plan) done(part int, a *mail.Response, e *proto.Error) { p.steps[part].done(a, e) }
 
 func (p *plan) finish() kmsg.Response { return p.response() }

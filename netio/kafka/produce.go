@@ -53,17 +53,17 @@ func (s *session) parseProduce(r *reader) {
 		s.producing = true
 		s.reactor.Stats.Producers++
 	}
-	in.refusal, in.to.Transaction = nil, nil
+	in.rejection, in.to.Transaction = nil, nil
 	switch {
 	case transaction != nil && acks != acksAll:
-		in.refusal = errTransactionAcks
+		in.rejection = errTransactionAcks
 	case transaction != nil:
 		if s.transaction == nil || s.transaction.ID != string(transaction) {
 			s.transaction = &mail.Transaction{ID: string(transaction)}
 		}
-		in.refusal, in.to.Transaction = s.allowTransaction(s.transaction.ID, proto.RightProduce), s.transaction
+		in.rejection, in.to.Transaction = s.allowTransaction(s.transaction.ID, proto.RightProduce), s.transaction
 	case acks < acksAll || acks > acksLeader:
-		in.refusal = errAcks
+		in.rejection = errAcks
 	}
 	if in.exchange = s.begin(*h); in.exchange == nil {
 		return
@@ -156,7 +156,7 @@ func (s *session) beginPart(number int32, size int) {
 	if s.countPart(); s.ended {
 		return
 	}
-	e := in.refusal
+	e := in.rejection
 	if e == nil {
 		// Authorize each batch, because a permission can be revoked in the middle of a request.
 		if in.topic.topic.err == nil {
@@ -169,7 +169,7 @@ func (s *session) beginPart(number int32, size int) {
 		e = proto.CodeCorruptBatch.Errorf("the request has no records for the partition")
 	}
 	if e != nil {
-		s.refuseBatch(e)
+		s.rejectBatch(e)
 	}
 }
 
@@ -193,7 +193,7 @@ func (s *session) parseBatch(b []byte) []byte {
 			e = in.batch.Begin(&in.to, in.batchLeft+n, b)
 		}
 		if e != nil {
-			s.refuseBatch(e)
+			s.rejectBatch(e)
 			if in.batch.Corrupt && !s.ended {
 				// The checksum failed, so return CORRUPT_MESSAGE. Clients retry that code, unlike
 				// the one for a malformed batch.
@@ -212,7 +212,7 @@ func (s *session) parseBatch(b []byte) []byte {
 }
 
 // refuseBatch fails a batch before it reaches a shard, and skips its remaining bytes.
-func (s *session) refuseBatch(e *proto.Error) {
+func (s *session) rejectBatch(e *proto.Error) {
 	in := &s.in
 	in.skipping = true
 	s.failPart(in.exchange, len(in.exchange.parts)-1, e)
@@ -239,7 +239,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 }
 
 // produced records a shard's result for a batch.
-func (s *session) produced(x *exchange, part int, a *mail.Answer) {
+func (s *session) produced(x *exchange, part int, a *mail.Response) {
 	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch must get only one response")
 	x.waiting--
 	s.addUnacked(-x.parts[part].bytes)

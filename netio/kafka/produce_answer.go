@@ -7,7 +7,7 @@ import (
 )
 
 // answerProduce responds to a Produce request once every batch has a result.
-func (s *session) answerProduce(x *exchange) {
+func (s *session) respondToProduce(x *exchange) {
 	b := s.conn.Head()
 	start := len(b)
 	w := writer{b: b, flexible: x.flexible}

@@ -30,7 +30,7 @@ func (w *producerIDParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Er
 	return w.session.admin(q, &proto.InitProducerRequest{})
 }
 
-func (w *producerIDParts) done(_ int, a *mail.Answer, e *proto.Error) {
+func (w *producerIDParts) done(_ int, a *mail.Response, e *proto.Error) {
 	w.response.ProducerID, w.response.ProducerEpoch = -1, -1
 	if e != nil {
 		w.response.ErrorCode = groupCodeOf(e) // clients retry coordinator errors

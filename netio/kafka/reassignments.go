@@ -14,7 +14,7 @@ import (
 // by a Kafka client.
 func (s *session) listReassignments(m *kmsg.ListPartitionReassignmentsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListPartitionReassignmentsResponse{}
-	done := func(a *mail.Answer, e *proto.Error) {
+	done := func(a *mail.Response, e *proto.Error) {
 		if response.ErrorCode, response.ErrorMessage = errorOf(e); e == nil {
 			response.Topics = s.reassignments(m, a.Body.(*proto.DescribeClusterResponse).Moves)
 		}
@@ -24,7 +24,7 @@ func (s *session) listReassignments(m *kmsg.ListPartitionReassignmentsRequest) {
 	} else {
 		p.admin(&proto.DescribeClusterRequest{Moves: true}, done)
 	}
-	p.answer(response)
+	p.respond(response)
 }
 
 // reassignments converts the moves of the requested partitions.
@@ -72,7 +72,7 @@ func (s *session) alterReassignments(m *kmsg.AlterPartitionAssignmentsRequest) {
 		AllowReplicationFactorChange: m.Version == 0 || m.AllowReplicationFactorChange}
 	if s.conn.Allow(proto.ResourceCluster, "", proto.RightManage) != nil {
 		response.ErrorCode, response.ErrorMessage = errorOf(errClusterNotAllowed)
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	p, failed := &plan{session: s}, make([]*proto.Error, len(m.Topics))
@@ -83,7 +83,7 @@ func (s *session) alterReassignments(m *kmsg.AlterPartitionAssignmentsRequest) {
 			continue
 		}
 		p.admin(&proto.AlterClusterRequest{Action: proto.ClusterActionSetFactor, Topic: t.Topic,
-			Factor: uint16(factor)}, func(_ *mail.Answer, e *proto.Error) {
+			Factor: uint16(factor)}, func(_ *mail.Response, e *proto.Error) {
 			if failed[i] = e; e == nil {
 				s.logChange("a topic was altered", "topic", t.Topic, "replicas", factor)
 				s.warnIfTwoReplicas(t.Topic, factor)
@@ -95,7 +95,7 @@ func (s *session) alterReassignments(m *kmsg.AlterPartitionAssignmentsRequest) {
 		for i, t := range m.Topics {
 			response.Topics = append(response.Topics, p.moveReplicas(t, failed[i]))
 		}
-		p.answer(response)
+		p.respond(response)
 	})
 }
 
@@ -176,7 +176,7 @@ func (p *plan) moveReplicas(t kmsg.AlterPartitionAssignmentsRequestTopic,
 		for _, id := range requested.Replicas {
 			move.Replicas = append(move.Replicas, uint32(id))
 		}
-		p.admin(move, func(_ *mail.Answer, e *proto.Error) {
+		p.admin(move, func(_ *mail.Response, e *proto.Error) {
 			if r.ErrorCode, r.ErrorMessage = errorOf(e); e == nil {
 				p.session.logChange("a partition was reassigned", "topic", t.Topic, "partition",
 					requested.Partition, "replicas", requested.Replicas)

@@ -50,12 +50,12 @@ func (s *session) saslHandshake(m *kmsg.SASLHandshakeRequest) {
 	default:
 		s.sasl = sasl{begun: true, mechanism: m.Mechanism, raw: m.Version == 0}
 	}
-	s.answer(&kmsg.SASLHandshakeResponse{ErrorCode: int16(failed), SupportedMechanisms: mechanisms})
+	s.respond(&kmsg.SASLHandshakeResponse{ErrorCode: int16(failed), SupportedMechanisms: mechanisms})
 }
 
 func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 	if !s.sasl.begun {
-		s.answer(&kmsg.SASLAuthenticateResponse{ErrorCode: int16(codeIllegalSASLState),
+		s.respond(&kmsg.SASLAuthenticateResponse{ErrorCode: int16(codeIllegalSASLState),
 			ErrorMessage: new("authentication must start with SaslHandshake")})
 		return
 	}
@@ -65,7 +65,7 @@ func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 		if step.Err != nil {
 			response.ErrorCode, response.ErrorMessage = int16(codeSASLFailed), &step.Err.Text
 		}
-		s.answer(response)
+		s.respond(response)
 	})
 }
 
@@ -94,7 +94,7 @@ func (s *session) saslRaw(x *exchange) {
 		}
 		head := binary.BigEndian.AppendUint32(s.conn.Head(), uint32(len(step.Reply)))
 		s.conn.SendRecords(append(head, step.Reply...), netio.Records{})
-		s.answered()
+		s.finishExchange()
 	})
 }
 
@@ -117,6 +117,6 @@ func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 }
 
 // A login blocks later requests, and sends nothing to shards.
-func (*sasl) answer(core.ShardID, int, *mail.Answer) {}
-func (*sasl) resume()                                {}
-func (*sasl) drop()                                  {}
+func (*sasl) handleResponse(core.ShardID, int, *mail.Response) {}
+func (*sasl) resume()                                          {}
+func (*sasl) drop()                                            {}

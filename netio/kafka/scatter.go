@@ -19,7 +19,7 @@ type parts interface {
 	// same part if the request could not be sent.
 	build(part int, q *mail.Request) (core.ShardID, *proto.Error)
 	// done stores a part's response or error.
-	done(part int, a *mail.Answer, e *proto.Error)
+	done(part int, a *mail.Response, e *proto.Error)
 	// finish builds the response. It returns nil if it has started another step that will respond.
 	finish() kmsg.Response
 }
@@ -51,7 +51,7 @@ func (c *scatter) resume() {
 	case netio.ScatterDone:
 		s.call = nil
 		if response := c.parts.finish(); response != nil {
-			s.answer(response)
+			s.respond(response)
 		}
 	}
 }
@@ -67,24 +67,24 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 		return false, e
 	case s.responseFull(&q):
 		return false, netio.ErrOverloaded
-	case (q.Kind == mail.RequestAdmin || hasLargeAnswer(&q)) && c.InFlight() >= changesInFlightMax:
+	case (q.Kind == mail.RequestAdmin || hasLargeResponse(&q)) && c.InFlight() >= changesInFlightMax:
 		return false, nil
 	}
 	return s.conn.TrySubmit(shard, &q), nil
 }
 
 // PartDone implements netio.Parts.
-func (c *scatter) PartDone(part int, a *mail.Answer, e *proto.Error) {
+func (c *scatter) PartDone(part int, a *mail.Response, e *proto.Error) {
 	if e != nil {
 		c.session.reactor.Stats.Fail(e.Code)
 		c.parts.done(part, nil, e)
 		return
 	}
-	c.session.chargeResponse(answerBytes(a.Body))
+	c.session.chargeResponse(responseBytes(a.Body))
 	c.parts.done(part, a, nil)
 }
 
-func (c *scatter) answer(shard core.ShardID, part int, a *mail.Answer) {
+func (c *scatter) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 	c.session.reactor.Return(shard, a.Batches)
 	c.Receive(part, a)
 	c.resume()

@@ -34,7 +34,7 @@ func (s *session) allowUsers() (int16, *string) {
 func (s *session) describeSCRAMUsers(m *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	response, policy := &kmsg.DescribeUserSCRAMCredentialsResponse{}, s.policy()
 	if response.ErrorCode, response.ErrorMessage = s.allowUsers(); response.ErrorCode != 0 {
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	var names []string
@@ -60,7 +60,7 @@ func (s *session) describeSCRAMUsers(m *kmsg.DescribeUserSCRAMCredentialsRequest
 		}
 		response.Results = append(response.Results, result)
 	}
-	s.answer(response)
+	s.respond(response)
 }
 
 // userChange holds a request's changes to one user, which are applied atomically.
@@ -164,6 +164,6 @@ func (s *session) alterSCRAMUsers(m *kmsg.AlterUserSCRAMCredentialsRequest) {
 			}
 			response.Results = append(response.Results, u.result)
 		}
-		s.answer(response)
+		s.respond(response)
 	})
 }

@@ -342,7 +342,7 @@ func TestProduceAllocatesNothing(t *testing.T) {
 				break
 			}
 			q.Slab.Release()
-			b.answer(&q, mail.Answer{Kind: mail.AnswerProduce, Timestamp: -1})
+			b.handleResponse(&q, mail.Response{Kind: mail.ResponseProduce, Timestamp: -1})
 		}
 		b.reactor.Turn()
 	}
@@ -371,7 +371,7 @@ func BenchmarkProduce(b *testing.B) {
 				break
 			}
 			q.Slab.Release()
-			w.answer(&q, mail.Answer{Kind: mail.AnswerProduce, Timestamp: -1})
+			w.handleResponse(&q, mail.Response{Kind: mail.ResponseProduce, Timestamp: -1})
 		}
 		w.reactor.Turn()
 	}

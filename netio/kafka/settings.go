@@ -62,7 +62,7 @@ const (
 	adminBytesMax = 8 << 20
 
 	// answerBytesMax limits the size of the records in one response.
-	answerBytesMax = 8 << 20
+	responseBytesMax = 8 << 20
 
 	// Each shard has a memory budget for fetched batches. One connection may hold 1/connectionShare
 	// of that budget, or connectionBytesMin if that is more. A response stays in memory until it is
@@ -91,7 +91,7 @@ func NewSettings(c *core.Config) Settings {
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
 		BrokerConfigs:         brokerConfigs(c),
-		FetchBytesMax: min(max(lent, connectionBytesMin), answerBytesMax,
+		FetchBytesMax: min(max(lent, connectionBytesMin), responseBytesMax,
 			int(c.Consumer.MaxFetchBytes)),
 		FollowerFetching: c.Kafka.FollowerFetching,
 		FetchRecordsMax:  c.Consumer.MaxFetchMessages,

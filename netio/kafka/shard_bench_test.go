@@ -33,7 +33,7 @@ func newShardBench(t *testing.T, shards, partitions int, change ...func(*port.Op
 	b.views.Publish(b.node.View)
 	for range shards {
 		b.links = append(b.links, &mail.Link{Requests: ring.NewSPSC[mail.Request](4096),
-			Answers: ring.NewSPSC[mail.Answer](4096), Shard: noKicks{}, Reactor: noKicks{}})
+			Responses: ring.NewSPSC[mail.Response](4096), Shard: noKicks{}, Reactor: noKicks{}})
 	}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.node.Clock, Views: b.views,
 		Links: b.links, Settings: netio.Settings{NodeID: 1, SendBufferMax: 8 << 20,
@@ -65,15 +65,15 @@ func (b *shardBench) run() {
 		moved = b.deliver()
 		b.node.RunUntilIdle()
 		for i, out := range b.node.Outs {
-			for _, a := range out.Answers {
-				if a.Conn != b.socket.conn.Ref() || a.Kind == mail.AnswerProduce {
+			for _, a := range out.Responses {
+				if a.Conn != b.socket.conn.Ref() || a.Kind == mail.ResponseProduce {
 					b.reactor.Return(core.ShardID(i), a.Batches)
-				} else if !b.links[i].Answers.Push(a) {
+				} else if !b.links[i].Responses.Push(a) {
 					b.t.Fatal("the ring of answers is full")
 				}
 				moved = true
 			}
-			out.Answers = out.Answers[:0]
+			out.Responses = out.Responses[:0]
 		}
 		b.reactor.Turn()
 	}
@@ -122,8 +122,8 @@ func (b *shardBench) response() []kmsg.FetchResponseTopicPartition {
 func (b *shardBench) expectNoBatchesHeld() {
 	b.t.Helper()
 	for i, m := range b.node.Machines {
-		if m.Memory.Answers != 0 {
-			b.t.Errorf("shard %d still holds %d bytes for responses", i, m.Memory.Answers)
+		if m.Memory.Responses != 0 {
+			b.t.Errorf("shard %d still holds %d bytes for responses", i, m.Memory.Responses)
 		}
 	}
 }

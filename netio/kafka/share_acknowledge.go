@@ -23,7 +23,7 @@ func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 	}
 	response := &kmsg.ShareAcknowledgeResponse{ErrorCode: int16(failed)}
 	if h == nil {
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	p := &plan{session: s}
@@ -78,7 +78,7 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
 		q := mail.Request{Kind: mail.RequestSettle, Partition: part.id(), LeaderEpoch: -1,
 			Body: &mail.Settle{Group: h.group, Member: h.member, Ranges: chunk}}
-		p.steps = append(p.steps, step{q, func(a *mail.Answer, e *proto.Error) {
+		p.steps = append(p.steps, step{q, func(a *mail.Response, e *proto.Error) {
 			if e != nil {
 				failed(e)
 				return

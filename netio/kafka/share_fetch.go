@@ -42,7 +42,7 @@ var _ call = (*shareFetch)(nil)
 func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	h, failed := s.shareSessionFor(textOf(m.GroupID), textOf(m.MemberID), m.ShareSessionEpoch)
 	if h == nil {
-		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(failed)})
+		s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(failed)})
 		return
 	}
 	f := &shareFetch{shareSession: h, request: m, results: make(map[shareKey]*shareResult),
@@ -93,11 +93,11 @@ func (f *shareFetch) fetches() bool {
 // handleMembership handles the coordinator's response on whether the client is a group member. If
 // it is, the session subscribes to the requested partitions. Other clients get no records until a
 // heartbeat has made them members.
-func (f *shareFetch) handleMembership(a *mail.Answer, e *proto.Error) {
+func (f *shareFetch) handleMembership(a *mail.Response, e *proto.Error) {
 	if e != nil {
 		return
 	}
-	f.groupState, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.answerBytes(f.request.MaxBytes)
+	f.groupState, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.responseBytes(f.request.MaxBytes)
 	for _, part := range f.parts {
 		if part.wanted && !part.leasing && f.groupState.Epoch >= 0 {
 			f.lease(part, -1)
@@ -138,11 +138,11 @@ func (f *shareFetch) resume() {
 	switch {
 	case done && f.lent == 0:
 		s.call = nil
-		s.answer(f.finish())
+		s.respond(f.finish())
 	case late > s.reactor.settings.RequestTimeout: // the disk or the quorum is not responding
 		f.close()
 		s.call = nil
-		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
+		s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
 	case f.lent > 0 && (done || f.wants&^(1<<f.creditShard) != 0):
 		f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseRecall})
 	}
@@ -156,7 +156,7 @@ func (f *shareFetch) finish() kmsg.Response {
 			part.err = nil
 		}
 	}
-	limit, bytes := f.session.answerBytes(f.request.MaxBytes), 0
+	limit, bytes := f.session.responseBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
 		fits := bytes == 0 || bytes+d.batches.Bytes <= limit
 		// Records leased from a forgotten partition are redelivered when their lease expires.
@@ -218,5 +218,5 @@ func (f *shareFetch) add(d delivery) bool {
 
 // These methods do nothing, because the share session receives the shards' responses and owns all
 // resources.
-func (f *shareFetch) answer(core.ShardID, int, *mail.Answer) {}
-func (f *shareFetch) drop()                                  {}
+func (f *shareFetch) handleResponse(core.ShardID, int, *mail.Response) {}
+func (f *shareFetch) drop()                                            {}

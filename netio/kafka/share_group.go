@@ -16,7 +16,7 @@ import (
 
 func (s *session) shareHeartbeat(m *kmsg.ShareGroupHeartbeatRequest) {
 	p, response := &plan{session: s}, &kmsg.ShareGroupHeartbeatResponse{}
-	p.group(&mail.KafkaCommand{Group: m.GroupID, Request: m}, func(a *mail.Answer, e *proto.Error) {
+	p.group(&mail.KafkaCommand{Group: m.GroupID, Request: m}, func(a *mail.Response, e *proto.Error) {
 		if e != nil {
 			response.ErrorCode, response.ErrorMessage = groupCodeOf(e), &e.Text
 			return
@@ -34,7 +34,7 @@ func (s *session) shareHeartbeat(m *kmsg.ShareGroupHeartbeatRequest) {
 				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t))
 		}
 	})
-	p.answer(response)
+	p.respond(response)
 }
 
 func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
@@ -44,7 +44,7 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 		g := &groups[i]
 		g.Default()
 		g.GroupID = name
-		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Response, e *proto.Error) {
 			if e != nil {
 				g.ErrorCode, g.ErrorMessage = groupCodeOf(e), &e.Text
 				return
@@ -67,7 +67,7 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 			}
 		})
 	}
-	p.answer(&kmsg.ShareGroupDescribeResponse{Groups: groups})
+	p.respond(&kmsg.ShareGroupDescribeResponse{Groups: groups})
 }
 
 // The settings of a group.
@@ -83,12 +83,12 @@ const (
 var shareUnchanged = mail.ShareSettings{Earliest: -1, LeaseMillis: -1}
 
 // shareGroup adds a request for a group's coordinator, on whichever node that is.
-func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done resultFunc) {
+func (p *plan) shareGroup(permission proto.Right, body *mail.ShareGroup, done resultFunc) {
 	topic, number := p.session.groupPartition(body.Group)
 	switch problem := core.GroupNameProblem(body.Group); {
 	case problem != "":
 		done(nil, &proto.Error{Code: proto.CodeInvalidRequest, Text: problem})
-	case p.session.allowGroup(body.Group, right) != nil:
+	case p.session.allowGroup(body.Group, permission) != nil:
 		done(nil, errGroupNotAllowed)
 	case topic == nil:
 		done(nil, errNoGroupsYet)

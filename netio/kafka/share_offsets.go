@@ -85,7 +85,7 @@ func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 	}
 	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
 		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
-	}).answer(response)
+	}).respond(response)
 }
 
 // deleteShareOffsets deletes topics' offsets from a group that has no members.
@@ -110,18 +110,18 @@ func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 	}
 	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
 		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
-	}).answer(response)
+	}).respond(response)
 }
 
 // writeShareOffsets returns the plan for altering or deleting offsets. If the response has one
 // error code for several partitions, it reports the first error.
 func (s *session) writeShareOffsets(group string, w *offsetWrites,
-	refused func(*proto.Error)) *plan {
+	rejected func(*proto.Error)) *plan {
 	p := &plan{session: s}
 	p.group(&mail.KafkaCommand{Group: group, Request: &w.GroupOffsets},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			if e != nil {
-				refused(e)
+				rejected(e)
 				return
 			}
 			for _, r := range w.results {

@@ -137,7 +137,7 @@ func (h *shareSession) submit(shard core.ShardID, q mail.Request) {
 }
 
 // shareAnswer handles a shard's response to a lease subscription.
-func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
+func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	h := s.share
 	if h == nil || h.id != a.ID {
 		s.reactor.Return(shard, a.Batches)
@@ -147,11 +147,11 @@ func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
 		h.wants |= 1 << shard
 	}
 	switch p := h.byID[a.Partition]; {
-	case a.Kind == mail.AnswerLeaseCredit:
+	case a.Kind == mail.ResponseLeaseCredit:
 		if h.lent -= a.Records; a.Recalled && h.lent > 0 {
 			return // records are on their way
 		}
-	case a.Kind == mail.AnswerLeased && a.Err == nil:
+	case a.Kind == mail.ResponseLeased && a.Err == nil:
 		leased := a.Body.(*mail.Leased)
 		h.lent -= leased.Records
 		h.lockMillis = int32(leased.TimeoutMillis)

@@ -82,7 +82,7 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	return c.session.admin(q, m)
 }
 
-func (c *createTopicsParts) done(part int, a *mail.Answer, e *proto.Error) {
+func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	t := &c.response.Topics[part]
 	if e != nil {
 		t.ErrorCode, t.ErrorMessage = int16(codeOf(e)), &e.Text
@@ -151,7 +151,7 @@ func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 		&proto.DeleteTopicRequest{TopicID: topic.ID, TimeoutMs: uint32(max(d.timeout, 0))})
 }
 
-func (d *deleteTopicsParts) done(part int, a *mail.Answer, e *proto.Error) {
+func (d *deleteTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	t := &d.response.Topics[part]
 	if e != nil {
 		t.ErrorCode, t.ErrorMessage = int16(codeOf(e)), &e.Text

@@ -29,7 +29,7 @@ var (
 
 // allowTransaction checks that transactions are available, and that the client has a permission on
 // a valid transactional ID.
-func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
+func (s *session) allowTransaction(id string, permission proto.Right) *proto.Error {
 	disabled := s.reactor.CheckTransactionsEnabled()
 	switch problem := core.TransactionalIDProblem(id, core.TransactionalIDBytesMax); {
 	case problem != "":
@@ -40,7 +40,7 @@ func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
 			core.Quote(id))
 	case disabled != nil:
 		return disabled
-	case s.conn.AllowTransaction(id, right) != nil:
+	case s.conn.AllowTransaction(id, permission) != nil:
 		return errTransactionNotAllowed
 	}
 	return nil
@@ -66,7 +66,7 @@ func (p *plan) transaction(command *mail.TransactionCommand, done transactionFun
 	}
 	command.Origin = s.origin(b)
 	p.add(authorizedTopic{Topic: topic}, number, s.transactionRequest(command),
-		func(a *mail.Answer, e *proto.Error) {
+		func(a *mail.Response, e *proto.Error) {
 			if e != nil {
 				done(nil, e)
 				return
@@ -182,7 +182,7 @@ func (s *session) addPartitionsToTxn(m *kmsg.AddPartitionsToTxnRequest) {
 		return response
 	}
 	if denied == nil && (invalid || len(command.Partitions) == 0) {
-		s.answer(respond(core.Producer{}, int16(codeNotAttempted)))
+		s.respond(respond(core.Producer{}, int16(codeNotAttempted)))
 		return
 	}
 	slices.Sort(command.Partitions)
@@ -196,8 +196,8 @@ func (s *session) addOffsetsToTxn(m *kmsg.AddOffsetsToTxnRequest) {
 		Producer: producerOf(m.ProducerID, m.ProducerEpoch)}
 	e := s.allowTransaction(command.ID, proto.RightProduce)
 	if e == nil {
-		right, _ := s.memberRights(m.Group)
-		e = s.allowGroup(m.Group, right)
+		permission, _ := s.memberPermissions(m.Group)
+		e = s.allowGroup(m.Group, permission)
 	}
 	s.coordinate(command, e, func(_ core.Producer, errorCode int16) kmsg.Response {
 		return &kmsg.AddOffsetsToTxnResponse{ErrorCode: errorCode}

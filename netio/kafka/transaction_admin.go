@@ -49,7 +49,7 @@ func (s *session) describeTransactions(m *kmsg.DescribeTransactionsRequest) {
 			p.transaction(&mail.TransactionCommand{Op: mail.TransactionDescribe, ID: id}, done)
 		}
 	}
-	p.answer(&kmsg.DescribeTransactionsResponse{TransactionStates: states})
+	p.respond(&kmsg.DescribeTransactionsResponse{TransactionStates: states})
 }
 
 func (s *session) describeTransaction(d *kmsg.DescribeTransactionsResponseTransactionState,
@@ -124,7 +124,7 @@ func (f *transactionFilter) matches(t *proto.TransactionInfo) bool {
 func (s *session) listTransactions(m *kmsg.ListTransactionsRequest) {
 	filter, unknown, err := newTransactionFilter(m)
 	if err != nil {
-		s.answer(&kmsg.ListTransactionsResponse{ErrorCode: int16(codeInvalidRegularExpression)})
+		s.respond(&kmsg.ListTransactionsResponse{ErrorCode: int16(codeInvalidRegularExpression)})
 		return
 	}
 	l := &transactionListing{session: s, filter: filter,
@@ -160,10 +160,10 @@ func (l *transactionListing) proceed() {
 		p.next(l.proceed)
 		return
 	}
-	s.answer(&l.response)
+	s.respond(&l.response)
 }
 
-func (l *transactionListing) addPage(a *mail.Answer, e *proto.Error) {
+func (l *transactionListing) addPage(a *mail.Response, e *proto.Error) {
 	s := l.session
 	if e != nil || a.Body.(*mail.TransactionResult).Err != nil {
 		l.fail(codeCoordinatorLoading)
@@ -202,7 +202,7 @@ func (s *session) describeProducers(m *kmsg.DescribeProducersRequest) {
 			r := &results[i]
 			r.Partition = number
 			p.add(topic, number, mail.Request{Kind: mail.RequestProducers, LeaderEpoch: -1},
-				func(a *mail.Answer, e *proto.Error) {
+				func(a *mail.Response, e *proto.Error) {
 					if r.ErrorCode, r.ErrorMessage = errorOf(e); e == nil {
 						r.ActiveProducers = activeProducers(a.Body.([]mail.ProducerState))
 					} else if e.Code.Retriable() && r.ErrorCode != int16(codeUnknownTopicOrPartition) {
@@ -213,7 +213,7 @@ func (s *session) describeProducers(m *kmsg.DescribeProducersRequest) {
 		response.Topics = append(response.Topics,
 			kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: results})
 	}
-	p.answer(response)
+	p.respond(response)
 }
 
 func activeProducers(states []mail.ProducerState) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {

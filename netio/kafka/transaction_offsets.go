@@ -16,11 +16,11 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 			Producer: producerOf(m.ProducerID, m.ProducerEpoch)}}}
 	denied := s.allowTransaction(m.TransactionalID, proto.RightProduce)
 	response := &kmsg.TxnOffsetCommitResponse{}
-	_, right := s.memberRights(m.Group)
+	_, permission := s.memberPermissions(m.Group)
 	for _, t := range m.Topics {
 		var topic authorizedTopic
 		if denied == nil {
-			topic = s.topic(t.Topic, right)
+			topic = s.topic(t.Topic, permission)
 		}
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -36,12 +36,12 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 			kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
 	}
 	if len(w.Offsets) == 0 {
-		s.answer(response)
+		s.respond(response)
 		return
 	}
 	p := &plan{session: s}
 	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
-		func(_ *mail.Answer, e *proto.Error) {
+		func(_ *mail.Response, e *proto.Error) {
 			for _, r := range w.results {
 				*r.code = int16(codeForVersion(stagedCodeOf(&w.Offsets[r.index], e), x))
 			}
@@ -53,7 +53,7 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 				s.keepToken(b, mail.ChallengeToken{})
 			}
 		})
-	p.answer(response)
+	p.respond(response)
 }
 
 // stagedCodeOf returns the Kafka code for the result of staging an offset. e is the error of the

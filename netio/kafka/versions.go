@@ -24,7 +24,7 @@ func (s *session) versions(x *exchange) {
 		key.ApiKey, key.MinVersion, key.MaxVersion = int16(apis[i].api), apis[i].min, apis[i].max
 		m.ApiKeys = append(m.ApiKeys, key)
 	}
-	s.answer(m)
+	s.respond(m)
 }
 
 // addFeatures tells clients that they may use a new epoch for every transaction (KIP-890), once

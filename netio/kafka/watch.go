@@ -139,14 +139,14 @@ func (w *watches) start(p *fetchPart, result *mail.FetchPart) {
 }
 
 // signal handles a shard's report of available bytes.
-func (w *watches) signal(a *mail.Answer) {
+func (w *watches) signal(a *mail.Response) {
 	i, known := w.index[a.Partition]
 	if !known || w.all[i].id != a.ID {
 		return // the watch has been replaced or dropped
 	}
 	s, entry := w.session, &w.all[i]
 	if entry.available = uint32(a.SizeBytes); a.HighWatermark >= 0 {
-		entry.bounds = answerBounds(a)
+		entry.bounds = responseBounds(a)
 	}
 	f := &s.fetch
 	if s.call == call(f) && entry.fetch == f.serial && f.parts[entry.part].state == partWatched {

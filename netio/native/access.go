@@ -16,7 +16,7 @@ import (
 func (s *session) alterAccess(id uint64, p []byte) {
 	var m proto.AlterAccessRequest
 	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers alias the input
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	r := s.reactor
@@ -24,7 +24,7 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch}
 	rand.Read(a.Key[:])
 	if s.locksOut(a) {
-		s.refuse(id, proto.CodeInvalidRequest.Errorf(
+		s.reject(id, proto.CodeInvalidRequest.Errorf(
 			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
 			netio.SocketName))
 		return
@@ -34,7 +34,7 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		Wait: s.timeout(m.TimeoutMs), Received: r.Now(), Body: a,
 	}
 	if !s.send(r.Shard(core.MetadataPartition), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.conn.BeginAccessChange()
@@ -57,32 +57,32 @@ func (s *session) locksOut(a *access.Alteration) bool {
 func (s *session) describeAccess(id uint64, p []byte) {
 	var m proto.DescribeAccessRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	caller, policy := s.conn.Identity(), s.reactor.Policy()
-	answer := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
+	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
 		Complete: s.conn.May(proto.ResourceCluster, "", proto.RightSecure)}
 	entries := policy.Entries()
-	if !answer.Complete {
+	if !response.Complete {
 		entries = policy.Sources(caller)
 	}
-	answer.Principals, answer.More = access.Page(entries, m.After)
+	response.Principals, response.More = access.Page(entries, m.After)
 	if m.WithVerifiers {
 		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
-			s.refuse(id, e)
+			s.reject(id, e)
 			return
 		}
-		for i := range answer.Principals {
-			p := &answer.Principals[i]
+		for i := range response.Principals {
+			p := &response.Principals[i]
 			p.Secrets = policy.Entry(p.Name).Secrets
 		}
 		s.conn.Audit(core.AuditAccess, core.AuditOK, "cluster", "read password verifiers")
 	} else if s.predatesTransactions {
-		hideTransactionGrants(answer.Principals)
+		hideTransactionGrants(response.Principals)
 	}
 	s.endPending(id)
-	s.push(id, answer)
+	s.push(id, response)
 }
 
 // hideTransactionGrants removes the grants on transactional IDs from a page. Release 0.2's pulsectl

@@ -7,24 +7,24 @@ import (
 )
 
 // Answer handles a shard's response for this connection.
-func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
+func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	if s.state != stateOpen {
 		s.reactor.Return(shard, a.Batches)
 		return
 	}
 	switch a.Kind {
-	case mail.AnswerSubscribe, mail.AnswerDeliver,
-		mail.AnswerLease, mail.AnswerLeased, mail.AnswerLeaseCredit:
-		s.answerSubscription(shard, a)
+	case mail.ResponseSubscribe, mail.ResponseDeliver,
+		mail.ResponseLease, mail.ResponseLeased, mail.ResponseLeaseCredit:
+		s.respondToSubscription(shard, a)
 		return
 	}
 	if a.ID&scatterIDBit != 0 {
 		s.reactor.Return(shard, a.Batches)
-		s.answerScatter(a)
+		s.respondToScatter(a)
 		return
 	}
-	if a.Kind == mail.AnswerFetch {
-		s.answerFetch(shard, a)
+	if a.Kind == mail.ResponseFetch {
+		s.respondToFetch(shard, a)
 		return
 	}
 	s.reactor.Return(shard, a.Batches)
@@ -32,7 +32,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		return
 	}
 	if result, ok := a.Body.(*mail.TransactionResult); ok {
-		a = &mail.Answer{Kind: a.Kind, ID: a.ID, Err: result.Err,
+		a = &mail.Response{Kind: a.Kind, ID: a.ID, Err: result.Err,
 			Body: s.transactionResponse(a.ID, result)}
 	}
 	waiting := s.endPending(a.ID)
@@ -40,14 +40,14 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	if a.Err != nil && s.listing != nil {
 		delete(s.listing, a.ID)
 	}
-	if a.Err != nil || a.Kind == mail.AnswerError {
-		if _, refused := s.refused[a.ID]; refused { // already rejected by the shutdown
-			delete(s.refused, a.ID)
+	if a.Err != nil || a.Kind == mail.ResponseError {
+		if _, rejected := s.rejected[a.ID]; rejected { // already rejected by the shutdown
+			delete(s.rejected, a.ID)
 			return
 		}
 		// Send the error even if no response is expected: a PRODUCE without acks still gets
 		// failures.
-		s.failAnswer(a.ID, errorOf(a))
+		s.failResponse(a.ID, errorOf(a))
 		return
 	}
 	if !waiting {
@@ -55,7 +55,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	}
 	scratch := &s.reactor.encode
 	switch a.Kind {
-	case mail.AnswerProduce:
+	case mail.ResponseProduce:
 		if _, mirrored := a.Body.(mail.Mirrored); mirrored {
 			scratch.mirrorResponse.Duplicate = a.Duplicate
 			s.push(a.ID, &scratch.mirrorResponse)
@@ -74,15 +74,15 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 			s.reactor.Stats.Duplicates++
 		}
 		s.push(a.ID, m)
-	case mail.AnswerTrim:
+	case mail.ResponseTrim:
 		m := &scratch.deleteRecords
 		*m = proto.DeleteRecordsResponse{LogStartOffset: int64(a.LogStartOffset)}
 		s.push(a.ID, m)
-	case mail.AnswerSettle:
+	case mail.ResponseSettle:
 		m, ok := a.Body.(*proto.SettleResponse)
 		core.Assert(ok, "a shard's reply to SETTLE must contain a SETTLE response")
 		s.push(a.ID, m)
-	case mail.AnswerAdmin:
+	case mail.ResponseAdmin:
 		m, ok := a.Body.(proto.Message)
 		core.Assert(ok, "a shard's reply to an admin request must contain a response")
 		if group, ok := m.(*proto.DescribeGroupResponse); ok {
@@ -98,7 +98,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 }
 
 // errorOf returns the error of a failed shard response.
-func errorOf(a *mail.Answer) *proto.Error {
+func errorOf(a *mail.Response) *proto.Error {
 	core.Assert(a.Err != nil, "a failure reply must contain an error")
 	return a.Err
 }

@@ -20,12 +20,12 @@ func (s *session) auth(id uint64, p []byte) {
 			s.fail(id, step.Err)
 			return
 		}
-		answer := &proto.AuthResponse{Done: step.Done, Data: step.Reply}
+		response := &proto.AuthResponse{Done: step.Done, Data: step.Reply}
 		if step.Done {
-			answer.Principal, answer.BrokerVersion = s.conn.Principal.Name, core.Version
-			answer.LifetimeMs = uint64(max(0, step.Lifetime.Milliseconds()))
+			response.Principal, response.BrokerVersion = s.conn.Principal.Name, core.Version
+			response.LifetimeMs = uint64(max(0, step.Lifetime.Milliseconds()))
 		}
-		s.push(id, answer)
+		s.push(id, response)
 	})
 }
 

@@ -35,13 +35,13 @@ func BenchmarkServerProduce(b *testing.B) {
 				all.Add(1)
 				go func() {
 					defer all.Done()
-					answer := make([]byte, x.inFlight*c.answerBytes)
+					response := make([]byte, x.inFlight*c.responseBytes)
 					for range rounds {
 						if _, err := cl.conn.Write(stream); err != nil {
 							b.Error(err)
 							return
 						}
-						if _, err := io.ReadFull(cl.conn, answer); err != nil {
+						if _, err := io.ReadFull(cl.conn, response); err != nil {
 							b.Error(err)
 							return
 						}

@@ -10,7 +10,7 @@ import (
 
 // lendBytesMax is the most credit lent to one shard at a time. It limits how far a shard can read
 // ahead of the client's credit.
-const lendBytesMax = core.AnswerChunkBytesMax
+const lendBytesMax = core.ResponseChunkBytesMax
 
 // byteCredit is the flow control credit of a SUBSCRIBE subscription: the number of bytes that the
 // client allows the broker to push.
@@ -23,17 +23,17 @@ const lendBytesMax = core.AnswerChunkBytesMax
 // Invariants: the held queue is empty or bytes <= 0. For each shard, the queue contains at most the
 // credit lent to that shard plus one batch.
 type byteCredit struct {
-	sub   *subscription
-	bytes int64
-	lent  []int64 // unused credit by shard; negative if overdrawn
-	held  core.Queue[heldPush]
+	sub    *subscription
+	bytes  int64
+	lent   []int64 // unused credit by shard; negative if overdrawn
+	parked core.Queue[parkedPush]
 }
 
 // heldPush waits for credit.
-type heldPush struct {
-	answer mail.Answer
-	shard  core.ShardID
-	at     subscribedPartition
+type parkedPush struct {
+	response mail.Response
+	shard    core.ShardID
+	at       subscribedPartition
 }
 
 func newByteCredit(sub *subscription) credit {
@@ -48,14 +48,14 @@ func (c *byteCredit) add(bytes uint64) {
 	} else {
 		c.bytes += more
 	}
-	for c.held.Len() > 0 {
-		if c.bytes <= 0 && c.held.Front().answer.Batches != nil {
+	for c.parked.Len() > 0 {
+		if c.bytes <= 0 && c.parked.Front().response.Batches != nil {
 			break
 		}
-		push := c.held.Pop()
-		c.deliver(push.shard, &push.answer, &push.at)
+		push := c.parked.Pop()
+		c.deliver(push.shard, &push.response, &push.at)
 	}
-	c.held.Shrink()
+	c.parked.Shrink()
 	c.lend()
 }
 
@@ -80,7 +80,7 @@ func (c *byteCredit) lendTo(shard core.ShardID) {
 }
 
 // answer handles a push from a shard.
-func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
+func (c *byteCredit) handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	bytes := int64(0)
 	if a.Batches != nil {
 		bytes = int64(a.Batches.Bytes)
@@ -94,8 +94,8 @@ func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPa
 	if a.Err != nil {
 		c.sub.drop(a.Partition, at, a.Err)
 	}
-	if c.held.Len() > 0 || c.bytes <= 0 && bytes > 0 {
-		c.held.Push(heldPush{*a, shard, *at})
+	if c.parked.Len() > 0 || c.bytes <= 0 && bytes > 0 {
+		c.parked.Push(parkedPush{*a, shard, *at})
 		return
 	}
 	c.deliver(shard, a, at)
@@ -103,7 +103,7 @@ func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPa
 }
 
 // deliver sends a push.
-func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
+func (c *byteCredit) deliver(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	if a.Batches != nil {
 		c.bytes -= int64(a.Batches.Bytes)
 	}
@@ -123,11 +123,11 @@ func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedP
 // removed is called when the client removes a partition. It drops the partition's pushes that are
 // waiting for credit.
 func (c *byteCredit) removed(id core.PartitionID) {
-	for range c.held.Len() {
-		if push := c.held.Pop(); push.answer.Partition == id {
-			c.sub.session.reactor.Return(push.shard, push.answer.Batches)
+	for range c.parked.Len() {
+		if push := c.parked.Pop(); push.response.Partition == id {
+			c.sub.session.reactor.Return(push.shard, push.response.Batches)
 		} else {
-			c.held.Push(push)
+			c.parked.Push(push)
 		}
 	}
 }
@@ -140,9 +140,9 @@ func (c *byteCredit) idle(shard core.ShardID) {
 }
 
 func (c *byteCredit) drop() {
-	for c.held.Len() > 0 {
-		push := c.held.Pop()
-		c.sub.session.reactor.Return(push.shard, push.answer.Batches)
+	for c.parked.Len() > 0 {
+		push := c.parked.Pop()
+		c.sub.session.reactor.Return(push.shard, push.response.Batches)
 	}
-	c.held.Shrink()
+	c.parked.Shrink()
 }

@@ -106,7 +106,7 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 	case err == nil:
 		s.logDone(c)
 	case err.Code == proto.CodeTimedOut:
-		s.logUnanswered(c)
+		s.logNoResponse(c)
 	default:
 		s.audit(c, core.AuditFailed)
 	}
@@ -117,7 +117,7 @@ func (s *session) logDone(c *change) {
 	s.audit(c, core.AuditOK)
 }
 
-func (s *session) logUnanswered(c *change) {
+func (s *session) logNoResponse(c *change) {
 	s.audit(c, core.AuditUnknown)
 	s.log(slog.LevelInfo, "a change goes on whose client has not waited for it",
 		append([]any{"change", c.message}, c.attrs...))

@@ -55,14 +55,14 @@ func (c *cluster) shutdown(ctx context.Context) error {
 // quietCluster has one reactor and a shard that answers PRODUCE without allocating.
 type quietCluster struct {
 	*cluster
-	answerBytes int
+	responseBytes int
 }
 
 func newQuietCluster(t testing.TB, config *core.Config) *quietCluster {
 	t.Helper()
 	waker := make(chanWaker, 1)
 	link := &mail.Link{
-		Requests: ring.NewSPSC[mail.Request](256), Answers: ring.NewSPSC[mail.Answer](256),
+		Requests: ring.NewSPSC[mail.Request](256), Responses: ring.NewSPSC[mail.Response](256),
 		Shard: waker, Arena: newReusingArena(),
 	}
 	views := &mail.Views{}
@@ -94,7 +94,7 @@ func newQuietCluster(t testing.TB, config *core.Config) *quietCluster {
 				}
 				if q.Kind == mail.RequestProduce {
 					q.Slab.Release()
-					link.Answers.Push(mail.Answer{Kind: mail.AnswerProduce, Conn: q.Conn, ID: q.ID})
+					link.Responses.Push(mail.Response{Kind: mail.ResponseProduce, Conn: q.Conn, ID: q.ID})
 				}
 			}
 			link.Reactor.Kick()
@@ -108,7 +108,7 @@ func newQuietCluster(t testing.TB, config *core.Config) *quietCluster {
 		<-done
 	})
 	size := proto.FrameHeaderBytes + (&proto.ProduceResponse{}).Size()
-	return &quietCluster{cluster: &cluster{server: server}, answerBytes: size}
+	return &quietCluster{cluster: &cluster{server: server}, responseBytes: size}
 }
 
 // chanWaker lets a fake shard sleep.
@@ -152,7 +152,7 @@ func newCluster(t testing.TB, config *core.Config, reactors, shards int) *cluste
 	for r := range links {
 		for s := range shards {
 			link := &mail.Link{
-				Requests: ring.NewSPSC[mail.Request](256), Answers: ring.NewSPSC[mail.Answer](256),
+				Requests: ring.NewSPSC[mail.Request](256), Responses: ring.NewSPSC[mail.Response](256),
 				Shard: wakers[s], Arena: &testArena{budget: 4096},
 			}
 			links[r] = append(links[r], link)

@@ -11,17 +11,17 @@ import (
 func (s *session) describeDeadLetters(id uint64, p []byte) {
 	m := new(proto.DescribeDeadLettersRequest)
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
-	s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.Cursor{Message: m})
+	s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.CommittedOffset{Message: m})
 }
 
 // markDeadLetters handles MARK_DEAD_LETTERS.
 func (s *session) markDeadLetters(id uint64, p []byte) {
 	m := new(proto.MarkDeadLettersRequest)
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	view := s.reactor.View()
@@ -31,16 +31,16 @@ func (s *session) markDeadLetters(id uint64, p []byte) {
 			core.LevelJobs, view.Level())
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	// These permissions have always been enough for a replay.
 	topics, topic := s.scope(), view.TopicByID(m.TopicID)
 	if topic != nil && s.conn.May(proto.ResourceTopic, topic.Name, proto.RightConsume) &&
 		s.conn.May(proto.ResourceGroup, proto.ReplayGroupName(topic.Name, ""), proto.RightManage) {
-		topics.right = proto.RightConsume
+		topics.permission = proto.RightConsume
 	}
-	if s.sendDeadLetters(id, topics, m.TopicID, m.Partition, &mail.Cursor{Message: m, Transaction: transaction}) &&
+	if s.sendDeadLetters(id, topics, m.TopicID, m.Partition, &mail.CommittedOffset{Message: m, Transaction: transaction}) &&
 		transaction == nil {
 		s.trackChange(id, &change{"dead letters were marked as discarded or replayed",
 			[]any{"topic", topic.Name, "partition", m.Partition}})
@@ -48,15 +48,15 @@ func (s *session) markDeadLetters(id uint64, p []byte) {
 }
 
 // sendDeadLetters passes a request to its partition, or rejects it and returns false.
-func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, number uint32, body *mail.Cursor) bool {
-	body.Op = mail.CursorDeadLetters
+func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, number uint32, body *mail.CommittedOffset) bool {
+	body.Op = mail.OffsetDeadLetters
 	request := mail.Request{ID: id, Received: s.reactor.Now()}
-	shard, e := topics.cursorRequest(&request, topic, number, body)
+	shard, e := topics.offsetRequest(&request, topic, number, body)
 	if e == nil && !s.send(shard, &request) {
 		e = netio.ErrOverloaded
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 	}
 	return e == nil
 }

@@ -13,7 +13,7 @@ import (
 func (s *session) describeTopic(id uint64, p []byte) {
 	var m proto.DescribeTopicRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
@@ -25,7 +25,7 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		return
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	parts := &describeParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
@@ -82,7 +82,7 @@ func (d *describeParts) failed(i int, e *proto.Error) {
 	}
 }
 
-func (d *describeParts) answered(i int, a *mail.Answer) {
+func (d *describeParts) onResponse(i int, a *mail.Response) {
 	leader := uint32(d.topic.Partitions[i].Leader)
 	d.response.Partitions[i] = proto.PartitionDescription{
 		Leader:         leader,
@@ -100,7 +100,7 @@ func (d *describeParts) answered(i int, a *mail.Answer) {
 
 // actualHighWatermark returns the tagged field of that name. It is 0, and therefore absent, unless
 // records are waiting for an open transaction.
-func actualHighWatermark(a *mail.Answer) int64 {
+func actualHighWatermark(a *mail.Response) int64 {
 	if a.Blocked == 0 {
 		return 0
 	}
@@ -108,7 +108,7 @@ func actualHighWatermark(a *mail.Answer) int64 {
 }
 
 // storage returns the leader's storage details for a partition, trimmed to the response's limit.
-func (d *describeParts) storage(a *mail.Answer) *proto.PartitionStorage {
+func (d *describeParts) storage(a *mail.Response) *proto.PartitionStorage {
 	s, _ := a.Body.(*proto.PartitionStorage)
 	if s == nil {
 		return nil

@@ -13,12 +13,12 @@ import (
 func (s *session) describeQueue(id uint64, p []byte) {
 	var m proto.DescribeQueueRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
-	topics, e := s.cursorScope(proto.CommandDescribeQueue, m.Group, len(m.Items))
+	topics, e := s.offsetScope(proto.CommandDescribeQueue, m.Group, len(m.Items))
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	if m.All {
@@ -62,7 +62,7 @@ func (d *queueParts) failed(i int, e *proto.Error) {
 		Error: *e, LowOffset: -1, HighOffset: -1, HighWatermark: -1}
 }
 
-func (d *queueParts) answered(i int, a *mail.Answer) {
+func (d *queueParts) onResponse(i int, a *mail.Response) {
 	d.response.Items[i] = *a.Body.(*proto.QueuePartition)
 	// Trim each result as it arrives. A request can name one partition many times, so untrimmed
 	// lists would pile up in memory.

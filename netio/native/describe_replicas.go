@@ -11,7 +11,7 @@ import (
 func (s *session) describeReplicas(id uint64, p []byte) {
 	var m proto.DescribeReplicasRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	parts := &replicaParts{reactor: s.reactor}
@@ -62,7 +62,7 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 // failed ignores a shard's error, so the partition is reported as if this node did not lead it.
 func (d *replicaParts) failed(int, *proto.Error) {}
 
-func (d *replicaParts) answered(i int, a *mail.Answer) {
+func (d *replicaParts) onResponse(i int, a *mail.Response) {
 	described, ok := a.Body.(*proto.PartitionReplicas)
 	core.Assert(ok, "a leader describes its replicas")
 	described.Replicas = d.led[i].entry.Replicas

@@ -23,12 +23,12 @@ func (s *session) drain() {
 		}
 	}
 	slices.Sort(ids)
-	s.refused = make(map[uint64]struct{}, len(ids))
+	s.rejected = make(map[uint64]struct{}, len(ids))
 	for _, id := range ids {
-		s.refused[id] = struct{}{}
+		s.rejected[id] = struct{}{}
 		delete(s.creating, id) // or it would resume and get a second response
 		s.conn.Withdraw(id)
-		s.refuse(id, errShuttingDown)
+		s.reject(id, errShuttingDown)
 	}
 	s.delayed = core.Queue[delayedFetch]{}
 }

@@ -16,7 +16,7 @@ type fakeLeasing struct {
 	id       uint64
 	credit   uint32
 	recalled bool
-	told     bool // More has been said, and no credit has come since
+	reported bool // More has been said, and no credit has come since
 	parts    []core.PartitionID
 }
 
@@ -30,12 +30,12 @@ func (f *fakeShard) leasing(reactor uint8, q *mail.Request) *fakeLeasing {
 }
 
 // serveQueue serves requests of queue groups.
-func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Answer) {
+func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Response) {
 	l := f.leasing(reactor, q)
 	switch q.Kind {
 	case mail.RequestLease:
 		body := q.Body.(*mail.Lease)
-		a.Kind = mail.AnswerLease
+		a.Kind = mail.ResponseLease
 		if body.Start < 0 && !f.begun[q.Partition] {
 			a.Err = proto.CodeOffsetOutOfRange.Errorf("the group has not begun")
 			break
@@ -62,7 +62,7 @@ func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Answer) {
 	case mail.RequestLeaseCredit:
 		if l != nil {
 			l.credit += q.Records
-			l.told = false
+			l.reported = false
 		}
 		return
 	case mail.RequestLeaseRecall:
@@ -70,13 +70,13 @@ func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Answer) {
 			l.recalled = true
 			return
 		}
-		a.Kind, a.Recalled = mail.AnswerLeaseCredit, true
+		a.Kind, a.Recalled = mail.ResponseLeaseCredit, true
 	case mail.RequestSettle:
-		a.Kind, a.Body = mail.AnswerSettle,
+		a.Kind, a.Body = mail.ResponseSettle,
 			&proto.SettleResponse{Ranges: make([]proto.SettledResult,
 				len(q.Body.(*mail.Settle).Ranges))}
 	case mail.RequestQueue:
-		a.Kind, a.Body = mail.AnswerQueue,
+		a.Kind, a.Body = mail.ResponseQueue,
 			&proto.QueuePartition{TopicID: topicA, Partition: uint32(q.Partition - 16),
 				HighWatermark: int64(f.log(q.Partition).next)}
 	case mail.RequestQueues:
@@ -85,9 +85,9 @@ func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Answer) {
 			list = append(list, proto.QueuePartition{TopicID: topicA, Partition: uint32(id - 16),
 				HighWatermark: int64(f.log(id).next)})
 		}
-		a.Kind, a.Body = mail.AnswerQueues, list
+		a.Kind, a.Body = mail.ResponseQueues, list
 	}
-	f.answer(reactor, a)
+	f.handleResponse(reactor, a)
 }
 
 // pushLeased leases one batch at a time, round-robin over each subscription's partitions.
@@ -101,8 +101,8 @@ func (f *fakeShard) pushLeased() {
 				next := min(core.Offset(batch.NextOffset()), f.next[id]+core.Offset(l.credit))
 				n := uint32(next - f.next[id])
 				l.credit -= n
-				f.answer(l.reactor, mail.Answer{
-					Kind: mail.AnswerLeased, Conn: l.conn, ID: l.id, Partition: id, LeaderEpoch: 7,
+				f.handleResponse(l.reactor, mail.Response{
+					Kind: mail.ResponseLeased, Conn: l.conn, ID: l.id, Partition: id, LeaderEpoch: 7,
 					Batches: f.batches(list),
 					Body: &mail.Leased{Topic: topicA, Number: core.PartitionNumber(id - 16),
 						Records: n, TimeoutMillis: 30_000,
@@ -111,14 +111,14 @@ func (f *fakeShard) pushLeased() {
 				})
 				f.next[id] = next
 			}
-			if l.credit == 0 && !l.told && f.next[id] < log.next {
-				l.told = true
-				f.answer(l.reactor, mail.Answer{Kind: mail.AnswerLeaseCredit, Conn: l.conn,
+			if l.credit == 0 && !l.reported && f.next[id] < log.next {
+				l.reported = true
+				f.handleResponse(l.reactor, mail.Response{Kind: mail.ResponseLeaseCredit, Conn: l.conn,
 					ID: l.id, More: true})
 			}
 		}
 		if l.recalled {
-			f.answer(l.reactor, mail.Answer{Kind: mail.AnswerLeaseCredit, Conn: l.conn, ID: l.id,
+			f.handleResponse(l.reactor, mail.Response{Kind: mail.ResponseLeaseCredit, Conn: l.conn, ID: l.id,
 				Records: l.credit, Recalled: true})
 			l.recalled, l.credit = false, 0
 		}

@@ -45,7 +45,7 @@ type testConn struct {
 func (c *testConn) Write(p []byte) error { return c.Writev([][]byte{p}) }
 
 func (c *testConn) Writev(ps [][]byte) error {
-	core.Assert(len(ps) <= core.AnswerSlicesMax, "a write has a bounded number of slices")
+	core.Assert(len(ps) <= core.ResponseSlicesMax, "a write has a bounded number of slices")
 	if c.closed {
 		return net.ErrClosed
 	}
@@ -194,9 +194,9 @@ type fakeShard struct {
 	subs       map[fakeSubKey]*fakeSub
 	credits    map[fakeSubKey]*int64
 	order      []fakeSubKey
-	pending    [][]mail.Answer // by reactor, that found the ring full
-	unreturned int             // not given back
-	seen       []mail.Request  // without slabs, when keep is set
+	pending    [][]mail.Response // by reactor, that found the ring full
+	unreturned int               // not given back
+	seen       []mail.Request    // without slabs, when keep is set
 	keep       bool
 	create     func(*proto.MetadataRequest)
 	mute       bool // answers nothing
@@ -230,7 +230,7 @@ func newFakeShard(links []*mail.Link) *fakeShard {
 		logs:    make(map[core.PartitionID]*fakeLog),
 		subs:    make(map[fakeSubKey]*fakeSub),
 		credits: make(map[fakeSubKey]*int64),
-		pending: make([][]mail.Answer, len(links)),
+		pending: make([][]mail.Response, len(links)),
 		chunk:   1 << 30,
 		begun:   make(map[core.PartitionID]bool),
 		next:    make(map[core.PartitionID]core.Offset),
@@ -262,7 +262,7 @@ func (f *fakeShard) step() bool {
 	for reactor, link := range f.links {
 		waiting := f.pending[reactor]
 		sent := 0
-		for sent < len(waiting) && link.Answers.Push(waiting[sent]) {
+		for sent < len(waiting) && link.Responses.Push(waiting[sent]) {
 			sent++
 		}
 		f.pending[reactor] = waiting[sent:]
@@ -274,7 +274,7 @@ func (f *fakeShard) step() bool {
 	return any
 }
 
-func (f *fakeShard) answer(reactor uint8, a mail.Answer) {
+func (f *fakeShard) handleResponse(reactor uint8, a mail.Response) {
 	if !f.mute {
 		f.pending[reactor] = append(f.pending[reactor], a)
 	}
@@ -286,7 +286,7 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		kept.Slab = nil
 		f.seen = append(f.seen, kept)
 	}
-	a := mail.Answer{Conn: q.Conn, ID: q.ID, Partition: q.Partition, Received: q.Received,
+	a := mail.Response{Conn: q.Conn, ID: q.ID, Partition: q.Partition, Received: q.Received,
 		LeaderEpoch: 7}
 	switch q.Kind {
 	case mail.RequestProduce:
@@ -298,7 +298,7 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 			panic("the reactor handed on a wrong checksum")
 		}
 		batch.SetBaseOffset(int64(log.next))
-		a.Kind, a.Offset, a.Timestamp, a.Durability = mail.AnswerProduce, log.next, -1,
+		a.Kind, a.Offset, a.Timestamp, a.Durability = mail.ResponseProduce, log.next, -1,
 			core.DurabilitySync
 		log.batches = append(log.batches, batch)
 		log.next += core.Offset(batch.Count())
@@ -310,20 +310,20 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		list := log.from(q.Offset, int(q.BytesMax))
 		for len(list) > f.chunk {
 			part := a
-			part.Kind, part.More = mail.AnswerFetch, true
+			part.Kind, part.More = mail.ResponseFetch, true
 			part.HighWatermark = log.next
 			part.Batches = f.batches(list[:f.chunk])
 			list = list[f.chunk:]
-			f.answer(reactor, part)
+			f.handleResponse(reactor, part)
 		}
-		a.Kind, a.HighWatermark, a.LogEndOffset = mail.AnswerFetch, log.next, log.next
+		a.Kind, a.HighWatermark, a.LogEndOffset = mail.ResponseFetch, log.next, log.next
 		a.Batches = f.batches(list)
 	case mail.RequestSubscribe:
 		key := fakeSubKey{reactor, q.Conn, q.ID, q.Partition}
 		credit := f.credit(key)
 		f.subs[key] = &fakeSub{next: q.Offset, credit: credit}
 		f.order = append(f.order, key)
-		a.Kind = mail.AnswerSubscribe
+		a.Kind = mail.ResponseSubscribe
 		if q.Offset > 1_000_000 {
 			f.drop(key)
 			a.Err = proto.CodeOffsetOutOfRange.Errorf("offset %d", q.Offset)
@@ -344,21 +344,21 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		*f.credit(fakeSubKey{reactor, q.Conn, q.ID, 0}) += int64(q.Bytes)
 		return
 	case mail.RequestListOffset:
-		a.Kind, a.Offset, a.Timestamp = mail.AnswerListOffset, f.log(q.Partition).next, -1
+		a.Kind, a.Offset, a.Timestamp = mail.ResponseListOffset, f.log(q.Partition).next, -1
 		if q.Lookup == mail.LookupEarliest {
 			a.Offset = 0
 		}
 	case mail.RequestDescribe:
-		a.Kind, a.HighWatermark, a.LogEndOffset, a.SizeBytes = mail.AnswerDescribe,
+		a.Kind, a.HighWatermark, a.LogEndOffset, a.SizeBytes = mail.ResponseDescribe,
 			f.log(q.Partition).next, f.log(q.Partition).next, 99
 	case mail.RequestTrim:
-		a.Kind, a.LogStartOffset = mail.AnswerTrim, q.Offset
+		a.Kind, a.LogStartOffset = mail.ResponseTrim, q.Offset
 	case mail.RequestAdmin:
-		a.Kind = mail.AnswerAdmin
+		a.Kind = mail.ResponseAdmin
 		switch m := q.Body.(type) {
 		case *proto.CreateTopicRequest:
 			if m.Name == "" {
-				a.Kind, a.Err = mail.AnswerError, proto.CodeInvalidName.Errorf("empty")
+				a.Kind, a.Err = mail.ResponseError, proto.CodeInvalidName.Errorf("empty")
 			}
 			a.Body = &proto.CreateTopicResponse{TopicID: topicA, Partitions: m.Partitions,
 				Replicas: 1}
@@ -382,7 +382,7 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		if q.Body.(*mail.TransactionCommand).ID == "unknown" {
 			result.Err = proto.CodeUnknownTransaction.Errorf("unknown")
 		}
-		a.Kind, a.Body = mail.AnswerAdmin, result
+		a.Kind, a.Body = mail.ResponseAdmin, result
 	case mail.RequestReturn:
 		for b := q.Batches; b != nil; b = b.Next {
 			f.unreturned--
@@ -399,7 +399,7 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 		})
 		return
 	}
-	f.answer(reactor, a)
+	f.handleResponse(reactor, a)
 }
 
 // credit is shared by the partitions of one subscription.
@@ -424,8 +424,8 @@ func (f *fakeShard) push() {
 			list := log.from(sub.next, 1)
 			*sub.credit -= int64(len(list[0]))
 			sub.next = core.Offset(proto.Batch(list[0]).NextOffset())
-			f.answer(key.reactor, mail.Answer{
-				Kind: mail.AnswerDeliver, Conn: key.conn, ID: key.id, Partition: key.partition,
+			f.handleResponse(key.reactor, mail.Response{
+				Kind: mail.ResponseDeliver, Conn: key.conn, ID: key.id, Partition: key.partition,
 				LeaderEpoch: 7, HighWatermark: log.next, Batches: f.batches(list),
 			})
 		}
@@ -511,9 +511,9 @@ func newBench(t tb, o benchOptions) *bench {
 	for range o.shards {
 		arena := &testArena{budget: 1 << 20}
 		link := &mail.Link{
-			Requests: ring.NewSPSC[mail.Request](o.ring),
-			Answers:  ring.NewSPSC[mail.Answer](o.ring),
-			Shard:    &kicks{}, Reactor: &kicks{}, Arena: arena,
+			Requests:  ring.NewSPSC[mail.Request](o.ring),
+			Responses: ring.NewSPSC[mail.Response](o.ring),
+			Shard:     &kicks{}, Reactor: &kicks{}, Arena: arena,
 		}
 		b.arenas = append(b.arenas, arena)
 		b.links = append(b.links, link)
@@ -585,7 +585,7 @@ func (b *bench) run() {
 		}
 		b.reactor.Turn()
 		for _, link := range b.links {
-			moved = moved || link.Requests.Len() > 0 || link.Answers.Len() > 0
+			moved = moved || link.Requests.Len() > 0 || link.Responses.Len() > 0
 		}
 	}
 }

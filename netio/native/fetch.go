@@ -18,7 +18,7 @@ func (s *session) fetch(id uint64, p []byte) {
 	r := s.reactor
 	m := &r.encode.fetchRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	_, partition, e := s.scope().PartitionToRead(m.TopicID, m.Partition,
@@ -27,7 +27,7 @@ func (s *session) fetch(id uint64, p []byte) {
 		e = negativeOffset(m.Offset)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	settings := &r.settings
@@ -55,7 +55,7 @@ func (s *session) fetch(id uint64, p []byte) {
 		return
 	}
 	if !s.send(shard, &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 	}
 }
 
@@ -72,7 +72,7 @@ func (s *session) sendDelayed() {
 	for s.delayed.Len() > 0 && s.state == stateOpen && !s.conn.Full() {
 		f := s.delayed.Pop()
 		if !s.send(f.shard, &f.request) {
-			s.refuse(f.request.ID, netio.ErrOverloaded)
+			s.reject(f.request.ID, netio.ErrOverloaded)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (s *session) sendDelayed() {
 func (s *session) expireDelayed() {
 	for s.delayed.Len() > 0 && s.conn.FetchQuota() != 0 &&
 		s.reactor.Now()-s.delayed.Front().request.Received > netio.QuotaDelayMax {
-		s.refuse(s.delayed.Pop().request.ID, netio.ErrQuota)
+		s.reject(s.delayed.Pop().request.ID, netio.ErrQuota)
 	}
 }
 
@@ -91,11 +91,11 @@ func negativeOffset(offset int64) *proto.Error {
 }
 
 // answerFetch sends one chunk of a FETCH response.
-func (s *session) answerFetch(shard core.ShardID, a *mail.Answer) {
+func (s *session) respondToFetch(shard core.ShardID, a *mail.Response) {
 	if a.Err != nil {
 		s.reactor.Return(shard, a.Batches)
 		if s.endPending(a.ID) {
-			s.failAnswer(a.ID, a.Err)
+			s.failResponse(a.ID, a.Err)
 		}
 		return
 	}

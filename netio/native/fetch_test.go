@@ -17,7 +17,7 @@ func fetchUnderWay(t *testing.T) (*bench, *session, *testConn) {
 	b.receive(s, proto.AppendFrame(nil, 11, &proto.PingRequest{})) // its answer blocks the socket
 	batch := testBatch(t, 1, 10)
 	batches := &mail.Batches{Slices: [][]byte{batch}, Bytes: len(batch)}
-	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerFetch, Conn: s.conn.Ref(), ID: 10,
+	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseFetch, Conn: s.conn.Ref(), ID: 10,
 		More:    true,
 		Batches: batches})
 	b.reactor.Turn()
@@ -47,11 +47,11 @@ func oneEnd(t *testing.T, b *bench, c *testConn, code proto.Code) {
 
 // An error ends a request, so its queued chunks are not sent after the error.
 func TestFailedFetchEndsWithItsError(t *testing.T) {
-	for name, kind := range map[string]mail.AnswerKind{"failed chunk": mail.AnswerFetch,
-		"refusal": mail.AnswerError} {
+	for name, kind := range map[string]mail.ResponseKind{"failed chunk": mail.ResponseFetch,
+		"refusal": mail.ResponseError} {
 		t.Run(name, func(t *testing.T) {
 			b, s, c := fetchUnderWay(t)
-			b.links[0].Answers.Push(mail.Answer{Kind: kind, Conn: s.conn.Ref(), ID: 10,
+			b.links[0].Responses.Push(mail.Response{Kind: kind, Conn: s.conn.Ref(), ID: 10,
 				Err: &proto.Error{Code: proto.CodeStorageError}})
 			b.reactor.Turn()
 			oneEnd(t, b, c, proto.CodeStorageError)
@@ -61,16 +61,16 @@ func TestFailedFetchEndsWithItsError(t *testing.T) {
 
 // A shutdown rejects fetches that are in flight to shards, and drops the shards' later responses.
 func TestDrainedFetchEndsOnce(t *testing.T) {
-	for name, late := range map[string]mail.Answer{
-		"chunk":   {Kind: mail.AnswerFetch},
-		"failure": {Kind: mail.AnswerFetch, Err: &proto.Error{Code: proto.CodeStorageError}},
-		"refusal": {Kind: mail.AnswerError, Err: &proto.Error{Code: proto.CodeOffsetOutOfRange}},
+	for name, late := range map[string]mail.Response{
+		"chunk":   {Kind: mail.ResponseFetch},
+		"failure": {Kind: mail.ResponseFetch, Err: &proto.Error{Code: proto.CodeStorageError}},
+		"refusal": {Kind: mail.ResponseError, Err: &proto.Error{Code: proto.CodeOffsetOutOfRange}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, s, c := fetchUnderWay(t)
 			b.reactor.Drain()
 			late.Conn, late.ID = s.conn.Ref(), 10
-			b.links[0].Answers.Push(late)
+			b.links[0].Responses.Push(late)
 			b.reactor.Turn()
 			oneEnd(t, b, c, proto.CodeShuttingDown)
 		})

@@ -10,13 +10,13 @@ import (
 )
 
 // findJobCursorBytesMax is more than any cursor that a shard returns.
-const findJobCursorBytesMax = 1024
+const findJobOffsetBytesMax = 1024
 
 // findJob passes FIND_JOB to the owner of the partition.
 func (s *session) findJob(id uint64, p []byte) {
 	m := new(proto.FindJobRequest)
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	r, e := s.groupScope(proto.CommandFindJob, m.Group)
@@ -28,14 +28,14 @@ func (s *session) findJob(id uint64, p []byte) {
 		_, partition, e = r.Partition(m.TopicID, m.Partition)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	m.ID, m.Cursor = bytes.Clone(m.ID), bytes.Clone(m.Cursor) // the frame is about to be reused
 	request := mail.Request{Kind: mail.RequestFindJob, Version: 1, ID: id, Partition: partition.ID,
 		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 	}
 }
 
@@ -46,7 +46,7 @@ func validateFindJob(m *proto.FindJobRequest) *proto.Error {
 	case len(m.ID) > proto.IDBytesMax:
 		return proto.CodeInvalidRequest.Errorf("the message ID is %d bytes long; the limit is %d",
 			len(m.ID), proto.IDBytesMax)
-	case len(m.Cursor) > findJobCursorBytesMax:
+	case len(m.Cursor) > findJobOffsetBytesMax:
 		return proto.CodeInvalidRequest.Errorf("invalid cursor: use the one from the previous response")
 	case len(m.ID) == 0 && m.Offset < 0:
 		return proto.CodeInvalidRequest.Errorf("the offset is %d, but it must be 0 or more; a delayed job has no offset, so look it up by its ID",

@@ -128,7 +128,7 @@ func (s *session) beginFrame() {
 		return
 	}
 	if h.Answer {
-		s.beginAnswer(h)
+		s.beginResponse(h)
 		return
 	}
 	rule := &rules[h.Command&0x7f]
@@ -174,7 +174,7 @@ func (s *session) beginFrame() {
 	}
 	switch {
 	case r.Phase() != netio.Serving:
-		s.refuse(h.RequestID, errShuttingDown)
+		s.reject(h.RequestID, errShuttingDown)
 		s.in.skip()
 	case !s.reservePayload(h):
 	case carriesBatch(h.Command):
@@ -237,7 +237,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 
 // beginAnswer handles a client's response to a request from the broker. PING is the only such
 // request that gets a response.
-func (s *session) beginAnswer(h *proto.FrameHeader) {
+func (s *session) beginResponse(h *proto.FrameHeader) {
 	if h.Command != proto.CommandPing || h.RequestID&proto.ServerIDBit == 0 {
 		s.fail(h.RequestID,
 			proto.CodeMalformedRequest.Errorf("unexpected response to %v: the broker sent no such request",

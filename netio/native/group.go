@@ -13,7 +13,7 @@ import (
 func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	if list, ok := m.(*proto.ListGroupsRequest); ok {
@@ -25,11 +25,11 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	}
 	name, creates := groupOf(m)
 	if problem := core.GroupNameProblem(name); problem != "" {
-		s.refuse(id, proto.CodeInvalidName.Errorf("%s", problem))
+		s.reject(id, proto.CodeInvalidName.Errorf("%s", problem))
 		return
 	}
 	if e := s.allowGroupCommand(m, name); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	if join, ok := m.(*proto.JoinGroupRequest); ok {
@@ -49,7 +49,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
 		s.createInternalTopic(id, m, &mail.CreateGroupsTopic{})
 	default:
-		s.refuse(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
+		s.reject(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
 	}
 }
 
@@ -76,7 +76,7 @@ func groupOf(m proto.Message) (name string, creates bool) {
 func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPartition) {
 	r := s.reactor
 	if e := r.CheckLeader(partition); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	command := &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote()}
@@ -89,7 +89,7 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		Body: command,
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	if m, ok := m.(*proto.FenceGroupRequest); ok {
@@ -110,7 +110,7 @@ func (s *session) createInternalTopic(id uint64, m proto.Message, create any) {
 		Body: create,
 	}
 	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.awaitCreation(id, m)
@@ -123,7 +123,7 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	number := 0
 	if n := len(m.Cursor); n > 0 {
 		if n < 2 || topic == nil {
-			s.refuse(id,
+			s.reject(id,
 				proto.CodeInvalidRequest.Errorf("invalid cursor (%d bytes): use one from a previous response of this broker",
 					n))
 			return

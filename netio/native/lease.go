@@ -11,7 +11,7 @@ func (s *session) lease(id uint64, p []byte) {
 	add := &leaseAdditions{timeout: s.reactor.settings.RequestTimeout}
 	m := &add.request
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	e := validateLease(m)
@@ -19,7 +19,7 @@ func (s *session) lease(id uint64, p []byte) {
 		_, e = s.groupScope(proto.CommandLease, m.Group)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,

@@ -223,7 +223,7 @@ func TestLeasedRecordsArriveAfterAPartitionIsRemoved(t *testing.T) {
 		Add: []proto.LeasePartition{leasePartition(0, 0), leasePartition(1, 0)}, CreditRecords: 10})
 	b.receive(s, proto.AppendFrame(nil, 5, produce(0, testBatch(t, 1, 100))))
 	for b.shards[0].step() && b.shards[0].unreturned == 0 {
-		if b.links[0].Answers.Len() > 0 && b.shards[0].unreturned == 0 {
+		if b.links[0].Responses.Len() > 0 && b.shards[0].unreturned == 0 {
 			b.reactor.Turn()
 		}
 	}
@@ -239,7 +239,7 @@ func TestLeasedRecordsArriveAfterAPartitionIsRemoved(t *testing.T) {
 	c.sent = nil
 	e := proto.CodeUnknownTopic.Errorf("deleted")
 	for range 2 { // the second one is of a partition that is no part any more
-		b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerLeased, Conn: s.conn.Ref(),
+		b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseLeased, Conn: s.conn.Ref(),
 			ID: s.subscriptions[0].key, Partition: 17, Err: e})
 	}
 	b.reactor.Turn()

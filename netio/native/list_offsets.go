@@ -10,12 +10,12 @@ import (
 func (s *session) listOffsets(id uint64, p []byte) {
 	parts := &offsetParts{scope: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	count := len(parts.request.Items)
 	if count > scatterPartsMax {
-		s.refuse(id,
+		s.reject(id,
 			proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
 				count, scatterPartsMax))
 		return
@@ -68,7 +68,7 @@ func (o *offsetParts) failed(i int, e *proto.Error) {
 		LeaderEpoch: -1}
 }
 
-func (o *offsetParts) answered(i int, a *mail.Answer) {
+func (o *offsetParts) onResponse(i int, a *mail.Response) {
 	o.response.Items[i] = proto.ListOffsetsResult{
 		Offset:      int64(a.Offset),
 		TimestampMs: a.Timestamp,

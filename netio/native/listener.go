@@ -17,7 +17,7 @@ func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) neti
 		Settings: "(network.host, network.port)", Flag: "--listen HOST:PORT",
 		Advertised: netio.Address{Host: c.Network.AdvertisedHost, Port: c.Network.AdvertisedPort},
 		NewFactory: func(r *netio.Reactor) netio.SessionFactory { return NewFactory(r, settings, log) },
-		Refuse:     func(e *proto.Error) []byte { return proto.AppendFrame(nil, 0, e) },
+		Reject:     func(e *proto.Error) []byte { return proto.AppendFrame(nil, 0, e) },
 	}
 }
 

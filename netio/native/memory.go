@@ -47,14 +47,14 @@ func (s *session) reservePayload(h *proto.FrameHeader) bool {
 // reserve adds to the reservation of the request that is being read, or refuses the request.
 func (s *session) reserve(bytes int) bool {
 	if !s.conn.CanReserve(bytes) {
-		s.refuseUnread(netio.ErrOverloaded)
+		s.rejectUnread(netio.ErrOverloaded)
 		return false
 	}
 	s.conn.Reserve(&s.in.memory, bytes)
 	return true
 }
 
-func (s *session) refuseUnread(e *proto.Error) {
+func (s *session) rejectUnread(e *proto.Error) {
 	h := &s.in.header
 	s.reactor.Release(&s.in.memory)
 	if rules[h.Command&0x7f].window {
@@ -80,7 +80,7 @@ func (s *session) serve(p []byte) {
 			"the request has more than %d items, which is the limit for this broker's memory: split it into several requests, or raise memory.limit",
 			limit)
 		e.Limit = uint64(limit)
-		s.refuseUnread(e)
+		s.rejectUnread(e)
 		return
 	}
 	if !s.reserve(items * itemBytes) {
@@ -108,7 +108,7 @@ func (s *session) reserveSmall(p []byte) bool {
 	items := smallItems(h.Command, p)
 	if more := max(0, s.smallItems+items-freeItemsMax)*itemBytes - s.small.Bytes(); more > 0 {
 		if !s.conn.CanReserveSmall(more) {
-			s.refuseUnread(netio.ErrOverloaded)
+			s.rejectUnread(netio.ErrOverloaded)
 			return false
 		}
 		s.small.Small = true

@@ -133,7 +133,7 @@ func TestDescribingAQueueKeepsOnlyWhatFitsTheResponse(t *testing.T) {
 	parts := &queueParts{response: proto.DescribeQueueResponse{Items: make([]proto.QueuePartition, items)}}
 	used := netiotest.Measure(func() {
 		for i := range items {
-			parts.answered(i, &mail.Answer{Body: &proto.QueuePartition{Retrying: make([]proto.QueueBlocker, 100)}})
+			parts.onResponse(i, &mail.Response{Body: &proto.QueuePartition{Retrying: make([]proto.QueueBlocker, 100)}})
 		}
 	})
 	if used.Retained > items*itemBytes || len(parts.response.Items[0].Retrying) == 0 {

@@ -22,11 +22,11 @@ const (
 func (s *session) metadata(id uint64, p []byte) {
 	m := &proto.MetadataRequest{}
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	if !m.Selection.Valid() {
-		s.refuse(id,
+		s.reject(id,
 			proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
 				uint8(m.Selection)))
 		return
@@ -72,7 +72,7 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 		Body:      missing,
 	}
 	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return true
 	}
 	s.awaitCreation(id, m)
@@ -89,7 +89,7 @@ func (s *session) awaitCreation(id uint64, m proto.Message) {
 
 // autoCreated resumes a parked request with a View that includes its new topics. It returns false
 // if the response is for some other request.
-func (s *session) autoCreated(a *mail.Answer) bool {
+func (s *session) autoCreated(a *mail.Response) bool {
 	m := s.creating[a.ID]
 	if m == nil {
 		return false
@@ -97,7 +97,7 @@ func (s *session) autoCreated(a *mail.Answer) bool {
 	delete(s.creating, a.ID)
 	s.reactor.Refresh()
 	if a.Err != nil {
-		s.refuse(a.ID, a.Err)
+		s.reject(a.ID, a.Err)
 		return true
 	}
 	if page, ok := m.(*proto.MetadataRequest); ok {
@@ -111,7 +111,7 @@ func (s *session) autoCreated(a *mail.Answer) bool {
 	name, _ := groupOf(m)
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if topic == nil {
-		s.refuse(a.ID, netio.ErrOverloaded) // another request is creating it
+		s.reject(a.ID, netio.ErrOverloaded) // another request is creating it
 		return true
 	}
 	s.sendGroup(a.ID, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
@@ -127,13 +127,13 @@ func pageTopicsMax(m *proto.MetadataRequest) int {
 // metadataPage responds with one page.
 func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 	view := s.reactor.View()
-	right := proto.CommandMetadata.Need().Topic
+	permission := proto.CommandMetadata.Need().Topic
 	page := metadataPage{session: s, topicsMax: pageTopicsMax(m)}
 	switch m.Selection {
 	case proto.TopicSelectionAll:
 		last := string(m.Cursor)
 		view.TopicsAfter(last, func(t *core.Topic) bool {
-			if core.TopicReserved(t.Name) || !s.conn.May(proto.ResourceTopic, t.Name, right) {
+			if core.TopicReserved(t.Name) || !s.conn.May(proto.ResourceTopic, t.Name, permission) {
 				return true // reserved topics are shown only when requested by name
 			}
 			if page.full(t) {
@@ -146,7 +146,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		})
 	case proto.TopicSelectionNames:
 		page.list(m, len(m.Names), func(i int) {
-			if e := s.conn.Allow(proto.ResourceTopic, m.Names[i], right); e != nil {
+			if e := s.conn.Allow(proto.ResourceTopic, m.Names[i], permission); e != nil {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i], Error: *e})
 			} else if t := view.TopicByName(m.Names[i]); t != nil {
 				page.add(t)
@@ -163,15 +163,15 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		})
 	case proto.TopicSelectionIDs:
 		page.list(m, len(m.IDs), func(i int) {
-			if t, e := s.conn.AllowTopicID(m.IDs[i], right); e == nil {
+			if t, e := s.conn.AllowTopicID(m.IDs[i], permission); e == nil {
 				page.add(t)
 			} else {
 				page.unknown(proto.MetadataTopic{TopicID: m.IDs[i], Error: *e})
 			}
 		})
 	}
-	if page.refused != nil {
-		s.refuse(id, page.refused)
+	if page.rejected != nil {
+		s.reject(id, page.rejected)
 		return
 	}
 	s.endPending(id)
@@ -191,7 +191,7 @@ type metadataPage struct {
 	topics     []proto.MetadataTopic
 	partitions int
 	cursor     []byte
-	refused    *proto.Error
+	rejected   *proto.Error
 }
 
 // full reports whether t does not fit in the page. The first topic always fits.
@@ -204,7 +204,7 @@ func (p *metadataPage) full(t *core.Topic) bool {
 func (p *metadataPage) list(m *proto.MetadataRequest, count int, add func(i int)) {
 	first, ok := parseListCursor(m.Cursor)
 	if !ok || first > count {
-		p.refused = proto.CodeInvalidRequest.Errorf("invalid cursor: use one that this broker returned for the same listing")
+		p.rejected = proto.CodeInvalidRequest.Errorf("invalid cursor: use one that this broker returned for the same listing")
 		return
 	}
 	for i := first; i < count; i++ {

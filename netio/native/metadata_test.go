@@ -309,15 +309,15 @@ func TestDescriptionsAreBounded(t *testing.T) {
 	for id := uint64(2); id < 2+100; id++ {
 		b.receive(s, proto.AppendFrame(nil, id, &proto.DescribeTopicRequest{Name: "wide"}))
 	}
-	refused := 0
+	rejected := 0
 	for _, f := range frames(t, c.sent) {
 		e := wantError(t, []frame{f}, f.header.RequestID, proto.CodeOverloaded)
 		if e.WaitMs > 0 {
-			refused++
+			rejected++
 		}
 	}
-	if refused != 100-scatterResultsMax/core.PartitionsPerTopicMax {
-		t.Errorf("%d of 100 were refused", refused)
+	if rejected != 100-scatterResultsMax/core.PartitionsPerTopicMax {
+		t.Errorf("%d of 100 were refused", rejected)
 	}
 	s.conn.OnClose()
 	if b.reactor.results != 0 {

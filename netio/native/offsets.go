@@ -10,13 +10,13 @@ import (
 func (s *session) commitOffset(id uint64, p []byte) {
 	parts := new(commitParts)
 	if err := parts.request.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
-	topics, e := s.cursorScope(proto.CommandCommitOffset, parts.request.Group,
+	topics, e := s.offsetScope(proto.CommandCommitOffset, parts.request.Group,
 		len(parts.request.Items))
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	if parts.request.Seek && parts.request.Transaction != nil {
@@ -25,7 +25,7 @@ func (s *session) commitOffset(id uint64, p []byte) {
 		parts.transaction, e = s.transactionOf(parts.request.Transaction)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	parts.scope = topics
@@ -36,7 +36,7 @@ func (s *session) commitOffset(id uint64, p []byte) {
 }
 
 // cursorScope makes the checks that are common to all commands on a group's offsets.
-func (s *session) cursorScope(as proto.Command, group string, items int) (scope, *proto.Error) {
+func (s *session) offsetScope(as proto.Command, group string, items int) (scope, *proto.Error) {
 	if problem := core.GroupNameProblem(group); problem != "" {
 		return scope{}, proto.CodeInvalidName.Errorf("%s", problem)
 	}
@@ -64,28 +64,28 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	case item.Offset < 0:
 		return 0, proto.CodeInvalidRequest.Errorf("offset %d must not be negative",
 			item.Offset)
-	case len(item.Metadata) > core.CursorMetadataBytesMax:
+	case len(item.Metadata) > core.OffsetMetadataBytesMax:
 		return 0, proto.CodeInvalidRequest.Errorf("the metadata is %d bytes; the limit is %d",
-			len(item.Metadata), core.CursorMetadataBytesMax)
+			len(item.Metadata), core.OffsetMetadataBytesMax)
 	}
-	op := mail.CursorCommit
+	op := mail.OffsetCommit
 	if c.request.Seek {
-		op = mail.CursorSeek
+		op = mail.OffsetSeek
 	}
-	return c.scope.cursorRequest(q, item.TopicID, item.Partition, &mail.Cursor{
+	return c.scope.offsetRequest(q, item.TopicID, item.Partition, &mail.CommittedOffset{
 		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: item.Offset,
 		LastEpoch: item.LastEpoch, Metadata: item.Metadata, Transaction: c.transaction,
 	})
 }
 
 // cursorRequest fills the request for one partition.
-func (r scope) cursorRequest(q *mail.Request, topic [16]byte, number uint32,
-	body *mail.Cursor) (core.ShardID, *proto.Error) {
+func (r scope) offsetRequest(q *mail.Request, topic [16]byte, number uint32,
+	body *mail.CommittedOffset) (core.ShardID, *proto.Error) {
 	_, partition, e := r.Partition(topic, number)
 	if e != nil {
 		return 0, e
 	}
-	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestCursor, 1,
+	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestGroupOffset, 1,
 		partition.ID, -1, r.settings.RequestTimeout, body
 	return r.Shard(partition.ID), nil
 }
@@ -95,8 +95,8 @@ func (c *commitParts) failed(i int, e *proto.Error) {
 	c.response.Items[i] = proto.CommitOffsetResult{Error: *e, Committed: -1}
 }
 
-func (c *commitParts) answered(i int, a *mail.Answer) {
-	c.response.Items[i] = proto.CommitOffsetResult{Committed: a.Body.(*mail.CursorState).Offset}
+func (c *commitParts) onResponse(i int, a *mail.Response) {
+	c.response.Items[i] = proto.CommitOffsetResult{Committed: a.Body.(*mail.CommittedOffsetState).Offset}
 }
 
 func (c *commitParts) finish() proto.Message { return &c.response }
@@ -106,7 +106,7 @@ func (c *commitParts) finish() proto.Message { return &c.response }
 func (s *session) fetchOffsets(id uint64, p []byte) {
 	var m proto.FetchOffsetsRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	as := proto.CommandFetchOffsets
@@ -115,15 +115,15 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 			as = proto.CommandCommitOffset
 		}
 	}
-	topics, e := s.cursorScope(as, m.Group, len(m.Items))
+	topics, e := s.offsetScope(as, m.Group, len(m.Items))
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	if m.All {
-		all := &survey[mail.CursorState]{scope: topics, group: m.Group,
-			request: mail.Request{Kind: mail.RequestCursors}, respond: allOffsets,
-			partitionOf: func(c *mail.CursorState) proto.TopicPartition {
+		all := &survey[mail.CommittedOffsetState]{scope: topics, group: m.Group,
+			request: mail.Request{Kind: mail.RequestGroupOffsets}, respond: allOffsets,
+			partitionOf: func(c *mail.CommittedOffsetState) proto.TopicPartition {
 				return proto.TopicPartition{TopicID: c.Topic, Partition: uint32(c.Number)}
 			}}
 		all.start(s, id, len(m.Items))
@@ -148,12 +148,12 @@ func (f *fetchOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.E
 		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment, or -1 to read offsets without claiming the partition",
 			item.OwnerEpoch)
 	}
-	op := mail.CursorOwn
+	op := mail.OffsetOwn
 	if item.OwnerEpoch < 0 {
-		op = mail.CursorRead
+		op = mail.OffsetRead
 	}
-	return f.scope.cursorRequest(q, item.TopicID, item.Partition,
-		&mail.Cursor{Op: op, Group: f.request.Group, Owner: item.OwnerEpoch})
+	return f.scope.offsetRequest(q, item.TopicID, item.Partition,
+		&mail.CommittedOffset{Op: op, Group: f.request.Group, Owner: item.OwnerEpoch})
 }
 
 func (f *fetchOffsetParts) failed(i int, e *proto.Error) {
@@ -165,8 +165,8 @@ func (f *fetchOffsetParts) failed(i int, e *proto.Error) {
 	}
 }
 
-func (f *fetchOffsetParts) answered(i int, a *mail.Answer) {
-	f.response.Items[i] = offsetsOf(a.Body.(*mail.CursorState))
+func (f *fetchOffsetParts) onResponse(i int, a *mail.Response) {
+	f.response.Items[i] = offsetsOf(a.Body.(*mail.CommittedOffsetState))
 	if e := f.response.Items[i].Error.Code; e != proto.CodeNone {
 		f.scope.Stats.Fail(e)
 	}
@@ -174,7 +174,7 @@ func (f *fetchOffsetParts) answered(i int, a *mail.Answer) {
 
 func (f *fetchOffsetParts) finish() proto.Message { return &f.response }
 
-func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
+func offsetsOf(c *mail.CommittedOffsetState) proto.FetchOffsetsResult {
 	r := proto.FetchOffsetsResult{
 		TopicID: c.Topic, Partition: uint32(c.Number), Committed: c.Offset, LastEpoch: c.LastEpoch,
 		Metadata: c.Metadata, CommittedMs: c.Time,
@@ -187,7 +187,7 @@ func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
 	return r
 }
 
-func allOffsets(found []mail.CursorState, coverage *proto.Coverage) proto.Message {
+func allOffsets(found []mail.CommittedOffsetState, coverage *proto.Coverage) proto.Message {
 	response := &proto.FetchOffsetsResponse{Items: make([]proto.FetchOffsetsResult, len(found)), Coverage: coverage}
 	for i := range found {
 		response.Items[i] = offsetsOf(&found[i])

@@ -36,21 +36,21 @@ func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
 	r := s.reactor
 	switch err := m.Decode(bytes.Clone(p)); {
 	case err != nil:
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	case r.operator == nil:
-		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command()))
+		s.reject(id, proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command()))
 		return
 	case r.operations == operationsMax:
-		s.refuse(id,
+		s.reject(id,
 			proto.CodeOverloaded.Errorf("%d admin requests are already in progress; try again",
 				operationsMax))
 		return
 	}
 	r.operations++
 	go func() {
-		answer, done, err := runOperator(r.operator, m)
-		for !r.Post(func() { s.finishOperatorCall(id, answer, done, err) }) {
+		response, done, err := runOperator(r.operator, m)
+		for !r.Post(func() { s.finishOperatorCall(id, response, done, err) }) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
@@ -60,8 +60,8 @@ func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
 func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 	r, closing := m.(*proto.CloseConnectionRequest)
 	if !closing {
-		answer, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
-		return answer, nil, err
+		response, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
+		return response, nil, err
 	}
 	closed, err := o.CloseConnection(r.Connection)
 	if closed == nil {
@@ -75,7 +75,7 @@ func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 }
 
 // finishOperatorCall sends the Operator's response.
-func (s *session) finishOperatorCall(id uint64, answer proto.Message, done *change, err error) {
+func (s *session) finishOperatorCall(id uint64, response proto.Message, done *change, err error) {
 	s.reactor.operations--
 	if done != nil {
 		s.logDone(done)
@@ -85,6 +85,6 @@ func (s *session) finishOperatorCall(id uint64, answer proto.Message, done *chan
 	case err != nil:
 		s.fail(id, proto.AsError(err))
 	default:
-		s.push(id, answer)
+		s.push(id, response)
 	}
 }

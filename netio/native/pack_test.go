@@ -151,18 +151,18 @@ func TestBadBatchInAPack(t *testing.T) {
 	}
 	b.receive(s, append(event, bad...))
 	b.run()
-	answers := make(map[uint64]proto.Command)
+	responses := make(map[uint64]proto.Command)
 	for _, f := range frames(t, c.sent) {
-		answers[f.header.RequestID] = f.header.Command
+		responses[f.header.RequestID] = f.header.Command
 	}
 	for i := range uint64(8) {
 		want := proto.CommandProduce
 		if i%2 == 1 {
 			want = proto.CommandError
 		}
-		if answers[1000+i] != proto.CommandProduce || answers[2000+i] != want {
+		if responses[1000+i] != proto.CommandProduce || responses[2000+i] != want {
 			t.Errorf("batch %d is answered with %v, the one behind with %v, want %v", i,
-				answers[1000+i], answers[2000+i], want)
+				responses[1000+i], responses[2000+i], want)
 		}
 	}
 	for shard := range b.arenas {
@@ -201,10 +201,10 @@ func smallProduces(t tb, connections int) (step func(), requests int) {
 		}
 		for q, ok := link.Requests.Pop(); ok; q, ok = link.Requests.Pop() {
 			q.Slab.Release()
-			link.Answers.Push(mail.Answer{Kind: mail.AnswerProduce, Conn: q.Conn, ID: q.ID,
+			link.Responses.Push(mail.Response{Kind: mail.ResponseProduce, Conn: q.Conn, ID: q.ID,
 				Durability: core.DurabilitySync})
 		}
-		for link.Answers.Len() > 0 {
+		for link.Responses.Len() > 0 {
 			b.reactor.Turn()
 		}
 		for i, c := range conns {

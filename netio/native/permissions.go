@@ -30,8 +30,8 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 // the permission that the request needs.
 type scope struct {
 	*reactor
-	conn  *netio.Conn
-	right proto.Right
+	conn       *netio.Conn
+	permission proto.Right
 }
 
 // scope returns the scope of the current request.
@@ -52,14 +52,14 @@ func (s *session) groupScope(command proto.Command, group string) (scope, *proto
 // Partition finds a partition that this node leads.
 func (s scope) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
-	return s.conn.AllowPartition(id, number, s.right)
+	return s.conn.AllowPartition(id, number, s.permission)
 }
 
 // PartitionToRead is like Partition, but also finds a partition that a follower may serve.
 func (s scope) PartitionToRead(id [16]byte, number uint32, epoch core.LeaderEpoch) (*core.Topic,
 	*core.TopicPartition,
 	*proto.Error) {
-	return s.conn.AllowPartitionToRead(id, number, s.right, epoch)
+	return s.conn.AllowPartitionToRead(id, number, s.permission, epoch)
 }
 
 // Topic finds a topic by name or ID.
@@ -73,9 +73,9 @@ func (s scope) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 // allow authorizes a topic that need not exist. A request with both name and ID is rejected later.
 func (s scope) allow(name string, id core.TopicID) *proto.Error {
 	if name != "" || id == (core.TopicID{}) || s.conn.Principal == netio.Anonymous {
-		return s.conn.Allow(proto.ResourceTopic, name, s.right)
+		return s.conn.Allow(proto.ResourceTopic, name, s.permission)
 	}
-	_, e := s.conn.AllowTopicID(id, s.right)
+	_, e := s.conn.AllowTopicID(id, s.permission)
 	return e
 }
 
@@ -85,7 +85,7 @@ func (s scope) hides(id core.TopicID) bool {
 	if t := s.View().TopicByID(id); t != nil {
 		name = t.Name
 	}
-	return !s.conn.May(proto.ResourceTopic, name, s.right)
+	return !s.conn.May(proto.ResourceTopic, name, s.permission)
 }
 
 // allowChange authorizes CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
@@ -120,7 +120,7 @@ func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error 
 		}
 	}
 	if join.Pattern != "" {
-		return s.conn.AllowPattern(join.Pattern, topics.right)
+		return s.conn.AllowPattern(join.Pattern, topics.permission)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (s *session) parseProduce(b []byte) []byte {
 			in.left -= n
 			return s.beginBatch(head, b[n:])
 		case !headShort(err) || len(b) >= min(in.left, produceHeadBytesMax):
-			s.refuse(in.header.RequestID, proto.AsError(err))
+			s.reject(in.header.RequestID, proto.AsError(err))
 			in.skip()
 			return b
 		}
@@ -50,7 +50,7 @@ func (s *session) parseProduce(b []byte) []byte {
 	body := in.body
 	in.body = nil
 	if err != nil {
-		s.refuse(in.header.RequestID, proto.AsError(err))
+		s.reject(in.header.RequestID, proto.AsError(err))
 		in.skip()
 	} else {
 		// Buffered bytes after the fields belong to the batch.
@@ -127,7 +127,7 @@ func (s *session) ingested(e *proto.Error) {
 	in := &s.in
 	switch {
 	case e != nil:
-		s.refuse(in.header.RequestID, e)
+		s.reject(in.header.RequestID, e)
 		in.skip()
 	case in.left > 0:
 		in.phase = phaseBatch

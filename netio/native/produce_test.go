@@ -259,7 +259,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	}
 	// With acks none, the reactor has already forgotten the request. If the shard rejects the batch
 	// much later, the client still gets the error.
-	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerError, Conn: s.conn.Ref(), ID: 5,
+	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseError, Conn: s.conn.Ref(), ID: 5,
 		Err: proto.CodeStorageFull.Errorf("full")})
 	c.sent = nil
 	b.reactor.Turn()
@@ -352,10 +352,10 @@ func requestStep(t tb) func() {
 			switch q.Kind {
 			case mail.RequestProduce:
 				q.Slab.Release()
-				link.Answers.Push(mail.Answer{Kind: mail.AnswerProduce, Conn: q.Conn, ID: q.ID,
+				link.Responses.Push(mail.Response{Kind: mail.ResponseProduce, Conn: q.Conn, ID: q.ID,
 					Durability: core.DurabilitySync})
 			case mail.RequestFetch:
-				link.Answers.Push(mail.Answer{Kind: mail.AnswerFetch, Conn: q.Conn, ID: q.ID,
+				link.Responses.Push(mail.Response{Kind: mail.ResponseFetch, Conn: q.Conn, ID: q.ID,
 					Batches: batches})
 			}
 		}

@@ -10,21 +10,21 @@ import (
 func (s *session) describeQueueConfig(id uint64, p []byte) {
 	var m proto.DescribeQueueConfigRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
-	view, answer := s.reactor.View(), &proto.DescribeQueueConfigResponse{}
+	view, response := s.reactor.View(), &proto.DescribeQueueConfigResponse{}
 	if m.Group == "" {
 		for g := range view.QueueGroups {
 			if s.conn.May(proto.ResourceGroup, g.Name, m.Command().Need().Group) {
-				answer.Groups = append(answer.Groups, g.Name)
+				response.Groups = append(response.Groups, g.Name)
 			}
 		}
 	} else if problem := core.GroupNameProblem(m.Group); problem != "" {
-		s.refuse(id, proto.CodeInvalidName.Errorf("%s", problem))
+		s.reject(id, proto.CodeInvalidName.Errorf("%s", problem))
 		return
 	} else if _, e := s.groupScope(m.Command(), m.Group); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	g := view.QueueGroup(m.Group)
@@ -33,9 +33,9 @@ func (s *session) describeQueueConfig(id uint64, p []byte) {
 	}
 	for _, key := range core.QueueGroupKeys() {
 		_, changed := g.Overrides[key.Name]
-		answer.Configs = append(answer.Configs, proto.QueueConfigEntry{Key: key.Name,
+		response.Configs = append(response.Configs, proto.QueueConfigEntry{Key: key.Name,
 			Value: key.Value(g.Config), Changed: changed, Doc: key.Doc})
 	}
 	s.endPending(id)
-	s.push(id, answer)
+	s.push(id, response)
 }

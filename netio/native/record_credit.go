@@ -42,10 +42,10 @@ func (c *recordCredit) add(records uint64) {
 }
 
 // answer handles leased records, returned credit, or a request for credit.
-func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
+func (c *recordCredit) handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	loan := &c.shards[shard]
 	loan.wants = loan.wants || a.More
-	if a.Kind == mail.AnswerLeaseCredit {
+	if a.Kind == mail.ResponseLeaseCredit {
 		core.Assert(int64(a.Records) <= loan.lent, "a shard must not return more credit than it was given")
 		loan.lent -= int64(a.Records)
 		loan.recalled = loan.recalled && !a.Recalled
@@ -56,7 +56,7 @@ func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed
 }
 
 // deliver sends a push. Leased records go to the member even if it has since removed the partition.
-func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
+func (c *recordCredit) deliver(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	m := &c.sub.session.reactor.encode.leasedPush
 	if a.Err != nil {
 		if at == nil { // stale error from before the partition was removed

@@ -13,12 +13,12 @@ import (
 func (s *session) describeRemote(id uint64, p []byte) {
 	var m proto.DescribeRemoteRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	parts := &remoteParts{session: s}
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, proto.RightSee); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	parts.start(id)
@@ -28,29 +28,29 @@ func (s *session) describeRemote(id uint64, p []byte) {
 func (s *session) alterRemote(id uint64, p []byte) {
 	m := &proto.AlterRemoteRequest{}
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	if m.Action > proto.RemoteActionResume {
-		s.refuse(id, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
+		s.reject(id, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
 			m.Action))
 		return
 	}
-	resume, right := m.Action == proto.RemoteActionResume, proto.RightManage
+	resume, permission := m.Action == proto.RemoteActionResume, proto.RightManage
 	if resume || m.Topic == "" {
 		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightManage); e != nil {
-			s.refuse(id, e)
+			s.reject(id, e)
 			return
 		}
-		right = proto.RightNone
+		permission = proto.RightNone
 	}
 	if resume && m.Topic == "" {
 		s.resumeCluster(id, m)
 		return
 	}
 	parts := &remoteParts{session: s, action: m.Action}
-	if e := parts.selectTopics(m.Topic, m.AfterTopic, right); e != nil {
-		s.refuse(id, e)
+	if e := parts.selectTopics(m.Topic, m.AfterTopic, permission); e != nil {
+		s.reject(id, e)
 		return
 	}
 	if resume {
@@ -65,7 +65,7 @@ func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) {
 	if !s.send(r.Shard(core.MetadataPartition), &mail.Request{Kind: mail.RequestAdmin,
 		Version: s.in.header.Version, ID: id, Partition: core.MetadataPartition,
 		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.trackChange(id, &change{"the cluster's uploads were resumed", []any{"cluster", "remote"}})
@@ -89,10 +89,10 @@ type ledRemotePartition struct {
 
 // selectTopics selects the named topic and its schedule topic, or else a page of all topics. The
 // caller must have right on each, unless that is proto.RightNone.
-func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto.Error {
+func (r *remoteParts) selectTopics(name, after string, permission proto.Right) *proto.Error {
 	s := r.session
 	if name != "" {
-		if resource, object, needed := remoteRight(name, right); right != proto.RightNone {
+		if resource, object, needed := remotePermission(name, permission); permission != proto.RightNone {
 			if e := s.conn.Allow(resource, object, needed); e != nil {
 				return e
 			}
@@ -110,7 +110,7 @@ func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto
 	r.all = true
 	listed := 0
 	s.reactor.View().TopicsAfter(after, func(t *core.Topic) bool {
-		if right != proto.RightNone && !s.conn.May(remoteRight(t.Name, right)) {
+		if permission != proto.RightNone && !s.conn.May(remotePermission(t.Name, permission)) {
 			return true
 		}
 		if listed += len(t.Partitions); listed > scatterPartsMax {
@@ -125,11 +125,11 @@ func (r *remoteParts) selectTopics(name, after string, right proto.Right) *proto
 
 // remoteRight returns the permission that a topic's tiered storage needs. Every client may see the
 // coordinators' topics, but only operators may see their keys and the bucket's errors.
-func remoteRight(topic string, right proto.Right) (proto.Resource, string, proto.Right) {
-	if core.IsCoordinatorTopic(topic) && right == proto.RightSee {
+func remotePermission(topic string, permission proto.Right) (proto.Resource, string, proto.Right) {
+	if core.IsCoordinatorTopic(topic) && permission == proto.RightSee {
 		return proto.ResourceCluster, "", proto.RightOperate
 	}
-	return proto.ResourceTopic, topic, right
+	return proto.ResourceTopic, topic, permission
 }
 
 func (r *remoteParts) add(t *core.Topic) {
@@ -175,7 +175,7 @@ func (r *remoteParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 
 func (r *remoteParts) failed(i int, e *proto.Error) { r.led[i].entry.Error = *e }
 
-func (r *remoteParts) answered(i int, a *mail.Answer) {
+func (r *remoteParts) onResponse(i int, a *mail.Response) {
 	described, ok := a.Body.(*proto.RemotePartition)
 	core.Assert(ok, "a leader describes its tiered storage")
 	if id := described.BlockingTransaction; id != "" && !r.session.conn.VisibleTransactions()(id) {

@@ -28,7 +28,7 @@ type parts interface {
 	build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	// The failed method stores a part's error, and the answered method stores a part's response.
 	failed(i int, e *proto.Error)
-	answered(i int, a *mail.Answer)
+	onResponse(i int, a *mail.Response)
 	// finish returns the response once all parts have finished.
 	finish() proto.Message
 }
@@ -65,7 +65,7 @@ func (s *session) scatter(id uint64, count int, p parts) *scatter {
 func (s *session) gather(id uint64, count int, p parts) *scatter {
 	r := s.reactor
 	if r.results > 0 && r.results+count > scatterResultsMax {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return nil
 	}
 	sc := s.scatter(id, count, p)
@@ -125,23 +125,23 @@ func (sc *scatter) SendPart(i int) (bool, *proto.Error) {
 }
 
 // PartDone implements netio.Parts.
-func (sc *scatter) PartDone(i int, a *mail.Answer, e *proto.Error) {
+func (sc *scatter) PartDone(i int, a *mail.Response, e *proto.Error) {
 	if e != nil {
 		sc.parts.failed(i, e)
 	} else {
-		sc.parts.answered(i, a)
+		sc.parts.onResponse(i, a)
 	}
 }
 
 // answered handles a shard's response for one part.
-func (sc *scatter) answered(i int, a *mail.Answer) {
+func (sc *scatter) onResponse(i int, a *mail.Response) {
 	sc.Receive(i, a)
 	sc.advance()
 }
 
 // answerScatter routes a shard's response to its scattered request.
-func (s *session) answerScatter(a *mail.Answer) {
+func (s *session) respondToScatter(a *mail.Response) {
 	if sc := s.scatters[uint32(a.ID>>32)&(1<<31-1)]; sc != nil {
-		sc.answered(int(uint32(a.ID)), a)
+		sc.onResponse(int(uint32(a.ID)), a)
 	}
 }

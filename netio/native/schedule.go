@@ -13,7 +13,7 @@ import (
 // which belongs to a separate schedule topic.
 func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	var (
@@ -21,7 +21,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		timeoutMs uint32
 		done      *change
 	)
-	also := s.scope().right
+	also := s.scope().permission
 	switch m := m.(type) {
 	case *proto.CancelScheduledRequest:
 		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; m.All {
@@ -41,12 +41,12 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		e = s.conn.AllowTopic(topic, also)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	target, ok := proto.ScheduledFor(topic.Name)
 	if !ok {
-		s.refuse(id,
+		s.reject(id,
 			proto.CodeInvalidRequest.Errorf("%v needs the ID of topic %s, not the ID of %s",
 				m.Command(), proto.ScheduleTopic(target), target))
 		return
@@ -59,7 +59,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		Partition: partition.ID, LeaderEpoch: -1, Wait: s.timeout(timeoutMs),
 		Received: s.reactor.Now(), Body: m}
 	if !s.send(s.reactor.Shard(partition.ID), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.trackChange(id, done)

@@ -69,7 +69,7 @@ func TestManySlices(t *testing.T) {
 	for _, n := range c.slices {
 		limit = max(limit, n)
 	}
-	if limit > core.AnswerSlicesMax || limit < core.AnswerSlicesMax/2 {
+	if limit > core.ResponseSlicesMax || limit < core.ResponseSlicesMax/2 {
 		t.Fatalf("a write had %d slices", limit)
 	}
 }
@@ -544,10 +544,10 @@ func TestFetchFails(t *testing.T) {
 	b.run()
 	batches := &mail.Batches{Slices: [][]byte{bytes.Repeat([]byte{1}, 10)}, Bytes: 10}
 	b.shards[0].unreturned = 1
-	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerFetch, Conn: s.conn.Ref(), ID: 10,
+	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseFetch, Conn: s.conn.Ref(), ID: 10,
 		More:    true,
 		Batches: batches})
-	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerError, Conn: s.conn.Ref(), ID: 10,
+	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseError, Conn: s.conn.Ref(), ID: 10,
 		Err: proto.CodeCorruptRecord.Errorf("x")})
 	c.sent = nil
 	b.run()

@@ -90,7 +90,7 @@ func TestServerLimitsConnections(t *testing.T) {
 	if e := wantError(t, third.wantClosed(), 0, proto.CodeTooManyConnections); e.Limit != 2 {
 		t.Fatalf("limit %d, want that of one address", e.Limit)
 	}
-	if n := c.server.ConnectionsRefused(); n != 1 {
+	if n := c.server.ConnectionsRejected(); n != 1 {
 		t.Fatalf("%d refused", n)
 	}
 	// Closing a connection lets a new one in.
@@ -139,7 +139,7 @@ func TestServerListenErrors(t *testing.T) {
 		config := testConfig(t)
 		config.Network.Host, config.Network.Port = x.host, x.port
 		link := &mail.Link{Requests: ring.NewSPSC[mail.Request](1),
-			Answers: ring.NewSPSC[mail.Answer](1), Shard: &kicks{}}
+			Responses: ring.NewSPSC[mail.Response](1), Shard: &kicks{}}
 		views := &mail.Views{}
 		views.Publish(&testView{})
 		server, err := netio.NewServer(netio.ServerOptions{
@@ -387,12 +387,12 @@ func TestServerAllocatesNothing(t *testing.T) {
 	c := newQuietCluster(t, config)
 	cl := c.connect(t)
 	frameBytes := proto.AppendFrame(nil, 77, produce(0, testBatch(t, 1, 300)))
-	answer := make([]byte, 4096)
+	response := make([]byte, 4096)
 	round := func() {
 		if _, err := cl.conn.Write(frameBytes); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(cl.conn, answer[:c.answerBytes]); err != nil {
+		if _, err := io.ReadFull(cl.conn, response[:c.responseBytes]); err != nil {
 			t.Fatal(err)
 		}
 	}

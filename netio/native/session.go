@@ -67,7 +67,7 @@ type session struct {
 	lastKey       uint64          // last subscription.key assigned
 	delayed       core.Queue[delayedFetch]
 	// refused is the set of long polls that were rejected at shutdown before their shard responded.
-	refused map[uint64]struct{}
+	rejected map[uint64]struct{}
 
 	serverID uint64 // last request ID that the broker used on this connection
 }
@@ -139,7 +139,7 @@ func (s *session) OnClose() {
 		r.Stats.Consumers--
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.changes)) {
-		s.logUnanswered(s.changes[id])
+		s.logNoResponse(s.changes[id])
 	}
 	s.dropScatters()
 	for id := range s.reserved {
@@ -149,7 +149,7 @@ func (s *session) OnClose() {
 }
 
 // refuse ends a pending request with an error.
-func (s *session) refuse(id uint64, e *proto.Error) {
+func (s *session) reject(id uint64, e *proto.Error) {
 	s.endPending(id)
 	s.fail(id, e)
 }
@@ -164,7 +164,7 @@ func (s *session) fail(id uint64, e *proto.Error) {
 // failAnswer sends an error and drops the unsent chunks of the request's response. Errors are sent
 // ahead of queued records, so those chunks would otherwise arrive after the client considers the
 // request finished.
-func (s *session) failAnswer(id uint64, e *proto.Error) {
+func (s *session) failResponse(id uint64, e *proto.Error) {
 	s.conn.Withdraw(id)
 	s.fail(id, e)
 }
@@ -175,7 +175,7 @@ func (s *session) endPending(id uint64) bool {
 	entry, ok := s.inFlight.remove(id)
 	if ok {
 		s.window.bytes -= int64(entry.bytes)
-		s.reactor.Stats.Answered(entry.command, s.reactor.Now()-entry.received)
+		s.reactor.Stats.RecordResponse(entry.command, s.reactor.Now()-entry.received)
 		if len(s.reserved) > 0 {
 			s.release(id)
 		}

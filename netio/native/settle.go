@@ -11,26 +11,26 @@ import (
 func (s *session) settleLeases(id uint64, p []byte) {
 	var m proto.SettleRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	if e := validateSettle(&m); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	r, e := s.groupScope(proto.CommandSettle, m.Group)
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	_, partition, e := r.Partition(m.TopicID, m.Partition)
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	transaction, e := s.transactionOf(m.Transaction)
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	request := mail.Request{
@@ -39,7 +39,7 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		Body: &mail.Settle{Group: m.Group, Member: m.MemberID, Ranges: m.Ranges, Transaction: transaction},
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 	}
 }
 

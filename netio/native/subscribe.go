@@ -11,7 +11,7 @@ func (s *session) subscribe(id uint64, p []byte) {
 	add := &subscribeAdditions{version: s.in.header.Version}
 	m := &add.request
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,

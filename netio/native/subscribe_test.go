@@ -32,7 +32,7 @@ func pushes(t tb, list []frame) []proto.DeliverPush {
 }
 
 // answered returns the only response that is not a push.
-func answered(t tb, list []frame) []frame {
+func onlyResponse(t tb, list []frame) []frame {
 	t.Helper()
 	var out []frame
 	for _, f := range list {
@@ -55,7 +55,7 @@ func TestSubscribe(t *testing.T) {
 	}
 	add = append(add, subscribe(8, 0, 0), subscribe(3, 0, 0))
 	got := b.ask(s, c, 50, &proto.SubscribeRequest{Add: add, CreditBytes: 1 << 20})
-	m := decode(t, answered(t, got), &proto.SubscribeResponse{})
+	m := decode(t, onlyResponse(t, got), &proto.SubscribeResponse{})
 	if m.Subscription != 50 || len(m.Errors) != 2 ||
 		m.Errors[0].Error.Code != proto.CodeInvalidPartition ||
 		m.Errors[1].Error.Code != proto.CodeInvalidRequest {
@@ -140,7 +140,7 @@ func TestSubscribeSeek(t *testing.T) {
 	// Let the shard push two batches, and seek before the reactor has seen them.
 	b.receive(s, proto.AppendFrame(nil, 51, &proto.CreditRequest{Subscription: 50, Bytes: 1 << 20}))
 	b.shards[0].step()
-	if b.links[0].Answers.Len() == 0 {
+	if b.links[0].Responses.Len() == 0 {
 		t.Fatal("nothing was pushed")
 	}
 	b.receive(s, proto.AppendFrame(nil, 52, &proto.SubscribeRequest{
@@ -150,7 +150,7 @@ func TestSubscribeSeek(t *testing.T) {
 	}))
 	b.run()
 	got := frames(t, c.sent)
-	decode(t, answered(t, got), &proto.SubscribeResponse{})
+	decode(t, onlyResponse(t, got), &proto.SubscribeResponse{})
 	list := pushes(t, got)
 	if len(list) != 4 {
 		t.Fatalf("%d pushes, want those from offset 1 on", len(list))
@@ -207,7 +207,7 @@ func TestSubscribeError(t *testing.T) {
 		CreditBytes: 100})
 	c.sent = nil
 	e := proto.CodeUnknownTopic.Errorf("deleted")
-	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerDeliver, Conn: s.conn.Ref(),
+	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseDeliver, Conn: s.conn.Ref(),
 		ID:        s.subscriptions[0].key,
 		Partition: 16, Err: e})
 	b.reactor.Turn()
@@ -296,11 +296,11 @@ func TestSubscribeModel(t *testing.T) {
 		b := newBench(t, benchOptions{shards: 3})
 		s, c := b.connect()
 		id, credit, cookie := uint64(100), int64(0), uint32(0)
-		type place struct {
+		type position struct {
 			cookie uint32
 			next   int64
 		}
-		at := make(map[uint32]*place)
+		at := make(map[uint32]*position)
 		ends := make(map[uint32]int64)
 		b.ask(s, c, 50, &proto.SubscribeRequest{})
 		look := func() {
@@ -348,7 +348,7 @@ func TestSubscribeModel(t *testing.T) {
 				n := rapid.Uint32Range(0, 7).Draw(t, "partition")
 				cookie++
 				offset := rapid.Int64Range(0, ends[n]).Draw(t, "offset")
-				at[n] = &place{cookie, offset}
+				at[n] = &position{cookie, offset}
 				ask(&proto.SubscribeRequest{
 					Subscription: 50,
 					Remove:       []proto.TopicPartition{{TopicID: topicA, Partition: n}},

@@ -45,7 +45,7 @@ type credit interface {
 	lend()
 	// answer handles a push or a credit message from a shard. The at argument is nil if the
 	// partition is not in the subscription, or is still being added.
-	answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition)
+	handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition)
 	// removed is called when the client removes a partition.
 	removed(id core.PartitionID)
 	// idle is called when a shard has no partitions left in the subscription.
@@ -152,7 +152,7 @@ func (s *session) canPush() bool {
 }
 
 // answerSubscription handles a shard's response for a subscription.
-func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
+func (s *session) respondToSubscription(shard core.ShardID, a *mail.Response) {
 	var sub *subscription
 	for _, other := range s.subscriptions {
 		if other.key == a.ID {
@@ -164,7 +164,7 @@ func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 		return
 	}
 	at := sub.partitions[a.Partition]
-	if a.Kind == mail.AnswerSubscribe || a.Kind == mail.AnswerLease {
+	if a.Kind == mail.ResponseSubscribe || a.Kind == mail.ResponseLease {
 		s.reactor.Return(shard, a.Batches)
 		sub.added(at, a)
 		return
@@ -172,12 +172,12 @@ func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 	if at != nil && at.waiting {
 		at = nil
 	}
-	sub.credit.answer(shard, a, at)
+	sub.credit.handleResponse(shard, a, at)
 }
 
 // added handles a shard's response to adding a partition, and reports the result to the
 // subscription change in progress.
-func (sub *subscription) added(at *subscribedPartition, a *mail.Answer) {
+func (sub *subscription) added(at *subscribedPartition, a *mail.Response) {
 	if at == nil || !at.waiting || sub.change == nil {
 		return
 	}
@@ -186,7 +186,7 @@ func (sub *subscription) added(at *subscribedPartition, a *mail.Answer) {
 	if a.Err != nil {
 		sub.forget(a.Partition, at)
 	}
-	sub.change.scatter.answered(part, a)
+	sub.change.scatter.onResponse(part, a)
 }
 
 // drop removes a partition that its shard has stopped pushing because of an error.

@@ -43,7 +43,7 @@ func (c *subscriptionChange) begin(s *session, leases bool,
 	newCredit func(*subscription) credit) {
 	c.topics = s.scope()
 	if e := c.find(s, leases, newCredit); e != nil {
-		s.refuse(c.id, e)
+		s.reject(c.id, e)
 		return
 	}
 	if c.sub.change != nil {
@@ -104,7 +104,7 @@ func (c *subscriptionChange) apply() {
 		s.endPending(c.id)
 		s.push(c.id, c.additions.response(sub.id, nil))
 		for sub.changes.Len() > 0 {
-			s.refuse(sub.changes.Pop().id, unknownSubscription(sub.id))
+			s.reject(sub.changes.Pop().id, unknownSubscription(sub.id))
 		}
 		return
 	}
@@ -156,7 +156,7 @@ func (c *subscriptionChange) failed(i int, e *proto.Error) {
 		proto.PartitionError{TopicID: topic, Partition: number, Error: *e})
 }
 
-func (c *subscriptionChange) answered(int, *mail.Answer) {}
+func (c *subscriptionChange) onResponse(int, *mail.Response) {}
 
 // finish ends the change and lets the next one begin.
 func (c *subscriptionChange) finish() proto.Message {

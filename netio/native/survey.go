@@ -21,15 +21,15 @@ type survey[T any] struct {
 	partitionOf func(*T) proto.TopicPartition
 	respond     func([]T, *proto.Coverage) proto.Message
 
-	shards  []mail.Survey
-	found   []T
-	refusal *proto.Error
+	shards    []mail.Survey
+	found     []T
+	rejection *proto.Error
 }
 
 // start rejects a request that also names partitions, or else asks the shards.
 func (v *survey[T]) start(s *session, id uint64, items int) {
 	if items > 0 {
-		s.refuse(id,
+		s.reject(id,
 			proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries", items))
 		return
 	}
@@ -48,14 +48,14 @@ func (v *survey[T]) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 
 func (v *survey[T]) failed(_ int, e *proto.Error) {
 	v.scope.Stats.Fail(e.Code)
-	v.refusal = e
+	v.rejection = e
 }
 
-func (v *survey[T]) answered(_ int, a *mail.Answer) { v.found = append(v.found, a.Body.([]T)...) }
+func (v *survey[T]) onResponse(_ int, a *mail.Response) { v.found = append(v.found, a.Body.([]T)...) }
 
 func (v *survey[T]) finish() proto.Message {
-	if v.refusal != nil {
-		return v.refusal
+	if v.rejection != nil {
+		return v.rejection
 	}
 	v.found = slices.DeleteFunc(v.found, func(item T) bool { return v.scope.hides(v.partitionOf(&item).TopicID) })
 	slices.SortFunc(v.found, func(a, b T) int {

@@ -35,11 +35,11 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		m, timeout = request, new(uint32)
 	}
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	if e := s.allowChange(m); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	r := s.reactor
@@ -53,7 +53,7 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		Body:      m,
 	}
 	if !s.send(r.Shard(core.MetadataPartition), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.trackChange(id, s.topicChange(m))
@@ -64,7 +64,7 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 	r := s.reactor
 	var m proto.DeleteRecordsRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	topic, partition, e := s.scope().Partition(m.TopicID, m.Partition)
@@ -73,7 +73,7 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 			m.BeforeOffset)
 	}
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	request := mail.Request{
@@ -87,7 +87,7 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 		Received:    r.Now(),
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	s.trackChange(id, &change{"records were deleted",

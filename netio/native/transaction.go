@@ -26,7 +26,7 @@ const transactionalIDBytesMax = 1024
 func (s *session) transactionCommand(id uint64, command proto.Command, p []byte) {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	s.sendTransaction(id, m, command == proto.CommandInitTransaction)
@@ -38,7 +38,7 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 	r := s.reactor
 	command, e := s.parseTransaction(m)
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	topic := r.View().TopicByName(core.TransactionsTopic)
@@ -52,14 +52,14 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 	}
 	partition := &topic.Partitions[number]
 	if e := r.CheckLeader(partition); e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	command.View = r.View()
 	if !s.send(r.Shard(partition.ID), &mail.Request{Kind: mail.RequestTransaction, Version: 1, ID: id,
 		Partition: partition.ID, LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(),
 		Body: command}) {
-		s.refuse(id, netio.ErrOverloaded)
+		s.reject(id, netio.ErrOverloaded)
 		return
 	}
 	if command.Op == mail.TransactionAbort {
@@ -73,15 +73,15 @@ func (s *session) withoutTransactionsTopic(id uint64, m proto.Message, command *
 	case create:
 		s.createInternalTopic(id, m, &mail.CreateTransactionsTopic{})
 	case command.Op == mail.TransactionInit:
-		s.refuse(id, netio.ErrOverloaded) // another request is creating it
+		s.reject(id, netio.ErrOverloaded) // another request is creating it
 	case command.Op == mail.TransactionList:
 		s.endPending(id)
 		s.push(id, &proto.DescribeTransactionsResponse{})
 	case command.Op == mail.TransactionEnd && len(s.reactor.View().Brokers()) > 1:
 		// This node's metadata may be out of date. Calling the ID unknown would end the client's retries.
-		s.refuse(id, proto.CodeNotLeader.Errorf("this node does not know the transaction's coordinator yet"))
+		s.reject(id, proto.CodeNotLeader.Errorf("this node does not know the transaction's coordinator yet"))
 	default:
-		s.refuse(id, proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
+		s.reject(id, proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
 			core.Quote(command.ID)))
 	}
 }
@@ -132,11 +132,11 @@ func (s *session) parseDescribeTransactions(
 }
 
 // allowTransaction validates and authorizes a transactional ID that an operator has given.
-func (s *session) allowTransaction(id string, right proto.Right) *proto.Error {
+func (s *session) allowTransaction(id string, permission proto.Right) *proto.Error {
 	if problem := core.TransactionalIDProblem(id, transactionalIDBytesMax); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	return s.conn.AllowTransaction(id, right)
+	return s.conn.AllowTransaction(id, permission)
 }
 
 // transactionalID returns the ID for a name that this connection's principal has chosen.

@@ -62,7 +62,7 @@ func TestWritesCarryTheirTransaction(t *testing.T) {
 			}
 			got, _ := seen[0].Body.(*mail.Transaction)
 			switch body := seen[0].Body.(type) {
-			case *mail.Cursor:
+			case *mail.CommittedOffset:
 				got = body.Transaction
 			case *mail.Settle:
 				got = body.Transaction

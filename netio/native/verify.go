@@ -10,12 +10,12 @@ import (
 func (s *session) verifyTopic(id uint64, p []byte) {
 	var m proto.VerifyTopicRequest
 	if err := m.Decode(p); err != nil {
-		s.refuse(id, proto.AsError(err))
+		s.reject(id, proto.AsError(err))
 		return
 	}
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil {
-		s.refuse(id, e)
+		s.reject(id, e)
 		return
 	}
 	parts := &verifyParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
@@ -53,7 +53,7 @@ func (v *verifyParts) failed(i int, e *proto.Error) {
 	v.response.Partitions[i] = proto.VerifyPartition{Error: *e}
 }
 
-func (v *verifyParts) answered(i int, a *mail.Answer) {
+func (v *verifyParts) onResponse(i int, a *mail.Response) {
 	if s, ok := a.Body.(*proto.PartitionStorage); ok {
 		v.response.Partitions[i].SealedBytes = s.SealedBytes
 	}

@@ -65,7 +65,7 @@ func TestDuplicateRequestID(t *testing.T) {
 }
 
 // credits reads the windows that the broker sent, and answers its PINGs.
-func (b *bench) credits(s *session, c *testConn, answer bool) []proto.CreditPush {
+func (b *bench) credits(s *session, c *testConn, respond bool) []proto.CreditPush {
 	b.t.Helper()
 	var list []proto.CreditPush
 	sent := c.sent
@@ -78,7 +78,7 @@ func (b *bench) credits(s *session, c *testConn, answer bool) []proto.CreditPush
 				b.t.Fatalf("bad CREDIT %+v: %v", f.header, err)
 			}
 			list = append(list, m)
-		case f.header.Command == proto.CommandPing && answer:
+		case f.header.Command == proto.CommandPing && respond:
 			m := proto.PingResponse{Opaque: binary.BigEndian.Uint64(f.payload)}
 			b.receive(s, proto.AppendFrame(nil, f.header.RequestID, &m))
 		}
@@ -103,9 +103,9 @@ func (b *bench) user() *windowUser {
 // often the window changed.
 func (b *bench) burst(k *windowUser, batch []byte) int {
 	b.t.Helper()
-	for unanswered := int64(0); ; k.nextID++ {
+	for pending := int64(0); ; k.nextID++ {
 		request := proto.AppendFrame(nil, k.nextID, produce(0, batch))
-		if unanswered += int64(len(request) - proto.FrameHeaderBytes); unanswered > k.window {
+		if pending += int64(len(request) - proto.FrameHeaderBytes); pending > k.window {
 			break
 		}
 		b.receive(k.s, request)

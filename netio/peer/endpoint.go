@@ -43,7 +43,7 @@ func (r *endpoint) init(s *shared, owner link.Owner) {
 			History: o.History, Recovering: o.Mail.Recovering, Name: o.ClusterName,
 			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
 			Shards: len(o.Mail.Shards), Credit: o.Mail.Credit},
-		Registered: r.registered, Refuse: r.checkPeer, Clocks: &s.clocks,
+		Registered: r.registered, Reject: r.checkPeer, Clocks: &s.clocks,
 	}, owner)
 }
 
@@ -65,10 +65,10 @@ func (r *endpoint) loadView() bool {
 }
 
 // closeRefused closes the connections that the metadata no longer allows.
-func (r *endpoint) closeRefused() {
+func (r *endpoint) closeRejected() {
 	for _, s := range slices.Clone(r.open) {
-		if refusal := r.Peers.Self.Check(s.Peer()); refusal != nil {
-			s.Close(refusal)
+		if rejection := r.Peers.Self.Check(s.Peer()); rejection != nil {
+			s.Close(rejection)
 		}
 	}
 }

@@ -61,9 +61,9 @@ func echo(b *testing.B, size, window int) {
 			}
 		}
 	}()
-	answer := make([]byte, 16)
+	response := make([]byte, 16)
 	for range b.N {
-		if _, err := io.ReadFull(socket, answer); err != nil {
+		if _, err := io.ReadFull(socket, response); err != nil {
 			b.Fatal(err)
 		}
 		<-slots

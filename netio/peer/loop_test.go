@@ -222,10 +222,10 @@ func TestInvalidInputClosesOnlyItsOwnConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.await("the end", func() bool { return len(n.closed) == 1 })
-	var answer bytes.Buffer
-	if _, err := answer.ReadFrom(socket); err != nil ||
-		!bytes.Contains(answer.Bytes(), []byte("invalid data on a connection")) {
-		t.Errorf("the stranger reads %q, %v", answer.Bytes(), err)
+	var response bytes.Buffer
+	if _, err := response.ReadFrom(socket); err != nil ||
+		!bytes.Contains(response.Bytes(), []byte("invalid data on a connection")) {
+		t.Errorf("the stranger reads %q, %v", response.Bytes(), err)
 	}
 }
 

@@ -27,11 +27,11 @@ func (r *Router) syncLinks() bool {
 		// looking for a cluster. Close the connection, so that the peer reconnects and learns of
 		// it.
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
-			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
+			c.Close(&link.Rejection{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})
 		}
 	}
-	r.closeRefused()
+	r.closeRejected()
 	r.removeLinks(func(node core.NodeID) bool { return r.address(node) == "" })
 	for _, node := range r.otherNodes() {
 		r.connect(node)
@@ -102,23 +102,23 @@ func (r *endpoint) isMember(node *link.Hello) bool {
 //
 // This check is also how a node learns that it was decommissioned or replaced while it was down,
 // because Raft no longer sends it anything.
-func (r *endpoint) checkPeer(peer *link.Hello) *link.Refusal {
+func (r *endpoint) checkPeer(peer *link.Hello) *link.Rejection {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
 		reason := link.ReasonRetired
 		if peer.Levels.Newest < core.LevelSafeguards {
 			reason = link.ReasonDirectoryID
 		}
-		return &link.Refusal{Reason: reason, Text: fmt.Sprintf(
+		return &link.Rejection{Reason: reason, Text: fmt.Sprintf(
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}
 	if r.isStaleCopy(peer) {
-		return &link.Refusal{Reason: link.ReasonOldCopy, Text: core.OldCopyText(peer.Node)}
+		return &link.Rejection{Reason: link.ReasonOldCopy, Text: core.OldCopyText(peer.Node)}
 	}
 	if peer.Link == link.Control || r.isMember(peer) && r.isMember(&r.Peers.Self.Hello) {
 		return nil
 	}
-	return &link.Refusal{Reason: link.ReasonRemoved,
+	return &link.Rejection{Reason: link.ReasonRemoved,
 		Text: fmt.Sprintf("node %d refused the connection: according to its metadata, one of the two nodes (itself or node %d) is not a cluster member",
 			r.options.Node, peer.Node)}
 }

@@ -20,34 +20,34 @@ const (
 // handleRefusal handles the refusal that ended a control connection. A refusal shuts down a cluster
 // member only if it comes from the same cluster, because any other process at that address knows
 // nothing about this node's data.
-func (r *Router) handleRefusal(refusal *link.Refusal) {
+func (r *Router) handleRejection(rejection *link.Rejection) {
 	var verdict mail.MessageKind
-	switch refusal.Reason {
+	switch rejection.Reason {
 	case link.ReasonCluster:
 	case link.ReasonDuplicateID, link.ReasonLevels:
 		if r.cluster == (link.ClusterID{}) {
-			verdict = mail.MessageRefused
+			verdict = mail.MessageRejected
 		}
 	case link.ReasonDirectoryID:
-		if refusal.Remote && r.mayBeReplacement() {
+		if rejection.Remote && r.mayBeReplacement() {
 			return
 		}
-		verdict = mail.MessageRefused
+		verdict = mail.MessageRejected
 	case link.ReasonOldCopy, link.ReasonRetired:
 		verdict = mail.MessageExpelled
 	default:
 		return
 	}
 	switch {
-	case refusal.Remote && verdict != 0:
-		r.notifyMetadata(&mail.Message{Kind: verdict, Body: []byte(refusal.Text)})
-	case r.warned[refusal.Text] || len(r.warned) >= link.NodesMax:
-	case refusal.Remote:
-		r.warned[refusal.Text] = true
-		r.log.Warn("another node refused a connection", "reason", refusal.Text)
+	case rejection.Remote && verdict != 0:
+		r.notifyMetadata(&mail.Message{Kind: verdict, Body: []byte(rejection.Text)})
+	case r.warned[rejection.Text] || len(r.warned) >= link.NodesMax:
+	case rejection.Remote:
+		r.warned[rejection.Text] = true
+		r.log.Warn("another node refused a connection", "reason", rejection.Text)
 	default:
-		r.warned[refusal.Text] = true
-		r.log.Warn("refused a connection with another node", "reason", refusal.Text)
+		r.warned[rejection.Text] = true
+		r.log.Warn("refused a connection with another node", "reason", rejection.Text)
 	}
 }
 

@@ -59,7 +59,7 @@ func (r *ReplicationRouter) syncLinks() {
 	if !r.loadView() {
 		return
 	}
-	r.closeRefused()
+	r.closeRejected()
 	member := r.isMember(&r.Peers.Self.Hello)
 	r.removeLinks(func(node core.NodeID) bool { return !member || r.address(node) == "" })
 	for _, node := range r.otherNodes() {

@@ -13,7 +13,7 @@ import (
 )
 
 // answerQuery answers one DNS query on a stream (RFC 1035, section 4): every name is 127.0.0.host.
-func answerQuery(c net.Conn, host byte) {
+func respondToQuery(c net.Conn, host byte) {
 	defer c.Close()
 	var length uint16
 	if binary.Read(c, binary.BigEndian, &length) != nil {
@@ -41,7 +41,7 @@ func TestNameIsResolvedAtEachAttempt(t *testing.T) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true,
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			near, far := net.Pipe()
-			go answerQuery(far, byte(host.Load()))
+			go respondToQuery(far, byte(host.Load()))
 			return near, nil
 		}}
 

@@ -110,9 +110,9 @@ func (r *Router) Closed(s *link.Session, err error) {
 		r.log.Info("lost the connection to another node", "node", int(s.Peer().Node),
 			"reason", err.Error())
 	}
-	var refusal *link.Refusal
-	if errors.As(err, &refusal) && s.Shard() == link.Control {
-		r.handleRefusal(refusal)
+	var rejection *link.Rejection
+	if errors.As(err, &rejection) && s.Shard() == link.Control {
+		r.handleRejection(rejection)
 	}
 }
 

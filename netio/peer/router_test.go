@@ -24,8 +24,8 @@ type routerNet struct {
 
 type routerNode struct {
 	*Router
-	mail mail.Nodes
-	told map[mail.MessageKind]bool
+	mail     mail.Nodes
+	reported map[mail.MessageKind]bool
 }
 
 func (*routerNode) Kick() {}
@@ -73,7 +73,7 @@ func (v *clusterView) Brokers() []core.Broker   { return v.brokers }
 func (v *clusterView) Retired(of [16]byte) bool { return of[0] == v.retired }
 
 func (w *routerNet) start(id core.NodeID, address string, view core.View, seeds ...string) *routerNode {
-	n := &routerNode{told: map[mail.MessageKind]bool{}}
+	n := &routerNode{reported: map[mail.MessageKind]bool{}}
 	n.mail.Credit = 1 << 20
 	n.mail.Clock = &core.ClusterClock{Machine: &testClock{}, SkewMax: time.Minute}
 	n.mail.Shards = []mail.NodesLink{{Out: ring.NewSPSC[mail.Message](64),
@@ -110,7 +110,7 @@ func (w *routerNet) pass(ticks int) {
 		for _, n := range w.nodes {
 			in := n.mail.Shards[0].In
 			for m, ok := in.Pop(); ok; m, ok = in.Pop() {
-				n.told[m.Kind] = true
+				n.reported[m.Kind] = true
 			}
 		}
 	}
@@ -154,9 +154,9 @@ func TestUnknownNodeDoesNotStopAMember(t *testing.T) {
 		var w routerNet
 		member := w.start(1, "a", viewOf("1", "a", "b"))
 		w.start(id, "b", viewOf("2"))
-		if w.pass(2 * admissionTicks); member.told[mail.MessageRefused] ||
-			member.told[mail.MessageExpelled] || len(member.warned) == 0 {
-			t.Errorf("stranger %d: the member was told %v and warned of %v", id, member.told, member.warned)
+		if w.pass(2 * admissionTicks); member.reported[mail.MessageRejected] ||
+			member.reported[mail.MessageExpelled] || len(member.warned) == 0 {
+			t.Errorf("stranger %d: the member was told %v and warned of %v", id, member.reported, member.warned)
 		}
 	}
 }
@@ -169,12 +169,12 @@ func TestEmptyNodeWithoutSeedsJoinsTheClusterThatExpectsIt(t *testing.T) {
 		w.start(2, "b", view, "a")
 		empty := w.start(id, "a", viewOf(""))
 		for range 2 * bootstrapAloneTicks {
-			if w.pass(1); empty.told[mail.MessageJoin] || empty.told[mail.MessageBootstrap] {
+			if w.pass(1); empty.reported[mail.MessageJoin] || empty.reported[mail.MessageBootstrap] {
 				break
 			}
 		}
-		if !empty.told[want] || empty.told[mail.MessageJoin] && empty.told[mail.MessageBootstrap] {
-			t.Errorf("node %d at the address of node 1 was told %v, want %v", id, empty.told, want)
+		if !empty.reported[want] || empty.reported[mail.MessageJoin] && empty.reported[mail.MessageBootstrap] {
+			t.Errorf("node %d at the address of node 1 was told %v, want %v", id, empty.reported, want)
 		}
 	}
 }
@@ -187,10 +187,10 @@ func TestRunningNodeIsExpelled(t *testing.T) {
 		var w routerNet
 		one, two := w.start(1, "a", viewOf("1", "a", "b")), w.start(2, "b", viewOf("1", "a", "b"))
 		w.pass(5)
-		early := two.told[mail.MessageExpelled]
+		early := two.reported[mail.MessageExpelled]
 		one.mail.Members.Publish(view)
-		if w.pass(5); early || !two.told[mail.MessageExpelled] || one.told[mail.MessageExpelled] {
-			t.Errorf("%s: node 1 was told %v, and node 2 %v", name, one.told, two.told)
+		if w.pass(5); early || !two.reported[mail.MessageExpelled] || one.reported[mail.MessageExpelled] {
+			t.Errorf("%s: node 1 was told %v, and node 2 %v", name, one.reported, two.reported)
 		}
 	}
 }

@@ -62,8 +62,8 @@ func (r *Router) disconnectSeed(s *seed) {
 }
 
 func failedWith(l *link.Link, reason link.Reason) bool {
-	var refusal *link.Refusal
-	return errors.As(l.Err(), &refusal) && refusal.Reason == reason
+	var rejection *link.Rejection
+	return errors.As(l.Err(), &rejection) && rejection.Reason == reason
 }
 
 // findCluster decides whether a node without a cluster joins one or bootstraps one.

@@ -101,7 +101,7 @@ func (c *conn) checkTrust() bool {
 	t := c.tls
 	if newest := c.loop.options.TLS.store.Current(); newest != t.trust {
 		if t.trust = newest; !newest.Trusts(t.chains) {
-			c.session.Close(&link.Refusal{Reason: link.ReasonNode,
+			c.session.Close(&link.Rejection{Reason: link.ReasonNode,
 				Text: fmt.Sprintf("the certificate of node %d is no longer trusted", t.node)})
 			return false
 		}

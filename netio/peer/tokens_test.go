@@ -35,7 +35,7 @@ func TestPeersRememberAnAnnouncedToken(t *testing.T) {
 		token.Renewals = c.renewals
 		again.Peers.Self.Hello.Recovering = c.recovering
 		again.Peers.Self.Hello.History = &core.History{Tokens: []core.StartToken{token, {Start: 2, Value: 22}}}
-		if w.pass(5); again.told[mail.MessageExpelled] != c.expelled {
+		if w.pass(5); again.reported[mail.MessageExpelled] != c.expelled {
 			t.Errorf("after %s, the node is expelled: %v, want %v", name, !c.expelled, c.expelled)
 		}
 	}

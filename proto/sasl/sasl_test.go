@@ -16,11 +16,11 @@ func TestClientChecksTheBroker(t *testing.T) {
 		sent     int // 1: the proof is kept back
 	}{{"", "", 2}, {"v=6", "v=7", 2}, {"r=r", "r=x", 1}, {"4096", "4095", 1},
 		{"4096", "65537", 1}} {
-		answers, sent := strings.Fields(strings.Replace(server, c.old, c.new, 1)), 0
+		responses, sent := strings.Fields(strings.Replace(server, c.old, c.new, 1)), 0
 		_, err := converse("user", "pencil", "rOprNGfwEbeRWgbNEkqO",
 			func(*proto.AuthRequest) (*proto.AuthResponse, error) {
 				sent++
-				return &proto.AuthResponse{Done: true, Data: []byte(answers[sent-1])}, nil
+				return &proto.AuthResponse{Done: true, Data: []byte(responses[sent-1])}, nil
 			})
 		if (err == nil) != (c.old == "") || sent != c.sent {
 			t.Errorf("%+v: %d sent, %v", c, sent, err)

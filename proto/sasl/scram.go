@@ -30,12 +30,12 @@ var (
 // that it has the verifier.
 func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) {
 	first := "n=" + escapeName.Replace(user) + ",r=" + nonce
-	answer, err := ask(&proto.AuthRequest{Mechanism: proto.MechanismSCRAM,
+	response, err := ask(&proto.AuthRequest{Mechanism: proto.MechanismSCRAM,
 		Data: []byte("n,," + first)})
 	if err != nil {
 		return nil, err
 	}
-	challenge := string(answer.Data)
+	challenge := string(response.Data)
 	fields := challengeFields.FindStringSubmatch(challenge)
 	if fields == nil || fields[1] == nonce || !strings.HasPrefix(fields[1], nonce) {
 		return nil, errors.New("the broker's challenge is malformed or does not match this authentication attempt")
@@ -53,16 +53,16 @@ func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) 
 	exchange := first + "," + challenge + "," + final
 	proof := sign(k.stored, exchange)
 	subtle.XORBytes(proof, proof, k.client)
-	answer, err = ask(&proto.AuthRequest{
+	response, err = ask(&proto.AuthRequest{
 		Data: base64.StdEncoding.AppendEncode([]byte(final+",p="), proof)})
 	if err != nil {
 		return nil, err
 	}
 	signature := base64.StdEncoding.AppendEncode([]byte("v="), sign(k.server, exchange))
-	if !answer.Done || !hmac.Equal(answer.Data, signature) {
+	if !response.Done || !hmac.Equal(response.Data, signature) {
 		return nil, errors.New("the broker's SCRAM signature is invalid")
 	}
-	return answer, nil
+	return response, nil
 }
 
 type keys struct{ client, stored, server []byte }

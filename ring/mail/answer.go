@@ -6,53 +6,53 @@ import (
 )
 
 // AnswerKind is the type of an Answer.
-type AnswerKind uint8
+type ResponseKind uint8
 
 const (
 	// AnswerError fails the request with Err.
-	AnswerError AnswerKind = iota + 1
-	AnswerProduce
-	AnswerFetch
+	ResponseError ResponseKind = iota + 1
+	ResponseProduce
+	ResponseFetch
 	// AnswerSubscribe confirms that a partition was added, or has the reason for failure in Err.
-	AnswerSubscribe
+	ResponseSubscribe
 	// AnswerDeliver pushes batches, or an error that ends this partition's subscription.
-	AnswerDeliver
-	AnswerListOffset
+	ResponseDeliver
+	ResponseListOffset
 	// AnswerDescribe answers RequestDescribe and RequestVerify; Body is a *proto.PartitionStorage.
-	AnswerDescribe
-	AnswerTrim
+	ResponseDescribe
+	ResponseTrim
 	// AnswerAdmin carries a *proto.XxxResponse in Body.
-	AnswerAdmin
+	ResponseAdmin
 	// AnswerCursor carries a *CursorState in Body; AnswerCursors a []CursorState.
-	AnswerCursor
-	AnswerCursors
+	ResponseGroupOffset
+	ResponseGroupOffsets
 	// AnswerLease confirms that a partition was added to a lease subscription, or has the reason
 	// for failure in Err.
-	AnswerLease
+	ResponseLease
 	// AnswerLeased pushes leased records: Body is a *Leased, and Batches holds their batches. If
 	// Err is set, it instead removes the partition from the lease subscription, and has no Batches
 	// or Body. More means that the credit is used up and more records are available.
-	AnswerLeased
+	ResponseLeased
 	// AnswerLeaseCredit returns Records of credit in response to a recall, and has the recall's ID.
 	// More means that the shard has records but no credit. The shard also sends that unprompted,
 	// once until it gets credit.
-	AnswerLeaseCredit
+	ResponseLeaseCredit
 	// AnswerSettle carries a *proto.SettleResponse in Body. It is sent once the outcomes are
 	// durable.
-	AnswerSettle
+	ResponseSettle
 	// AnswerQueue carries a *proto.QueuePartition in Body; AnswerQueues a []proto.QueuePartition.
-	AnswerQueue
-	AnswerQueues
+	ResponseQueue
+	ResponseQueues
 	// AnswerFetchSet returns a FetchSet with its results. Batches links the batches of all its parts.
-	AnswerFetchSet
+	ResponseFetchSet
 	// AnswerWatch reports that a watched Partition has SizeBytes available. See FetchPart.
-	AnswerWatch
-	AnswerAlarm
+	ResponseWatch
+	ResponseTimer
 )
 
 // Answer is one message from a shard to a reactor, copied by value into the ring.
-type Answer struct {
-	Kind       AnswerKind
+type Response struct {
+	Kind       ResponseKind
 	Durability core.Durability // AnswerProduce: the level reached
 	Duplicate  bool            // AnswerProduce: the batch was stored before
 	// More means for AnswerFetch that another response to this request follows. See also

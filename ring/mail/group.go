@@ -26,24 +26,24 @@ type GroupCommand struct {
 type CreateGroupsTopic struct{}
 
 // CursorOp is the operation that a Cursor requests.
-type CursorOp uint8
+type OffsetOp uint8
 
 const (
 	// CursorRead reads the committed offset.
-	CursorRead CursorOp = iota
+	OffsetRead OffsetOp = iota
 	// CursorOwn takes ownership of the partition with the given owner epoch.
-	CursorOwn
+	OffsetOwn
 	// CursorCommit commits an offset, CursorSeek sets it.
-	CursorCommit
-	CursorSeek
+	OffsetCommit
+	OffsetSeek
 	// CursorDeadLetters carries DESCRIBE_DEAD_LETTERS or MARK_DEAD_LETTERS in Message. It is answered by
 	// AnswerAdmin.
-	CursorDeadLetters
+	OffsetDeadLetters
 )
 
 // Cursor is one item of COMMIT_OFFSET or FETCH_OFFSETS.
-type Cursor struct {
-	Op        CursorOp
+type CommittedOffset struct {
+	Op        OffsetOp
 	Group     string
 	Owner     int64
 	Offset    int64
@@ -55,7 +55,7 @@ type Cursor struct {
 }
 
 // CursorState is the response to a Cursor: the group's state in the partition.
-type CursorState struct {
+type CommittedOffsetState struct {
 	Topic     core.TopicID
 	Number    core.PartitionNumber
 	Owner     int64

@@ -25,8 +25,8 @@ type Arena interface {
 // Link is everything that one reactor and one shard share. There is one for
 // each pair, so that each ring has a single producer and a single consumer.
 type Link struct {
-	Requests *ring.SPSC[Request] // reactor -> shard
-	Answers  *ring.SPSC[Answer]  // shard -> reactor
+	Requests  *ring.SPSC[Request]  // reactor -> shard
+	Responses *ring.SPSC[Response] // shard -> reactor
 
 	// Shard wakes the shard: the reactor kicks it after it has published requests.
 	Shard Kicker

@@ -17,7 +17,7 @@ type MessageKind uint16
 
 const (
 	// MessageAnswer is the response to any request. Code has the reason if the request failed.
-	MessageAnswer MessageKind = 1
+	MessageResponse MessageKind = 1
 	// MessageFindOffsets asks a shard about Group's commits to its partitions. In the response,
 	// Time is the time of the latest commit, and Owner the highest owner epoch. For a queue group,
 	// Records counts the partitions that need its progress. In a cluster, a shard responds to this
@@ -44,8 +44,8 @@ const (
 	// MessageReplicaReport carries a shard's report on its replicas to the controller, and
 	// MessageReplicaOrder the controller's commands. Body is a list of controller.Note. Neither has
 	// a response.
-	MessageReplicaReport MessageKind = 9
-	MessageReplicaOrder  MessageKind = 10
+	MessageReplicaReport  MessageKind = 9
+	MessageReplicaCommand MessageKind = 10
 )
 
 // Requests on behalf of Kafka clients. Package shard/group defines the layouts of their bodies.
@@ -111,7 +111,7 @@ const (
 	// u32.
 	MessageAlive
 	// MessageRefused reports that another node has rejected this one. Body has the reason.
-	MessageRefused
+	MessageRejected
 	// MessageNodeExited reports that the process of From.Node has exited: its connections are
 	// closed, and nothing is listening at its address. It is sent once per exit.
 	MessageNodeExited

@@ -45,7 +45,7 @@ var ErrMessage = errors.New("malformed message between shards")
 func (m *Message) AppendBody(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, m.RequestID)
 	switch m.Kind {
-	case MessageAnswer:
+	case MessageResponse:
 		b = binary.BigEndian.AppendUint16(b, uint16(m.Code))
 		b = binary.BigEndian.AppendUint32(b, m.Records)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
@@ -71,7 +71,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
-	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
 		MessageScrubReplica, MessageToken:
 		return append(b, m.Body...)
 	}
@@ -88,7 +88,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 
 // Routable reports whether messages of this kind may be sent to another node.
 func (k MessageKind) Routable() bool {
-	return k >= MessageAnswer && k <= MessageReplicaOrder ||
+	return k >= MessageResponse && k <= MessageReplicaCommand ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica ||
 		k == MessageToken || k == MessageCountGroups || k.aboutTransactions()
@@ -107,7 +107,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	r := bodyReader{rest: body}
 	m.RequestID = r.u64()
 	switch kind {
-	case MessageAnswer:
+	case MessageResponse:
 		m.Code, m.Records = proto.Code(r.u16()), r.u32()
 		m.Owner, m.Time = int64(r.u64()), int64(r.u64())
 		if len(r.rest) > 0 {
@@ -132,7 +132,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageAwaitMetadata:
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
-	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
 		MessageScrubReplica, MessageToken:
 		m.Body = r.rest
 	}

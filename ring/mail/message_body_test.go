@@ -39,7 +39,7 @@ func vectors(t testing.TB) []struct {
 		message Message
 		hex     string
 	}{
-		{Message{Kind: MessageAnswer, RequestID: 0x0102030405060708, Code: proto.CodeUnknownGroup,
+		{Message{Kind: MessageResponse, RequestID: 0x0102030405060708, Code: proto.CodeUnknownGroup,
 			Records: 3, Owner: -1, Time: 1000}, "0102030405060708006e00000003ffffffffffffffff00000000000003e8"},
 		{Message{Kind: MessageFindOffsets, RequestID: 1, Group: "orders"},
 			"00000000000000016f7264657273"},
@@ -92,8 +92,8 @@ func TestInvalidMessageBodiesAreRejected(t *testing.T) {
 		"no kind":          {0, make([]byte, 30)},
 		"kind of a node":   {MessageCreatePartition, make([]byte, 30)},
 		"later kind":       {MessageAppendInternal + 1, make([]byte, 30)},
-		"nothing":          {MessageAnswer, nil},
-		"short answer":     {MessageAnswer, make([]byte, 29)},
+		"nothing":          {MessageResponse, nil},
+		"short answer":     {MessageResponse, make([]byte, 29)},
 		"short offset":     {MessageSetOffset, append(make([]byte, 24), 0, 9, 1)},
 		"no group":         {MessageFindOffsets, name(MessageFindOffsets, "")},
 		"long group":       {MessageFindGroup, name(MessageFindGroup, strings.Repeat("g", 256))},

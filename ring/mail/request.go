@@ -46,10 +46,10 @@ const (
 	// partition of core.GroupsTopic that keeps the group. It is answered by AnswerAdmin.
 	RequestGroup
 	// RequestCursor carries a *Cursor in Body for Partition.
-	RequestCursor
+	RequestGroupOffset
 	// RequestCursors asks a shard for a group's commits to all of the shard's partitions. Body is
 	// a *Survey.
-	RequestCursors
+	RequestGroupOffsets
 	// RequestLease adds Partition to lease subscription (Conn, ID). Body is a *Lease. The shard
 	// sends AnswerLease once the group's start is durable, and then AnswerLeased as records and
 	// credit allow.
@@ -85,7 +85,7 @@ const (
 	// records. BytesMax applies to the whole set. It is answered by AnswerFetchSet.
 	RequestFetchSet
 	// RequestAlarm asks for an AnswerAlarm after Wait, and replaces Conn's earlier alarm.
-	RequestAlarm
+	RequestTimer
 	// RequestUnwatch ends Conn's watches and its alarm. There is no response.
 	RequestUnwatch
 	// RequestTransaction carries a *TransactionCommand in Body, for a partition of

@@ -467,10 +467,10 @@ func TestCompactionLeavesCorruptDataAlone(t *testing.T) {
 	one("k", "old")
 	one("k", "old too")
 	one("k", "")
-	damaged := l.segments[0].path(formattest.PartitionDir)
+	corrupt := l.segments[0].path(formattest.PartitionDir)
 	at := l.segments[0].End.Position - core.DiskAlignment + format.FrameHeaderBytes + 3
-	l.files.Get(t, damaged)[at] ^= 1
-	before := bytes.Clone(l.files.Get(t, damaged))
+	l.files.Get(t, corrupt)[at] ^= 1
+	before := bytes.Clone(l.files.Get(t, corrupt))
 	for range 3 {
 		l.clock.now += 1e6
 		c := l.pass(1<<20, 1, 1000)
@@ -486,7 +486,7 @@ func TestCompactionLeavesCorruptDataAlone(t *testing.T) {
 			}
 		}
 	}
-	if !bytes.Equal(l.files.Get(t, damaged), before) {
+	if !bytes.Equal(l.files.Get(t, corrupt), before) {
 		t.Fatal("the damaged segment was touched")
 	}
 	tombstone := false

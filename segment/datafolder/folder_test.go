@@ -49,7 +49,7 @@ func TestJournalFitsTheDisk(t *testing.T) {
 func TestDirectoryFromANewerRelease(t *testing.T) {
 	o := Options{Shards: 1, JournalBytes: 4 << 20, JournalFileBytes: 1 << 20}
 	for level := core.LevelFirst; level <= core.LevelNewest+1; level++ {
-		refused := level > core.LevelNewest
+		rejected := level > core.LevelNewest
 		files := mem.New()
 		d, err := Open(files, o)
 		if err != nil {
@@ -61,10 +61,10 @@ func TestDirectoryFromANewerRelease(t *testing.T) {
 		more := o
 		more.Shards = 2 // which would move the journals
 		_, err = Open(files, more)
-		if errors.Is(err, format.ErrLevel) != refused {
+		if errors.Is(err, format.ErrLevel) != rejected {
 			t.Errorf("%v: %v", level, err)
 		}
-		if !refused {
+		if !rejected {
 			continue
 		}
 		if _, err = Open(files, o); !errors.Is(err, format.ErrLevel) {

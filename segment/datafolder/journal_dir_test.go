@@ -76,7 +76,7 @@ func (m machine) expectFrame(t *testing.T, journalDir string, shards int) *Dir {
 	return d
 }
 
-func (m machine) expectRefusal(t *testing.T, journalDir, message string) {
+func (m machine) expectRejection(t *testing.T, journalDir, message string) {
 	t.Helper()
 	if _, err := m.open(journalDir, 1); err == nil || !strings.Contains(err.Error(), message) {
 		t.Fatalf("got %v, want an error with %q", err, message)
@@ -175,7 +175,7 @@ func TestWrongJournalDirIsRejected(t *testing.T) {
 			right := wrong[c.path]
 			wrong[c.path] = c.drive
 			for _, setting := range []string{"/a", "/b", ""} {
-				wrong.expectRefusal(t, setting, c.message)
+				wrong.expectRejection(t, setting, c.message)
 			}
 			wrong[c.path] = right
 			wrong.expectFrame(t, "/a", 1)
@@ -192,10 +192,10 @@ func TestUsedDirectoryIsNotOverwritten(t *testing.T) {
 		"older or newer":         old["/data"], // from before the journal moved
 		"another data directory": mem.New(),    // the data drive is not mounted
 	} {
-		machine{"/data": data, "/a": m["/a"]}.expectRefusal(t, "/a", message)
+		machine{"/data": data, "/a": m["/a"]}.expectRejection(t, "/a", message)
 	}
-	machine{"/data": m["/a"]}.expectRefusal(t, "", "a broker's journal directory")
-	machine{"/data": m["/data"], "/a": m["/a"], "/b": other["/data"]}.expectRefusal(t, "/b", "already contains")
+	machine{"/data": m["/a"]}.expectRejection(t, "", "a broker's journal directory")
+	machine{"/data": m["/data"], "/a": m["/a"], "/b": other["/data"]}.expectRejection(t, "/b", "already contains")
 	m.expectFrame(t, "/a", 1)
 	other.expectFrame(t, "", 1)
 }
@@ -203,14 +203,14 @@ func TestUsedDirectoryIsNotOverwritten(t *testing.T) {
 func TestJournalDirMovedByHand(t *testing.T) {
 	m, _ := newMachine(t, "/a")
 	m["/b"] = m.snapshot()["/a"]
-	m.expectRefusal(t, "/b", "did not shut down cleanly")
+	m.expectRejection(t, "/b", "did not shut down cleanly")
 	delete(m, "/a")
 	if err := m.expectFrame(t, "/b", 1).RenewJournalToken(true); err != nil {
 		t.Fatal(err)
 	}
 	m["/a"] = m.snapshot()["/b"] // after a clean shutdown, the original may stay
 	m.expectFrame(t, "/a", 1)
-	m.expectRefusal(t, "/b", "older or newer")
+	m.expectRejection(t, "/b", "older or newer")
 }
 
 func TestCopyOfADataDirLeavesTheOriginalsJournal(t *testing.T) {
@@ -226,7 +226,7 @@ func TestCopyOfADataDirLeavesTheOriginalsJournal(t *testing.T) {
 func TestJournalDirAndFreeSpace(t *testing.T) {
 	m, _ := newMachine(t, "/a")
 	m["/b"].SetCapacity(2 << 20)
-	m.expectRefusal(t, "/b", "lower storage.journal-size")
+	m.expectRejection(t, "/b", "lower storage.journal-size")
 	for _, drive := range []string{"/data", "/a"} {
 		full := m.snapshot()
 		fault := full[drive].Inject(&mem.Fault{Kind: core.DiskCreate, Count: -1, Err: core.ErrDiskFull})
@@ -242,7 +242,7 @@ func TestJournalDirNeedsLevel5(t *testing.T) {
 	if err := m.mustOpen(t, "", 1).RaiseLevel(core.LevelSafeguards - 1); err != nil {
 		t.Fatal(err)
 	}
-	if m.expectRefusal(t, "/a", "needs feature level 5"); hasJournal(m["/a"]) {
+	if m.expectRejection(t, "/a", "needs feature level 5"); hasJournal(m["/a"]) {
 		t.Error("the refused directory was written to")
 	}
 }

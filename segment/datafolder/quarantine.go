@@ -26,13 +26,13 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 // directory, after metadata replay.
 func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
-	folders, err := d.partitionDirs()
+	dirs, err := d.partitionDirs()
 	if err != nil {
 		return nil, err
 	}
-	ids := make([]core.PartitionID, len(folders))
-	together.Do(len(folders), func(i int) { ids[i] = d.partitionOf(folders[i].dir) })
-	for i, f := range folders {
+	ids := make([]core.PartitionID, len(dirs))
+	together.Do(len(dirs), func(i int) { ids[i] = d.partitionOf(dirs[i].dir) })
+	for i, f := range dirs {
 		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
 		// A directory whose name is not in PartitionDir's format is never opened.
 		if err == nil && f.dir == format.PartitionDir(f.topic, core.PartitionNumber(n)) &&
@@ -56,7 +56,7 @@ type partitionDir struct {
 	dir   string
 }
 
-func (d *Dir) partitionDirs() (folders []partitionDir, err error) {
+func (d *Dir) partitionDirs() (dirs []partitionDir, err error) {
 	topics, err := d.fs.List(format.TopicsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -73,11 +73,11 @@ func (d *Dir) partitionDirs() (folders []partitionDir, err error) {
 			return nil, err
 		}
 		for _, p := range parts {
-			folders = append(folders,
+			dirs = append(dirs,
 				partitionDir{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
 		}
 	}
-	return folders, nil
+	return dirs, nil
 }
 
 // QuarantineLog moves the directory of a log into quarantine and returns its new path. sequence
@@ -95,8 +95,8 @@ func (d *Dir) quarantineDir(dir, to string) error {
 	if err := d.fs.Rename(dir, to); err != nil {
 		return err
 	}
-	for _, folder := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
-		if err := d.fs.SyncDir(folder); err != nil {
+	for _, dir := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
+		if err := d.fs.SyncDir(dir); err != nil {
 			return err
 		}
 	}

@@ -54,17 +54,17 @@ func (c *chains) Complete(op *core.DiskOp) {
 func benchmarkChains(b *testing.B, kind core.DiskChoice, size, depth int, synced bool) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	folder, err := Open(b.TempDir(), kind)
+	dir, err := Open(b.TempDir(), kind)
 	if err != nil {
 		b.Skip(err)
 	}
-	defer folder.Close()
+	defer dir.Close()
 	waker, err := ring.NewWaker()
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer waker.Close()
-	driver, _, err := folder.Driver(waker, Limits{OpsMax: 64})
+	driver, _, err := dir.Driver(waker, Limits{OpsMax: 64})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func benchmarkChains(b *testing.B, kind core.DiskChoice, size, depth int, synced
 	if err != nil {
 		b.Fatal(err)
 	}
-	fill(b, folder.FS())
+	fill(b, dir.FS())
 
 	c := &chains{}
 	out := make([]*core.DiskOp, 32)

@@ -8,5 +8,5 @@ type Choice struct {
 	Driver core.DiskChoice
 	// Refused is the reason core.DiskAuto did not select io_uring, or nil. The caller logs it as a
 	// single warning.
-	Refused error
+	Unavailable error
 }

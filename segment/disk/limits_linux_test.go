@@ -24,7 +24,7 @@ type use struct {
 
 func newUse(t *testing.T, dir string, kind core.DiskChoice) *use {
 	runtime.LockOSThread() // never unlocked: the thread ends with the test's goroutine
-	folder, err := Open(dir, kind)
+	directory, err := Open(dir, kind)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -32,13 +32,13 @@ func newUse(t *testing.T, dir string, kind core.DiskChoice) *use {
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver, _, err := folder.Driver(waker, Limits{})
+	driver, _, err := directory.Driver(waker, Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = driver.Close()
-		_ = folder.Close()
+		_ = directory.Close()
 		_ = waker.Close()
 	})
 	return &use{t, driver, waker}

@@ -34,12 +34,12 @@ func Open(dir string, wanted core.DiskChoice) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := posix.OpenDir(dir,
+	directory, err := posix.OpenDir(dir,
 		posix.DirOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring})
 	if err != nil {
 		return nil, err
 	}
-	return &Dir{posix: folder, wanted: wanted, choice: choice}, nil
+	return &Dir{posix: directory, wanted: wanted, choice: choice}, nil
 }
 
 // choose selects the driver to use for the requested one.
@@ -56,7 +56,7 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 			return Choice{}, fmt.Errorf("disk driver uring: %w; allow io_uring, or choose auto or posix",
 				err)
 		}
-		return Choice{Driver: core.DiskPosix, Refused: err}, nil
+		return Choice{Driver: core.DiskPosix, Unavailable: err}, nil
 	}
 	panic("assertion failed: a disk driver is auto, uring or posix")
 }
@@ -85,7 +85,7 @@ func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, 
 		if f.wanted == core.DiskUring {
 			return nil, choice, err
 		}
-		choice = Choice{Driver: core.DiskPosix, Refused: err}
+		choice = Choice{Driver: core.DiskPosix, Unavailable: err}
 	}
 	return posix.NewDriver(f.posix, waker, posix.DriverOptions{
 		OpsMax: bounds.OpsMax, FilesMax: bounds.FilesMax, Workers: bounds.Workers,

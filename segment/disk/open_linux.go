@@ -8,8 +8,8 @@ import (
 
 func probeUring() error { return uring.Probe() }
 
-func newUring(folder *posix.Dir, waker core.Waker, bounds Limits) (core.DiskDriver, error) {
+func newUring(dir *posix.Dir, waker core.Waker, bounds Limits) (core.DiskDriver, error) {
 	options := uring.Defaults
 	options.OpsMax, options.FilesMax = bounds.OpsMax, bounds.FilesMax
-	return uring.New(folder, waker, options)
+	return uring.New(dir, waker, options)
 }

@@ -25,16 +25,16 @@ func TestConformanceOfTheSelectedDriver(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				folder, err := Open(filepath.Join(t.TempDir(), "made", "by", "open"), kind)
+				dir, err := Open(filepath.Join(t.TempDir(), "made", "by", "open"), kind)
 				if err != nil {
 					t.Fatal(err)
 				}
-				driver, choice, err := folder.Driver(waker,
+				driver, choice, err := dir.Driver(waker,
 					Limits{OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax})
 				if err != nil {
 					t.Fatal(err)
 				}
-				if choice != folder.Choice() || (kind == core.DiskPosix &&
+				if choice != dir.Choice() || (kind == core.DiskPosix &&
 					choice != Choice{Driver: core.DiskPosix}) {
 					t.Errorf("chose %+v", choice)
 				}
@@ -42,10 +42,10 @@ func TestConformanceOfTheSelectedDriver(t *testing.T) {
 					if driver.Pending() == 0 {
 						_ = driver.Close()
 					}
-					_ = folder.Close()
+					_ = dir.Close()
 					_ = waker.Close()
 				})
-				return disktest.Disk{Driver: driver, FS: folder.FS(), Waker: waker}
+				return disktest.Disk{Driver: driver, FS: dir.FS(), Waker: waker}
 			})
 		})
 	}

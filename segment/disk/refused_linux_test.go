@@ -15,14 +15,14 @@ import (
 )
 
 // refusedEnv tells the test binary that it is the process without io_uring.
-const refusedEnv = "PULSEMQ_TEST_IOURING_REFUSED"
+const unavailableEnv = "PULSEMQ_TEST_IOURING_REFUSED"
 
 // When a seccomp filter blocks io_uring, as in containers, "auto" falls back to working worker
 // threads and reports why, and "uring" returns an error.
 func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
-	if os.Getenv(refusedEnv) == "" {
+	if os.Getenv(unavailableEnv) == "" {
 		test := exec.Command(os.Args[0], "-test.run=^TestFallsBackWhenIOUringIsBlocked$", "-test.v")
-		test.Env = append(os.Environ(), refusedEnv+"=1")
+		test.Env = append(os.Environ(), unavailableEnv+"=1")
 		out, err := test.CombinedOutput()
 		if strings.Contains(string(out), "--- SKIP") {
 			t.Skip("the process without io_uring could not be made: no seccomp here")
@@ -32,24 +32,24 @@ func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 		}
 		return
 	}
-	refuseUring(t)
+	blockUring(t)
 	dir := t.TempDir()
 	if _, err := Open(dir, core.DiskUring); !errors.Is(err, unix.EPERM) ||
 		!strings.Contains(err.Error(), "seccomp") {
 		t.Fatalf("uring: %v", err)
 	}
-	folder, err := Open(dir, core.DiskAuto)
+	directory, err := Open(dir, core.DiskAuto)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := folder.Choice(); c.Driver != core.DiskPosix || !errors.Is(c.Refused, unix.EPERM) {
+	if c := directory.Choice(); c.Driver != core.DiskPosix || !errors.Is(c.Unavailable, unix.EPERM) {
 		t.Fatalf("chose %+v", c)
 	}
 	waker, err := ring.NewWaker()
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver, _, err := folder.Driver(waker, Limits{})
+	driver, _, err := directory.Driver(waker, Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 	if err := driver.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.Close(); err != nil {
+	if err := directory.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -81,7 +81,7 @@ type ignore struct{}
 func (ignore) Complete(*core.DiskOp) {}
 
 // refuseUring permanently makes io_uring_setup fail with EPERM in the whole process.
-func refuseUring(t *testing.T) {
+func blockUring(t *testing.T) {
 	const setup = 425
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // the system call's number

@@ -47,7 +47,7 @@ func FuzzFileHeader(f *testing.F) {
 // FuzzFrame decodes an arbitrary header and payload with valid checksums, as every kind of payload.
 func FuzzFrame(f *testing.F) {
 	w := formattest.SmallSegment(f)
-	for _, p := range w.Places {
+	for _, p := range w.Positions {
 		f.Add(w.Bytes[p.Position : p.Position+format.FrameHeaderBytes+int64(p.Header.Bytes)])
 	}
 	for _, payload := range [][]byte{format.AppendLogStart(nil, 77),
@@ -111,7 +111,7 @@ func FuzzGroup(f *testing.F) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(2), 5)
 	w.Group(4, 1)
 	w.Group(5, 2)
-	for _, p := range w.Places {
+	for _, p := range w.Positions {
 		at := int(p.Position)
 		f.Add(w.Bytes[at : at+format.GroupHeaderBytes+len(p.Body)])
 	}

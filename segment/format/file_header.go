@@ -25,7 +25,7 @@ const (
 	// FileMeta is a file of meta/.
 	FileMeta FileKind = 5
 	// FileHeld is the journal data of a partition that could not be opened.
-	FileHeld FileKind = 6
+	FileQuarantinedFrames FileKind = 6
 )
 
 const (
@@ -153,7 +153,7 @@ func (k FileKind) String() string {
 		return "state"
 	case FileMeta:
 		return "meta"
-	case FileHeld:
+	case FileQuarantinedFrames:
 		return "held"
 	}
 	return fmt.Sprintf("kind-%d", uint8(k))

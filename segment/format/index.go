@@ -49,7 +49,7 @@ type Index struct {
 	// CursorBytes is the space used by transaction markers and by state frames, such as consumer
 	// progress. Retention by size counts only records, so it excludes this space. The padding before
 	// each such frame is included, because every write is padded to the disk block size.
-	CursorBytes int64
+	StateFrameBytes int64
 
 	Markers Markers
 
@@ -114,7 +114,7 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 		if before == 0 {
 			before = position
 		}
-		x.CursorBytes += x.End - before
+		x.StateFrameBytes += x.End - before
 	}
 	x.Framed = x.End
 	x.NextOffset, x.LastIndex = h.Next(), h.Index
@@ -198,7 +198,7 @@ func (x *Index) Cut(p SealedPoint) {
 	})
 	x.Entries = x.Entries[:i]
 	x.End, x.LastIndex, x.NextOffset = p.Position, p.Index, p.NextOffset
-	x.CursorBytes = min(x.CursorBytes, max(0, x.End-FileHeaderBytes))
+	x.StateFrameBytes = min(x.StateFrameBytes, max(0, x.End-FileHeaderBytes))
 	x.Framed = x.End
 	x.LastEntry = 0
 	if i > 0 {
@@ -233,7 +233,7 @@ func (x *Index) Prepend(before *Index) {
 		x.MaxTimestamp, x.MaxTimestampOffset = before.MaxTimestamp, before.MaxTimestampOffset
 	}
 	x.AppendTimeLast = max(x.AppendTimeLast, before.AppendTimeLast)
-	x.CursorBytes += before.CursorBytes
+	x.StateFrameBytes += before.StateFrameBytes
 	if len(x.Entries) > 0 && x.Entries[0].Index > before.LastIndex+1 {
 		before.Markers.NoteLoss(x.Entries[0].Offset)
 	}

@@ -46,7 +46,7 @@ func AppendIndexFile(b []byte, segment *FileHeader, x *Index) []byte {
 	h.Kind = FileIndex
 	h.Put(b[start:])
 	b = binary.BigEndian.AppendUint32(b, uint32(len(x.Entries)))
-	b = binary.BigEndian.AppendUint32(b, uint32(min(x.CursorBytes, math.MaxUint32)))
+	b = binary.BigEndian.AppendUint32(b, uint32(min(x.StateFrameBytes, math.MaxUint32)))
 	b = binary.BigEndian.AppendUint64(b, uint64(x.End))
 	b = binary.BigEndian.AppendUint64(b, uint64(x.NextOffset))
 	b = binary.BigEndian.AppendUint64(b, uint64(x.LastIndex))
@@ -89,7 +89,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 	}
 	x := &Index{
 		Entries:            make([]IndexEntry, n),
-		CursorBytes:        int64(binary.BigEndian.Uint32(p[4:])),
+		StateFrameBytes:    int64(binary.BigEndian.Uint32(p[4:])),
 		End:                int64(binary.BigEndian.Uint64(p[8:])),
 		NextOffset:         core.Offset(binary.BigEndian.Uint64(p[16:])),
 		LastIndex:          core.Index(binary.BigEndian.Uint64(p[24:])),
@@ -97,8 +97,8 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		MaxTimestampOffset: core.Offset(binary.BigEndian.Uint64(p[40:])),
 		AppendTimeLast:     int64(binary.BigEndian.Uint64(p[48:])),
 	}
-	if x.CursorBytes > max(0, x.End) {
-		return h, nil, fmt.Errorf("%w: it records %d bytes of committed offsets in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
+	if x.StateFrameBytes > max(0, x.End) {
+		return h, nil, fmt.Errorf("%w: it records %d bytes of committed offsets in a segment of only %d bytes", ErrIndexFile, x.StateFrameBytes,
 			x.End)
 	}
 	p = p[indexHeadBytes:]

@@ -108,7 +108,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 		}
 		// CursorBytes counts each state frame and the padding between it and the previous frame.
 		// The segment's first frame has no previous frame, so it counts without padding.
-		cursors := int64(0)
+		stateFrames := int64(0)
 		for i, f := range frames {
 			if f.header.Kind == format.FrameState {
 				from := f.position
@@ -116,17 +116,17 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 					from = frames[i-1].position + format.FrameHeaderBytes +
 						int64(frames[i-1].header.Bytes)
 				}
-				cursors += f.position + format.FrameHeaderBytes + int64(f.header.Bytes) - from
+				stateFrames += f.position + format.FrameHeaderBytes + int64(f.header.Bytes) - from
 			}
 		}
-		if x.CursorBytes != cursors {
-			t.Fatalf("%d bytes of cursors, want %d", x.CursorBytes, cursors)
+		if x.StateFrameBytes != stateFrames {
+			t.Fatalf("%d bytes of cursors, want %d", x.StateFrameBytes, stateFrames)
 		}
 		// The index file round-trips.
 		header := formattest.SegmentHeader(4, 0, 10)
 		_, back, err := format.ParseIndexFile(format.AppendIndexFile(nil, &header, x))
 		if err != nil || len(back.Entries) != len(x.Entries) || back.End != x.End ||
-			back.LastEntry != x.LastEntry || back.CursorBytes != cursors {
+			back.LastEntry != x.LastEntry || back.StateFrameBytes != stateFrames {
 			t.Fatalf("%v: %+v", err, back)
 		}
 	})
@@ -186,7 +186,7 @@ func TestIndexAddAllocatesNothing(t *testing.T) {
 }
 
 // indexedFolder is a partition directory with one sealed segment and its index.
-func indexedFolder(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWriter,
+func indexedDir(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWriter,
 	stem string,
 	sealed format.SealedPoint) {
 	w = formattest.SmallSegment(t)
@@ -199,7 +199,7 @@ func indexedFolder(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWr
 }
 
 func TestOpenIndexRebuildsAndReuses(t *testing.T) {
-	files, w, stem, sealed := indexedFolder(t)
+	files, w, stem, sealed := indexedDir(t)
 	s := &format.Scanner{}
 	built, rebuilt, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 	if err != nil || !rebuilt {
@@ -221,7 +221,7 @@ func TestOpenIndexRebuildsAndReuses(t *testing.T) {
 
 // Opening a flipped or truncated index file always yields the same index.
 func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
-	files, w, stem, sealed := indexedFolder(t)
+	files, w, stem, sealed := indexedDir(t)
 	s := &format.Scanner{}
 	want, _, _ := format.OpenIndex(files, stem, &w.Header, sealed, false, s)
 	good := bytes.Clone(files.Get(t, stem+format.IndexExtension))
@@ -248,13 +248,13 @@ func TestOpenIndexEveryFlipAndTruncation(t *testing.T) {
 }
 
 func TestOpenIndexStale(t *testing.T) {
-	files, w, stem, sealed := indexedFolder(t)
+	files, w, stem, sealed := indexedDir(t)
 	s := &format.Scanner{}
 	if _, _, err := format.OpenIndex(files, stem, &w.Header, sealed, false, s); err != nil {
 		t.Fatal(err)
 	}
 	short := sealed
-	short.Position, short.Index, short.NextOffset = w.Places[7].Position, 54, 105
+	short.Position, short.Index, short.NextOffset = w.Positions[7].Position, 54, 105
 	if _, err := format.LoadIndex(files, stem+format.IndexExtension, &w.Header,
 		short); !errors.Is(err, format.ErrIndexStale) {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 )
 
 type journalScanned struct {
-	groups []formattest.GroupPlace
+	groups []formattest.GroupPosition
 	s      *format.JournalScanner
 	err    error
 }
@@ -28,14 +28,14 @@ func scanJournal(t testing.TB, b []byte, expect uint64) journalScanned {
 		s.Expect(expect)
 	}
 	for s.Next() {
-		got.groups = append(got.groups, formattest.GroupPlace{
+		got.groups = append(got.groups, formattest.GroupPosition{
 			Position: s.Position, Header: s.Group, Body: bytes.Clone(s.Body)})
 	}
 	got.err = s.Err()
 	return got
 }
 
-func sameGroups(a, b []formattest.GroupPlace) error {
+func sameGroups(a, b []formattest.GroupPosition) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("%d groups, want %d", len(a), len(b))
 	}
@@ -75,7 +75,7 @@ func TestJournalScanWalksGroupsAndIgnoresStaleOnes(t *testing.T) {
 		"full":     w.Bytes,
 	} {
 		got := scanJournal(t, b, 40)
-		if err := sameGroups(got.groups, w.Places); err != nil || got.err != nil {
+		if err := sameGroups(got.groups, w.Positions); err != nil || got.err != nil {
 			t.Fatal(name, err, got.err)
 		}
 		if got.s.Torn || len(got.s.Holes) != 0 || got.s.Expected != 44 ||
@@ -92,7 +92,7 @@ func TestJournalScanEveryFlippedByte(t *testing.T) {
 	b := w.Over(olderLife())
 	for at := format.FileHeaderBytes; at < len(w.Bytes); at++ {
 		victim := -1
-		for i, p := range w.Places {
+		for i, p := range w.Positions {
 			if int64(at) >= p.Position && int64(at) < p.Position+format.GroupHeaderBytes+int64(len(p.Body)) {
 				victim = i
 			}
@@ -103,21 +103,21 @@ func TestJournalScanEveryFlippedByte(t *testing.T) {
 		if got.err != nil {
 			t.Fatal(at, got.err)
 		}
-		want := w.Places
+		want := w.Positions
 		if victim >= 0 {
-			want = append(append([]formattest.GroupPlace(nil), w.Places[:victim]...),
-				w.Places[victim+1:]...)
+			want = append(append([]formattest.GroupPosition(nil), w.Positions[:victim]...),
+				w.Positions[victim+1:]...)
 		}
 		if err := sameGroups(got.groups, want); err != nil {
 			t.Fatalf("byte %d of group %d: %v", at, victim, err)
 		}
-		switch last := len(w.Places) - 1; {
+		switch last := len(w.Positions) - 1; {
 		case victim == last:
 			if !got.s.Torn || len(got.s.Holes) != 0 || got.s.Expected != 43 {
 				t.Fatalf("byte %d: %+v", at, got.s)
 			}
 		case victim >= 0:
-			missing := w.Places[victim].Header.Sequence
+			missing := w.Positions[victim].Header.Sequence
 			if len(got.s.Holes) != 1 || got.s.Holes[0].First != missing ||
 				got.s.Holes[0].Next != missing+1 {
 				t.Fatalf("byte %d of group %d: holes %v", at, victim, got.s.Holes)
@@ -131,12 +131,12 @@ func TestJournalScanEveryTruncation(t *testing.T) {
 	for size := format.FileHeaderBytes; size < len(w.Bytes); size++ {
 		got := scanJournal(t, w.Bytes[:size], 40)
 		whole := 0
-		for _, p := range w.Places {
+		for _, p := range w.Positions {
 			if p.Position+format.GroupHeaderBytes+int64(len(p.Body)) <= int64(size) {
 				whole++
 			}
 		}
-		if err := sameGroups(got.groups, w.Places[:whole]); err != nil || len(got.s.Holes) != 0 {
+		if err := sameGroups(got.groups, w.Positions[:whole]); err != nil || len(got.s.Holes) != 0 {
 			t.Fatal(size, err, got.s.Holes)
 		}
 	}
@@ -149,14 +149,14 @@ func TestJournalScanTornBeforeUnsyncedGroup(t *testing.T) {
 	w.Group(0, 2)
 	w.Group(1, 2)
 	w.Group(1, 2)
-	w.Bytes[w.Places[1].Position+80] ^= 1
+	w.Bytes[w.Positions[1].Position+80] ^= 1
 	got := scanJournal(t, w.Bytes, 1)
 	if len(got.groups) != 1 || !got.s.Torn || got.s.Beyond != 1 || len(got.s.Holes) != 0 ||
 		got.s.Expected != 2 {
 		t.Fatalf("%d groups, %+v", len(got.groups), got.s)
 	}
 	// The result is the same if the first of the two groups is all zeros.
-	clear(w.Bytes[w.Places[1].Position:w.Places[2].Position])
+	clear(w.Bytes[w.Positions[1].Position:w.Positions[2].Position])
 	got = scanJournal(t, w.Bytes, 1)
 	if len(got.groups) != 1 || !got.s.Torn || got.s.Beyond != 1 {
 		t.Fatalf("%d groups, %+v", len(got.groups), got.s)
@@ -174,9 +174,9 @@ func TestJournalScanRestart(t *testing.T) {
 	w.Group(1, 1)
 	w.Flags = 0
 	w.Group(10, 1)
-	w.Bytes[w.Places[1].Position+80] ^= 1
+	w.Bytes[w.Positions[1].Position+80] ^= 1
 	got := scanJournal(t, w.Bytes, 1)
-	want := []formattest.GroupPlace{w.Places[0], w.Places[3], w.Places[4]}
+	want := []formattest.GroupPosition{w.Positions[0], w.Positions[3], w.Positions[4]}
 	if err := sameGroups(got.groups, want); err != nil || got.s.Torn || len(got.s.Holes) != 0 ||
 		got.s.Cut != 1 || got.s.Expected != 12 {
 		t.Fatalf("%v %+v", err, got.s)
@@ -188,7 +188,7 @@ func TestJournalScanRestart(t *testing.T) {
 	w.Group(2, 2)
 	w.Sequence, w.Flags = 10, format.GroupRestart
 	w.Group(3, 1)
-	w.Bytes[w.Places[1].Position+80] ^= 1
+	w.Bytes[w.Positions[1].Position+80] ^= 1
 	got = scanJournal(t, w.Bytes, 1)
 	if len(got.groups) != 3 || len(got.s.Holes) != 1 || got.s.Holes[0].First != 2 ||
 		got.s.Holes[0].Next != 3 {
@@ -204,7 +204,7 @@ func TestJournalScanRestartAfterCorruption(t *testing.T) {
 	w.Group(1, 2)
 	w.Sequence, w.Flags = 10, format.GroupRestart
 	w.Group(2, 1)
-	w.Bytes[w.Places[1].Position+80] ^= 1
+	w.Bytes[w.Positions[1].Position+80] ^= 1
 	got := scanJournal(t, w.Bytes, 1)
 	if len(got.groups) != 2 || len(got.s.Holes) != 1 || got.s.Holes[0].First != 2 ||
 		got.s.Cut != 0 {
@@ -214,7 +214,7 @@ func TestJournalScanRestartAfterCorruption(t *testing.T) {
 
 func TestJournalScanWithACorruptFirstGroup(t *testing.T) {
 	w := smallJournal()
-	w.Bytes[w.Places[0].Position] ^= 1
+	w.Bytes[w.Positions[0].Position] ^= 1
 	for _, expect := range []uint64{0, 40} {
 		got := scanJournal(t, w.Bytes, expect)
 		if len(got.groups) != 3 || len(got.s.Holes) != 1 || got.s.Holes[0].Next != 41 ||
@@ -245,7 +245,7 @@ func TestJournalScanRejectsForeignFiles(t *testing.T) {
 func TestEachFrame(t *testing.T) {
 	w := smallJournal()
 	frames := 0
-	err := format.EachFrame(w.Places[1].Body,
+	err := format.EachFrame(w.Positions[1].Body,
 		func(_ int, h *format.FrameHeader, payload []byte, err error) error {
 			if err != nil {
 				t.Fatal(err)
@@ -259,7 +259,7 @@ func TestEachFrame(t *testing.T) {
 	if err != nil || frames != 100 {
 		t.Fatal(frames, err)
 	}
-	body := bytes.Clone(w.Places[0].Body)
+	body := bytes.Clone(w.Positions[0].Body)
 	if err := format.EachFrame(body[:len(body)-1],
 		func(int, *format.FrameHeader, []byte, error) error { return nil }); !errors.Is(err,
 		format.ErrFrameShort) {
@@ -287,8 +287,8 @@ func FuzzJournalScanner(f *testing.F) {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(2), 5)
 	w.Group(4, 1)
 	w.Group(5, 2)
-	f.Add(w.Bytes[format.FileHeaderBytes : format.FileHeaderBytes+format.GroupHeaderBytes+len(w.Places[0].Body)])
-	f.Add(w.Bytes[format.FileHeaderBytes : format.FileHeaderBytes+core.DiskAlignment+format.GroupHeaderBytes+len(w.Places[1].Body)])
+	f.Add(w.Bytes[format.FileHeaderBytes : format.FileHeaderBytes+format.GroupHeaderBytes+len(w.Positions[0].Body)])
+	f.Add(w.Bytes[format.FileHeaderBytes : format.FileHeaderBytes+core.DiskAlignment+format.GroupHeaderBytes+len(w.Positions[1].Body)])
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		b := append(bytes.Clone(w.Bytes[:format.FileHeaderBytes]), body...)

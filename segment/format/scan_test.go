@@ -19,7 +19,7 @@ func TestScanWalksEveryFrame(t *testing.T) {
 	if got.Err != nil || got.Torn || len(got.Holes) != 0 {
 		t.Fatalf("a clean segment: %+v", got)
 	}
-	if err := formattest.SamePlaces(got.Frames, w.Places); err != nil {
+	if err := formattest.SamePositions(got.Frames, w.Positions); err != nil {
 		t.Fatal(err)
 	}
 	if want := int64(len(w.Bytes)) - 2*core.DiskAlignment; got.End != want {
@@ -29,13 +29,13 @@ func TestScanWalksEveryFrame(t *testing.T) {
 
 func TestScanFromSealedPoint(t *testing.T) {
 	w := formattest.SmallSegment(t)
-	third := len(w.Places) - 2 // the mark of the third write
-	from := format.SealedPoint{Segment: 4, Position: w.Places[third].Position, Index: 54,
+	third := len(w.Positions) - 2 // the mark of the third write
+	from := format.SealedPoint{Segment: 4, Position: w.Positions[third].Position, Index: 54,
 		NextOffset: 106}
 	got := formattest.ScanAll(t, &format.Scanner{}, bytes.NewReader(w.Bytes), int64(len(w.Bytes)),
 		&w.Header,
 		&from)
-	if err := formattest.SamePlaces(got.Frames, w.Places[third:]); err != nil || got.Err != nil ||
+	if err := formattest.SamePositions(got.Frames, w.Positions[third:]); err != nil || got.Err != nil ||
 		len(got.Holes) != 0 {
 		t.Fatal(err, got.Err, got.Holes)
 	}
@@ -105,7 +105,7 @@ func TestScanEveryFlippedByte(t *testing.T) {
 		for _, f := range got.Frames {
 			seen[f.Position] = true
 		}
-		for _, p := range w.Places {
+		for _, p := range w.Positions {
 			inside := p.Position >= hole.Start && p.Position < hole.End
 			if seen[p.Position] == inside {
 				t.Fatalf("byte %d flipped, hole %v: frame at %d seen: %v", at, hole, p.Position,
@@ -137,18 +137,18 @@ func TestScanEveryTruncation(t *testing.T) {
 			continue
 		}
 		whole := 0
-		for _, p := range w.Places {
+		for _, p := range w.Positions {
 			if p.Position+format.FrameHeaderBytes+int64(p.Header.Bytes) <= int64(size) {
 				whole++
 			}
 		}
-		if err := formattest.SamePlaces(got.Frames, w.Places[:whole]); err != nil ||
+		if err := formattest.SamePositions(got.Frames, w.Positions[:whole]); err != nil ||
 			got.Err != nil ||
 			len(got.Holes) != 0 {
 			t.Fatalf("%d bytes: %v %v %v", size, err, got.Err, got.Holes)
 		}
-		if whole < len(w.Places) {
-			start := w.Places[whole].Position
+		if whole < len(w.Positions) {
+			start := w.Positions[whole].Position
 			if want := int64(size) > start; got.Torn != want {
 				t.Fatalf("%d bytes: torn %v, want %v: %v", size, got.Torn, want, got.Tail)
 			}
@@ -158,8 +158,8 @@ func TestScanEveryTruncation(t *testing.T) {
 
 func TestScanFindsWritesAfterAMissingOne(t *testing.T) {
 	w := formattest.SmallSegment(t)
-	second := w.Places[4].Position
-	third := w.Places[7].Position
+	second := w.Positions[4].Position
+	third := w.Positions[7].Position
 	clear(w.Bytes[second:third])
 	got := formattest.ScanBytes(t, w.Bytes, &w.Header)
 	want := format.Hole{Start: second, End: third, Cause: format.ErrWriteMissing, IndexFirst: 53,
@@ -181,18 +181,18 @@ func TestScanFindsMarksInsideAWrite(t *testing.T) {
 			w.Mark(0)
 		}
 	})
-	for i, p := range w.Places {
+	for i, p := range w.Positions {
 		if p.Header.Kind != format.FrameData {
 			continue
 		}
 		w.Bytes[p.Position+30] ^= 1
 		got := formattest.ScanBytes(t, w.Bytes, &w.Header)
 		w.Bytes[p.Position+30] ^= 1
-		if len(got.Frames) != len(w.Places)-1 || got.Err != nil {
-			t.Fatalf("frame %d: %d of %d frames left: %v %v", i, len(got.Frames), len(w.Places),
+		if len(got.Frames) != len(w.Positions)-1 || got.Err != nil {
+			t.Fatalf("frame %d: %d of %d frames left: %v %v", i, len(got.Frames), len(w.Positions),
 				got.Holes, got.Tail)
 		}
-		if i < len(w.Places)-2 && (len(got.Holes) != 1 ||
+		if i < len(w.Positions)-2 && (len(got.Holes) != 1 ||
 			got.Holes[0].IndexFirst != p.Header.Index ||
 			got.Holes[0].IndexNext != p.Header.Index+1) {
 			t.Fatalf("frame %d: %v", i, got.Holes)
@@ -232,7 +232,7 @@ func TestScanIsNotFooledByStoredSegments(t *testing.T) {
 	w.Write(0, func() {
 		value := bytes.Repeat([]byte{7}, 3*core.DiskAlignment)
 		w.Records(proto.Record{Timestamp: 1, Value: value})
-		payload := w.Bytes[w.Places[len(w.Places)-1].Position+format.FrameHeaderBytes:]
+		payload := w.Bytes[w.Positions[len(w.Positions)-1].Position+format.FrameHeaderBytes:]
 		// position 8192 of the file
 		shift := 2*core.DiskAlignment - (format.FileHeaderBytes + 2*format.FrameHeaderBytes)
 		copy(payload[shift:], inner.Bytes[format.FileHeaderBytes:])
@@ -252,20 +252,20 @@ func TestScanRejectsFramesOfAnotherPartition(t *testing.T) {
 		header := formattest.SegmentHeader(4, 0, 1)
 		w := formattest.NewSegmentWriter(t, header)
 		w.Write(0, func() { w.Records(formattest.Record(1, "k", "own")) })
-		own := len(w.Places)
+		own := len(w.Positions)
 		w.Header.Partition = header.Partition + 1
 		foreign := len(w.Bytes)
 		if whole {
 			w.Write(0, func() { w.Records(formattest.Record(2, "k", "foreign")) })
 		} else {
 			// instead of the padding
-			w.Bytes = w.Bytes[:w.Places[own-1].Position+format.FrameHeaderBytes+int64(len(w.Places[own-1].Payload))]
+			w.Bytes = w.Bytes[:w.Positions[own-1].Position+format.FrameHeaderBytes+int64(len(w.Positions[own-1].Payload))]
 			foreign = len(w.Bytes)
 			w.Records(formattest.Record(2, "k", "foreign"))
 			w.Pad()
 		}
 		got := formattest.ScanBytes(t, w.Bytes, &header)
-		if err := formattest.SamePlaces(got.Frames, w.Places[:own]); err != nil {
+		if err := formattest.SamePositions(got.Frames, w.Positions[:own]); err != nil {
 			t.Errorf("in a write of its own %v: %v", whole, err)
 		}
 		if !got.Torn || !errors.Is(got.Tail.Cause, format.ErrFrameForeign) ||
@@ -298,7 +298,7 @@ func (f failing) ReadAt(b []byte, at int64) (int, error) {
 
 func TestScanReadErrorAffectsOnlyItsRange(t *testing.T) {
 	w := formattest.SmallSegment(t)
-	bad := w.Places[4].Position
+	bad := w.Positions[4].Position
 	got := formattest.ScanAll(t, &format.Scanner{}, failing{w.Bytes, map[int64]bool{bad: true}},
 		int64(len(w.Bytes)), &w.Header, nil)
 	if len(got.Holes) != 1 || !errors.Is(got.Holes[0].Cause, format.ErrUnreadable) ||
@@ -310,7 +310,7 @@ func TestScanReadErrorAffectsOnlyItsRange(t *testing.T) {
 	}
 	// An unreadable block in the tail must not be treated as zeros: it may hold the last acked
 	// records.
-	bad = w.Places[7].Position
+	bad = w.Positions[7].Position
 	got = formattest.ScanAll(t, &format.Scanner{}, failing{w.Bytes, map[int64]bool{bad: true}},
 		int64(len(w.Bytes)), &w.Header, nil)
 	if !got.Torn || !errors.Is(got.Tail.Cause, format.ErrUnreadable) {
@@ -328,7 +328,7 @@ func TestScanReadErrorInsideAFrame(t *testing.T) {
 				Value: bytes.Repeat([]byte("x"), 5*core.DiskAlignment)})
 		})
 	}
-	frame := w.Places[len(w.Places)-3].Position
+	frame := w.Positions[len(w.Positions)-3].Position
 	for block := format.AlignUp(frame +
 		1); block < frame+5*core.DiskAlignment; block += core.DiskAlignment {
 		got := formattest.ScanAll(t, &format.Scanner{},
@@ -351,7 +351,7 @@ func TestScanFramesLargerThanTheWindow(t *testing.T) {
 		})
 	}
 	got := formattest.ScanBytes(t, w.Bytes, &w.Header)
-	if err := formattest.SamePlaces(got.Frames, w.Places); err != nil || got.Err != nil ||
+	if err := formattest.SamePositions(got.Frames, w.Positions); err != nil || got.Err != nil ||
 		got.Torn {
 		t.Fatal(err, got.Err, got.Tail)
 	}
@@ -364,7 +364,7 @@ func FuzzScanner(f *testing.F) {
 		w.Frame(format.FrameNoop, 0, nil)
 	})
 	w.Write(2, func() { w.Records(formattest.Record(2, "k", "w")) })
-	end := w.Places[len(w.Places)-1]
+	end := w.Positions[len(w.Positions)-1]
 	f.Add(w.Bytes[format.FileHeaderBytes : end.Position+format.FrameHeaderBytes+int64(end.Header.Bytes)])
 	f.Add(w.Bytes[format.FileHeaderBytes : format.FileHeaderBytes+70])
 	f.Add([]byte{})

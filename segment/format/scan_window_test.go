@@ -99,7 +99,7 @@ func TestScanSkipsPreallocatedSpace(t *testing.T) {
 	for range 3 {
 		f.reads = nil
 		got := formattest.ScanAll(t, &format.Scanner{}, f, size, &s.Header, nil)
-		if err := formattest.SamePlaces(got.Frames, s.Places); err != nil || got.Err != nil ||
+		if err := formattest.SamePositions(got.Frames, s.Positions); err != nil || got.Err != nil ||
 			got.Torn {
 			t.Fatal(err, got.Err, got.Torn)
 		}

@@ -13,12 +13,12 @@ import (
 // each time it has appended Options.StateBytes of frames. With large batches, these allocations are
 // the ones that show up, averaged per request, in pulsebench's "objects" row.
 func BenchmarkStateWrite(b *testing.B) {
-	folder, err := posix.OpenDir(b.TempDir(), posix.DirOptions{})
+	dir, err := posix.OpenDir(b.TempDir(), posix.DirOptions{})
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer folder.Close()
-	files := folder.FS()
+	defer dir.Close()
+	files := dir.FS()
 	if err := files.MakeDir(formattest.PartitionDir); err != nil {
 		b.Fatal(err)
 	}

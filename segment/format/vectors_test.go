@@ -191,13 +191,13 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	got := formattest.ScanBytes(t, read["segment"], &segment.Header)
-	if err := formattest.SamePlaces(got.Frames, segment.Places); err != nil || got.Err != nil ||
+	if err := formattest.SamePositions(got.Frames, segment.Positions); err != nil || got.Err != nil ||
 		got.Torn ||
 		len(got.Holes) > 0 {
 		t.Error("segment:", err, got.Err)
 	}
 	got = formattest.ScanBytes(t, read["segment-compacted"], nil)
-	if err := formattest.SamePlaces(got.Frames, compacted.Places); err != nil || got.Err != nil ||
+	if err := formattest.SamePositions(got.Frames, compacted.Positions); err != nil || got.Err != nil ||
 		got.Torn ||
 		len(got.Holes) > 0 {
 		t.Error("compacted segment:", err, got.Err)
@@ -216,7 +216,7 @@ func TestVectors(t *testing.T) {
 		t.Error("state:", err, s)
 	}
 	scanned := scanJournal(t, read["journal"], 40)
-	if err := sameGroups(scanned.groups, journal.Places); err != nil || scanned.err != nil ||
+	if err := sameGroups(scanned.groups, journal.Positions); err != nil || scanned.err != nil ||
 		scanned.s.Torn || len(scanned.s.Holes) > 0 {
 		t.Error("journal:", err, scanned.err)
 	}

@@ -48,20 +48,20 @@ func Dump(files core.FS, name string, r *Report) error {
 			return err
 		}
 		dumpWhole(b, kind, name, r)
-	case format.FileHeld:
-		b, err := format.ReadFile(files, name, format.HeldWholeBytesMax)
+	case format.FileQuarantinedFrames:
+		b, err := format.ReadFile(files, name, format.QuarantinedWholeBytesMax)
 		if err != nil {
 			return err
 		}
-		dumpHeld(b, name, r)
+		dumpQuarantined(b, name, r)
 	default:
 		r.corruptf(name, "cannot determine the file type from its header or its name")
 	}
 	return r.Flush()
 }
 
-func dumpHeld(b []byte, name string, r *Report) {
-	body, err := format.HeldFrames(b)
+func dumpQuarantined(b []byte, name string, r *Report) {
+	body, err := format.QuarantinedFrames(b)
 	if err != nil {
 		r.corruptf(name, "%v", err)
 		return
@@ -90,8 +90,8 @@ func kindOfName(name string) format.FileKind {
 		return format.FileState
 	case ".jnl":
 		return format.FileJournal
-	case format.HeldExtension:
-		return format.FileHeld
+	case format.QuarantinedExtension:
+		return format.FileQuarantinedFrames
 	}
 	return 0
 }
@@ -232,7 +232,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 		}
 		r.add(&IndexLine{"index", name, len(x.Entries), x.End, x.NextOffset, x.LastIndex,
 			timestampOrNull(x.MaxTimestamp),
-			x.MaxTimestampOffset, wallClock(x.AppendTimeLast), x.CursorBytes, newMarkersLine(&x.Markers)})
+			x.MaxTimestampOffset, wallClock(x.AppendTimeLast), x.StateFrameBytes, newMarkersLine(&x.Markers)})
 	case format.FileState:
 		_, s, err := format.ParseStateFile(b)
 		if err != nil {

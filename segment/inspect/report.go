@@ -264,7 +264,7 @@ type IndexLine struct {
 	MaxTimestamp       *int64       `json:"max_timestamp"`
 	MaxTimestampOffset core.Offset  `json:"max_timestamp_frame"`
 	AppendTimeLast     string       `json:"append_time_last,omitempty"`
-	CursorBytes        int64        `json:"cursor_bytes,omitempty"`
+	StateFrameBytes    int64        `json:"cursor_bytes,omitempty"`
 	Markers            *MarkersLine `json:"markers,omitempty"`
 }
 
@@ -274,7 +274,7 @@ func (l *IndexLine) text() string {
 		most = fmt.Sprintf("%d in the log entry at offset %d", *l.MaxTimestamp, l.MaxTimestampOffset)
 	}
 	return fmt.Sprintf("            index      %d entries up to position %d, next offset %d, last index %d, max timestamp %s, last append %s, %d bytes of committed offsets",
-		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.CursorBytes) + l.Markers.text()
+		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.StateFrameBytes) + l.Markers.text()
 }
 
 // StateLine describes the contents of a state file.

@@ -158,7 +158,7 @@ func (v *verifier) run() error {
 			}
 		}
 	}
-	if err := v.checkHeld(); err != nil {
+	if err := v.checkQuarantined(); err != nil {
 		return err
 	}
 	topics, err := v.files.List(format.TopicsDir)
@@ -182,28 +182,28 @@ func (v *verifier) run() error {
 
 // checkHeld reads the data set aside for partitions that could not be opened, treating it as
 // journal data.
-func (v *verifier) checkHeld() error {
-	entries, err := v.files.List(format.HeldDir)
+func (v *verifier) checkQuarantined() error {
+	entries, err := v.files.List(format.QuarantinedFramesDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, e := range entries {
-		name := path.Join(format.HeldDir, e.Name)
+		name := path.Join(format.QuarantinedFramesDir, e.Name)
 		if format.IsUnfinished(name) {
 			v.report.warn(name, "is incomplete")
 			continue
 		}
-		if _, _, ok := format.ParseHeldName(e.Name); !ok || e.IsDir {
+		if _, _, ok := format.ParseQuarantinedName(e.Name); !ok || e.IsDir {
 			v.report.warn(name, "is unexpected: this directory holds only the journal data of partitions that could not be opened")
 			continue
 		}
-		b, err := format.ReadFile(v.files, name, format.HeldWholeBytesMax)
+		b, err := format.ReadFile(v.files, name, format.QuarantinedWholeBytesMax)
 		if err != nil {
 			v.report.corruptf(name, "%v", err)
 			continue
 		}
 		v.sum.Bytes += int64(len(b))
-		frames, err := format.HeldFrames(b)
+		frames, err := format.QuarantinedFrames(b)
 		if err == nil {
 			var h format.FileHeader
 			if h, err = format.ParseFileHeader(b); err == nil {

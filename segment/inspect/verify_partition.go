@@ -295,7 +295,7 @@ func (p *partitionVerifier) checkState(v *verifiedSegment, s *format.State, inde
 func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 	h := &s.Frame
 	next := h.BaseOffset
-	damage := func(what string) {
+	corrupt := func(what string) {
 		base, end := h.BaseOffset, h.Next()
 		p.report.addCorruption(CorruptionLine{File: name, Start: s.Position,
 			End: s.Position + format.FrameHeaderBytes + int64(h.Bytes), What: what,
@@ -309,13 +309,13 @@ func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 		// Compaction may leave gaps between a frame's batches, but never overlaps.
 		if base < next || core.Offset(b.NextOffset()) > h.Next() ||
 			b.LeaderEpoch() != int32(h.Term) {
-			damage("a batch's offsets or epoch do not match its log entry")
+			corrupt("a batch's offsets or epoch do not match its log entry")
 		}
 		next = core.Offset(b.NextOffset())
 		return b.ValidateCRC()
 	})
 	if err != nil {
-		damage(err.Error())
+		corrupt(err.Error())
 	}
 }
 

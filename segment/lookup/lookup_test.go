@@ -40,7 +40,7 @@ func TestTimeLookupAgainstList(t *testing.T) {
 				}
 				tail = append(tail, payload...)
 				w.Write(0, func() { w.Frame(format.FrameData, uint32(base-w.Next), payload) })
-				last := w.Places[len(w.Places)-1]
+				last := w.Positions[len(w.Positions)-1]
 				x.Add(&last.Header, last.Position, format.PayloadMaxTimestamp(payload))
 			}
 			next, index = w.Next, w.Index+1

@@ -15,21 +15,21 @@ import (
 
 // Frame is a frame of a partition found in the journal.
 type Frame struct {
-	Index      core.Index
-	Generation core.Generation
-	Term       core.Term
-	Base       core.Offset
-	Span       uint32
-	Bytes      uint32
-	Flags      uint16
-	Kind       format.FrameKind
-	Bad        bool // the header is valid but the payload is corrupt
-	Synced     bool // its group is known to have been synced
-	repaired   bool // its header may be corrupt on disk
-	File       uint32
-	Position   int64  // of the frame in the file
-	Held       string // its file in held/; "" if it is in the journal or a segment
-	Raw        []byte // the whole frame, if journal replay kept it in memory
+	Index       core.Index
+	Generation  core.Generation
+	Term        core.Term
+	Base        core.Offset
+	Span        uint32
+	Bytes       uint32
+	Flags       uint16
+	Kind        format.FrameKind
+	Bad         bool // the header is valid but the payload is corrupt
+	Synced      bool // its group is known to have been synced
+	repaired    bool // its header may be corrupt on disk
+	File        uint32
+	Position    int64  // of the frame in the file
+	Quarantined string // its file in held/; "" if it is in the journal or a segment
+	Raw         []byte // the whole frame, if journal replay kept it in memory
 }
 
 func (f *Frame) Next() core.Offset { return f.Base + core.Offset(f.Span) }

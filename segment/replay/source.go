@@ -69,7 +69,7 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 		h, _, err := format.ParseFrame(f.Raw)
 		return h, f.Raw, err
 	}
-	y, name := &x.journal, f.Held
+	y, name := &x.journal, f.Quarantined
 	if segment != "" {
 		y, name = &x.Segments, segment
 	} else if name == "" {

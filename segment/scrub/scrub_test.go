@@ -23,13 +23,13 @@ func scrubAll(t *testing.T, w *formattest.SegmentWriter, b []byte,
 	from := format.SealedPoint{}
 	for {
 		runs++
-		told := false
+		reported := false
 		j := &Job{Files: files, Path: "s.log", Header: w.Header, From: from, End: end,
-			BytesMax: stretch, OnDone: func(*Job) { told = true }}
+			BytesMax: stretch, OnDone: func(*Job) { reported = true }}
 		j.Run()
 		j.Done()
 		holes = append(holes, j.Holes...)
-		if !told || j.BytesRead < 0 || runs > 100 {
+		if !reported || j.BytesRead < 0 || runs > 100 {
 			t.Fatalf("run %d: %+v", runs, j)
 		}
 		if j.Finished {
@@ -73,7 +73,7 @@ func TestScrubInStretches(t *testing.T) {
 
 func TestScrubMissingEnd(t *testing.T) {
 	w := formattest.SmallSegment(t)
-	third := w.Places[7].Position
+	third := w.Positions[7].Position
 	for name, b := range map[string][]byte{
 		"cut off": w.Bytes[:third],
 		"zeros": append(append([]byte(nil), w.Bytes[:third]...),

@@ -13,10 +13,10 @@ import (
 // knows returns the number of groups that a partition has state for.
 func knows(n *shardtest.Node, id core.PartitionID) int {
 	p := n.Owner(id).Parts(id)
-	if p.Cursors.Writes != 0 {
-		n.T.Errorf("%d writes wait", p.Cursors.Writes)
+	if p.Offsets.Writes != 0 {
+		n.T.Errorf("%d writes wait", p.Offsets.Writes)
 	}
-	return p.Cursors.Table.Groups()
+	return p.Offsets.Table.Groups()
 }
 
 // A takeover or seek that arrives after its group was deleted leaves no state, so a recreated group
@@ -51,13 +51,13 @@ func TestLateTakeoverLeavesNoState(t *testing.T) {
 			for i := range topic.Partitions {
 				id := topic.Partitions[i].ID
 				n.Own(id, "g", epoch)
-				n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: epoch + 1,
+				n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: epoch + 1,
 					Offset: 5})
 				n.RunUntilIdle()
 				if known := knows(n, id); known != 1 {
 					t.Errorf("partition %d knows %d groups, and there is one", i, known)
 				}
-				if s := n.MustCursor(id, mail.Cursor{Group: "stays"}); s.Owner < 0 {
+				if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "stays"}); s.Owner < 0 {
 					t.Errorf("partition %d has forgotten a group that is there", i)
 				}
 			}
@@ -76,18 +76,18 @@ func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 			Group: "g", Owner: owner})
 	}
 	n.Own(id, "g", 4)
-	own := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 9}}
+	own := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 9}}
 	n.Send(&own) // it is pending
 	deleteOffsets(4)
 	n.RunUntilIdle()
-	n.Answers()
-	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Owner != 9 {
+	n.Responses()
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Owner != 9 {
 		t.Fatalf("the new owner was forgotten: %+v", s)
 	}
 	deleteOffsets(4)
 	n.RunUntilIdle()
-	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Owner != 9 {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Owner != 9 {
 		t.Fatalf("the new owner was forgotten: %+v", s)
 	}
 	deleteOffsets(9)

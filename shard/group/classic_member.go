@@ -160,7 +160,7 @@ func (e *groupState) failClassicRequests(err *proto.Error) {
 		e.classic.interrupt(m, kafkaNone)
 	}
 	for _, reply := range e.classic.replies {
-		e.coordinator.shard().Refuse(reply.request, err)
+		e.coordinator.shard().Reject(reply.request, err)
 	}
 	e.classic.replies = nil
 }

@@ -158,7 +158,7 @@ func TestClassicGroupWithRandomOperations(t *testing.T) {
 		leaders := map[int32]string{}
 		collect := func() {
 			n.RunUntilIdle()
-			for _, a := range n.Answers() {
+			for _, a := range n.Responses() {
 				expect(t, "answered once", open[a.ID], true)
 				delete(open, a.ID)
 				if j, ok := a.Body.(*kmsg.JoinGroupResponse); ok && j.ErrorCode == 0 {

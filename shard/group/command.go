@@ -28,7 +28,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
 	if c.partition.Commits.Len()+len(c.newReplies) >= groupRepliesMax {
-		c.groups.Refuse(r, errOverloadedGroups)
+		c.groups.Reject(r, errOverloadedGroups)
 		return ""
 	}
 	c.hasQuota, c.unchecked = command.Quota != nil, ""
@@ -54,7 +54,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 			command.Message)
 	}
 	if c.hasQuota = false; err != nil && err != errQuotaUnchecked {
-		c.groups.Refuse(r, err)
+		c.groups.Reject(r, err)
 	}
 	return c.unchecked
 }
@@ -167,17 +167,17 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		return err
 	}
 	c.setSizeLimit(e)
-	member, refused := e.Join(&JoinParams{
+	member, rejected := e.Join(&JoinParams{
 		ID: b.MemberID, Instance: b.InstanceID, Client: b.ClientName, Host: command.Host,
 		SessionTimeout:   int64(b.SessionTimeoutMs) * int64(time.Millisecond),
 		RebalanceTimeout: int64(b.RebalanceTimeoutMs) * int64(time.Millisecond),
 		Names:            b.Topics, Pattern: b.Pattern,
 	}, command.View, c.shard().Now)
-	if refused != nil {
-		full := proto.CodeGroupFull.Errorf("group %s: %v", core.Quote(b.Group), refused)
+	if rejected != nil {
+		full := proto.CodeGroupFull.Errorf("group %s: %v", core.Quote(b.Group), rejected)
 		full.Limit = core.GroupMembersMax
 		var room *TooLargeError
-		if errors.As(refused, &room) {
+		if errors.As(rejected, &room) {
 			full.Limit = uint64(max(0, room.Max))
 		}
 		if e.record == nil && !e.dirty { // the group was created for this member

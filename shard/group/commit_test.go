@@ -19,14 +19,14 @@ func TestCommitBounds(t *testing.T) {
 	topic := n.Create("orders", 1)
 	id := topic.Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
-	commit := func(offset int64) (*mail.CursorState, *proto.Error) {
-		return n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 4,
+	commit := func(offset int64) (*mail.CommittedOffsetState, *proto.Error) {
+		return n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 4,
 			Offset: offset})
 	}
 	n.Own(id, "g", 4)
 	_, err := commit(11)
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
-	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 4,
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 4,
 		Offset: 7}); s.Offset != 7 {
 		t.Fatalf("committed %+v", s)
 	}
@@ -39,14 +39,14 @@ func TestCommitBounds(t *testing.T) {
 	}
 	_, err = commit(7)
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
-	s := n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 6})
+	s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 6})
 	if s.Offset != 7 || s.Err == nil || s.Err.Code != proto.CodeOffsetOutOfRange ||
 		s.Err.Offsets.Earliest != 8 || s.Err.Offsets.Latest != 10 {
 		t.Fatalf("taken over below the log start: %+v, %v", s, s.Err)
 	}
-	_, err = n.Cursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 6, Offset: 8})
+	_, err = n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 6, Offset: 8})
 	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
-	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 9,
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 9,
 		Offset: 8}); s.Offset != 8 {
 		t.Fatalf("sought: %+v", s)
 	}
@@ -60,28 +60,28 @@ func TestSeekCanBeRetried(t *testing.T) {
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	n.Groups()
 	n.Join("g", "m", "", "orders") // otherwise the offset is deleted again
-	seek := mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 100, Offset: 3}
+	seek := mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 100, Offset: 3}
 	other := seek
 	other.Offset = 4
-	for i, c := range []*mail.Cursor{&seek, &seek, &other} {
-		n.Send(&mail.Request{Kind: mail.RequestCursor, ID: uint64(i), Partition: id, LeaderEpoch: -1,
+	for i, c := range []*mail.CommittedOffset{&seek, &seek, &other} {
+		n.Send(&mail.Request{Kind: mail.RequestGroupOffset, ID: uint64(i), Partition: id, LeaderEpoch: -1,
 			Body: c})
 	}
 	n.RunUntilIdle()
-	answers := n.Answers()
-	if len(answers) != 3 || answers[0].Err != nil || answers[1].Err != nil || answers[1].Offset != 3 {
-		t.Fatalf("got %+v, want three responses, and offset 3 in the first two", answers)
+	responses := n.Responses()
+	if len(responses) != 3 || responses[0].Err != nil || responses[1].Err != nil || responses[1].Offset != 3 {
+		t.Fatalf("got %+v, want three responses, and offset 3 in the first two", responses)
 	}
-	shardtest.WantCode(t, answers[2].Err, proto.CodeStaleEpoch)
+	shardtest.WantCode(t, responses[2].Err, proto.CodeStaleEpoch)
 
 	shardtest.PowerLoss(n)
-	if s := n.MustCursor(id, seek); s.Offset != 3 {
+	if s := n.MustCommittedOffset(id, seek); s.Offset != 3 {
 		t.Fatalf("the retry returned offset %d, want 3", s.Offset)
 	}
-	_, err := n.Cursor(id, other)
+	_, err := n.CommittedOffset(id, other)
 	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
 	n.Own(id, "g", 101)
-	_, err = n.Cursor(id, seek)
+	_, err = n.CommittedOffset(id, seek)
 	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
 }
 
@@ -93,18 +93,18 @@ func TestCommitsInOneTurnShareAFrame(t *testing.T) {
 	for i := range 50 {
 		n.Own(id, fmt.Sprint("g", i), 1)
 	}
-	before := n.Machines[0].Snapshot().CursorFrames
+	before := n.Machines[0].Snapshot().OffsetFrames
 	for i := range 50 {
-		r := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-			Body: &mail.Cursor{Op: mail.CursorCommit, Group: fmt.Sprint("g", i), Owner: 1,
+		r := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+			Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: fmt.Sprint("g", i), Owner: 1,
 				Offset: 3}}
 		n.Send(&r)
 	}
 	n.RunUntilIdle()
-	if a := n.Answers(); len(a) != 50 {
+	if a := n.Responses(); len(a) != 50 {
 		t.Fatalf("%d answers", len(a))
 	}
-	if frames := n.Machines[0].Snapshot().CursorFrames - before; frames != 1 {
+	if frames := n.Machines[0].Snapshot().OffsetFrames - before; frames != 1 {
 		t.Errorf("50 commits took %d frames", frames)
 	}
 }
@@ -117,34 +117,34 @@ func TestCommittingTheSameOffsetWritesNothing(t *testing.T) {
 	id := topic.Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	n.Own(id, "g", 1)
-	wrote := func(what string, want uint64, c mail.Cursor, offset int64) {
+	wrote := func(what string, want uint64, c mail.CommittedOffset, offset int64) {
 		t.Helper()
-		before := n.Machines[0].Snapshot().CursorFrames
-		c.Op, c.Group, c.Owner = mail.CursorCommit, "g", 1
-		if s := n.MustCursor(id, c); s.Offset != offset {
+		before := n.Machines[0].Snapshot().OffsetFrames
+		c.Op, c.Group, c.Owner = mail.OffsetCommit, "g", 1
+		if s := n.MustCommittedOffset(id, c); s.Offset != offset {
 			t.Errorf("%s: committed is %d", what, s.Offset)
 		}
-		if frames := n.Machines[0].Snapshot().CursorFrames - before; frames != want {
+		if frames := n.Machines[0].Snapshot().OffsetFrames - before; frames != want {
 			t.Errorf("%s took %d frames", what, frames)
 		}
 	}
-	wrote("a commit", 1, mail.Cursor{Offset: 3}, 3)
-	wrote("the same again", 0, mail.Cursor{Offset: 3}, 3)
-	wrote("an older one", 0, mail.Cursor{Offset: 2}, 3)
-	wrote("other metadata", 1, mail.Cursor{Offset: 3, Metadata: "m"}, 3)
+	wrote("a commit", 1, mail.CommittedOffset{Offset: 3}, 3)
+	wrote("the same again", 0, mail.CommittedOffset{Offset: 3}, 3)
+	wrote("an older one", 0, mail.CommittedOffset{Offset: 2}, 3)
+	wrote("other metadata", 1, mail.CommittedOffset{Offset: 3, Metadata: "m"}, 3)
 	raised := *topic
 	raised.Config.Durability = core.DurabilitySync
 	p := n.Machines[0].Parts(id)
 	n.Configure(id, &raised)
-	again := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 3, Metadata: "m"}}
+	again := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 3, Metadata: "m"}}
 	n.Machines[0].Receive(&again)
-	if p.Cursors.Durable() || p.Cursors.Writes != 1 {
+	if p.Offsets.Durable() || p.Offsets.Writes != 1 {
 		t.Error("a repetition is answered before what it repeats is durable")
 	}
 	n.RunUntilIdle()
 	n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
-	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Offset != 3 || s.Metadata != "m" {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Offset != 3 || s.Metadata != "m" {
 		t.Errorf("after the power cut the table holds %+v", s)
 	}
 }
@@ -158,7 +158,7 @@ func TestCommittedOffsetsOutliveTheirSegments(t *testing.T) {
 	id := n.Create("orders", 1, "retention.bytes", "1MiB", "segment.bytes", "2MiB").Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	n.Own(id, "g", 4)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 4, Offset: 5,
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 4, Offset: 5,
 		Metadata: "m"})
 	p := n.Machines[0].Parts(id)
 	for i := 0; p.Replica.LogStartOffset() < 20; i++ {
@@ -169,7 +169,7 @@ func TestCommittedOffsetsOutliveTheirSegments(t *testing.T) {
 		n.Clock.Advance(time.Second)
 	}
 	n.Crash(2, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
-	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Offset != 5 || s.Owner != 4 ||
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Offset != 5 || s.Owner != 4 ||
 		s.Metadata != "m" {
 		t.Fatalf("after its segments have gone: %+v", s)
 	}
@@ -185,7 +185,7 @@ func TestCommitAfterAFailedWrite(t *testing.T) {
 			big := 700 << 10 // too large for the journal
 			n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
 			n.Own(id, "g", 1)
-			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1})
+			n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 1})
 			n.Clock.Advance(time.Second)
 			n.RunUntilIdle()
 			fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
@@ -193,8 +193,8 @@ func TestCommitAfterAFailedWrite(t *testing.T) {
 			produce := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: big,
 				Producer: -1})
 			n.Send(&produce)
-			commit := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-				Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 2}}
+			commit := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+				Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 2}}
 			n.Send(&commit)
 			for range 5 {
 				n.RunUntilIdle()
@@ -204,7 +204,7 @@ func TestCommitAfterAFailedWrite(t *testing.T) {
 				t.Skip("the engine did not sync a segment for this write")
 			}
 			failed := false
-			for _, a := range n.Answers() {
+			for _, a := range n.Responses() {
 				failed = failed || a.ID == commit.ID && a.Err != nil &&
 					a.Err.Code == proto.CodeStorageError
 			}
@@ -216,13 +216,13 @@ func TestCommitAfterAFailedWrite(t *testing.T) {
 			if p.Replica.LogEndOffset() > 2 {
 				want = 2 // nothing was lost
 			}
-			if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Offset != want || s.Owner != 1 {
+			if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Offset != want || s.Owner != 1 {
 				t.Errorf("the table holds %+v, want offset %d and owner 1", s, want)
 			}
-			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 2})
+			n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 2})
 			n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			if s := n.MustCursor(id, mail.Cursor{Group: "g"}); durability == "sync" &&
+			if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); durability == "sync" &&
 				s.Offset != 2 {
 				t.Errorf("after the power cut: %+v", s)
 			}
@@ -236,15 +236,15 @@ func TestTakeoverIsDurableBeforeItsResponse(t *testing.T) {
 		n := shardtest.New(t, 1)
 		id := n.Create("t", 1, "durability", durability, "flush.ms", "60000").Partitions[0].ID
 		n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
-		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
-		n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1})
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 1})
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 1})
 		// A commit must never change the owner, because commits are not fsynced. Otherwise the
 		// takeover below would find its epoch already set and succeed without being durable.
-		_, _ = n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 7, Offset: 1})
-		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 7})
+		_, _ = n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 7, Offset: 1})
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 7})
 		n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 			InFlight: mem.FateDrop})
-		if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Owner != 7 || s.Offset != 1 {
+		if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Owner != 7 || s.Offset != 1 {
 			t.Errorf("%s: after the power cut the table holds %+v", durability, s)
 		}
 	}
@@ -258,16 +258,16 @@ func TestOnlyTheOwnerCommits(t *testing.T) {
 	id := topic.Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	n.Groups()
-	frames := n.Machines[0].Snapshot().CursorFrames
+	frames := n.Machines[0].Snapshot().OffsetFrames
 	commit := func(epoch, offset int64) *proto.Error {
-		_, err := n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: epoch,
+		_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: epoch,
 			Offset: offset})
 		return err
 	}
 	a := n.Join("g", "a", "", "orders")
 	epoch := a.Assignment.Topics[0].Partitions[0].OwnerEpoch
 	shardtest.WantCode(t, commit(epoch, 3), proto.CodeStaleEpoch)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: epoch})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: epoch})
 	shardtest.WantCode(t, commit(epoch+1, 3), proto.CodeStaleEpoch)
 	if err := commit(epoch, 3); err != nil {
 		t.Fatal(err)
@@ -280,12 +280,12 @@ func TestOnlyTheOwnerCommits(t *testing.T) {
 		}
 	}
 	shardtest.WantCode(t, commit(epoch, 7), proto.CodeStaleEpoch)
-	cs := n.Machines[0].Parts(id).Cursors
+	cs := n.Machines[0].Parts(id).Offsets
 	if cs.Table.Groups() != 0 || cs.Writes != 0 {
 		t.Fatalf("after the deletion the partition knows %d groups, %d writes wait",
 			cs.Table.Groups(), cs.Writes)
 	}
-	if wrote := n.Machines[0].Snapshot().CursorFrames - frames; wrote != 3 {
+	if wrote := n.Machines[0].Snapshot().OffsetFrames - frames; wrote != 3 {
 		// take over, commit, delete
 		t.Errorf("%d frames were written", wrote)
 	}
@@ -293,7 +293,7 @@ func TestOnlyTheOwnerCommits(t *testing.T) {
 		t.Errorf("the new group begins under epoch %d, the old one had %d", again.MemberEpoch,
 			epoch)
 	}
-	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Offset != -1 || s.Owner != -1 {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); s.Offset != -1 || s.Owner != -1 {
 		t.Errorf("the new group begins at %+v", s)
 	}
 }

@@ -86,11 +86,11 @@ func (a *groupReply) Committed() {
 	if fence, ok := a.body.(*proto.FenceGroupResponse); ok {
 		a.group.joinPause.restart(fence.Epoch, c.shard().Now)
 	}
-	c.answer(a)
+	c.respond(a)
 }
 
 // Failed responds with an error, because the group's state could not be stored.
-func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refuse(&a.request, err) }
+func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Reject(&a.request, err) }
 
 // heartbeat is a HEARTBEAT that is waiting for a new assignment.
 type heartbeat struct {
@@ -256,7 +256,7 @@ func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto
 		c.scheduleFlush()
 		return
 	}
-	c.answer(&groupReply{request: *r, body: body, err: err})
+	c.respond(&groupReply{request: *r, body: body, err: err})
 }
 
 // inFlight reports whether the group has a record that is appended but not yet durable.
@@ -264,9 +264,9 @@ func (c *Coordinator) inFlight(e *groupState) bool {
 	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync)
 }
 
-func (c *Coordinator) answer(a *groupReply) {
+func (c *Coordinator) respond(a *groupReply) {
 	if a.err != nil {
-		c.shard().Refuse(&a.request, a.err)
+		c.shard().Reject(&a.request, a.err)
 	} else if call, ok := a.body.(*offsetsCall); ok {
 		call.proceed()
 	} else {

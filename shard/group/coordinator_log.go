@@ -126,7 +126,7 @@ func (c *Coordinator) failNewReplies(err *proto.Error) {
 	fresh := c.newReplies
 	c.newReplies = nil
 	for _, a := range fresh {
-		c.shard().Refuse(&a.request, err)
+		c.shard().Reject(&a.request, err)
 	}
 }
 
@@ -140,7 +140,7 @@ func (c *Coordinator) Stop(why *proto.Error) {
 		m.Wheel.Disarm(&e.timer)
 		if d := e.deletion; d != nil {
 			if d.cancelRPCs(); d.request != nil {
-				m.Refuse(d.request, why)
+				m.Reject(d.request, why)
 				d.request = nil
 			}
 		}

@@ -116,37 +116,37 @@ func TestOffsetsAreBoundedByBytes(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
-	metadata := strings.Repeat("m", core.CursorMetadataBytesMax)
-	refused := 0
-	for i := 0; refused == 0; i++ {
+	metadata := strings.Repeat("m", core.OffsetMetadataBytesMax)
+	rejected := 0
+	for i := 0; rejected == 0; i++ {
 		for k := range 2000 {
-			r := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-				Body: &mail.Cursor{
-					Op: mail.CursorSeek, Group: fmt.Sprintf("group-%d-%d", i, k), Owner: 1,
+			r := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+				Body: &mail.CommittedOffset{
+					Op: mail.OffsetSeek, Group: fmt.Sprintf("group-%d-%d", i, k), Owner: 1,
 					Offset:   3,
 					Metadata: metadata,
 				}}
 			n.Send(&r)
 		}
 		n.RunUntilIdle()
-		for _, a := range n.Answers() {
+		for _, a := range n.Responses() {
 			if a.Err != nil {
 				shardtest.WantCode(t, a.Err, proto.CodeGroupFull)
-				refused++
+				rejected++
 			}
 		}
 	}
-	cs := n.Machines[0].Parts(id).Cursors
-	if cs.Table.Bytes() > core.CursorBytesMax || cs.Growth != 0 || cs.Writes != 0 {
+	cs := n.Machines[0].Parts(id).Offsets
+	if cs.Table.Bytes() > core.StateFrameBytesMax || cs.Growth != 0 || cs.Writes != 0 {
 		t.Fatalf("the table holds %d bytes, %d are expected of %d that wait", cs.Table.Bytes(),
 			cs.Growth, cs.Writes)
 	}
-	commit := mail.Cursor{Op: mail.CursorCommit, Group: "group-0-0", Owner: 1, Offset: 5,
+	commit := mail.CommittedOffset{Op: mail.OffsetCommit, Group: "group-0-0", Owner: 1, Offset: 5,
 		Metadata: metadata}
-	if s := n.MustCursor(id, commit); s.Offset != 5 {
+	if s := n.MustCommittedOffset(id, commit); s.Offset != 5 {
 		t.Fatalf("who is in cannot go on: %+v", s)
 	}
-	_ = n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "group-0-0", Owner: 2})
+	_ = n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "group-0-0", Owner: 2})
 	n.Clock.Advance(time.Second)
 }
 
@@ -189,14 +189,14 @@ func TestLostGroupChangeIsNeverVisible(t *testing.T) {
 			n.Turn()
 		}
 		n.RunUntilIdle()
-		for _, answer := range n.Answers() {
-			if answer.Err == nil {
-				stored = append(stored, names[answer.ID])
+		for _, response := range n.Responses() {
+			if response.Err == nil {
+				stored = append(stored, names[response.ID])
 			} else {
-				shardtest.WantCode(t, answer.Err, proto.CodeStorageError)
+				shardtest.WantCode(t, response.Err, proto.CodeStorageError)
 				lost++
 			}
-			delete(names, answer.ID)
+			delete(names, response.ID)
 		}
 		if len(names) > 0 {
 			t.Fatalf("these joins got no response: %v", names)
@@ -235,7 +235,7 @@ func TestGroupsSurviveSegmentFailures(t *testing.T) {
 			n.RunUntilIdle()
 			n.Clock.Advance(500 * time.Millisecond)
 		}
-		for _, a := range n.Answers() {
+		for _, a := range n.Responses() {
 			if a.Err == nil {
 				acked = append(acked, member)
 			} else {

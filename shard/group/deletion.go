@@ -106,7 +106,7 @@ func (d *deletion) cancelRPCs() {
 }
 
 // Answered handles a shard's response, and starts the next step after the last one.
-func (d *deletion) Answered(answer *mail.Message) {
+func (d *deletion) OnResponse(response *mail.Message) {
 	c := d.coordinator
 	e := c.ByName[d.name]
 	if e == nil || e.deletion != d || c.partition.Retired {
@@ -114,8 +114,8 @@ func (d *deletion) Answered(answer *mail.Message) {
 	}
 	m := c.shard()
 	if !d.deleting {
-		d.owner, d.latest = max(d.owner, answer.Owner), progress.Later(m.Shard, d.latest, answer.Time)
-		d.needed = d.needed || e.Kind == Queue && answer.Records > 0
+		d.owner, d.latest = max(d.owner, response.Owner), progress.Later(m.Shard, d.latest, response.Time)
+		d.needed = d.needed || e.Kind == Queue && response.Records > 0
 	}
 	if d.outstanding--; d.outstanding > 0 {
 		return
@@ -218,12 +218,12 @@ func (c *Coordinator) logExpired() {
 // as existing only while the deletion can still be canceled. If joins are paused, the claim shows
 // that the offset reset is still in progress.
 func (c *Coordinator) FindGroup(r *mail.Message) {
-	e, answer := c.ByName[r.Group], mail.Message{}
+	e, response := c.ByName[r.Group], mail.Message{}
 	if e != nil {
 		e.joinPause.extend(c.shard().Now)
 	}
 	if e == nil || e.deletion != nil && e.deletion.certain {
-		answer.Code = proto.CodeUnknownGroup
+		response.Code = proto.CodeUnknownGroup
 	}
-	c.shard().AnswerRPC(r.From, r.RequestID, answer)
+	c.shard().RespondToRPC(r.From, r.RequestID, response)
 }

@@ -21,7 +21,7 @@ func newClusteredNativeNode(t *testing.T) *nativeNode {
 }
 
 // expectNotLeader deposes the leader of partition 0, and checks that a pending request fails.
-func (n *nativeNode) expectNotLeader(response func() *mail.Answer) {
+func (n *nativeNode) expectNotLeader(response func() *mail.Response) {
 	n.T.Helper()
 	n.Depose(n.topic, 0)
 	n.Until("the response", func() bool { return response() != nil })
@@ -36,7 +36,7 @@ func TestADeposedLeaderDoesNotAcknowledgeARetriedOffset(t *testing.T) {
 
 func TestADeposedLeaderReportsNoOffsetToItsOwner(t *testing.T) {
 	n := newClusteredNativeNode(t)
-	n.expectNotLeader(n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner}))
+	n.expectNotLeader(n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner}))
 }
 
 func TestADeposedLeaderReportsNoOffsetToKafkaClients(t *testing.T) {
@@ -48,7 +48,7 @@ func TestADeposedLeaderReportsNoOffsetToKafkaClients(t *testing.T) {
 	}
 	var response *mail.Message
 	n.Intercept = func(m *mail.Message) bool {
-		ours := m.Kind == mail.MessageAnswer && m.RequestID == requestID
+		ours := m.Kind == mail.MessageResponse && m.RequestID == requestID
 		if ours {
 			response = new(*m)
 		}

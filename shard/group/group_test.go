@@ -39,13 +39,13 @@ func TestGroupSurvivesCrashes(t *testing.T) {
 			}
 			epoch := a.Assignment.Topics[0].Partitions[0].OwnerEpoch
 			for i := range topic.Partitions {
-				if s := n.MustCursor(topic.Partitions[i].ID,
-					mail.Cursor{Op: mail.CursorOwn, Group: "g",
+				if s := n.MustCommittedOffset(topic.Partitions[i].ID,
+					mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g",
 						Owner: epoch}); s.Offset != -1 || s.Owner != epoch {
 					t.Fatalf("taken over: %+v", s)
 				}
-				n.MustCursor(topic.Partitions[i].ID,
-					mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: epoch,
+				n.MustCommittedOffset(topic.Partitions[i].ID,
+					mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: epoch,
 						Offset: int64(3 + i), LastEpoch: 1, Metadata: "here"})
 			}
 			b := n.Join("g", "b", "", "orders")
@@ -78,22 +78,22 @@ func TestGroupSurvivesCrashes(t *testing.T) {
 			}
 			moved := topic.Partitions[got[0]].ID
 			owner := given.Assignment.Topics[0].Partitions[0].OwnerEpoch
-			s := n.MustCursor(moved, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: owner})
+			s := n.MustCommittedOffset(moved, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: owner})
 			if s.Offset != int64(3+got[0]) || s.Metadata != "here" || s.LastEpoch != 1 {
 				t.Fatalf("b goes on at %+v, a has committed %d", s, 3+got[0])
 			}
 			n.Crash(3, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			_, stale := n.Cursor(moved, mail.Cursor{Op: mail.CursorCommit, Group: "g",
+			_, stale := n.CommittedOffset(moved, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g",
 				Owner: epoch, Offset: 9})
 			shardtest.WantCode(t, stale, proto.CodeStaleEpoch)
-			if s := n.MustCursor(moved, mail.Cursor{Group: "g"}); s.Offset != int64(3+got[0]) ||
+			if s := n.MustCommittedOffset(moved, mail.CommittedOffset{Group: "g"}); s.Offset != int64(3+got[0]) ||
 				s.Owner != owner {
 				t.Fatalf("the zombie has moved it: %+v", s)
 			}
 			n.Stop()
 			n.Restart(n.Disks[0].Dir.FS)
-			if s := n.MustCursor(moved, mail.Cursor{Group: "g"}); s.Offset != int64(3+got[0]) ||
+			if s := n.MustCommittedOffset(moved, mail.CommittedOffset{Group: "g"}); s.Offset != int64(3+got[0]) ||
 				s.Owner != owner {
 				t.Fatalf("after a clean stop: %+v", s)
 			}

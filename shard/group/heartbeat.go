@@ -35,7 +35,7 @@ func (e *groupState) failHeartbeats(err *proto.Error) {
 	for _, member := range e.Members {
 		if b := e.heartbeats[member]; b != nil {
 			e.coordinator.shard().Wheel.Disarm(&b.timer)
-			e.coordinator.shard().Refuse(&b.request, err)
+			e.coordinator.shard().Reject(&b.request, err)
 		}
 	}
 	e.heartbeats = nil

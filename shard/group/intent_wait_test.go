@@ -18,7 +18,7 @@ func TestResentOffsetRequestWaitsOnce(t *testing.T) {
 	}
 	responses := map[uint64]int{}
 	n.Intercept = func(m *mail.Message) bool {
-		ours := m.Kind == mail.MessageAnswer && (m.RequestID == requestID || m.RequestID == requestID+1)
+		ours := m.Kind == mail.MessageResponse && (m.RequestID == requestID || m.RequestID == requestID+1)
 		if ours {
 			responses[m.RequestID]++
 		}
@@ -28,7 +28,7 @@ func TestResentOffsetRequestWaitsOnce(t *testing.T) {
 		n.Owner(n.id).Message(&mail.Message{Kind: mail.MessageGetStableOffset, From: from.Address(),
 			RequestID: requestID + i%2, Partition: n.id, Group: "g"})
 	}
-	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	takeover := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 1})
 	expect(t, "the takeover", takeover(), nil)
 	n.p.Commit()
 	expect(t, "where the new owner starts", takeover().Offset, 5)
@@ -39,11 +39,11 @@ func TestResentOffsetRequestWaitsOnce(t *testing.T) {
 func TestWaitIsCheckedOncePerFrame(t *testing.T) {
 	n := newNativeNode(t)
 	checks := 0
-	n.Owner(n.id).Parts(n.id).Cursors.AwaitIntents("g", func() bool { checks++; return true },
+	n.Owner(n.id).Parts(n.id).Offsets.AwaitIntents("g", func() bool { checks++; return true },
 		func(*proto.Error) {})
-	var last func() *mail.Answer
+	var last func() *mail.Response
 	for offset := range int64(10) {
-		last = n.cursor(mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: offset})
+		last = n.committedOffset(mail.CommittedOffset{Op: mail.OffsetCommit, Owner: n.owner, Offset: offset})
 	}
 	expect(t, "the last commit", last().Err, nil)
 	expect(t, "checks", checks, 1)

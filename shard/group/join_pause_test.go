@@ -23,8 +23,8 @@ func (n *kafkaNode) forceFence() int64 {
 
 func (n *kafkaNode) seek(partition int, epoch int64) {
 	n.T.Helper()
-	n.MustCursor(n.topic.Partitions[partition].ID,
-		mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: epoch, LastEpoch: -1})
+	n.MustCommittedOffset(n.topic.Partitions[partition].ID,
+		mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: epoch, LastEpoch: -1})
 	n.RunUntilIdle()
 }
 
@@ -77,8 +77,8 @@ func TestSlowFenceKeepsMembersOut(t *testing.T) {
 	n.Send(new(n.GroupRequest("g", &proto.FenceGroupRequest{Group: "g", Force: true})))
 	n.Clock.Advance(3 * time.Second) // before the group's record is durable
 	n.RunUntilIdle()
-	if answers := n.Answers(); len(answers) != 1 || answers[0].Err != nil {
-		t.Fatalf("the fence got %+v", answers)
+	if responses := n.Responses(); len(responses) != 1 || responses[0].Err != nil {
+		t.Fatalf("the fence got %+v", responses)
 	}
 	shardtest.WantCode(t, n.One(n.nativeJoin(proto.GroupKindStream)).Err,
 		proto.CodePartitionUnavailable)

@@ -142,9 +142,9 @@ func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	// Fields that have not changed are left out; after an error a client sends them all.
 	if b.RebalanceTimeoutMillis > 0 || b.SubscribedTopicNames != nil ||
 		b.SubscribedTopicRegex != nil {
-		var refusal *kmsg.ConsumerGroupHeartbeatResponse
-		if m, refusal = e.subscribeConsumer(m, b, command, now); refusal != nil {
-			return refusal
+		var rejection *kmsg.ConsumerGroupHeartbeatResponse
+		if m, rejection = e.subscribeConsumer(m, b, command, now); rejection != nil {
+			return rejection
 		}
 	}
 	if m.consumer == nil {

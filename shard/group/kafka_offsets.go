@@ -294,18 +294,18 @@ func (c *offsetsCall) advance() {
 }
 
 // Answered handles the response of a partition or shard.
-func (q *offsetRPC) Answered(answer *mail.Message) {
+func (q *offsetRPC) OnResponse(response *mail.Message) {
 	c, o := q.call, q.offset
 	switch {
 	case o == nil:
-		for ids := answer.Body; len(ids) >= 8; ids = ids[8:] {
+		for ids := response.Body; len(ids) >= 8; ids = ids[8:] {
 			c.found[core.PartitionID(binary.BigEndian.Uint64(ids))] = true
 		}
-	case answer.Code != proto.CodeNone || c.epoch != 0:
-		o.Code = answer.Code
+	case response.Code != proto.CodeNone || c.epoch != 0:
+		o.Code = response.Code
 		c.unstable = c.unstable || o.Code == proto.CodeTransactionBusy
 	default:
-		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(answer.Body)
+		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
 	}
 	c.outstanding--
 	c.advance()
@@ -319,5 +319,5 @@ func (c *offsetsCall) Expire() {
 	if c.transaction != nil {
 		c.transaction.cancel()
 	}
-	c.shard.Refuse(&c.request, port.ErrTimedOutRequest)
+	c.shard.Reject(&c.request, port.ErrTimedOutRequest)
 }

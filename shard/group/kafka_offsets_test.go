@@ -28,7 +28,7 @@ func TestKafkaCommitOfTheSameOffsetWritesNothing(t *testing.T) {
 	for range 3 {
 		n.offsets(mail.OffsetsCommit, "", -1, 5)
 	}
-	expect(t, "frames", n.Machines[0].Parts(0).Progress.Counts.CursorFrames, 1)
+	expect(t, "frames", n.Machines[0].Parts(0).Progress.Counts.OffsetFrames, 1)
 }
 
 // A retry of an earlier commit never undoes a later one.
@@ -80,8 +80,8 @@ func TestKafkaFetchOfAllOffsetsAfterALeaderChange(t *testing.T) {
 	b := &mail.GroupOffsets{Op: mail.OffsetsFetchAll}
 	r := n.request("", b)
 	r.Body.(*mail.GroupCommand).View = formerLeaderView{n.View}
-	if answers := n.Ask(r); len(answers) != 1 || answers[0].Err != nil {
-		t.Fatalf("got %+v, want one successful response", answers)
+	if responses := n.Ask(r); len(responses) != 1 || responses[0].Err != nil {
+		t.Fatalf("got %+v, want one successful response", responses)
 	}
 	expect(t, "offsets", len(b.Offsets), 2)
 }

@@ -60,37 +60,37 @@ func (m *Shard) ForwardShareGroup(r *mail.Request) {
 }
 
 // Answered forwards the coordinator's response.
-func (q *shareGroupRPC) Answered(answer *mail.Message) {
+func (q *shareGroupRPC) OnResponse(response *mail.Message) {
 	q.shard.Wheel.Disarm(&q.timer)
 	b := q.request.Body.(*mail.ShareGroup)
-	if answer.Code != proto.CodeNone {
-		q.shard.Refuse(&q.request, answer.Code.Errorf("group %s: %v", core.Quote(b.Group),
-			answer.Code))
+	if response.Code != proto.CodeNone {
+		q.shard.Reject(&q.request, response.Code.Errorf("group %s: %v", core.Quote(b.Group),
+			response.Code))
 		return
 	}
-	b.Epoch = answer.Owner
-	b.Settings, _ = parseShareSettings(answer.Body)
+	b.Epoch = response.Owner
+	b.Settings, _ = parseShareSettings(response.Body)
 	q.shard.Reply(&q.request, b)
 }
 
 // Expire fails the request with a timeout.
 func (q *shareGroupRPC) Expire() {
 	q.Cancel()
-	q.shard.Refuse(&q.request, port.ErrTimedOutRequest)
+	q.shard.Reject(&q.request, port.ErrTimedOutRequest)
 }
 
 // ShareGroup handles mail.MessageShareGroup. A request that changes the settings gets no response
 // until the change is durable. The sender keeps retrying, and a later retry gets the response.
 func (c *Coordinator) ShareGroup(r *mail.Message) {
 	change, member := parseShareSettings(r.Body)
-	answer := mail.Message{Owner: -1}
+	response := mail.Message{Owner: -1}
 	if change.Earliest >= 0 || change.LeaseMillis >= 0 {
 		e, err := c.getOrCreate(r.Group, Queue)
 		switch {
 		case err != nil:
-			answer.Code = err.Code
+			response.Code = err.Code
 		case e.Kind != Queue:
-			answer.Code = proto.CodeGroupKindMismatch
+			response.Code = proto.CodeGroupKindMismatch
 		default:
 			if e.changeShareSettings(change, r); e.Dirty || c.inFlight(e) {
 				return
@@ -100,11 +100,11 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 	var settings mail.ShareSettings
 	if e := c.ByName[r.Group]; e != nil && e.Kind == Queue {
 		if settings = e.shareSettings; e.Member(string(member)) != nil {
-			answer.Owner = e.Member(string(member)).Epoch
+			response.Owner = e.Member(string(member)).Epoch
 		}
 	}
-	answer.Body = appendShareSettings(nil, settings)
-	c.shard().AnswerRPC(r.From, r.RequestID, answer)
+	response.Body = appendShareSettings(nil, settings)
+	c.shard().RespondToRPC(r.From, r.RequestID, response)
 }
 
 // changeShareSettings applies a request only once, so that a retry cannot undo a later change.

@@ -29,13 +29,13 @@ const (
 // kafkaNode has a topic with four partitions, and sends Kafka requests for group g.
 type kafkaNode struct {
 	*shardtest.Node
-	topic   *core.Topic
-	delay   time.Duration
-	answers map[uint64]mail.Answer
+	topic     *core.Topic
+	delay     time.Duration
+	responses map[uint64]mail.Response
 }
 
 func newKafkaNode(t *testing.T, shards int) *kafkaNode {
-	n := &kafkaNode{Node: shardtest.New(t, shards), answers: map[uint64]mail.Answer{}}
+	n := &kafkaNode{Node: shardtest.New(t, shards), responses: map[uint64]mail.Response{}}
 	n.topic = n.Create("orders", 4)
 	n.Groups()
 	return n
@@ -57,13 +57,13 @@ func later[R any](n *kafkaNode, id string, m any) func() *R {
 	look := func() *R {
 		n.T.Helper()
 		n.RunUntilIdle()
-		for _, a := range n.Answers() {
-			n.answers[a.ID] = a
+		for _, a := range n.Responses() {
+			n.responses[a.ID] = a
 		}
-		if err := n.answers[r.ID].Err; err != nil {
+		if err := n.responses[r.ID].Err; err != nil {
 			n.T.Fatal(err)
 		}
-		response, _ := n.answers[r.ID].Body.(*R)
+		response, _ := n.responses[r.ID].Body.(*R)
 		return response
 	}
 	look()
@@ -129,7 +129,7 @@ func (n *kafkaNode) offsets(op mail.OffsetsOp, member string, generation int32,
 
 // committed is the offset of partition 0 as native clients see it.
 func (n *kafkaNode) committed() int64 {
-	return n.MustCursor(n.topic.Partitions[0].ID, mail.Cursor{Group: "g"}).Offset
+	return n.MustCommittedOffset(n.topic.Partitions[0].ID, mail.CommittedOffset{Group: "g"}).Offset
 }
 
 func expect[T comparable](t *testing.T, what string, got, want T) {

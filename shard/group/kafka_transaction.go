@@ -53,15 +53,15 @@ func (t *transactionalCommit) begin() {
 }
 
 // Answered stages the offsets, unless the transaction's coordinator has refused the request.
-func (t *transactionalCommit) Answered(answer *mail.Message) {
-	m, b, code := t.call.shard, t.call.body, answer.Code
+func (t *transactionalCommit) OnResponse(response *mail.Message) {
+	m, b, code := t.call.shard, t.call.body, response.Code
 	switch code {
 	case proto.CodeNone:
-		t.number = int32(answer.Records)
+		t.number = int32(response.Records)
 		t.call.advance()
 		return
 	case proto.CodeTransactionBusy:
-		b.Origin.Token = mail.ParseChallengeToken(answer.Body)
+		b.Origin.Token = mail.ParseChallengeToken(response.Body)
 	case proto.CodeUnknownTopic: // the client would take this to mean the offset's topic
 		code = proto.CodePartitionUnavailable
 	}
@@ -98,7 +98,7 @@ func (t *transactionalCommit) Committed() {
 func (t *transactionalCommit) Failed(err *proto.Error) {
 	if !t.canceled {
 		t.call.shard.Wheel.Disarm(&t.call.timer)
-		t.call.shard.Refuse(&t.call.request, err)
+		t.call.shard.Reject(&t.call.request, err)
 	}
 }
 

@@ -48,7 +48,7 @@ func (n *kafkaNode) fetchStable(op mail.OffsetsOp) func() *mail.GroupOffsets {
 // newSplitNode returns a node on which partition 0 and the coordinator of group g are on different
 // shards, so that tests can intercept their messages.
 func newSplitNode(t *testing.T, change ...func(*port.Options)) *kafkaNode {
-	n := &kafkaNode{Node: shardtest.New(t, 2, change...), answers: map[uint64]mail.Answer{}}
+	n := &kafkaNode{Node: shardtest.New(t, 2, change...), responses: map[uint64]mail.Response{}}
 	n.Groups()
 	for name := "orders"; n.topic == nil ||
 		n.Owner(n.topic.Partitions[0].ID) == n.Owner(n.GroupRequest("g", nil).Partition); name += "2" {

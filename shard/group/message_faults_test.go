@@ -21,13 +21,13 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 		n.Faults = shardtest.NewFaults(seed)
 		known := func() (groups int) {
 			for _, p := range topic.Partitions {
-				if cs := n.Owner(p.ID).Parts(p.ID).Cursors; cs != nil {
+				if cs := n.Owner(p.ID).Parts(p.ID).Offsets; cs != nil {
 					groups += cs.Table.Groups()
 				}
 			}
 			return groups
 		}
-		command := func(m proto.Message) mail.Answer {
+		command := func(m proto.Message) mail.Response {
 			a := n.AskLossy(n.GroupRequest("g", m))
 			if a.Err != nil {
 				t.Fatalf("seed %d: %v", seed, a.Err)
@@ -39,7 +39,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 			epoch := a.Assignment.Topics[0].Partitions[0].OwnerEpoch
 			for _, p := range topic.Partitions {
 				n.Own(p.ID, "g", epoch)
-				n.MustCursor(p.ID, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: epoch,
+				n.MustCommittedOffset(p.ID, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: epoch,
 					Offset: 4})
 			}
 			if n.Replay(); known() != 6 {
@@ -82,18 +82,18 @@ func TestLostDeletionIsRetried(t *testing.T) {
 	for range 10 {
 		n.Turn()
 	}
-	cs := n.Owner(id).Parts(id).Cursors
+	cs := n.Owner(id).Parts(id).Offsets
 	if cs.Writes != 1 {
 		t.Fatalf("%d entries wait for the disk", cs.Writes)
 	}
 	cs.Commits.Fail(proto.CodeStorageError.Errorf("lost"))
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 0 || cs.Table.Groups() != 1 {
+	if got := n.Responses(); len(got) != 0 || cs.Table.Groups() != 1 {
 		t.Fatalf("%+v, %d groups", got, cs.Table.Groups())
 	}
 	n.Until("the end of the deletion", func() bool { return cs.Table.Groups() == 0 })
-	if got := n.Answers(); len(got) != 1 || got[0].Err != nil {
+	if got := n.Responses(); len(got) != 1 || got[0].Err != nil {
 		t.Errorf("%+v", got)
 	}
 }

@@ -15,7 +15,7 @@ func (n *kafkaNode) expireNativeMember() { n.pass(11 * time.Second) }
 
 // ownerEpoch returns the owner epoch of group g in a topic's partition 0.
 func (n *kafkaNode) ownerEpoch(topic *core.Topic) int64 {
-	return n.MustCursor(topic.Partitions[0].ID, mail.Cursor{Group: "g"}).Owner
+	return n.MustCommittedOffset(topic.Partitions[0].ID, mail.CommittedOffset{Group: "g"}).Owner
 }
 
 var kafkaProtocols = map[string]func(*kafkaNode) (member string, generation int32){

@@ -46,7 +46,7 @@ func (c *catalog) clone() catalog {
 
 // place identifies a partition. It includes the topic's ID, so the partitions of a recreated topic
 // are distinct from the old ones.
-type place struct {
+type partitionKey struct {
 	topic     string
 	id        core.TopicID
 	partition int
@@ -57,7 +57,7 @@ type client struct {
 	id, instance string
 	epoch        int64
 	applied      int64
-	owns         map[place]int64 // with the owner epoch
+	owns         map[partitionKey]int64 // with the owner epoch
 }
 
 // world is a group, its clients, and the state for checking invariants.
@@ -71,14 +71,14 @@ type world struct {
 	behind  catalog // the view of a reactor that learns of changes late
 	clients []*client
 	gone    []*client // removed without knowing it: zombies
-	fences  map[place]int64
-	owners  map[place]string // the owner under that epoch
+	fences  map[partitionKey]int64
+	owners  map[partitionKey]string // the owner under that epoch
 }
 
 func (w *world) join(instance string) {
 	w.serial++
 	c := &client{id: fmt.Sprintf("m%03d", (w.serial*7919)%1000), instance: instance, applied: -1,
-		owns: map[place]int64{}}
+		owns: map[partitionKey]int64{}}
 	if w.group.Member(c.id) != nil {
 		return
 	}
@@ -121,11 +121,11 @@ func (w *world) view(behind bool) *catalog {
 
 // apply handles a response as a client does: it releases revoked partitions and claims new ones.
 func (w *world) apply(c *client, m *Member) {
-	may := map[place]int64{}
+	may := map[partitionKey]int64{}
 	for _, t := range w.group.Topics {
 		for i, p := range t.Partitions {
 			if p.Holder == m && p.Target == m {
-				may[place{t.Name, t.ID, i}] = p.Epoch
+				may[partitionKey{t.Name, t.ID, i}] = p.Epoch
 			}
 		}
 	}
@@ -173,7 +173,7 @@ func (w *world) beat(c *client, lost, behind bool) {
 }
 
 func (w *world) check() {
-	owned := map[place]string{}
+	owned := map[partitionKey]string{}
 	for _, c := range w.clients {
 		if w.group.Member(c.id) == nil {
 			continue
@@ -254,7 +254,7 @@ func (w *world) converge() {
 			}
 			found := false
 			for _, c := range w.clients {
-				_, has := c.owns[place{t.Name, t.ID, i}]
+				_, has := c.owns[partitionKey{t.Name, t.ID, i}]
 				found = found || has && c.id == p.Holder.ID
 			}
 			if !found {
@@ -268,8 +268,8 @@ func (w *world) converge() {
 // in its newest epoch, epochs rise, and every partition is eventually assigned.
 func TestGroupModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &world{t: t, group: New("g", Stream, 5, 1), fences: map[place]int64{},
-			owners: map[place]string{}}
+		w := &world{t: t, group: New("g", Stream, 5, 1), fences: map[partitionKey]int64{},
+			owners: map[partitionKey]string{}}
 		w.catalog.order = []string{"a", "b", "c"}
 		w.catalog.set("a", 1, 4)
 		w.topics, w.behind = 1, w.catalog.clone()

@@ -22,15 +22,15 @@ func queueCrowd(t testing.TB, members, partitions, sharesMax int) (*Group, *cata
 }
 
 // shares returns each member's partitions.
-func shares(g *Group) map[*Member]map[place]bool {
-	all := make(map[*Member]map[place]bool, len(g.Members))
+func shares(g *Group) map[*Member]map[partitionKey]bool {
+	all := make(map[*Member]map[partitionKey]bool, len(g.Members))
 	for _, m := range g.Members {
-		all[m] = map[place]bool{}
+		all[m] = map[partitionKey]bool{}
 	}
 	for _, t := range g.Topics {
 		for i := range t.Partitions {
 			for _, m := range t.Partitions[i].Workers {
-				all[m][place{t.Name, t.ID, i}] = true
+				all[m][partitionKey{t.Name, t.ID, i}] = true
 			}
 		}
 	}
@@ -101,9 +101,9 @@ type queueWorld struct {
 	now     int64
 	serial  int
 	topics  byte
-	fenced  int64                     // the last fence
-	known   map[string]map[place]bool // by member: the assignment that it received
-	version map[string]int64          // by member: with which version
+	fenced  int64                            // the last fence
+	known   map[string]map[partitionKey]bool // by member: the assignment that it received
+	version map[string]int64                 // by member: with which version
 }
 
 func (w *queueWorld) join(t *rapid.T) {
@@ -129,11 +129,11 @@ func (w *queueWorld) join(t *rapid.T) {
 	if m.Epoch <= w.fenced {
 		t.Fatalf("%s joins under epoch %d, and %d has been fenced", m.ID, m.Epoch, w.fenced)
 	}
-	w.tell(m)
+	w.deliver(m)
 }
 
 // tell delivers the response to a heartbeat or join.
-func (w *queueWorld) tell(m *Member) {
+func (w *queueWorld) deliver(m *Member) {
 	w.known[m.ID], w.version[m.ID] = shares(w.group)[m], m.Version
 }
 
@@ -199,7 +199,7 @@ func (w *queueWorld) check() {
 // member learns of changes to its assignment.
 func TestQueueModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &queueWorld{t: t, group: New("q", Queue, 5, 1), known: map[string]map[place]bool{},
+		w := &queueWorld{t: t, group: New("q", Queue, 5, 1), known: map[string]map[partitionKey]bool{},
 			version: map[string]int64{}}
 		w.group.AssignmentsMax = rapid.SampledFrom([]int{4, 12, 30, 1000}).Draw(t, "shares")
 		w.catalog.order = []string{"a", "b", "c"}
@@ -218,7 +218,7 @@ func TestQueueModel(t *testing.T) {
 				m := member(t)
 				w.group.Refresh(&w.catalog, w.now)
 				w.group.Heartbeat(m, w.version[m.ID], w.now)
-				w.tell(m)
+				w.deliver(m)
 			},
 			"leave": func(t *rapid.T) {
 				w.group.Leave(member(t), rapid.Bool().Draw(t, "returning"), 1, w.now)

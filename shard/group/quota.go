@@ -67,11 +67,11 @@ func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
 
 // CountGroups handles mail.MessageCountGroups for one of the shard's coordinators.
 func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
-	var answer mail.Message
+	var response mail.Message
 	wanted, scope := mail.ParseGroupCount(r.Body)
 	for name := range of.ByName {
 		if name != wanted && scope.Contains(name) {
-			answer.Records++
+			response.Records++
 		}
 	}
 	waiting := map[string]bool{}
@@ -81,17 +81,17 @@ func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
 			waiting[c.group] = true
 		}
 	}
-	answer.Owner = int64(len(waiting))
-	m.AnswerRPC(r.From, r.RequestID, answer)
+	response.Owner = int64(len(waiting))
+	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
 // Answered adds one coordinator's count to the total. After the last response, it accepts or
 // rejects the waiting request.
-func (q *groupCountRPC) Answered(answer *mail.Message) {
+func (q *groupCountRPC) OnResponse(response *mail.Message) {
 	c, m := q.count, q.count.shard
-	c.existing += int(answer.Records)
-	c.waiting += int(answer.Owner)
-	c.failed = c.failed || answer.Code != proto.CodeNone
+	c.existing += int(response.Records)
+	c.waiting += int(response.Owner)
+	c.failed = c.failed || response.Code != proto.CodeNone
 	if c.outstanding--; c.outstanding > 0 {
 		return
 	}
@@ -103,9 +103,9 @@ func (q *groupCountRPC) Answered(answer *mail.Message) {
 			"cannot create group %s: %s already has %d groups, and its quota is %d; delete a group, or raise the quota with pulsectl quota set --groups",
 			core.Quote(c.group), quota.Principal, c.existing, quota.Groups)
 		err.Limit = uint64(quota.Groups)
-		m.Refuse(&c.request, err)
+		m.Reject(&c.request, err)
 	case c.failed || c.existing+c.waiting >= quota.Groups:
-		m.Refuse(&c.request, errGroupsUncounted)
+		m.Reject(&c.request, errGroupsUncounted)
 	default:
 		command.Quota = nil
 		m.Route(&c.request)
@@ -118,7 +118,7 @@ func (c *groupCount) Expire() {
 		c.rpcs[i].Cancel()
 	}
 	c.end()
-	c.shard.Refuse(&c.request, errGroupsUncounted)
+	c.shard.Reject(&c.request, errGroupsUncounted)
 }
 
 func (c *groupCount) end() {

@@ -29,8 +29,8 @@ func TestOffsetsRetention(t *testing.T) {
 			n.One(n.ProduceRequest(topic.Partitions[i].ID,
 				shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
 			n.Own(topic.Partitions[i].ID, g, a.MemberEpoch+100)
-			n.MustCursor(topic.Partitions[i].ID,
-				mail.Cursor{Op: mail.CursorCommit, Group: g, Owner: a.MemberEpoch + 100,
+			n.MustCommittedOffset(topic.Partitions[i].ID,
+				mail.CommittedOffset{Op: mail.OffsetCommit, Group: g, Owner: a.MemberEpoch + 100,
 					Offset: 1})
 		}
 		if g == "live" {
@@ -50,8 +50,8 @@ func TestOffsetsRetention(t *testing.T) {
 		if n.Clock.Wall-shardtest.Start.UnixNano() > int64(50*time.Minute) &&
 			n.Clock.Wall-shardtest.Start.UnixNano() < int64(51*time.Minute) {
 			n.Own(topic.Partitions[0].ID, "busy", 500)
-			n.MustCursor(topic.Partitions[0].ID,
-				mail.Cursor{Op: mail.CursorCommit, Group: "busy", Owner: 500, Offset: 2})
+			n.MustCommittedOffset(topic.Partitions[0].ID,
+				mail.CommittedOffset{Op: mail.OffsetCommit, Group: "busy", Owner: 500, Offset: 2})
 		}
 	}
 	for g, want := range map[string]int64{"dead": -1, "live": 1, "busy": 1} {
@@ -60,7 +60,7 @@ func TestOffsetsRetention(t *testing.T) {
 			if g == "busy" && i == 0 {
 				at = 2
 			}
-			if s := n.MustCursor(topic.Partitions[i].ID, mail.Cursor{Group: g}); s.Offset != at {
+			if s := n.MustCommittedOffset(topic.Partitions[i].ID, mail.CommittedOffset{Group: g}); s.Offset != at {
 				t.Errorf("group %s, partition %d: %d is committed, want %d", g, i, s.Offset, at)
 			}
 		}
@@ -84,7 +84,7 @@ func TestClockChangeExpiresNoGroupEarly(t *testing.T) {
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
 	a := n.Join("stopped", "m", "", "orders")
 	n.Own(id, "stopped", a.MemberEpoch+100)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "stopped",
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "stopped",
 		Owner: a.MemberEpoch + 100, Offset: 1})
 	if r := n.One(n.GroupRequest("stopped",
 		&proto.LeaveGroupRequest{Group: "stopped", MemberID: "m",
@@ -99,7 +99,7 @@ func TestClockChangeExpiresNoGroupEarly(t *testing.T) {
 	}
 	kept := func(when string) {
 		t.Helper()
-		if s := n.MustCursor(id, mail.Cursor{Group: "stopped"}); s.Offset != 1 {
+		if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "stopped"}); s.Offset != 1 {
 			t.Fatalf("%s: %d is committed, want 1", when, s.Offset)
 		}
 	}
@@ -123,7 +123,7 @@ func TestClockChangeExpiresNoGroupEarly(t *testing.T) {
 		t.Errorf("the log says %s", decoded.String())
 	}
 	pass(60)
-	if s := n.MustCursor(id, mail.Cursor{Group: "stopped"}); s.Offset != -1 {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "stopped"}); s.Offset != -1 {
 		t.Fatalf("after its time %d is committed", s.Offset)
 	}
 	if !strings.Contains(decoded.String(), "groups without members were forgotten") ||
@@ -142,7 +142,7 @@ func TestManyGroupsAreCreatedAndExpire(t *testing.T) {
 		g := fmt.Sprint("group-", i)
 		a := n.Join(g, "m", "", "orders")
 		n.Own(id, g, a.Assignment.Topics[0].Partitions[0].OwnerEpoch)
-		n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: g,
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: g,
 			Owner: a.Assignment.Topics[0].Partitions[0].OwnerEpoch, Offset: 3})
 		for _, m := range []proto.Message{&proto.LeaveGroupRequest{Group: g, MemberID: "m",
 			MemberEpoch: a.MemberEpoch}, &proto.DeleteGroupRequest{Group: g}} {
@@ -164,8 +164,8 @@ func TestManyGroupsAreCreatedAndExpire(t *testing.T) {
 				t.Fatalf("%s: a coordinator holds %d groups, a state of %d bytes", when,
 					len(c.ByName), len(c.AppendState(nil)))
 			}
-			if p.Cursors != nil && (p.Cursors.Table.Groups() != 0 || p.Cursors.Table.Bytes() != 0) {
-				t.Fatalf("%s: a partition knows %d groups", when, p.Cursors.Table.Groups())
+			if p.Offsets != nil && (p.Offsets.Table.Groups() != 0 || p.Offsets.Table.Bytes() != 0) {
+				t.Fatalf("%s: a partition knows %d groups", when, p.Offsets.Table.Groups())
 			}
 		}
 	}
@@ -173,7 +173,7 @@ func TestManyGroupsAreCreatedAndExpire(t *testing.T) {
 	n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	check("after it")
 	a := n.Join("group-7", "m", "", "orders")
-	if s := n.MustCursor(id, mail.Cursor{Group: "group-7"}); s.Offset != -1 || a.MemberEpoch < 2 {
+	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "group-7"}); s.Offset != -1 || a.MemberEpoch < 2 {
 		t.Fatalf("a group of an old name begins at %+v, under epoch %d", s, a.MemberEpoch)
 	}
 }
@@ -206,7 +206,7 @@ func TestExpiredGroupsFreeTheirMemory(t *testing.T) {
 		n.Send(&request)
 	}
 	n.RunUntilIdle()
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err != nil {
 			t.Fatal(a.Err)
 		}
@@ -256,7 +256,7 @@ func TestAQueueGroupDoesNotExpireWhileItsProgressIsNeeded(t *testing.T) {
 				n.Clock.Advance(5 * time.Second)
 				n.RunUntilIdle()
 			}
-			if s := n.MustCursor(id, mail.Cursor{Group: "g"}); (s.Offset >= 0) != want {
+			if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "g"}); (s.Offset >= 0) != want {
 				t.Errorf("%+v: the group's offset is %d, want it kept: %v (the log starts at %d)",
 					c, s.Offset, want, s.LogStartOffset)
 			}

@@ -22,14 +22,14 @@ func largeJoining(id string) *JoinParams {
 // A group rejects members once its record is full, and accepts one again after another has left.
 func TestMembersAreBoundedByBytes(t *testing.T) {
 	g, topics := New("g", Stream, 0, 1), &catalog{epoch: 1, topics: map[string]*core.Topic{}}
-	var refused error
+	var rejected error
 	n := 0
-	for ; refused == nil; n++ {
-		_, refused = g.Join(largeJoining(fmt.Sprint("member-", n)), topics, 0)
+	for ; rejected == nil; n++ {
+		_, rejected = g.Join(largeJoining(fmt.Sprint("member-", n)), topics, 0)
 	}
 	var room *TooLargeError
-	if !errors.As(refused, &room) || room.Max != core.GroupRecordBytesMax || n < 10 || n > 100 {
-		t.Fatalf("member %d: %v", n, refused)
+	if !errors.As(rejected, &room) || room.Max != core.GroupRecordBytesMax || n < 10 || n > 100 {
+		t.Fatalf("member %d: %v", n, rejected)
 	}
 	if got := len(g.AppendRecord(nil)); got > core.GroupRecordBytesMax ||
 		got < core.GroupRecordBytesMax*3/4 {

@@ -14,14 +14,14 @@ import (
 
 // start sends a request, and returns a function that returns its response, or nil while it is
 // pending.
-func (n *kafkaNode) start(r mail.Request) func() *mail.Answer {
+func (n *kafkaNode) start(r mail.Request) func() *mail.Response {
 	n.Send(&r)
-	return func() *mail.Answer {
+	return func() *mail.Response {
 		n.RunUntilIdle()
-		for _, a := range n.Answers() {
-			n.answers[a.ID] = a
+		for _, a := range n.Responses() {
+			n.responses[a.ID] = a
 		}
-		if a, ok := n.answers[r.ID]; ok {
+		if a, ok := n.responses[r.ID]; ok {
 			return &a
 		}
 		return nil
@@ -31,7 +31,7 @@ func (n *kafkaNode) start(r mail.Request) func() *mail.Answer {
 // intents returns the number of group g's intents in partition 0.
 func (n *kafkaNode) intents() int {
 	id := n.topic.Partitions[0].ID
-	return len(n.Owner(id).Parts(id).Cursors.Table.Intents("g"))
+	return len(n.Owner(id).Parts(id).Offsets.Table.Intents("g"))
 }
 
 // nativeNode has a native member of group g, which owns partition 0 with its 20 records.
@@ -51,13 +51,13 @@ func newNativeNode(t *testing.T) *nativeNode {
 	return n
 }
 
-func (n *nativeNode) cursor(c mail.Cursor) func() *mail.Answer {
+func (n *nativeNode) committedOffset(c mail.CommittedOffset) func() *mail.Response {
 	c.Group = "g"
-	return n.start(mail.Request{Kind: mail.RequestCursor, Partition: n.id, LeaderEpoch: -1, Body: &c})
+	return n.start(mail.Request{Kind: mail.RequestGroupOffset, Partition: n.id, LeaderEpoch: -1, Body: &c})
 }
 
-func (n *nativeNode) stage(offset int64, metadata string) func() *mail.Answer {
-	return n.cursor(mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: offset,
+func (n *nativeNode) stage(offset int64, metadata string) func() *mail.Response {
+	return n.committedOffset(mail.CommittedOffset{Op: mail.OffsetCommit, Owner: n.owner, Offset: offset,
 		Metadata: metadata, Transaction: n.p.Current()})
 }
 
@@ -119,7 +119,7 @@ func TestStagedOffsetIDsAreNotReusedAfterAPowerLoss(t *testing.T) {
 	n.Held = true
 	// The next leader epoch starts with an entry of its own. Losing one more entry here gives both
 	// offsets the same index.
-	n.cursor(mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: 1})()
+	n.committedOffset(mail.CommittedOffset{Op: mail.OffsetCommit, Owner: n.owner, Offset: 1})()
 	expect(t, "the response before the fsync", n.stage(5, "")(), nil)
 	shardtest.PowerLoss(n.Node)
 	n.Held = false
@@ -147,17 +147,17 @@ func TestRetriedStagingAddsNoIntent(t *testing.T) {
 	expect(t, "another offset", n.stage(7, "earlier")().Err, nil)
 	expect(t, "other metadata", n.stage(7, "later")().Err, nil)
 	n.p.Commit()
-	state := n.MustCursor(n.id, mail.Cursor{Group: "g"})
+	state := n.MustCommittedOffset(n.id, mail.CommittedOffset{Group: "g"})
 	expect(t, "offset", state.Offset, 7)
 	expect(t, "metadata", state.Metadata, "later")
 }
 
 func TestOffsetOfAnEndedTransactionIsRejected(t *testing.T) {
 	n := newNativeNode(t)
-	late := mail.Cursor{Op: mail.CursorCommit, Owner: n.owner, Offset: 9, Transaction: n.p.Current()}
+	late := mail.CommittedOffset{Op: mail.OffsetCommit, Owner: n.owner, Offset: 9, Transaction: n.p.Current()}
 	n.stage(5, "")()
 	n.p.Commit()
-	shardtest.WantCode(t, n.cursor(late)().Err, proto.CodeInvalidProducerEpoch)
+	shardtest.WantCode(t, n.committedOffset(late)().Err, proto.CodeInvalidProducerEpoch)
 	expect(t, "intents", n.intents(), 0)
 	expect(t, "committed", n.committed(), 5)
 }
@@ -165,12 +165,12 @@ func TestOffsetOfAnEndedTransactionIsRejected(t *testing.T) {
 func TestTakeoverWaitsForStagedOffsets(t *testing.T) {
 	n := newNativeNode(t)
 	n.stage(5, "")()
-	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	takeover := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 1})
 	expect(t, "the takeover", takeover(), nil)
 	n.pass(2500 * time.Millisecond)
 	shardtest.WantCode(t, takeover().Err, proto.CodePartitionUnavailable)
 
-	takeover = n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	takeover = n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 1})
 	expect(t, "the second takeover", takeover(), nil)
 	expect(t, "a retry of the staged offset", n.stage(5, "")().Err, nil)
 	shardtest.WantCode(t, n.stage(8, "")().Err, proto.CodeStaleEpoch)
@@ -183,7 +183,7 @@ func TestTakeoverWaitsForStagedOffsets(t *testing.T) {
 func TestOffsetStagedJustAfterATakeoverIsRejected(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, the takeover first waits for a quorum")
 	n := newNativeNode(t)
-	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 1})
+	takeover := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 1})
 	shardtest.WantCode(t, n.stage(5, "")().Err, proto.CodeStaleEpoch)
 	expect(t, "the takeover", takeover().Err, nil)
 	n.p.Commit()
@@ -193,7 +193,7 @@ func TestOffsetStagedJustAfterATakeoverIsRejected(t *testing.T) {
 func TestOwnerLearnsWhereItsTransactionEnded(t *testing.T) {
 	n := newNativeNode(t)
 	n.stage(5, "")()
-	fetch := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner})
+	fetch := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner})
 	expect(t, "the fetch", fetch(), nil)
 	expect(t, "staging meanwhile", n.stage(6, "")().Err, nil)
 	n.p.Commit()
@@ -203,8 +203,8 @@ func TestOwnerLearnsWhereItsTransactionEnded(t *testing.T) {
 func TestResetDiscardsStagedOffsets(t *testing.T) {
 	n := newNativeNode(t)
 	n.stage(15, "")()
-	takeover := n.cursor(mail.Cursor{Op: mail.CursorOwn, Owner: n.owner + 2})
-	expect(t, "the reset", n.cursor(mail.Cursor{Op: mail.CursorSeek, Owner: n.owner + 1, Offset: 2})().Err, nil)
+	takeover := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 2})
+	expect(t, "the reset", n.committedOffset(mail.CommittedOffset{Op: mail.OffsetSeek, Owner: n.owner + 1, Offset: 2})().Err, nil)
 	expect(t, "where the next owner starts", takeover().Offset, 2)
 	n.p.Commit()
 	expect(t, "after the commit", n.committed(), 2)
@@ -215,15 +215,15 @@ func TestResetDiscardsStagedOffsets(t *testing.T) {
 func TestLostWriteFailsTheStagingAndItsWaiters(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a lost write ends the leadership in a cluster")
 	n := newNativeNode(t)
-	request := func(c mail.Cursor) mail.Request {
-		return mail.Request{Kind: mail.RequestCursor, Partition: n.id, LeaderEpoch: -1, Body: &c}
+	request := func(c mail.CommittedOffset) mail.Request {
+		return mail.Request{Kind: mail.RequestGroupOffset, Partition: n.id, LeaderEpoch: -1, Body: &c}
 	}
-	commit := mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: n.owner, Offset: 5,
+	commit := mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: n.owner, Offset: 5,
 		Transaction: n.p.Current()}
-	answers := n.LoseWrite(n.id, request(commit), request(commit),
-		request(mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: n.owner + 1}))
-	expect(t, "responses", len(answers), 3)
-	for _, a := range answers {
+	responses := n.LoseWrite(n.id, request(commit), request(commit),
+		request(mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: n.owner + 1}))
+	expect(t, "responses", len(responses), 3)
+	for _, a := range responses {
 		shardtest.WantCode(t, a.Err, proto.CodeStorageError)
 	}
 	expect(t, "the retry", n.stage(5, "")().Err, nil)
@@ -235,13 +235,13 @@ func TestStagingReservesSpace(t *testing.T) {
 	n := newNativeNode(t)
 	metadata := strings.Repeat("m", 1000)
 	expect(t, "staging", n.stage(5, metadata)().Err, nil)
-	table := &n.Owner(n.id).Parts(n.id).Cursors.Table
-	for name := "x"; core.CursorBytesMax-table.Bytes() > 100; name += "x" {
+	table := &n.Owner(n.id).Parts(n.id).Offsets.Table
+	for name := "x"; core.StateFrameBytesMax-table.Bytes() > 100; name += "x" {
 		table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: name,
-			Metadata: strings.Repeat("m", max(0, min(60_000, core.CursorBytesMax-table.Bytes()-len(name)-50)))})
+			Metadata: strings.Repeat("m", max(0, min(60_000, core.StateFrameBytesMax-table.Bytes()-len(name)-50)))})
 	}
 	shardtest.WantCode(t, n.stage(6, metadata)().Err, proto.CodeGroupFull)
 	n.p.Commit()
 	expect(t, "committed", n.committed(), 5)
-	expect(t, "within the limit", table.Bytes() <= core.CursorBytesMax, true)
+	expect(t, "within the limit", table.Bytes() <= core.StateFrameBytesMax, true)
 }

@@ -66,8 +66,8 @@ func TestHeartbeatWaits(t *testing.T) {
 	got := n.Ask(n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: "b",
 		SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 20_000, Topics: []string{"orders"}}))
 	revoking := 0
-	for _, answer := range got {
-		if r, ok := answer.Body.(*proto.HeartbeatResponse); ok && r.Assignment != nil &&
+	for _, response := range got {
+		if r, ok := response.Body.(*proto.HeartbeatResponse); ok && r.Assignment != nil &&
 			len(partitionsOf(r.Assignment)) == 1 {
 			revoking++
 		}

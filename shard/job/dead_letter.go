@@ -11,7 +11,7 @@ import (
 // finished responds for a job that has left the window. A window doesn't remember whether such a job
 // was acked or dead-lettered, so the lookup continues in the dead-letter topic.
 func (l *lookup) finished(offset, timestamp int64) {
-	l.cursor = cursor{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
+	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
 		Timestamp: timestamp}
 	if dead := l.findTopic(l.Topic.Config.Queue.DeadLetterTopic); dead != nil {
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
@@ -22,7 +22,7 @@ func (l *lookup) finished(offset, timestamp int64) {
 
 func (l *lookup) withoutDeadLetter() proto.JobStatus {
 	job := status(proto.JobStateDone)
-	if job.Partition, job.Offset = l.cursor.Partition, l.Offset; l.Timestamp < 0 {
+	if job.Partition, job.Offset = l.committedOffset.Partition, l.Offset; l.Timestamp < 0 {
 		job.State = proto.JobStateDeleted
 	}
 	return job
@@ -40,7 +40,7 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 	return l.scan(from, scanBytesMax, func(r *proto.Record) bool {
 		p, err := deadletter.ParseProvenance(r.Headers)
 		// The timestamp tells the job from one in an earlier topic of the same name.
-		if err != nil || p.Offset != l.Offset || p.Partition != l.cursor.Partition || p.Topic != l.topic ||
+		if err != nil || p.Offset != l.Offset || p.Partition != l.committedOffset.Partition || p.Topic != l.topic ||
 			p.Group != l.body.Group || l.Timestamp >= 0 && p.Timestamp != l.Timestamp {
 			return false
 		}

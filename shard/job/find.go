@@ -42,7 +42,7 @@ const (
 
 // cursor is the progress of a lookup. On the wire, it is followed by the name of the job's topic.
 // Nodes of different releases exchange it, so its layout must not change.
-type cursor struct {
+type committedOffset struct {
 	Step     step
 	Searched uint32         // partitions that this step has finished
 	After    state.Position // the last scheduled message that was checked
@@ -57,14 +57,14 @@ type cursor struct {
 // lookup is one FIND_JOB request.
 type lookup struct {
 	Partition
-	cursor
+	committedOffset
 	shard   *Shard
 	request mail.Request
 	body    *proto.FindJobRequest
 	topic   string // the job's
 }
 
-var errCursor = proto.CodeInvalidRequest.Errorf(
+var errOffset = proto.CodeInvalidRequest.Errorf(
 	"invalid cursor: send the cursor from the previous response to the partition that it names")
 
 // Find handles a request. After an error, the caller must respond.
@@ -72,15 +72,15 @@ func (s *Shard) Find(p Partition, r mail.Request) *proto.Error {
 	l := &lookup{Partition: p, shard: s, request: r, body: r.Body.(*proto.FindJobRequest),
 		topic: p.Topic.Name}
 	if b := l.body.Cursor; len(b) > 0 {
-		n, err := binary.Decode(b, binary.BigEndian, &l.cursor)
+		n, err := binary.Decode(b, binary.BigEndian, &l.committedOffset)
 		if err != nil || l.Step > stepDeadLetters || len(b)-n > core.TopicNameBytesMax {
-			return errCursor
+			return errOffset
 		}
 		l.topic = string(b[n:])
 	}
 	switch {
 	case (l.Step == stepScheduled) != (p.Scheduler != nil):
-		return errCursor
+		return errOffset
 	case l.Step == stepDeadLetters:
 		return l.searchDeadLetters()
 	case l.Step == stepScheduled:
@@ -153,7 +153,7 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 	}, func(found bool, _ core.Offset) {
 		switch job, err := l.Queue.Job(l.body.Group, offset, priority); {
 		case err != nil:
-			l.Shard.Refuse(&l.request, err)
+			l.Shard.Reject(&l.request, err)
 		case !found:
 			l.reply(result(status(proto.JobStateUnknown)))
 		case job.State == proto.JobStateDone:
@@ -179,7 +179,7 @@ func (l *lookup) findTopic(name string) *core.Topic {
 }
 
 func (l *lookup) continueAt(topic string, partition uint32) *proto.FindJobResponse {
-	b, err := binary.Append(nil, binary.BigEndian, &l.cursor)
+	b, err := binary.Append(nil, binary.BigEndian, &l.committedOffset)
 	core.Assert(err == nil, "a cursor has a fixed size")
 	return &proto.FindJobResponse{NextTopic: topic, NextPartition: partition,
 		Cursor: append(b, l.topic...)}

@@ -154,11 +154,11 @@ func TestAnIDIsKnownWhileScheduledAndWithinTheWindow(t *testing.T) {
 
 func TestInvalidCursors(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
-	for _, cursor := range [][]byte{{0}, append([]byte{1}, make([]byte, 60)...), append([]byte{9}, make([]byte, 60)...)} {
+	for _, committedOffset := range [][]byte{{0}, append([]byte{1}, make([]byte, 60)...), append([]byte{9}, make([]byte, 60)...)} {
 		a := n.One(mail.Request{Kind: mail.RequestFindJob, Partition: id, LeaderEpoch: -1,
-			Body: &proto.FindJobRequest{Group: "g", Cursor: cursor}})
+			Body: &proto.FindJobRequest{Group: "g", Cursor: committedOffset}})
 		if a.Err == nil || a.Err.Code != proto.CodeInvalidRequest {
-			t.Errorf("cursor %x: got %v, want INVALID_REQUEST", cursor, a.Err)
+			t.Errorf("cursor %x: got %v, want INVALID_REQUEST", committedOffset, a.Err)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (s *scan) end(err *proto.Error) {
 	s.read.Release()
 	s.shard.scans--
 	if err != nil {
-		s.Shard.Refuse(&s.request, err)
+		s.Shard.Reject(&s.request, err)
 	} else {
 		s.done(s.found, next)
 	}

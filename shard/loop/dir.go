@@ -33,10 +33,10 @@ func (d DirDisks) FS() core.FS { return d.Dir.FS() }
 // Driver makes the calling thread's driver.
 func (d DirDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
 	driver, choice, err := d.Dir.Driver(waker, d.Limits)
-	if err == nil && choice.Refused != nil && d.Log != nil && d.warned != nil {
+	if err == nil && choice.Unavailable != nil && d.Log != nil && d.warned != nil {
 		d.warned.Do(func() {
 			d.Log.Warn("io_uring cannot be used: worker threads do the disk's work, which is slower",
-				"reason", choice.Refused.Error())
+				"reason", choice.Unavailable.Error())
 		})
 	}
 	return driver, err

@@ -63,20 +63,20 @@ func TestInlineTurns(t *testing.T) {
 		r.produce(partition, "opens the term")
 		settle()
 
-		before, shard := link.Answers.Len(), link.Shard
+		before, shard := link.Responses.Len(), link.Shard
 		link.Shard = &countingWaker{}
 		for range c.requests {
 			r.produce(partition, "value")
 		}
 		shard.Kick()
-		if answered := link.Answers.Len() > before; answered != c.inline || woken == c.inline {
-			t.Errorf("%+v: answered at once %v, the shard woken %v", c, answered, woken)
+		if responded := link.Responses.Len() > before; responded != c.inline || woken == c.inline {
+			t.Errorf("%+v: answered at once %v, the shard woken %v", c, responded, woken)
 		}
 		if pending := s.loops[0].driver.Pending(); pending != 0 {
 			t.Errorf("%+v: another thread gave the driver %d operations", c, pending)
 		}
-		if settle(); link.Answers.Len() != before+c.requests {
-			t.Errorf("%+v: %d answers in the end", c, link.Answers.Len()-before)
+		if settle(); link.Responses.Len() != before+c.requests {
+			t.Errorf("%+v: %d answers in the end", c, link.Responses.Len()-before)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestReactorsContendForTurns(t *testing.T) {
 				var want []string
 				for n := range 300 {
 					want = append(want, fmt.Sprint(n))
-					r.answer(r.produce(topic.Partitions[i].ID, want[n]))
+					r.respond(r.produce(topic.Partitions[i].ID, want[n]))
 				}
 				if got := r.values(topic.Partitions[i].ID); !slices.Equal(got, want) {
 					t.Errorf("reactor %d reads %d values, and not those it wrote", i, len(got))

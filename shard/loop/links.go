@@ -92,7 +92,7 @@ func (l *peerLinks) Send(to link.Address, kind link.MessageKind, body []byte) bo
 }
 
 // Answer queues a message on the link that the other shard opened.
-func (l *peerLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
+func (l *peerLinks) Respond(to link.Address, kind link.MessageKind, body []byte) bool {
 	c := l.accepted[to]
 	return c == nil || l.send(c, to, kind, body)
 }

@@ -215,7 +215,7 @@ func TestLinksAllocateNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(20, func() {
 		p.ship()
 		p.move()
-		p.ends[1].Answer(link.Address{Node: 1}, 0x11, []byte{p.ends[0].next})
+		p.ends[1].Respond(link.Address{Node: 1}, 0x11, []byte{p.ends[0].next})
 		p.ends[1].ackAll()
 		p.move()
 	}); n != 0 || p.ends[0].acked != 21 || p.ends[0].next != 21 {
@@ -264,15 +264,15 @@ func TestRejectedDirectoryStopsANodeOnlyIfNoPeerAdmitsIt(t *testing.T) {
 	p, other := newLinkPair(t), members(2)
 	other.brokers[1].DirectoryID[1]++
 	p.ends[0].nodes.Members.Publish(other)
-	refusedAfter := func(ticks int) (refused bool) {
+	rejectedAfter := func(ticks int) (rejected bool) {
 		p.tick(ticks)
 		in := p.ends[1].rings.In
 		for m, ok := in.Pop(); ok; m, ok = in.Pop() {
-			refused = refused || m.Kind == mail.MessageRefused
+			rejected = rejected || m.Kind == mail.MessageRejected
 		}
-		return refused
+		return rejected
 	}
-	if early, late := refusedAfter(3), refusedAfter(30); early || !late {
+	if early, late := rejectedAfter(3), rejectedAfter(30); early || !late {
 		t.Errorf("refused at once: %v; in the end: %v", early, late)
 	}
 }

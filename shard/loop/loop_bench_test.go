@@ -72,7 +72,7 @@ func benchmarkLoop(b *testing.B, node *Node, r *testReactor, window int) {
 			}
 		}
 		link.Shard.Kick()
-		for a, ok := link.Answers.Pop(); ok; a, ok = link.Answers.Pop() {
+		for a, ok := link.Responses.Pop(); ok; a, ok = link.Responses.Pop() {
 			if a.Err != nil {
 				b.Fatal(a.Err)
 			}

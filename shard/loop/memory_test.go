@@ -51,7 +51,7 @@ func TestMemoryGrowsWithThreadsAndNotWithPairs(t *testing.T) {
 	for _, links := range n.Links {
 		for _, link := range links {
 			rings += link.Requests.Cap()*int(unsafe.Sizeof(mail.Request{})) +
-				link.Answers.Cap()*int(unsafe.Sizeof(mail.Answer{}))
+				link.Responses.Cap()*int(unsafe.Sizeof(mail.Response{}))
 			link.Arena.Discard(link.Arena.Get(300))
 		}
 	}

@@ -9,11 +9,11 @@ import (
 // outlet is the machine's output. Responses are staged, then published to each reactor once per
 // turn with a single kick.
 type outlet struct {
-	links    []*mail.Link
-	answered []bool // by reactor: staged but not published
-	messages []*ring.SPSC[mail.Message]
-	wakers   []waker // of the shards
-	posted   []bool  // by shard
+	links     []*mail.Link
+	responded []bool // by reactor: staged but not published
+	messages  []*ring.SPSC[mail.Message]
+	wakers    []waker // of the shards
+	posted    []bool  // by shard
 	// intercept receives messages instead of the rings. It is nil outside simulations.
 	intercept func(mail.Message)
 
@@ -28,18 +28,18 @@ type outlet struct {
 
 func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers []waker,
 	views *mail.Views) *outlet {
-	return &outlet{links: links, answered: make([]bool, len(links)), messages: messages,
+	return &outlet{links: links, responded: make([]bool, len(links)), messages: messages,
 		wakers: wakers,
 		posted: make([]bool, len(messages)), views: views}
 }
 
 // Answer stages a response for a reactor.
-func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
-	if !o.links[reactor].Answers.Stage(*a) {
-		o.flushAnswers() // publish the staged responses, or the ring never drains
+func (o *outlet) Respond(reactor int, a *mail.Response) bool {
+	if !o.links[reactor].Responses.Stage(*a) {
+		o.flushResponses() // publish the staged responses, or the ring never drains
 		return false
 	}
-	o.answered[reactor] = true
+	o.responded[reactor] = true
 	return true
 }
 
@@ -73,18 +73,18 @@ func (o *outlet) sendRemote(m *mail.Message) bool {
 // Publish makes a new view visible to all reactors.
 func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
 
-func (o *outlet) flushAnswers() {
-	for i, staged := range o.answered {
+func (o *outlet) flushResponses() {
+	for i, staged := range o.responded {
 		if staged {
-			o.answered[i] = false
-			o.links[i].Answers.Publish()
+			o.responded[i] = false
+			o.links[i].Responses.Publish()
 			o.links[i].Reactor.Kick()
 		}
 	}
 }
 
 func (o *outlet) flush() {
-	o.flushAnswers()
+	o.flushResponses()
 	for i, staged := range o.posted {
 		if staged {
 			o.posted[i] = false

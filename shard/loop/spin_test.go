@@ -24,7 +24,7 @@ func TestSpinningShardServesAndStops(t *testing.T) {
 		node, reactors := startSpinning(t, memDisks{mem.New()}, spin)
 		r := reactors[0]
 		partition := r.create("t", 1).Partitions[0].ID
-		r.answer(r.produce(partition, "value"))
+		r.respond(r.produce(partition, "value"))
 		if got := r.values(partition); !slices.Equal(got, []string{"value"}) {
 			t.Errorf("spin %d: read %q, want the value that was written", spin, got)
 		}

@@ -172,9 +172,9 @@ func (n *Node) wire() error {
 		links := make([]*mail.Link, shards)
 		for i := range links {
 			links[i] = &mail.Link{
-				Requests: ring.NewSPSC[mail.Request](n.slots.requests),
-				Answers:  ring.NewSPSC[mail.Answer](n.slots.answers),
-				Arena:    shares[i],
+				Requests:  ring.NewSPSC[mail.Request](n.slots.requests),
+				Responses: ring.NewSPSC[mail.Response](n.slots.responses),
+				Arena:     shares[i],
 			}
 			links[i].Shard = inlineKicker{n.wakers[i], &n.loops[i], links[i].Requests}
 		}

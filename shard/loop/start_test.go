@@ -39,13 +39,13 @@ func (c systemClock) Monotonic() int64 { return int64(time.Since(c.start)) + 1 }
 
 // testReactor simulates a network thread, with one ring to each shard.
 type testReactor struct {
-	t       testing.TB
-	node    *Node
-	index   int
-	kicked  chan struct{}
-	answers []mail.Answer
-	id      uint64
-	clock   core.Clock
+	t         testing.TB
+	node      *Node
+	index     int
+	kicked    chan struct{}
+	responses []mail.Response
+	id        uint64
+	clock     core.Clock
 }
 
 func (r *testReactor) Kick() {
@@ -123,24 +123,24 @@ func (r *testReactor) send(partition core.PartitionID, q mail.Request) uint64 {
 }
 
 // answer waits for the response to a request.
-func (r *testReactor) answer(id uint64) mail.Answer {
+func (r *testReactor) respond(id uint64) mail.Response {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	for {
-		for i, a := range r.answers {
+		for i, a := range r.responses {
 			if a.ID == id {
-				r.answers = append(r.answers[:i], r.answers[i+1:]...)
+				r.responses = append(r.responses[:i], r.responses[i+1:]...)
 				return a
 			}
 		}
-		popped := len(r.answers)
+		popped := len(r.responses)
 		for _, link := range r.node.Links[r.index] {
-			for a, ok := link.Answers.Pop(); ok; a, ok = link.Answers.Pop() {
-				r.answers = append(r.answers, a)
+			for a, ok := link.Responses.Pop(); ok; a, ok = link.Responses.Pop() {
+				r.responses = append(r.responses, a)
 			}
 		}
-		if len(r.answers) > popped {
+		if len(r.responses) > popped {
 			continue
 		}
 		select {
@@ -155,7 +155,7 @@ func (r *testReactor) answer(id uint64) mail.Answer {
 
 func (r *testReactor) create(name string, partitions uint32) *core.Topic {
 	r.t.Helper()
-	a := r.answer(r.send(core.MetadataPartition,
+	a := r.respond(r.send(core.MetadataPartition,
 		mail.Request{Kind: mail.RequestAdmin,
 			Body: &proto.CreateTopicRequest{Name: name, Partitions: partitions}}))
 	if a.Err != nil {
@@ -196,7 +196,7 @@ func (r *testReactor) values(id core.PartitionID) (values []string) {
 	r.t.Helper()
 	q := r.send(id, mail.Request{Kind: mail.RequestFetch, LeaderEpoch: -1, LastEpoch: -1})
 	for {
-		a := r.answer(q)
+		a := r.respond(q)
 		if a.Err != nil {
 			r.t.Fatal(a.Err)
 		}
@@ -340,7 +340,7 @@ func TestNodeServesAndRestarts(t *testing.T) {
 							ids = append(ids, r.produce(p.ID, fmt.Sprint(round, "-", i, "-", k)))
 						}
 						for _, id := range ids {
-							if a := r.answer(id); a.Err != nil ||
+							if a := r.respond(id); a.Err != nil ||
 								a.Durability != core.DurabilitySync {
 								t.Errorf("answer %+v", a)
 							}
@@ -450,7 +450,7 @@ func TestFailedJournalIsFatal(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	for _, link := range node.Links[0] {
-		if a, ok := link.Answers.Pop(); ok && a.Kind == mail.AnswerProduce {
+		if a, ok := link.Responses.Pop(); ok && a.Kind == mail.ResponseProduce {
 			t.Errorf("acked: %+v", a)
 		}
 	}
@@ -477,7 +477,7 @@ func TestShutdownTimeIsBounded(t *testing.T) {
 func TestSnapshotsArePublished(t *testing.T) {
 	node, reactors := startNode(t, memDisks{mem.New()}, testConfig(1, 1), nil)
 	topic := reactors[0].create("t", 2)
-	reactors[0].answer(reactors[0].produce(topic.Partitions[0].ID, "x"))
+	reactors[0].respond(reactors[0].produce(topic.Partitions[0].ID, "x"))
 	deadline := time.Now().Add(10 * time.Second)
 	for {
 		got := node.Snapshot(0)
@@ -576,7 +576,7 @@ func TestStarvedReactorIsRelieved(t *testing.T) {
 		}
 	}
 	for _, id := range sent {
-		if a := r.answer(id); a.Err != nil {
+		if a := r.respond(id); a.Err != nil {
 			t.Fatal(a.Err)
 		}
 	}

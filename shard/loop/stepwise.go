@@ -23,13 +23,13 @@ type StepOptions struct {
 	Kicked func(core.ShardID)
 	// Intercept, if not nil, receives every message between shards. It must not call back. The
 	// caller passes messages on with Deliver, at any time and any number of times.
-	Intercept                               func(mail.Message)
-	RequestSlots, AnswerSlots, MessageSlots int
-	JobsMax                                 int
-	IngestBytes, LocalBytes                 int64
-	HoldBytes, CacheBytes                   int64
-	ScheduleBytes                           int64
-	Credit                                  uint32 // of a link
+	Intercept                                 func(mail.Message)
+	RequestSlots, ResponseSlots, MessageSlots int
+	JobsMax                                   int
+	IngestBytes, LocalBytes                   int64
+	HoldBytes, CacheBytes                     int64
+	ScheduleBytes                             int64
+	Credit                                    uint32 // of a link
 	// LinkThreads is the number of link threads, at most one per shard.
 	LinkThreads int
 	// Spaced keeps a loaded shard's journal groups apart, as in a node with threads. It needs a clock
@@ -61,7 +61,7 @@ type Stepwise struct {
 func StartStepwise(o StepOptions) (*Stepwise, error) {
 	n := newNode(o.Options)
 	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
-		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages),
+		cmp.Or(o.ResponseSlots, n.slots.responses), cmp.Or(o.MessageSlots, n.slots.messages),
 		cmp.Or(o.MessageSlots, n.slots.betweenShards)}
 	planned := n.budget
 	n.budget = budget{

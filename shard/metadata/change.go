@@ -17,7 +17,7 @@ const (
 
 	// ordersPerTurnMax limits the orders that are sent in one turn. An order asks a shard to apply
 	// a change to one partition.
-	ordersPerTurnMax = 256
+	commandsPerTurnMax = 256
 )
 
 // errOverloaded is allocated once and never modified.
@@ -45,32 +45,32 @@ type change struct {
 	proposal  *change           // the local proposal; nil if proposed elsewhere or unknown
 	finished  bool              // cluster only: the shards have applied it and its view is published
 	outcome   cluster.Change
-	unsent    []orderRange // orders not yet sent to the shards
-	pending   int          // orders that are not applied yet
+	unsent    []commandRange // orders not yet sent to the shards
+	pending   int            // orders that are not applied yet
 }
 
 // orderRange is a compact list of orders, one for each index in [next, end). The indexes refer to
 // the topic's partitions or, for MessageAssignPartition, to outcome.Partitions.
-type orderRange struct {
+type commandRange struct {
 	kind      mail.MessageKind
 	topic     *core.Topic
 	next, end int
 }
 
 // order asks another shard to apply a change to one partition.
-type order struct {
+type partitionCommand struct {
 	port.RPC
 	change *change
 }
 
-var orders = port.NewPool[order]()
+var commands = port.NewPool[partitionCommand]()
 
 // Answered records that the shard has applied the order.
-func (o *order) Answered(*mail.Message) {
+func (o *partitionCommand) OnResponse(*mail.Message) {
 	c := o.change
 	c.pending--
-	*o = order{}
-	orders.Put(c.service.shard, o)
+	*o = partitionCommand{}
+	commands.Put(c.service.shard, o)
 }
 
 func newChange(s *Service, r *mail.Request, command cluster.Command, response any,
@@ -96,12 +96,12 @@ func (c *change) apply() {
 }
 
 // orderDeletion lists the orders that delete a topic's partitions and its schedule topic.
-func (c *change) orderDeletion() {
+func (c *change) sendDeletion() {
 	topic := c.outcome.Topic
 	c.unsent = append(c.unsent,
-		orderRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
+		commandRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
 	if schedule := c.outcome.ScheduleTopic; schedule != nil {
-		c.unsent = append(c.unsent, orderRange{mail.MessageDeletePartition, schedule, 0, 1})
+		c.unsent = append(c.unsent, commandRange{mail.MessageDeletePartition, schedule, 0, 1})
 	}
 }
 
@@ -109,7 +109,7 @@ func (c *change) orderDeletion() {
 // it. It returns false while work remains.
 func (c *change) advance() bool {
 	s := c.service
-	for budget := ordersPerTurnMax; len(c.unsent) > 0; {
+	for budget := commandsPerTurnMax; len(c.unsent) > 0; {
 		run := &c.unsent[0]
 		if run.next == run.end {
 			c.unsent = c.unsent[1:]
@@ -118,7 +118,7 @@ func (c *change) advance() bool {
 		if budget == 0 || !s.shard.CanSendRPC() {
 			return false
 		}
-		c.sendOrder(run.kind, run.topic, run.next)
+		c.sendCommand(run.kind, run.topic, run.next)
 		budget--
 		run.next++
 	}
@@ -146,7 +146,7 @@ func (c *change) succeed() {
 }
 
 // sendOrder orders the shard that owns a partition to apply the change.
-func (c *change) sendOrder(kind mail.MessageKind, topic *core.Topic, number int) {
+func (c *change) sendCommand(kind mail.MessageKind, topic *core.Topic, number int) {
 	s := c.service
 	at := Placement{Topic: topic, Number: core.PartitionNumber(number)}
 	if kind == mail.MessageAssignPartition {
@@ -156,10 +156,10 @@ func (c *change) sendOrder(kind mail.MessageKind, topic *core.Topic, number int)
 	message := mail.Message{Kind: kind, To: s.shard.LocalAddress(id), Epoch: c.outcome.Epoch,
 		Partition: id, Topic: at.Topic, Number: at.Number, Base: at.Base, Target: at.Target}
 	if message.To == s.shard.Address() {
-		s.host.ApplyOrder(message)
+		s.host.ApplyCommand(message)
 		return
 	}
-	o := orders.Get(s.shard)
+	o := commands.Get(s.shard)
 	o.change = c
 	c.pending++
 	s.shard.SendRPC(&o.RPC, o, &message)
@@ -176,7 +176,7 @@ func (c *change) fail(err *proto.Error) {
 		c.groupDone(err)
 	case !c.responded:
 		c.responded = true
-		s.shard.Refuse(&c.request, err)
+		s.shard.Reject(&c.request, err)
 	}
 	if _, ok := c.command.(*cluster.ProducerReserve); ok {
 		s.ids.failWaiting(s.shard, err)
@@ -204,7 +204,7 @@ func (c *change) groupDone(err *proto.Error) {
 func (c *change) Expire() {
 	if !c.responded {
 		c.responded = true
-		c.service.shard.Refuse(&c.request, port.ErrTimedOutRequest)
+		c.service.shard.Reject(&c.request, port.ErrTimedOutRequest)
 	}
 }
 
@@ -219,7 +219,7 @@ func (g *changeGroup) respond() {
 	switch {
 	case !g.Stop():
 	case g.err != nil:
-		g.Shard.Refuse(&g.Request, g.err)
+		g.Shard.Reject(&g.Request, g.err)
 	default:
 		g.Shard.Reply(&g.Request, nil)
 	}

@@ -56,13 +56,13 @@ func (l localLog) apply(c *change) bool {
 	switch topic, before := c.outcome.Topic, c.outcome.PartitionsBefore; {
 	case topic == nil:
 	case c.outcome.Deleted:
-		c.orderDeletion()
+		c.sendDeletion()
 	case c.outcome.Configured:
-		c.unsent = append(c.unsent, orderRange{mail.MessageConfigurePartition, topic, 0, before})
+		c.unsent = append(c.unsent, commandRange{mail.MessageConfigurePartition, topic, 0, before})
 		fallthrough
 	default:
 		c.unsent = append(c.unsent,
-			orderRange{mail.MessageCreatePartition, topic, before, len(topic.Partitions)})
+			commandRange{mail.MessageCreatePartition, topic, before, len(topic.Partitions)})
 	}
 	return true
 }

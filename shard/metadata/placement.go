@@ -21,7 +21,7 @@ type Placement struct {
 // PlacementOf returns the placement of an existing partition.
 func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
 	topic, number, _ := state.Partition(id)
-	a, _ := state.Appointment(id)
+	a, _ := state.LeaderAssignment(id)
 	at := Placement{Topic: topic, Number: number, Target: a.Target}
 	if !a.Active {
 		at.Base = withoutReplaced(state, a.Base)

@@ -96,7 +96,7 @@ func (ids *producerIDs) failWaiting(shard *port.Shard, err *proto.Error) {
 	ids.reserving = false
 	for ids.waiting.Len() > 0 {
 		if waiting := ids.waiting.Pop(); waiting.Stop() {
-			shard.Refuse(&waiting.Request, err)
+			shard.Reject(&waiting.Request, err)
 		}
 	}
 }

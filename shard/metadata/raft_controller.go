@@ -137,11 +137,11 @@ func (rn *raftNode) logLiveness(unreachable []core.NodeID) {
 // handleReport passes a shard's report to the controller.
 func (rn *raftNode) handleReport(r *mail.Message) {
 	if rn.controller != nil {
-		notes, err := controller.ParseNotes(r.Body)
+		reports, err := controller.ParseReports(r.Body)
 		if err != nil {
 			rn.logInvalid(r, err)
 		}
-		rn.controller.HandleNotes(r.From.Node, notes, rn.shard.Now)
+		rn.controller.HandleReports(r.From.Node, reports, rn.shard.Now)
 		rn.stepDue = true
 		return
 	}
@@ -195,40 +195,40 @@ func (rn *raftNode) startController(term core.Term) {
 }
 
 // execute proposes a step's commands and sends its orders. Lost ones are reissued by a later step.
-func (rn *raftNode) execute(orders controller.Actions) {
-	for _, command := range orders.Commands {
+func (rn *raftNode) execute(commands controller.Actions) {
+	for _, command := range commands.Commands {
 		token, err := rn.group.Propose(cluster.AppendCommand(nil, command))
 		if err != nil {
 			break
 		}
 		rn.inFlight[token] = true
-		if c, ok := command.(*cluster.PartitionsAppoint); ok {
+		if c, ok := command.(*cluster.PartitionsAssignLeaders); ok {
 			rn.shard.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items))
 		}
 	}
-	for _, node := range orders.Lost {
+	for _, node := range commands.Lost {
 		rn.shard.Ports.Log.Warn("a node has been down for longer than cluster.rebuild-after; its replicas will be rebuilt on other nodes where possible",
 			"node", int(node))
 	}
 	var messages []mail.Message // one for each shard
-	add := func(node core.NodeID, n controller.Note) {
+	add := func(node core.NodeID, n controller.Report) {
 		to := rn.shard.AddressAt(node, n.Partition)
 		i := slices.IndexFunc(messages, func(other mail.Message) bool { return other.To == to })
 		if i < 0 {
 			i = len(messages)
 			messages = append(messages,
-				mail.Message{Kind: mail.MessageReplicaOrder, From: rn.shard.Address(), To: to})
+				mail.Message{Kind: mail.MessageReplicaCommand, From: rn.shard.Address(), To: to})
 		}
 		messages[i].Body = n.Append(messages[i].Body)
 	}
-	for _, q := range orders.PositionRequests {
+	for _, q := range commands.PositionRequests {
 		for _, id := range q.Partitions {
-			add(q.Node, controller.Note{Kind: controller.NotePositionRequest, Partition: id})
+			add(q.Node, controller.Report{Kind: controller.ReportPositionRequest, Partition: id})
 		}
 	}
-	for _, y := range orders.Transfers {
-		a, _ := rn.service.state.Appointment(y.Partition)
-		add(a.Leader, controller.Note{Kind: controller.NoteTransfer, Partition: y.Partition,
+	for _, y := range commands.Transfers {
+		a, _ := rn.service.state.LeaderAssignment(y.Partition)
+		add(a.Leader, controller.Report{Kind: controller.ReportTransfer, Partition: y.Partition,
 			Epoch: y.Epoch.Epoch, Node: y.To})
 	}
 	for i := range messages {
@@ -239,7 +239,7 @@ func (rn *raftNode) execute(orders controller.Actions) {
 // transferLeadership asks a partition's leader, once, to hand over to another voter. The leader does
 // so if that voter is in sync, and the metadata shows the result.
 func (rn *raftNode) transferLeadership(id core.PartitionID, to core.NodeID) {
-	if a, ok := rn.service.state.Appointment(id); ok {
+	if a, ok := rn.service.state.LeaderAssignment(id); ok {
 		rn.execute(controller.Actions{Transfers: []controller.Transfer{
 			{Epoch: controller.Epoch{Partition: id, Epoch: a.Epoch}, To: to}}})
 	}

@@ -46,7 +46,7 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 }
 
 // Answered counts one node's response.
-func (q *propagationQuestion) Answered(*mail.Message) {
+func (q *propagationQuestion) OnResponse(*mail.Message) {
 	p := q.propagation
 	if p.remaining--; p.remaining == 0 {
 		p.node.shard.Wheel.Disarm(&p.timer)

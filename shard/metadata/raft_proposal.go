@@ -94,11 +94,11 @@ func (rn *raftNode) failUnknown(c *change) {
 // admit holds a request until this node has applied all earlier changes.
 func (rn *raftNode) admit(r mail.Request) {
 	if len(rn.pendingReads) >= changesMax {
-		rn.shard.Refuse(&r, errOverloaded)
+		rn.shard.Reject(&r, errOverloaded)
 		return
 	}
 	if body, ok := r.Body.(*proto.AlterClusterRequest); ok && body.ValidateOnly && rn.stale != "" {
-		rn.shard.Refuse(&r, proto.CodeNotLeader.Errorf("node %d cannot plan the change because %s; nothing was changed (see pulsectl cluster health)",
+		rn.shard.Reject(&r, proto.CodeNotLeader.Errorf("node %d cannot plan the change because %s; nothing was changed (see pulsectl cluster health)",
 			rn.shard.Options.Rules.Node, rn.stale))
 		return
 	}
@@ -186,7 +186,7 @@ func (rn *raftNode) apply(c *change) bool {
 	switch topic := c.outcome.Topic; {
 	case topic == nil:
 	case c.outcome.Deleted:
-		c.orderDeletion()
+		c.sendDeletion()
 	default:
 		for i := range topic.Partitions {
 			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
@@ -194,7 +194,7 @@ func (rn *raftNode) apply(c *change) bool {
 	}
 	if Registered(c.state, &rn.shard.Options) {
 		c.unsent = append(c.unsent,
-			orderRange{mail.MessageAssignPartition, nil, 0, len(c.outcome.Partitions)})
+			commandRange{mail.MessageAssignPartition, nil, 0, len(c.outcome.Partitions)})
 	}
 	return true
 }

@@ -40,7 +40,7 @@ func (rn *raftNode) checkStop() {
 // none of a partition's replicas is known to be in sync.
 func checkPartitions(check *core.StopCheck, state *cluster.Metadata, rules cluster.Rules,
 	lagging mail.Lagging) {
-	state.Appointments(func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	state.LeaderAssignments(func(topic *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if slices.Contains(a.Voters, rules.Node) {
 			left := 0
 			if a.Active && rules.Up(a.Leader) {

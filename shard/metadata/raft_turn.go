@@ -115,7 +115,7 @@ func (rn *raftNode) receive(r mail.Message) {
 	if rn.shard.Stopping {
 		return
 	}
-	if rn.recovering() && r.Kind != mail.MessageRefused && r.Kind != mail.MessageExpelled {
+	if rn.recovering() && r.Kind != mail.MessageRejected && r.Kind != mail.MessageExpelled {
 		rn.receiveState(&r)
 		return
 	}
@@ -165,7 +165,7 @@ func (rn *raftNode) receive(r mail.Message) {
 		rn.handleReport(&r)
 	case mail.MessageExpelled:
 		rn.service.host.Fail(fmt.Errorf("the cluster refused this node: %s", r.Body))
-	case mail.MessageRefused:
+	case mail.MessageRejected:
 		if !rn.registered() {
 			rn.service.host.Fail(fmt.Errorf("the cluster refused to admit this node: %s", r.Body))
 		}
@@ -203,7 +203,7 @@ func (rn *raftNode) run() {
 		rn.epochWaiters = slices.DeleteFunc(rn.epochWaiters, func(r mail.Message) bool {
 			seen := view.Epoch() >= r.Epoch
 			if seen {
-				rn.shard.AnswerRPC(r.From, r.RequestID, mail.Message{})
+				rn.shard.RespondToRPC(r.From, r.RequestID, mail.Message{})
 			}
 			return seen
 		})
@@ -214,7 +214,7 @@ func (rn *raftNode) run() {
 func (rn *raftNode) stop() {
 	for _, r := range rn.pendingReads {
 		if r.Stop() {
-			rn.shard.Refuse(&r.Request, port.ErrShuttingDown)
+			rn.shard.Reject(&r.Request, port.ErrShuttingDown)
 		}
 	}
 	rn.pendingReads = nil

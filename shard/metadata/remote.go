@@ -82,7 +82,7 @@ func (r *remoteControl) abandon(why *proto.Error) {
 		r.round.cancel()
 	}
 	r.purge.reset()
-	r.answerResume(why)
+	r.respondToResume(why)
 	r.shard.Wheel.Disarm(&r.timer)
 	r.round, r.token, r.checkAt, r.uploadAt = nil, 0, 0, 0
 }

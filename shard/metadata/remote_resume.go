@@ -47,7 +47,7 @@ func (d *round) resume() {
 				d.commit(c, func() {
 					r.status.Foreign = nil
 					r.sight(d.startedAt)
-					r.answerResume(nil)
+					r.respondToResume(nil)
 					d.succeed()
 				})
 			})
@@ -56,12 +56,12 @@ func (d *round) resume() {
 }
 
 // answerResume responds to the operator's request, if there is one.
-func (r *remoteControl) answerResume(err *proto.Error) {
+func (r *remoteControl) respondToResume(err *proto.Error) {
 	waiting := r.resume
 	switch r.resume = nil; {
 	case waiting == nil || !waiting.Stop():
 	case err != nil:
-		r.shard.Refuse(&waiting.Request, err)
+		r.shard.Reject(&waiting.Request, err)
 	default:
 		r.shard.Reply(&waiting.Request, &proto.AlterRemoteResponse{})
 	}

@@ -111,7 +111,7 @@ func (d *round) decide() {
 	case missing && !foreign:
 		d.fail(d.missingError())
 	default:
-		r.answerResume(nil) // there is nothing to resume
+		r.respondToResume(nil) // there is nothing to resume
 		d.maintain()
 	}
 }
@@ -143,7 +143,7 @@ func (d *round) fence() {
 	r.loseSight()
 	r.purge.reset()
 	d.addToken(cluster.RemoteFence, func() {
-		r.answerResume(proto.CodeInvalidRequest.Errorf(
+		r.respondToResume(proto.CodeInvalidRequest.Errorf(
 			"another cluster has just uploaded %s, so this one is now fenced: stop the other cluster, then resume again",
 			d.foreign[0]))
 		d.upload(func(c *cluster.RemoteSet) { d.commit(c, d.succeed) })
@@ -289,7 +289,7 @@ func (d *round) report(err error) {
 		d.control.setProblem(err.Error())
 		rejection = proto.CodeStorageError.Errorf("cannot resume: %v", err)
 	}
-	d.control.answerResume(rejection)
+	d.control.respondToResume(rejection)
 	d.retry()
 }
 

@@ -14,7 +14,7 @@ import (
 // Receive handles a metadata request. The service keeps no reference to r itself.
 func (s *Service) Receive(r *mail.Request) {
 	if s.shard.Stopping {
-		s.shard.Refuse(r, port.ErrShuttingDown)
+		s.shard.Reject(r, port.ErrShuttingDown)
 		return
 	}
 	switch body := r.Body.(type) {
@@ -63,7 +63,7 @@ func (s *Service) handle(r *mail.Request) {
 		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
 	}
 	if err != nil {
-		s.shard.Refuse(r, err)
+		s.shard.Reject(r, err)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // Host is what the service needs from its shard, in addition to port.Shard.
 type Host interface {
 	// ApplyOrder creates, configures, assigns or deletes one of the shard's own partitions.
-	ApplyOrder(order mail.Message)
+	ApplyCommand(command mail.Message)
 	// GatherLagging asks all partition leaders for their lagging followers. It calls done after at
 	// most wait, with complete set to false if a leader has not responded.
 	GatherLagging(wait time.Duration, done func(lagging mail.Lagging, complete bool))
@@ -132,7 +132,7 @@ func (s *Service) publish(state *cluster.Metadata) {
 
 // append writes one command as a single-record batch. If reserve is set, the write is accepted even
 // when the disk is full.
-func (s *Service) append(command []byte, reserve bool) (next core.Offset, refused *proto.Error) {
+func (s *Service) append(command []byte, reserve bool) (next core.Offset, rejected *proto.Error) {
 	s.builder.Reset(proto.CodecNone)
 	record := proto.Record{Timestamp: max(0, s.shard.Wall/int64(time.Millisecond)),
 		Value: command}

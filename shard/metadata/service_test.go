@@ -75,12 +75,12 @@ func TestCreateIsDurableBeforeItIsVisible(t *testing.T) {
 			t.Errorf("shard %d has partitions of it", i)
 		}
 	}
-	if n.View.TopicByName("t") != nil || len(n.Answers()) != 0 {
+	if n.View.TopicByName("t") != nil || len(n.Responses()) != 0 {
 		t.Fatal("seen before it is durable")
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if n.View.TopicByName("t") == nil || len(n.Answers()) != 1 {
+	if n.View.TopicByName("t") == nil || len(n.Responses()) != 1 {
 		t.Fatal("not created")
 	}
 }
@@ -94,7 +94,7 @@ func TestCreateIsVisibleOnceEveryShardHasIt(t *testing.T) {
 	for range 50 {
 		n.Turn()
 	}
-	if n.View.TopicByName("t") != nil || len(n.Answers()) != 0 {
+	if n.View.TopicByName("t") != nil || len(n.Responses()) != 0 {
 		t.Fatal("seen before every shard has it")
 	}
 	if !n.Metadata().Busy() {
@@ -102,7 +102,7 @@ func TestCreateIsVisibleOnceEveryShardHasIt(t *testing.T) {
 	}
 	n.Outs[0].MessagesFull, n.Outs[1].MessagesFull = false, false
 	n.RunUntilIdle()
-	if n.View.TopicByName("t") == nil || len(n.Answers()) != 1 {
+	if n.View.TopicByName("t") == nil || len(n.Responses()) != 1 {
 		t.Fatal("not created")
 	}
 }
@@ -146,8 +146,8 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 	n.Send(&a)
 	n.Send(&b)
 	n.RunUntilIdle()
-	got := n.Answers()
-	slices.SortFunc(got, func(a, b mail.Answer) int { return cmp.Compare(a.ID, b.ID) })
+	got := n.Responses()
+	slices.SortFunc(got, func(a, b mail.Response) int { return cmp.Compare(a.ID, b.ID) })
 	if len(got) != 2 || got[0].Err != nil || got[1].Err == nil ||
 		got[1].Err.Code != proto.CodeTopicExists {
 		t.Fatalf("answers %+v", got)
@@ -161,30 +161,30 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 func TestChangesInFlightAreBounded(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Held = true
-	refused := 0
+	rejected := 0
 	for i := range metadata.ChangesMax + 5 {
 		r := mail.Request{Kind: mail.RequestAdmin,
 			Body: &proto.CreateTopicRequest{Name: fmt.Sprint("t", i)}}
 		n.Send(&r)
 	}
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		if a.Err == nil || a.Err.Code != proto.CodeOverloaded {
 			t.Fatalf("answer %+v", a)
 		}
-		refused++
+		rejected++
 	}
-	if refused != 5 {
-		t.Errorf("%d refused", refused)
+	if rejected != 5 {
+		t.Errorf("%d refused", rejected)
 	}
 	for range 20 {
 		n.Turn()
 	}
-	if got := n.Answers(); len(got) != 0 || n.View.Topics() != 0 {
+	if got := n.Responses(); len(got) != 0 || n.View.Topics() != 0 {
 		t.Errorf("%d answers and %d topics before anything is durable", len(got), n.View.Topics())
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != metadata.ChangesMax || n.View.Topics() != metadata.ChangesMax {
+	if got := n.Responses(); len(got) != metadata.ChangesMax || n.View.Topics() != metadata.ChangesMax {
 		t.Errorf("%d answers, %d topics", len(got), n.View.Topics())
 	}
 }
@@ -193,7 +193,7 @@ func TestAutoCreate(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("there", 1)
 	a := n.Admin(&proto.MetadataRequest{Names: []string{"there", "new", "a/b", "newer"}})
-	if a.Kind != mail.AnswerAdmin || a.Body != nil || n.View.TopicByName("new") == nil ||
+	if a.Kind != mail.ResponseAdmin || a.Body != nil || n.View.TopicByName("new") == nil ||
 		n.View.TopicByName("newer") == nil || n.View.Topics() != 3 {
 		t.Errorf("answer %+v, %d topics", a, n.View.Topics())
 	}
@@ -207,7 +207,7 @@ func TestProducerIDsAreUniqueAcrossBlocks(t *testing.T) {
 		n.Send(&r)
 	}
 	n.RunUntilIdle()
-	for _, a := range n.Answers() {
+	for _, a := range n.Responses() {
 		body, ok := a.Body.(*proto.InitProducerResponse)
 		if !ok || seen[body.ProducerID] || body.ProducerID < 0 || body.ProducerEpoch != 0 {
 			t.Fatalf("answer %+v", a)
@@ -228,12 +228,12 @@ func TestChangeTimesOut(t *testing.T) {
 	n.RunUntilIdle()
 	n.Clock.Advance(110 * time.Millisecond)
 	n.Machines[0].Tick()
-	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
+	if got := n.Responses(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("answers %+v", got)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 0 || n.View.TopicByName("t") == nil {
+	if got := n.Responses(); len(got) != 0 || n.View.TopicByName("t") == nil {
 		t.Errorf("answers %+v; the change must still happen", got)
 	}
 }
@@ -251,18 +251,18 @@ func TestRequestsWaitingForMetadataTimeOut(t *testing.T) {
 			Wait: int64(100 * time.Millisecond)})
 		n.Clock.Advance(90 * time.Millisecond)
 		n.Machines[0].Tick()
-		if got := n.Answers(); len(got) != 0 {
+		if got := n.Responses(); len(got) != 0 {
 			t.Fatalf("%T: too early: %+v", body, got)
 		}
 		n.Clock.Advance(20 * time.Millisecond)
 		n.Machines[0].Tick()
-		if got := n.Answers(); len(got) != 1 || got[0].Err == nil ||
+		if got := n.Responses(); len(got) != 1 || got[0].Err == nil ||
 			got[0].Err.Code != proto.CodeTimedOut {
 			t.Fatalf("%T: answers %+v", body, got)
 		}
 		n.Held = false
 		n.RunUntilIdle()
-		if got := n.Answers(); len(got) != 0 || n.Timers() != 0 {
+		if got := n.Responses(); len(got) != 0 || n.Timers() != 0 {
 			t.Errorf("%T: answers %+v, %d timers", body, got, n.Timers())
 		}
 	}

@@ -7,26 +7,26 @@ import (
 )
 
 // outbox holds, in order, the responses that did not fit in a reactor's ring.
-type outbox struct{ answers core.Queue[mail.Answer] }
+type outbox struct{ responses core.Queue[mail.Response] }
 
 // Send sends s.Answer to a reactor, or keeps a copy until its ring has room.
 func (s *Shard) Send(reactor uint8) {
 	core.Assert(int(reactor) < len(s.outboxes), "a request must identify the reactor that sent it")
-	box := &s.outboxes[reactor].answers
-	if s.Answer.Kind == mail.AnswerError || s.Answer.Err != nil {
-		s.Stats.failed(s.Answer.Err)
+	box := &s.outboxes[reactor].responses
+	if s.Response.Kind == mail.ResponseError || s.Response.Err != nil {
+		s.Stats.failed(s.Response.Err)
 	}
-	if box.Len() > 0 || !s.Ports.Out.Answer(int(reactor), &s.Answer) {
-		box.Push(s.Answer)
+	if box.Len() > 0 || !s.Ports.Out.Respond(int(reactor), &s.Response) {
+		box.Push(s.Response)
 	}
-	s.Answer = mail.Answer{}
+	s.Response = mail.Response{}
 }
 
 // SendPending retries the responses and messages that did not fit in their rings.
 func (s *Shard) SendPending() {
 	for i := range s.outboxes {
-		box := &s.outboxes[i].answers
-		for box.Len() > 0 && s.Ports.Out.Answer(i, box.Front()) {
+		box := &s.outboxes[i].responses
+		for box.Len() > 0 && s.Ports.Out.Respond(i, box.Front()) {
 			box.Pop()
 		}
 	}
@@ -34,9 +34,9 @@ func (s *Shard) SendPending() {
 }
 
 // HasPendingAnswers reports whether any responses are waiting for room in a ring.
-func (s *Shard) HasPendingAnswers() bool {
+func (s *Shard) HasPendingResponses() bool {
 	for i := range s.outboxes {
-		if s.outboxes[i].answers.Len() > 0 {
+		if s.outboxes[i].responses.Len() > 0 {
 			return true
 		}
 	}
@@ -45,8 +45,8 @@ func (s *Shard) HasPendingAnswers() bool {
 
 // NewAnswer starts Shard.Answer as a response with the partition's leader epoch and offsets. The caller adds
 // its own fields, and then calls Send.
-func (p *Partition) NewAnswer(kind mail.AnswerKind, conn mail.ConnRef, id uint64, received int64) *mail.Answer {
-	a := &p.Shard.Answer // already zero; filled in place
+func (p *Partition) NewResponse(kind mail.ResponseKind, conn mail.ConnRef, id uint64, received int64) *mail.Response {
+	a := &p.Shard.Response // already zero; filled in place
 	a.Kind, a.Conn, a.ID, a.Received, a.Offset, a.Timestamp = kind, conn, id, received, -1, -1
 	a.Partition, a.LeaderEpoch = p.ID, p.LeaderEpoch()
 	a.LogStartOffset, a.LogEndOffset = p.Replica.LogStartOffset(), p.Replica.LogEndOffset()
@@ -56,46 +56,46 @@ func (p *Partition) NewAnswer(kind mail.AnswerKind, conn mail.ConnRef, id uint64
 
 // Reply responds to a metadata or group request.
 func (s *Shard) Reply(r *mail.Request, body any) {
-	s.Answer = mail.Answer{Kind: mail.AnswerAdmin, Conn: r.Conn, ID: r.ID, Received: r.Received,
+	s.Response = mail.Response{Kind: mail.ResponseAdmin, Conn: r.Conn, ID: r.ID, Received: r.Received,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1, Body: body}
 	s.Send(r.Reactor)
 }
 
 // Refuse responds to a request with an error.
-func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
+func (s *Shard) Reject(r *mail.Request, err *proto.Error) {
 	if s.DeferError == nil || !s.DeferError(*r, err) {
-		s.RefuseNow(r, err)
+		s.RejectNow(r, err)
 	}
 }
 
 // RefuseNow is like Refuse, but bypasses DeferError.
-func (s *Shard) RefuseNow(r *mail.Request, err *proto.Error) {
-	kind := mail.AnswerError
+func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
+	kind := mail.ResponseError
 	switch r.Kind { // these errors concern one partition, not the whole subscription
 	case mail.RequestSubscribe:
-		kind = mail.AnswerSubscribe
+		kind = mail.ResponseSubscribe
 	case mail.RequestLease:
-		kind = mail.AnswerLease
+		kind = mail.ResponseLease
 	}
-	s.refuse(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
+	s.reject(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
 }
 
 // RefuseWith responds to a request with an error and a body with details.
-func (s *Shard) RefuseWith(r *mail.Request, err *proto.Error, body any) {
-	s.Answer = mail.Answer{Kind: mail.AnswerError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
+func (s *Shard) RejectWith(r *mail.Request, err *proto.Error, body any) {
+	s.Response = mail.Response{Kind: mail.ResponseError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		Received: r.Received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
 	s.Send(r.Reactor)
 }
 
 // RefuseByID is like RefuseNow for a caller that has kept only the request's identifying fields.
-func (s *Shard) RefuseByID(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
+func (s *Shard) RejectByID(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {
-	s.refuse(mail.AnswerError, reactor, conn, id, partition, received, err)
+	s.reject(mail.ResponseError, reactor, conn, id, partition, received, err)
 }
 
-func (s *Shard) refuse(kind mail.AnswerKind, reactor uint8, conn mail.ConnRef, id uint64,
+func (s *Shard) reject(kind mail.ResponseKind, reactor uint8, conn mail.ConnRef, id uint64,
 	partition core.PartitionID, received int64, err *proto.Error) {
-	s.Answer = mail.Answer{Kind: kind, Conn: conn, ID: id, Partition: partition,
+	s.Response = mail.Response{Kind: kind, Conn: conn, ID: id, Partition: partition,
 		Received: received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 	s.Send(reactor)
 }

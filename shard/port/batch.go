@@ -64,7 +64,7 @@ type Ack struct {
 	Reactor   uint8
 	Duplicate bool
 	Mirrored  bool
-	Answered  bool // the client needs no response anymore
+	Responded bool // the client needs no response anymore
 
 	Base               core.Offset
 	AppendTime         int64
@@ -88,8 +88,8 @@ type Acker interface {
 
 // FailAck responds to a produce with an error, unless it needs no response anymore.
 func (p *Partition) FailAck(a *Ack, err *proto.Error) {
-	if !a.Answered {
-		a.Answered = true
-		p.Shard.RefuseByID(a.Reactor, a.Conn, a.ID, p.ID, a.Received, err)
+	if !a.Responded {
+		a.Responded = true
+		p.Shard.RejectByID(a.Reactor, a.Conn, a.ID, p.ID, a.Received, err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 // dead-letter writes. Answers is the total size of the responses being read or sent.
 type Memory struct {
 	// Batches that are appended or held but not acked, and dead-letter writes that are not durable.
-	Pending int64
-	Answers int64
+	Pending   int64
+	Responses int64
 
 	waiting core.Queue[Reader] // readers waiting for the shard's memory
 }
@@ -68,8 +68,8 @@ func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 
 // HasReadMemory reports whether the shard has the memory to read that many more bytes.
 func (s *Shard) HasReadMemory(bytes int64) bool {
-	return s.Memory.Answers == 0 ||
-		s.Memory.Answers+bytes <= max(s.Options.MemoryBytes/2, memoryQuotaMin)
+	return s.Memory.Responses == 0 ||
+		s.Memory.Responses+bytes <= max(s.Options.MemoryBytes/2, memoryQuotaMin)
 }
 
 // HasReadMemoryFor reports whether a connection's memory quota allows reading that many more bytes.
@@ -91,7 +91,7 @@ func (s *Shard) WaitForConnection(c *Connection, r ConnectionReader) {
 
 // ReserveMemory charges response memory to a connection and the shard.
 func (s *Shard) ReserveMemory(c *Connection, bytes int64) {
-	s.Memory.Answers += bytes
+	s.Memory.Responses += bytes
 	c.reservedBytes += bytes
 }
 

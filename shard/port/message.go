@@ -53,7 +53,7 @@ type RPC struct {
 // RPCHandler receives the response to an RPC.
 type RPCHandler interface {
 	// Answered handles the response. The RPC has finished and can be reused immediately.
-	Answered(answer *mail.Message)
+	OnResponse(response *mail.Message)
 }
 
 // Address returns this shard's address.
@@ -152,21 +152,21 @@ func (q *RPC) Cancel() {
 // Answered passes a response to its handler. A response to a finished or canceled RPC is dropped.
 // NOT_LEADER and SHUTTING_DOWN leave the RPC pending, so it is resent to the partition's leader at
 // that time.
-func (s *Shard) Answered(answer *mail.Message) {
-	q := s.messages.rpcs[answer.RequestID]
-	if q == nil || answer.Code == proto.CodeNotLeader || answer.Code == proto.CodeShuttingDown {
+func (s *Shard) OnResponse(response *mail.Message) {
+	q := s.messages.rpcs[response.RequestID]
+	if q == nil || response.Code == proto.CodeNotLeader || response.Code == proto.CodeShuttingDown {
 		return
 	}
 	handler := q.handler
 	q.Cancel()
-	handler.Answered(answer)
+	handler.OnResponse(response)
 }
 
 // AnswerRPC responds to a shard's RPC.
-func (s *Shard) AnswerRPC(to mail.Address, requestID uint64, answer mail.Message) {
-	s.messages.out = answer
+func (s *Shard) RespondToRPC(to mail.Address, requestID uint64, response mail.Message) {
+	s.messages.out = response
 	m := &s.messages.out
-	m.Kind, m.From, m.To, m.RequestID = mail.MessageAnswer, s.Address(), to, requestID
+	m.Kind, m.From, m.To, m.RequestID = mail.MessageResponse, s.Address(), to, requestID
 	s.SendMessage(m)
 }
 

@@ -171,7 +171,7 @@ type Ports struct {
 // item and retries in its next turn.
 type Out interface {
 	// Answer copies *a into the ring of a reactor.
-	Answer(reactor int, a *mail.Answer) bool
+	Respond(reactor int, a *mail.Response) bool
 	// Message copies *m into the destination shard's ring.
 	Message(m *mail.Message) bool
 	// Publish makes the view the newest one of the node.

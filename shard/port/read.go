@@ -16,7 +16,7 @@ const (
 	readBytesPerTurn      = 8 << 20
 	readBytesPerPartition = 2 << 20
 
-	_ = uint(readBytesPerPartition - core.AnswerChunkBytesMax)
+	_ = uint(readBytesPerPartition - core.ResponseChunkBytesMax)
 )
 
 // Read reads record batches. It calls r.Owner when it has finished, possibly before it returns.

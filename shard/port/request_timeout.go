@@ -37,5 +37,5 @@ func (p *RequestTimeout) Expired() bool { return p.expired }
 
 func (p *RequestTimeout) Expire() {
 	p.expired = true
-	p.Shard.Refuse(&p.Request, ErrTimedOutRequest)
+	p.Shard.Reject(&p.Request, ErrTimedOutRequest)
 }

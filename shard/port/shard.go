@@ -27,8 +27,8 @@ type Shard struct {
 	wallBase int64
 
 	Wheel    Wheel
-	Answer   mail.Answer // passed by reference; an Answer on the stack would escape
-	outboxes []outbox    // per reactor
+	Response mail.Response // passed by reference; an Answer on the stack would escape
+	outboxes []outbox      // per reactor
 	messages messages
 	Memory   Memory
 	Cold     ColdReader

@@ -73,12 +73,12 @@ func (m *Shard) CheckClaims() {
 
 // Answered handles the coordinator's response. If the group does not exist, it deletes the group's
 // state from this shard's partitions.
-func (c *claimCheck) Answered(answer *mail.Message) {
+func (c *claimCheck) OnResponse(response *mail.Message) {
 	m, of := c.shard, c.claim
 	*c = claimCheck{}
 	claimChecks.Put(m.Shard, c)
 	m.checking--
-	if answer.Code == proto.CodeUnknownGroup {
-		m.deleteCursors(of.group, of.epoch, &cursorDeletion{shard: m})
+	if response.Code == proto.CodeUnknownGroup {
+		m.deleteOffsets(of.group, of.epoch, &offsetDeletion{shard: m})
 	}
 }

@@ -31,7 +31,7 @@ var errMarksOpen = &proto.Error{Code: proto.CodePartitionUnavailable,
 	Text: "another replay's transaction has marked some of these dead letters and has not ended: try again"}
 
 func (cs *Log) receiveDeadLetters(r mail.Request) {
-	switch m := r.Body.(*mail.Cursor).Message.(type) {
+	switch m := r.Body.(*mail.CommittedOffset).Message.(type) {
 	case *proto.DescribeDeadLettersRequest:
 		// A client that has committed a replay must see its effect, although the marker arrives later.
 		open := slices.Clone(cs.Table.StagedMarks())
@@ -41,13 +41,13 @@ func (cs *Log) receiveDeadLetters(r mail.Request) {
 	case *proto.MarkDeadLettersRequest:
 		switch n := len(m.Ranges); {
 		case n == 0 || n > markRangesMax || !cursor.ValidMarks(m.Ranges):
-			cs.shard.Refuse(&r, proto.CodeInvalidRequest.Errorf(
+			cs.shard.Reject(&r, proto.CodeInvalidRequest.Errorf(
 				"the %d ranges are invalid: send 1 to %d in offset order that are not empty, do not overlap, and are replayed or discarded",
 				n, markRangesMax))
 		case m.Ranges[n-1].NextOffset > int64(cs.HighWatermark()):
-			cs.shard.Refuse(&r, cs.OutOfRange(core.Offset(m.Ranges[n-1].NextOffset-1)))
+			cs.shard.Reject(&r, cs.OutOfRange(core.Offset(m.Ranges[n-1].NextOffset-1)))
 		default:
-			cs.afterMarks(&r, func() bool { return cs.beingMarked(m.Ranges, r.Body.(*mail.Cursor).Transaction) },
+			cs.afterMarks(&r, func() bool { return cs.beingMarked(m.Ranges, r.Body.(*mail.CommittedOffset).Transaction) },
 				func() { cs.mark(&r, m) })
 		}
 	}
@@ -64,9 +64,9 @@ func (cs *Log) afterMarks(r *mail.Request, blocked func() bool, proceed func()) 
 		case nil:
 			proceed()
 		case errIntentsOpen:
-			cs.shard.Refuse(r, errMarksOpen)
+			cs.shard.Reject(r, errMarksOpen)
 		default:
-			cs.shard.Refuse(r, err)
+			cs.shard.Reject(r, err)
 		}
 	})
 }
@@ -125,13 +125,13 @@ func (cs *Log) mark(r *mail.Request, m *proto.MarkDeadLettersRequest) {
 		cs.shard.Reply(r, &proto.MarkDeadLettersResponse{})
 		return
 	}
-	transaction, err := r.Body.(*mail.Cursor).Transaction, cs.admitMarks(&e)
+	transaction, err := r.Body.(*mail.CommittedOffset).Transaction, cs.admitMarks(&e)
 	if transaction != nil {
 		e.Intent.Producer = transaction.Producer
 		err = cmp.Or(err, cs.AdmitIntent(&e))
 	}
 	if err != nil {
-		cs.shard.Refuse(r, err)
+		cs.shard.Reject(r, err)
 		return
 	}
 	w := &markRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)}, log: cs}
@@ -184,7 +184,7 @@ func (w *markRequest) respond(err *proto.Error) {
 	switch {
 	case !w.Stop():
 	case err != nil:
-		cs.shard.Refuse(&w.Request, err)
+		cs.shard.Reject(&w.Request, err)
 	default:
 		cs.shard.Reply(&w.Request, &proto.MarkDeadLettersResponse{Marked: slices.Clone(w.Entry.Marks)})
 	}

@@ -34,15 +34,15 @@ func discarded(base, next int64) proto.DeadLetterRange {
 }
 
 func (d deadLetters) request(tx *mail.Transaction, m proto.Message) mail.Request {
-	return mail.Request{Kind: mail.RequestCursor, Partition: d.id, LeaderEpoch: -1, Wait: int64(time.Minute),
-		Body: &mail.Cursor{Op: mail.CursorDeadLetters, Message: m, Transaction: tx}}
+	return mail.Request{Kind: mail.RequestGroupOffset, Partition: d.id, LeaderEpoch: -1, Wait: int64(time.Minute),
+		Body: &mail.CommittedOffset{Op: mail.OffsetDeadLetters, Message: m, Transaction: tx}}
 }
 
-func (d deadLetters) mark(tx *mail.Transaction, ranges ...proto.DeadLetterRange) []mail.Answer {
+func (d deadLetters) mark(tx *mail.Transaction, ranges ...proto.DeadLetterRange) []mail.Response {
 	return d.Ask(d.request(tx, &proto.MarkDeadLettersRequest{Ranges: ranges}))
 }
 
-func (d deadLetters) wantMarked(responses []mail.Answer, want ...proto.DeadLetterRange) {
+func (d deadLetters) wantMarked(responses []mail.Response, want ...proto.DeadLetterRange) {
 	d.T.Helper()
 	if len(responses) != 1 || responses[0].Err != nil {
 		d.T.Fatalf("got %+v, want one successful response", responses)
@@ -93,12 +93,12 @@ func TestAReplayWaitsForAnotherThatHasTheSameDeadLetters(t *testing.T) {
 		}
 		if commit {
 			first.Commit()
-			d.wantMarked(d.Answers(), replayed(4, 6))
+			d.wantMarked(d.Responses(), replayed(4, 6))
 			second.Commit()
 			d.wantStates(4, replayed(0, 6))
 		} else {
 			first.Abort()
-			d.wantMarked(d.Answers(), replayed(2, 6))
+			d.wantMarked(d.Responses(), replayed(2, 6))
 			second.Commit()
 			d.wantStates(6, replayed(2, 6))
 		}
@@ -113,7 +113,7 @@ func TestAnOpenReplayKeepsItsDeadLettersThroughACrash(t *testing.T) {
 	responses := d.mark(nil, discarded(0, 1))
 	d.Clock.Advance(3 * time.Second)
 	d.RunUntilIdle()
-	shardtest.WantCode(t, append(responses, d.Answers()...)[0].Err, proto.CodePartitionUnavailable)
+	shardtest.WantCode(t, append(responses, d.Responses()...)[0].Err, proto.CodePartitionUnavailable)
 	replay.Commit()
 	d.wantStates(6, replayed(0, 4))
 }
@@ -125,7 +125,7 @@ func TestProgressOfOlderReplaysCountsAndNeverExpires(t *testing.T) {
 		{Group: proto.ReplayGroupName("dead", "", [2]string{"message", "0@7"}), Committed: 8},
 		{Group: proto.ReplayGroupName("dead", "", [2]string{"key", "k"}), Committed: 10}} {
 		fence := d.One(d.GroupRequest(g.Group, &proto.FenceGroupRequest{Group: g.Group})).Body.(*proto.FenceGroupResponse)
-		d.MustCursor(d.id, mail.Cursor{Op: mail.CursorSeek, Group: g.Group, Owner: fence.Epoch, Offset: g.Committed})
+		d.MustCommittedOffset(d.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: g.Group, Owner: fence.Epoch, Offset: g.Committed})
 	}
 	for range 40 {
 		d.Clock.Advance(5 * time.Second)

@@ -11,24 +11,24 @@ import (
 
 // FindOffsets responds with a summary of a group's commits to this shard's partitions.
 func (m *Shard) FindOffsets(r *mail.Message) {
-	answer := mail.Message{Owner: -1}
+	response := mail.Message{Owner: -1}
 	for _, cs := range m.logs {
 		s, ok := cs.Table.Get(r.Group)
 		if !ok || cs.Retired {
 			continue
 		}
-		answer.Owner = max(answer.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
+		response.Owner = max(response.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
 		if s.Offset >= 0 {
-			answer.Time = Later(m.Shard, answer.Time, s.Time)
+			response.Time = Later(m.Shard, response.Time, s.Time)
 		}
 		if cs.hasStagedOffset(r.Group) { // it counts as a commit that was made just now
-			answer.Time = Later(m.Shard, answer.Time, m.StampMillis())
+			response.Time = Later(m.Shard, response.Time, m.StampMillis())
 		}
 		if cs.needsProgress(r.Group, s.Offset) {
-			answer.Records++
+			response.Records++
 		}
 	}
-	m.AnswerRPC(r.From, r.RequestID, answer)
+	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
 // needsProgress reports whether a queue group's state must be kept. Without that state, finished
@@ -43,7 +43,7 @@ func (cs *Log) needsProgress(group string, committed int64) bool {
 }
 
 // cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
-type cursorDeletion struct {
+type offsetDeletion struct {
 	shard       *Shard
 	outstanding int
 	lost        bool // an entry did not reach the disk
@@ -54,18 +54,18 @@ type cursorDeletion struct {
 
 // DeleteOffsets deletes a group's offsets from this shard's partitions.
 func (m *Shard) DeleteOffsets(r *mail.Message) {
-	if slices.ContainsFunc(m.deletions, func(d *cursorDeletion) bool {
+	if slices.ContainsFunc(m.deletions, func(d *offsetDeletion) bool {
 		return d.from == r.From && d.requestID == r.RequestID
 	}) {
 		return // a retry; the response follows when the deletion is durable
 	}
-	d := &cursorDeletion{shard: m, from: r.From, requestID: r.RequestID}
+	d := &offsetDeletion{shard: m, from: r.From, requestID: r.RequestID}
 	m.deletions = append(m.deletions, d)
-	m.deleteCursors(r.Group, r.Owner, d)
+	m.deleteOffsets(r.Group, r.Owner, d)
 }
 
 // deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
-func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
+func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	d.outstanding = 1
 	for _, cs := range m.logs {
 		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
@@ -78,24 +78,24 @@ func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
 }
 
 // Written marks one partition as done.
-func (d *cursorDeletion) Written(*Write, cursor.Outcome) { d.done() }
+func (d *offsetDeletion) Written(*Write, cursor.Outcome) { d.done() }
 
 // Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
-func (d *cursorDeletion) Failed(_ *Write, err *proto.Error) {
+func (d *offsetDeletion) Failed(_ *Write, err *proto.Error) {
 	d.lost = d.lost || err.Code != proto.CodeUnknownTopic
 	d.done()
 }
 
 // done marks one partition as done, and responds to the coordinator after the last. If any entry
 // was lost, it does not respond, and the coordinator retries.
-func (d *cursorDeletion) done() {
+func (d *offsetDeletion) done() {
 	if d.outstanding--; d.outstanding > 0 || d.requestID == 0 {
 		return
 	}
 	m := d.shard
-	m.deletions = slices.DeleteFunc(m.deletions, func(o *cursorDeletion) bool { return o == d })
+	m.deletions = slices.DeleteFunc(m.deletions, func(o *offsetDeletion) bool { return o == d })
 	if !d.lost {
-		m.AnswerRPC(d.from, d.requestID, mail.Message{})
+		m.RespondToRPC(d.from, d.requestID, mail.Message{})
 	}
 }
 

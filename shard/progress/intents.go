@@ -144,7 +144,7 @@ func (cs *Log) Stage(transactionalID string, e *cursor.Entry, retried []*cursor.
 
 // openIntents opens the intents of a frame that has just been appended. Their joins run in parallel
 // with the frame's fsync.
-func (cs *Log) openIntents(f *cursorFrame) {
+func (cs *Log) openIntents(f *offsetFrame) {
 	for position, write := range f.writes {
 		if w, ok := write.Waiter.(*intentWrite); ok {
 			cs.staging.pending--

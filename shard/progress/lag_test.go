@@ -48,8 +48,8 @@ func TestGroupLag(t *testing.T) {
 	}
 	commit := func(partition int, offset int64) {
 		n.Own(topic.Partitions[partition].ID, "g", 1)
-		n.MustCursor(topic.Partitions[partition].ID,
-			mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: offset})
+		n.MustCommittedOffset(topic.Partitions[partition].ID,
+			mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: offset})
 	}
 	advance := func(d time.Duration) {
 		n.Clock.Advance(d)
@@ -60,7 +60,7 @@ func TestGroupLag(t *testing.T) {
 	produce(1)
 	advance(10 * time.Second)
 	// The group takes over partition 0, but has not committed anything yet.
-	n.MustCursor(topic.Partitions[0].ID, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
+	n.MustCommittedOffset(topic.Partitions[0].ID, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 1})
 	commit(1, 10)
 	wantLag(n, 10, 70*time.Second)
 	commit(0, 4)
@@ -94,7 +94,7 @@ func TestLagDuringShutdown(t *testing.T) {
 	id := n.Create("orders", 1).Partitions[0].ID
 	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	n.Own(id, "g", 1)
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 4})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 4})
 	n.Clock.Advance(time.Hour) // so that nothing is in memory any more
 	n.RunUntilIdle()
 	m := n.Machines[0]
@@ -125,12 +125,12 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 	n.One(n.ProduceRequest(topic.Partitions[7%partitions].ID,
 		shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	for i := range topic.Partitions {
-		_, _ = n.Cursor(topic.Partitions[i].ID, mail.Cursor{Group: "g"}) // creates the table
-		m.Parts(topic.Partitions[i].ID).Cursors.Register()
+		_, _ = n.CommittedOffset(topic.Partitions[i].ID, mail.CommittedOffset{Group: "g"}) // creates the table
+		m.Parts(topic.Partitions[i].ID).Offsets.Register()
 	}
 	for g := range groups {
 		for k := range each {
-			table := &m.Parts(topic.Partitions[(g+k)%partitions].ID).Cursors.Table
+			table := &m.Parts(topic.Partitions[(g+k)%partitions].ID).Offsets.Table
 			table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: fmt.Sprintf("g-%05d", g),
 				Epoch: 1, Offset: 0})
 		}
@@ -188,8 +188,8 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		topic := n.Create(name, 20)
 		for i := range topic.Partitions {
-			n.MustCursor(topic.Partitions[i].ID,
-				mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
+			n.MustCommittedOffset(topic.Partitions[i].ID,
+				mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 1})
 		}
 	}
 	m := n.Machines[0]

@@ -54,13 +54,13 @@ func (m *Shard) NewLog(of *port.Partition, intents func() port.Intents) *Log {
 }
 
 // cursorFrame is a frame in the commit queue.
-type cursorFrame struct {
+type offsetFrame struct {
 	log    *Log
 	index  core.Index
 	writes []*Write
 }
 
-var cursorFrames = port.NewPool[cursorFrame]()
+var offsetFrames = port.NewPool[offsetFrame]()
 
 // Write is one entry and its waiter.
 type Write struct {
@@ -181,7 +181,7 @@ func (cs *Log) flush() bool {
 		}
 		return false // no room in this turn; the writes have their own timeouts
 	}
-	f := cursorFrames.Get(m.Shard)
+	f := offsetFrames.Get(m.Shard)
 	f.log, f.index = cs, index
 	f.writes = append(f.writes, cs.pending[:n]...)
 	cs.pending = core.ShrinkSlice(slices.Delete(cs.pending, 0, n))
@@ -189,12 +189,12 @@ func (cs *Log) flush() bool {
 	if cs.staging.pending > 0 {
 		cs.openIntents(f)
 	}
-	m.Counts.CursorFrames++
+	m.Counts.OffsetFrames++
 	return len(cs.pending) == 0
 }
 
 // Committed applies the frame's entries and notifies their waiters.
-func (f *cursorFrame) Committed() {
+func (f *offsetFrame) Committed() {
 	cs := f.log
 	var waiting []string // the frame's groups that have waiting requests
 	for _, w := range f.writes {
@@ -228,15 +228,15 @@ func (f *cursorFrame) Committed() {
 }
 
 // Failed fails the waiters of the frame's entries.
-func (f *cursorFrame) Failed(err *proto.Error) {
+func (f *offsetFrame) Failed(err *proto.Error) {
 	f.log.failWrites(f.writes, err)
 	f.release()
 }
 
-func (f *cursorFrame) release() {
+func (f *offsetFrame) release() {
 	shard := f.log.Shard
-	*f = cursorFrame{}
-	cursorFrames.Put(shard, f)
+	*f = offsetFrame{}
+	offsetFrames.Put(shard, f)
 }
 
 // Durable reports whether everything in Table would survive a power loss.
@@ -308,7 +308,7 @@ func (cs *Log) hasNewerOwner(group string, epoch int64) bool {
 			e.Epoch > epoch && e.Group == group
 	}
 	for waiter := range cs.Commits.All {
-		if f, ok := waiter.(*cursorFrame); ok && slices.ContainsFunc(f.writes, above) {
+		if f, ok := waiter.(*offsetFrame); ok && slices.ContainsFunc(f.writes, above) {
 			return true
 		}
 	}

@@ -41,7 +41,7 @@ func (m *Shard) ListOffsets(r *mail.Message) {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
 	}
-	m.AnswerRPC(r.From, r.RequestID, mail.Message{Body: ids})
+	m.RespondToRPC(r.From, r.RequestID, mail.Message{Body: ids})
 }
 
 // GetOffset responds with a group's committed offset.
@@ -54,7 +54,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 		return
 	}
 	s, _ := cs.Table.Get(r.Group)
-	cs.shard.AnswerRPC(r.From, r.RequestID,
+	cs.shard.RespondToRPC(r.From, r.RequestID,
 		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }
 
@@ -72,23 +72,23 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	known, _ := cs.Table.Get(r.Group)
 	switch {
 	case code != proto.CodeNone:
-		w.answer(code)
+		w.respond(code)
 	case known.Owner >= e.Epoch, queue && cs.hasNewerOwner(e.Group, e.Epoch):
 		w.Written(nil, cursor.Stale)
 	case queue && e.Offset >= 0 && (core.Offset(e.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(e.Offset) > cs.HighWatermark()):
-		w.answer(proto.CodeOffsetOutOfRange)
+		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
-		w.answer(proto.CodeGroupKindMismatch)
+		w.respond(proto.CodeGroupKindMismatch)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, cursor.Done)
 	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
-		w.answer(proto.CodeOverloaded)
+		w.respond(proto.CodeOverloaded)
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)
 	case cs.checkRoom(w.Growth) != nil:
-		w.answer(proto.CodeGroupFull)
+		w.respond(proto.CodeGroupFull)
 	default:
 		cs.Write(&w.Write)
 	}
@@ -120,17 +120,17 @@ func (w *offsetWrite) Written(_ *Write, outcome cursor.Outcome) {
 	if outcome == cursor.Done {
 		w.log.shard.Counts.Commits++
 	} else if now, _ := w.log.Table.Get(w.Entry.Group); now.Owner != w.Entry.Epoch {
-		w.answer(proto.CodeStaleEpoch)
+		w.respond(proto.CodeStaleEpoch)
 		return
 	}
-	w.answer(proto.CodeNone)
+	w.respond(proto.CodeNone)
 }
 
 // Failed responds with the error for a lost entry.
-func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.answer(err.Code) }
+func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.respond(err.Code) }
 
-func (w *offsetWrite) answer(code proto.Code) {
-	w.log.shard.AnswerRPC(w.from, w.requestID, mail.Message{Code: code})
+func (w *offsetWrite) respond(code proto.Code) {
+	w.log.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: code})
 }
 
 // claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
@@ -166,5 +166,5 @@ func (w *fetchClaim) Written(*Write, cursor.Outcome) { w.log.GetOffset(&w.fetch)
 
 // Failed fails the fetch.
 func (w *fetchClaim) Failed(_ *Write, err *proto.Error) {
-	w.log.shard.AnswerRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
+	w.log.shard.RespondToRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
 }

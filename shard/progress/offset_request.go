@@ -12,7 +12,7 @@ import (
 )
 
 // cursorRequest is a Write for a client request.
-type cursorRequest struct {
+type offsetRequest struct {
 	Write
 	port.RequestTimeout
 	log *Log
@@ -21,38 +21,38 @@ type cursorRequest struct {
 // Receive handles one request about a group's offset.
 func (cs *Log) Receive(request mail.Request) {
 	m, r := cs.shard, &request
-	c := r.Body.(*mail.Cursor)
+	c := r.Body.(*mail.CommittedOffset)
 	e := cursor.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
 		Time: m.StampMillis(), Metadata: c.Metadata}
 	switch c.Op {
-	case mail.CursorRead:
-		cs.answer(r, c.Group, nil)
+	case mail.OffsetRead:
+		cs.respond(r, c.Group, nil)
 		return
-	case mail.CursorDeadLetters:
+	case mail.OffsetDeadLetters:
 		cs.receiveDeadLetters(request)
 		return
-	case mail.CursorOwn:
+	case mail.OffsetOwn:
 		e.Kind = cursor.Own
-	case mail.CursorCommit:
+	case mail.OffsetCommit:
 		e.Kind = cursor.Commit
-	case mail.CursorSeek:
+	case mail.OffsetSeek:
 		e.Kind = cursor.Seek
 	}
 	if e.Kind != cursor.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(c.Offset) > cs.HighWatermark()) {
-		m.Refuse(r, cs.OutOfRange(core.Offset(c.Offset)))
+		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
 		return
 	}
 	known, _ := cs.Table.Get(c.Group)
 	if cs.Table.Window(c.Group) != nil && e.Kind != cursor.Seek {
-		m.Refuse(r,
+		m.Reject(r,
 			proto.CodeGroupKindMismatch.Errorf("group %s is a queue group, which acks jobs instead of committing offsets; nothing was changed",
 				core.Quote(c.Group)))
 		return
 	}
 	if known.RepeatsSeek(&e) {
 		// This is a retry. The table has only durable seeks, so respond now.
-		cs.answer(r, c.Group, nil)
+		cs.respond(r, c.Group, nil)
 		return
 	}
 	stale := known.Owner > c.Owner
@@ -63,7 +63,7 @@ func (cs *Log) Receive(request mail.Request) {
 		stale = known.Owner != c.Owner
 	}
 	if stale { // reject it now, since the entry would have no effect
-		m.Refuse(r, StaleOwner(c.Group, cs.Partition, c.Owner, known.Owner))
+		m.Reject(r, StaleOwner(c.Group, cs.Partition, c.Owner, known.Owner))
 		return
 	}
 	if c.Transaction != nil {
@@ -76,7 +76,7 @@ func (cs *Log) Receive(request mail.Request) {
 	}
 	if e.Kind == cursor.Own && known.Owner == c.Owner {
 		// This is a retry. Ownership takes effect only when durable, so respond now.
-		cs.answerOwned(r, c.Group)
+		cs.respondOwned(r, c.Group)
 		return
 	}
 	if e.Kind == cursor.Commit && known.Covers(&e) &&
@@ -85,17 +85,17 @@ func (cs *Log) Receive(request mail.Request) {
 		// This commit is already stored, so it is a retry too. The condition checks Durable because
 		// the earlier commit may not be fsynced yet if the topic's durability was just raised to
 		// sync.
-		cs.answer(r, c.Group, nil)
+		cs.respond(r, c.Group, nil)
 		return
 	}
 	if cs.Writes >= WritesMax || e.Kind != cursor.Commit && m.claims.Len() >= claimsMax {
-		m.Refuse(r, ErrOverloaded)
+		m.Reject(r, ErrOverloaded)
 		return
 	}
-	w := &cursorRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},
+	w := &offsetRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},
 		log: cs}
 	if err := cs.checkRoom(w.Growth); err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	w.Waiter = w
@@ -104,46 +104,46 @@ func (cs *Log) Receive(request mail.Request) {
 }
 
 // Written responds to the client.
-func (c *cursorRequest) Written(w *Write, outcome cursor.Outcome) {
+func (c *offsetRequest) Written(w *Write, outcome cursor.Outcome) {
 	if !c.Stop() {
 		return
 	}
 	cs, r := c.log, &c.Request
 	switch now, _ := cs.Table.Get(w.Entry.Group); {
 	case outcome == cursor.Stale && !now.RepeatsSeek(&w.Entry):
-		cs.shard.Refuse(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
+		cs.shard.Reject(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
 	case w.Entry.Kind == cursor.Own:
-		cs.answerOwned(r, w.Entry.Group)
+		cs.respondOwned(r, w.Entry.Group)
 	default:
 		cs.shard.Counts.Commits++
-		cs.answer(r, w.Entry.Group, nil)
+		cs.respond(r, w.Entry.Group, nil)
 	}
 }
 
 // Failed responds to a client whose entry was lost.
-func (c *cursorRequest) Failed(_ *Write, err *proto.Error) {
+func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
 	if c.Stop() {
-		c.log.shard.Refuse(&c.Request, err)
+		c.log.shard.Reject(&c.Request, err)
 	}
 }
 
 // answerOwned responds to a takeover, with an error if the committed offset is out of range.
-func (cs *Log) answerOwned(r *mail.Request, group string) {
+func (cs *Log) respondOwned(r *mail.Request, group string) {
 	s, _ := cs.Table.Get(group)
 	var err *proto.Error
 	if at := core.Offset(s.Offset); at >= 0 &&
 		(at < cs.Replica.LogStartOffset() || at > cs.HighWatermark()) {
 		err = cs.OutOfRange(at)
 	}
-	cs.answer(r, group, err)
+	cs.respond(r, group, err)
 }
 
-func (cs *Log) answer(r *mail.Request, group string, err *proto.Error) {
+func (cs *Log) respond(r *mail.Request, group string, err *proto.Error) {
 	m := cs.shard
 	state := cs.state(group)
 	state.Err = err
-	m.Answer = mail.Answer{
-		Kind: mail.AnswerCursor, Conn: r.Conn, ID: r.ID, Partition: cs.ID,
+	m.Response = mail.Response{
+		Kind: mail.ResponseGroupOffset, Conn: r.Conn, ID: r.ID, Partition: cs.ID,
 		LeaderEpoch: cs.LeaderEpoch(), Offset: core.Offset(state.Offset), Timestamp: -1,
 		LogStartOffset: state.LogStartOffset, HighWatermark: state.HighWatermark,
 		LogEndOffset: cs.Replica.LogEndOffset(), Received: r.Received, Body: &state,
@@ -151,13 +151,13 @@ func (cs *Log) answer(r *mail.Request, group string, err *proto.Error) {
 	m.Send(r.Reactor)
 }
 
-func (cs *Log) state(group string) mail.CursorState {
+func (cs *Log) state(group string) mail.CommittedOffsetState {
 	s, _ := cs.Table.Get(group)
 	at := s.Time
 	if s.Offset < 0 {
 		at = -1
 	}
-	return mail.CursorState{
+	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
 		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
 		LogStartOffset: cs.Replica.LogStartOffset(), HighWatermark: cs.LagEnd(core.Offset(s.Offset)),
@@ -167,23 +167,23 @@ func (cs *Log) state(group string) mail.CursorState {
 // Committed responds with a group's committed offsets in all partitions of this shard.
 func (m *Shard) Committed(r *mail.Request) {
 	if m.Stopping {
-		m.Refuse(r, port.ErrShuttingDown)
+		m.Reject(r, port.ErrShuttingDown)
 		return
 	}
 	group := r.Body.(*mail.Survey).Group
-	var found []mail.CursorState
+	var found []mail.CommittedOffsetState
 	for _, cs := range m.logs {
 		if s, _ := cs.Table.Get(group); s != cursor.None && !cs.Retired {
 			found = append(found, cs.state(group))
 		}
 	}
-	slices.SortFunc(found, func(a, b mail.CursorState) int {
+	slices.SortFunc(found, func(a, b mail.CommittedOffsetState) int {
 		if c := slices.Compare(a.Topic[:], b.Topic[:]); c != 0 {
 			return c
 		}
 		return cmp.Compare(a.Number, b.Number)
 	})
-	m.Answer = mail.Answer{Kind: mail.AnswerCursors, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
+	m.Response = mail.Response{Kind: mail.ResponseGroupOffsets, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
 		Offset: -1, Timestamp: -1, Received: r.Received, Body: found}
 	m.Send(r.Reactor)
 }

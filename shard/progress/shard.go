@@ -12,7 +12,7 @@ type Shard struct {
 	dirty     []*Log            // with entries for this turn's state frames
 	logs      []*Log            // of the partitions that groups read, in order of first use
 	payload   []byte            // payload of one frame; reused
-	deletions []*cursorDeletion // that coordinators wait for
+	deletions []*offsetDeletion // that coordinators wait for
 
 	claims   core.Queue[claim] // to be checked
 	checking int
@@ -24,7 +24,7 @@ type Shard struct {
 // CommitCounts counts a shard's offset commits since startup.
 type CommitCounts struct {
 	Commits      uint64 `metric:"pulsemq_offset_commits_total Offsets committed by groups."`
-	CursorFrames uint64 `metric:"pulsemq_cursor_frames_total Log frames written to store offset commits and changes of partition ownership."`
+	OffsetFrames uint64 `metric:"pulsemq_cursor_frames_total Log frames written to store offset commits and changes of partition ownership."`
 }
 
 // Busy reports whether there is work for the next turn.

@@ -21,16 +21,16 @@ func (cs *Log) hasStagedOffset(group string) bool {
 
 // stageCommit handles a native client's commit in a transaction.
 func (cs *Log) stageCommit(r mail.Request, e cursor.Entry) {
-	transaction, pending := r.Body.(*mail.Cursor).Transaction, new(port.RequestTimeout)
+	transaction, pending := r.Body.(*mail.CommittedOffset).Transaction, new(port.RequestTimeout)
 	e.Intent.Producer, e.Number = transaction.Producer, -1
 	cs.shard.StartTimeout(pending, &r)
 	cs.stageOffset(transaction.ID, &e, func(err *proto.Error) {
 		switch {
 		case !pending.Stop():
 		case err != nil:
-			cs.shard.Refuse(&pending.Request, err)
+			cs.shard.Reject(&pending.Request, err)
 		default:
-			cs.answer(&pending.Request, e.Group, nil)
+			cs.respond(&pending.Request, e.Group, nil)
 		}
 	})
 }
@@ -39,11 +39,11 @@ func (cs *Log) stageCommit(r mail.Request, e cursor.Entry) {
 func (cs *Log) StageOffset(r *mail.Message) {
 	from, requestID := r.From, r.RequestID
 	respond := func(err *proto.Error) {
-		var answer mail.Message
+		var response mail.Message
 		if err != nil {
-			answer.Code = err.Code
+			response.Code = err.Code
 		}
-		cs.shard.AnswerRPC(from, requestID, answer)
+		cs.shard.RespondToRPC(from, requestID, response)
 	}
 	transactionalID, e, ok := parseStageOffset(r.Body)
 	if !ok {
@@ -110,12 +110,12 @@ func (cs *Log) findOriginal(e *cursor.Entry) (original *cursor.Entry, overtaken 
 // delayTakeover handles a request for ownership once the group has no staged offset. The current
 // owner waits too, because it repeats the request to learn where its last transaction ended.
 func (cs *Log) delayTakeover(r mail.Request, newOwner bool) {
-	group := r.Body.(*mail.Cursor).Group
+	group := r.Body.(*mail.CommittedOffset).Group
 	cs.wait(&intentWait{group: group, takeover: newOwner,
 		blocked: func() bool { return cs.hasStagedOffset(group) },
 		proceed: func(err *proto.Error) {
 			if err != nil {
-				cs.shard.Refuse(&r, err)
+				cs.shard.Reject(&r, err)
 			} else {
 				cs.Receive(r)
 			}
@@ -137,9 +137,9 @@ func (cs *Log) delayGetOffset(r mail.Message) {
 			case nil:
 				cs.GetOffset(&r)
 			case errIntentsOpen:
-				cs.shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeTransactionBusy})
+				cs.shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeTransactionBusy})
 			default:
-				cs.shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+				cs.shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 			}
 		}})
 }

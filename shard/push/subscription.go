@@ -122,16 +122,16 @@ func (s *Subscription[S]) ReadLater() {
 }
 
 // Answer starts a response to the connection, which Send then sends.
-func (s *Subscription[S]) Answer(kind mail.AnswerKind) *mail.Answer {
-	a := &s.Shard.Answer
+func (s *Subscription[S]) NewResponse(kind mail.ResponseKind) *mail.Response {
+	a := &s.Shard.Response
 	a.Kind, a.Conn, a.ID, a.LeaderEpoch, a.Offset, a.Timestamp = kind, s.conn, s.id, -1, -1, -1
 	return a
 }
 
 // AnswerOf starts a response that carries a partition's records.
-func (s *Subscription[S]) AnswerOf(kind mail.AnswerKind, p *port.Partition, offset core.Offset,
-	batches *mail.Batches) *mail.Answer {
-	a := s.Answer(kind)
+func (s *Subscription[S]) ResponseOf(kind mail.ResponseKind, p *port.Partition, offset core.Offset,
+	batches *mail.Batches) *mail.Response {
+	a := s.NewResponse(kind)
 	a.Partition, a.LeaderEpoch, a.Offset, a.Batches = p.ID, p.LeaderEpoch(), offset, batches
 	a.LogStartOffset, a.HighWatermark, a.LogEndOffset = p.Replica.LogStartOffset(),
 		p.StableOffset(), p.Replica.LogEndOffset()
@@ -139,8 +139,8 @@ func (s *Subscription[S]) AnswerOf(kind mail.AnswerKind, p *port.Partition, offs
 }
 
 // Refuse sends the client the error that ends delivery from a partition.
-func (s *Subscription[S]) Refuse(kind mail.AnswerKind, id core.PartitionID, err *proto.Error) {
-	a := s.Answer(kind)
+func (s *Subscription[S]) Reject(kind mail.ResponseKind, id core.PartitionID, err *proto.Error) {
+	a := s.NewResponse(kind)
 	a.Partition, a.Err = id, err
 	s.Send()
 }

@@ -76,7 +76,7 @@ func TestQueueTurnAllocatesNothing(t *testing.T) {
 		if got := q.settled - before; got < 501*32-64 {
 			t.Errorf("%v: %d records were settled", settings, got)
 		}
-		w := q.Machines[0].Parts(q.ID).Cursors.Table.Window("g")
+		w := q.Machines[0].Parts(q.ID).Offsets.Table.Window("g")
 		if end := q.Machines[0].Parts(q.ID).HighWatermark(); w.Low() < int64(end-core.Offset(64)) {
 			t.Errorf("%v: low %d of %d", settings, w.Low(), end)
 		}

@@ -41,7 +41,7 @@ func (v *level) windowMax() int {
 
 // capacity returns how many more unfinished jobs the window can store.
 func (v *level) capacity() int {
-	q, m, log := v.queue, v.queue.shard(), v.queue.partition.Cursors
+	q, m, log := v.queue, v.queue.shard(), v.queue.partition.Offsets
 	room := log.Table.QueueRoom(log.Growth)
 	if !v.window.Sparse {
 		return room / window.RecordBytes

@@ -41,7 +41,7 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 	for _, r := range n.ReadAll(id) {
 		available[r.Offset] = true
 	}
-	n.Answers()
+	n.Responses()
 	w.N = n
 	got := map[int64]bool{}
 	for range 300 {
@@ -50,8 +50,8 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 		n.Send(&r)
 		n.RunUntilIdle()
 		var ranges []proto.SettledRange
-		for _, a := range n.Answers() {
-			if a.Kind != mail.AnswerLeased {
+		for _, a := range n.Responses() {
+			if a.Kind != mail.ResponseLeased {
 				continue
 			}
 			for _, r := range a.Body.(*mail.Leased).Ranges {
@@ -77,7 +77,7 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 		t.Errorf("%d of %d offsets were delivered, %d have a record", len(got),
 			p.Replica.LogEndOffset(), len(available))
 	}
-	if s, _ := p.Cursors.Table.Get("g"); core.Offset(s.Offset) != p.Replica.LogEndOffset() {
+	if s, _ := p.Offsets.Table.Get("g"); core.Offset(s.Offset) != p.Replica.LogEndOffset() {
 		t.Errorf("low %d of %d", s.Offset, p.Replica.LogEndOffset())
 	}
 }

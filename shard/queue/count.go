@@ -33,7 +33,7 @@ func (q *queueGroup) stats() progress.QueueStats {
 		g.Records = max(g.Records, int64(w.Records()))
 		g.Leased += int64(w.Leased())
 		g.Delayed += int64(w.Delayed())
-		g.DyingNow += int64(w.Dying())
+		g.DeadLetteringNow += int64(w.DeadLettering())
 		g.DeadNow += int64(w.Dead())
 		g.KeyWaiting += int64(w.KeyWaiting())
 		if v.full() {

@@ -35,9 +35,9 @@ type queueBooks struct {
 // note records the deliveries.
 func (b *queueBooks) note() {
 	b.n.RunUntilIdle()
-	answers := b.n.Answers()
+	responses := b.n.Responses()
 	for _, w := range b.workers {
-		answers = w.Take(answers)
+		responses = w.Take(responses)
 		for _, d := range w.NewDeliveries() {
 			if b.acked[d.Offset] {
 				b.t.Fatalf("record %d was acknowledged, and comes again", d.Offset)
@@ -134,7 +134,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 				for _, w := range b.workers {
 					w.Got = nil
 				}
-				n.Answers()
+				n.Responses()
 			}
 			for range rapid.IntRange(5, 40).Draw(rt, "steps") {
 				w := b.workers[rapid.IntRange(0, 2).Draw(rt, "worker")]
@@ -162,8 +162,8 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 						continue
 					}
 					n.RunUntilIdle()
-					for _, a := range n.Outs[0].Answers {
-						if a.Kind != mail.AnswerSettle {
+					for _, a := range n.Outs[0].Responses {
+						if a.Kind != mail.ResponseSettle {
 							continue
 						}
 						for i, result := range a.Body.(*proto.SettleResponse).Ranges {
@@ -210,9 +210,9 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 					if rapid.Bool().Draw(rt, "some end") {
 						n.Held = false
 						n.Turn()
-						answers := n.Answers()
+						responses := n.Responses()
 						for _, w := range b.workers { // pushed records count as seen
-							answers = w.Take(answers)
+							responses = w.Take(responses)
 							for _, d := range w.NewDeliveries() {
 								b.seen[d.Offset]++
 							}
@@ -235,7 +235,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 			b.note()
 			discard := n.Worker(id, 9)
 			for range 300 {
-				if low, _ := n.Machines[0].Parts(id).Cursors.Table.Get("g"); low.Offset == produced {
+				if low, _ := n.Machines[0].Parts(id).Offsets.Table.Get("g"); low.Offset == produced {
 					return
 				}
 				held := b.heldBy(w)

@@ -11,7 +11,7 @@ var _ deadLetterSource = (*level)(nil)
 // writeDeadLetters schedules the dead-letter writer of each level that has records to dead-letter.
 func (q *queueGroup) writeDeadLetters() {
 	for _, v := range q.levels {
-		if v.window.Dying() == 0 {
+		if v.window.DeadLettering() == 0 {
 			continue
 		}
 		if v.deadLetters == nil {
@@ -32,9 +32,9 @@ func (q *queueGroup) endDeadLetters() {
 	}
 }
 
-func (v *level) Pending(list []window.DyingRecord, number uint64,
-	limit int) []window.DyingRecord {
-	return v.window.AppendDying(list, number, limit)
+func (v *level) Pending(list []window.DeadLetteringRecord, number uint64,
+	limit int) []window.DeadLetteringRecord {
+	return v.window.AppendDeadLettering(list, number, limit)
 }
 
 func (v *level) ProducerID() core.ProducerID {

@@ -39,7 +39,7 @@ func (d *fakeSource) apply() {
 }
 
 // dyingWindow attaches a window to a partition of the node.
-func dyingWindow(n *shardtest.Node, id core.PartitionID, w *window.Window) *fakeSource {
+func deadLetteringWindow(n *shardtest.Node, id core.PartitionID, w *window.Window) *fakeSource {
 	d := &fakeSource{w: w, id: queue.DeadLetterProducer(id, "g", w.Identity())}
 	if n.Owner(id).Parts(id).Queue == nil { // asking for a queue group is enough
 		n.One(mail.Request{Kind: mail.RequestQueue, Partition: id, LeaderEpoch: -1, Body: "g"})
@@ -54,7 +54,7 @@ func (d *fakeSource) die(offsets ...int64) {
 		for a := uint16(1); a <= 3; a++ {
 			d.w.Apply(&window.Op{Kind: window.Lease, Base: o, Next: o + 1, Attempts: a}, 0)
 		}
-		d.w.Apply(&window.Op{Kind: window.MarkDying, Base: o, Next: o + 1, Reason: window.Rejected,
+		d.w.Apply(&window.Op{Kind: window.MarkDeadLettering, Base: o, Next: o + 1, Reason: window.Rejected,
 			Text: fmt.Sprint("why ", o)}, 1<<20)
 	}
 	d.b.Schedule()
@@ -86,7 +86,7 @@ func fill(n *shardtest.Node, id core.PartitionID, batches, records int, codec pr
 
 // letters returns the original offsets of a partition's dead-lettered records, and checks them
 // against the output of fill.
-func letters(n *shardtest.Node, id, source core.PartitionID) (offsets []int64) {
+func deadLetters(n *shardtest.Node, id, source core.PartitionID) (offsets []int64) {
 	n.T.Helper()
 	for _, r := range n.ReadAll(id) {
 		p, err := deadletter.ParseProvenance(r.Headers)

@@ -41,7 +41,7 @@ const (
 // deadLetterSource is a window with records to dead-letter.
 type deadLetterSource interface {
 	// Pending appends the records that await dead-lettering, like window.Window.AppendDying.
-	Pending(list []window.DyingRecord, number uint64, most int) []window.DyingRecord
+	Pending(list []window.DeadLetteringRecord, number uint64, most int) []window.DeadLetteringRecord
 	// ProducerID is the ID under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
 	// Resolve submits the final outcomes of records that awaited dead-lettering. The ops are
@@ -81,7 +81,7 @@ type deadLetterWriter struct {
 	timer        port.Timer
 	download     port.DownloadWait
 
-	records       []window.DyingRecord // the current round
+	records       []window.DeadLetteringRecord // the current round
 	read          segment.Read
 	reservedBytes int64 // bytes reserved for the read
 	job           deadLetterJob
@@ -188,21 +188,21 @@ func (b *deadLetterWriter) begin() {
 		b.skipTrimmed()
 		return
 	}
-	if !m.HasReadMemory(core.AnswerChunkBytesMax) {
+	if !m.HasReadMemory(core.ResponseChunkBytesMax) {
 		b.pause(deadLetterPause)
 		return
 	}
 	m.deadLetterWriters.active++
-	b.reservedBytes = core.AnswerChunkBytesMax
-	m.Memory.Answers += b.reservedBytes
+	b.reservedBytes = core.ResponseChunkBytesMax
+	m.Memory.Responses += b.reservedBytes
 	b.state = deadLetterReading
 	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
 	b.read.Uncommitted = true // it uses only jobs that were leased, and so are committed
-	b.read.BytesMax, b.read.Owner, b.read.Internal = core.AnswerChunkBytesMax, b, true
+	b.read.BytesMax, b.read.Owner, b.read.Internal = core.ResponseChunkBytesMax, b, true
 	p.Read(&b.read)
 }
 
-func (b *deadLetterWriter) trimmed(r *window.DyingRecord) bool {
+func (b *deadLetterWriter) trimmed(r *window.DeadLetteringRecord) bool {
 	return core.Offset(r.Offset) < b.partition.Replica.LogStartOffset()
 }
 
@@ -386,12 +386,12 @@ func (b *deadLetterWriter) send(batch proto.Batch) {
 }
 
 // Answered settles the records that the dead-letter topic has stored.
-func (b *deadLetterWriter) Answered(answer *mail.Message) {
-	n := int(answer.Records)
+func (b *deadLetterWriter) OnResponse(response *mail.Message) {
+	n := int(response.Records)
 	switch {
 	case b.abandoned():
 		b.finish()
-	case answer.Code != proto.CodeNone || n < 1 || n > len(b.records):
+	case response.Code != proto.CodeNone || n < 1 || n > len(b.records):
 		b.fail()
 	default:
 		ops := make([]window.Op, n)
@@ -455,6 +455,6 @@ func (b *deadLetterWriter) finish() {
 // release frees the read and its memory reservation.
 func (b *deadLetterWriter) release() {
 	b.read.Release()
-	b.partition.shard.Memory.Answers -= b.reservedBytes
+	b.partition.shard.Memory.Responses -= b.reservedBytes
 	b.reservedBytes = 0
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func (d *fakeSource) Pending(list []window.DyingRecord, number uint64,
-	most int) []window.DyingRecord {
-	return d.w.AppendDying(list, number, most)
+func (d *fakeSource) Pending(list []window.DeadLetteringRecord, number uint64,
+	most int) []window.DeadLetteringRecord {
+	return d.w.AppendDeadLettering(list, number, most)
 }
 
 // Records go to the dead-letter partition that matches their partition number, in the order in
@@ -33,7 +33,7 @@ func TestDeadLettersAreWritten(t *testing.T) {
 		sources := make([]*fakeSource, 4)
 		for i, p := range topic.Partitions {
 			fill(n, p.ID, 6, 10, codec)
-			sources[i] = dyingWindow(n, p.ID, window.New(0, uint64(i)))
+			sources[i] = deadLetteringWindow(n, p.ID, window.New(0, uint64(i)))
 			sources[i].die(orders[i]...)
 		}
 		n.RunUntilIdle()
@@ -41,21 +41,21 @@ func TestDeadLettersAreWritten(t *testing.T) {
 			if len(d.ops) != len(orders[i]) {
 				t.Errorf("partition %d: %d of %d records ended", i, len(d.ops), len(orders[i]))
 			}
-			if d.apply(); d.w.Dying() != 0 || d.w.Dead() != 0 {
-				t.Errorf("partition %d: %d dying, %d dead", i, d.w.Dying(), d.w.Dead())
+			if d.apply(); d.w.DeadLettering() != 0 || d.w.Dead() != 0 {
+				t.Errorf("partition %d: %d dying, %d dead", i, d.w.DeadLettering(), d.w.Dead())
 			}
-			if got := letters(n, dead.Partitions[i%2].ID,
+			if got := deadLetters(n, dead.Partitions[i%2].ID,
 				topic.Partitions[i].ID); !slices.Equal(got,
 				orders[i]) {
 				t.Errorf("partition %d: letters of %v, died %v", i, got, orders[i])
 			}
 		}
 		for i, m := range n.Machines {
-			if m.Memory.Answers != 0 || m.Memory.Pending != 0 ||
+			if m.Memory.Responses != 0 || m.Memory.Pending != 0 ||
 				m.Parts(0).Queues.DeadLetterWriters().Active() != 0 ||
 				m.PendingRPCs() != 0 {
 				t.Errorf("shard %d: %d bytes read, %d written, %d active, %d letters out", i,
-					m.Memory.Answers, m.Memory.Pending,
+					m.Memory.Responses, m.Memory.Pending,
 					m.Parts(0).Queues.DeadLetterWriters().Active(),
 					m.PendingRPCs())
 			}
@@ -74,7 +74,7 @@ func TestDeadLetterIsWrittenOnceDespiteCrashes(t *testing.T) {
 		var before []*fakeSource
 		for i, p := range topic.Partitions {
 			fill(n, p.ID, 3, 10, proto.CodecNone)
-			before = append(before, dyingWindow(n, p.ID, window.New(0, uint64(i))))
+			before = append(before, deadLetteringWindow(n, p.ID, window.New(0, uint64(i))))
 		}
 		n.Held = held
 		for _, d := range before {
@@ -100,15 +100,15 @@ func TestDeadLetterIsWrittenOnceDespiteCrashes(t *testing.T) {
 		n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 			InFlight: mem.FateDrop})
 		for i, p := range topic.Partitions {
-			d := dyingWindow(n, p.ID, before[i].w) // whose ops were lost
+			d := deadLetteringWindow(n, p.ID, before[i].w) // whose ops were lost
 			d.die(8, 3)
 			n.RunUntilIdle()
-			if got := letters(n, dead.Partitions[0].ID, p.ID); !slices.Equal(got,
+			if got := deadLetters(n, dead.Partitions[0].ID, p.ID); !slices.Equal(got,
 				[]int64{4, 2, 9, 8, 3}) {
 				t.Errorf("held %v: letters of %v", held, got)
 			}
-			if d.apply(); d.w.Dying() != 0 {
-				t.Errorf("held %v: %d are dying still", held, d.w.Dying())
+			if d.apply(); d.w.DeadLettering() != 0 {
+				t.Errorf("held %v: %d are dying still", held, d.w.DeadLettering())
 			}
 		}
 	}
@@ -122,16 +122,16 @@ func TestLostSettleDoesNotDuplicateADeadLetter(t *testing.T) {
 	n.Admin(&proto.AlterTopicRequest{Name: "t",
 		Set: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "dead"}}})
 	fill(n, topic.Partitions[0].ID, 1, 10, proto.CodecNone)
-	d := dyingWindow(n, topic.Partitions[0].ID, window.New(0, 1))
+	d := deadLetteringWindow(n, topic.Partitions[0].ID, window.New(0, 1))
 	d.die(1, 2, 3)
 	n.RunUntilIdle()
-	d = dyingWindow(n, topic.Partitions[0].ID, d.w) // a new writer, without the lost ops
+	d = deadLetteringWindow(n, topic.Partitions[0].ID, d.w) // a new writer, without the lost ops
 	d.b.Schedule()
 	n.RunUntilIdle()
 	d.apply()
-	if got := letters(n, dead.Partitions[0].ID, topic.Partitions[0].ID); !slices.Equal(got,
-		[]int64{1, 2, 3}) || d.w.Dying() != 0 {
-		t.Errorf("letters of %v, %d dying", got, d.w.Dying())
+	if got := deadLetters(n, dead.Partitions[0].ID, topic.Partitions[0].ID); !slices.Equal(got,
+		[]int64{1, 2, 3}) || d.w.DeadLettering() != 0 {
+		t.Errorf("letters of %v, %d dying", got, d.w.DeadLettering())
 	}
 	if n.Machines[0].Snapshot().Duplicates != 1 {
 		t.Errorf("%d repetitions were known for what they are", n.Machines[0].Snapshot().Duplicates)
@@ -141,9 +141,9 @@ func TestLostSettleDoesNotDuplicateADeadLetter(t *testing.T) {
 // While the dead-letter topic rejects them, records are retried with backoff, and arrive once.
 func TestDeadLetterIsRetried(t *testing.T) {
 	for what, c := range map[string]struct {
-		fault   mem.Fault
-		letters []int64
-		failed  bool
+		fault       mem.Fault
+		deadLetters []int64
+		failed      bool
 	}{
 		"full": {mem.Fault{Kind: core.DiskAllocate, Path: "topics/*", Count: 4,
 			Err: core.ErrDiskFull}, []int64{2, 0, 1}, true},
@@ -172,7 +172,7 @@ func TestDeadLetterIsRetried(t *testing.T) {
 			}
 			n.Stop()
 			n.Crash(1, mem.CrashOptions{}) // nothing is in memory
-			d := dyingWindow(n, id, window.New(0, 1))
+			d := deadLetteringWindow(n, id, window.New(0, 1))
 			fs := n.Disks[0].Dir.FS
 			fs.Inject(&c.fault)
 			d.die(2, 0, 1)
@@ -190,14 +190,14 @@ func TestDeadLetterIsRetried(t *testing.T) {
 				}
 				got = append(got, p.Offset)
 			}
-			if !slices.Equal(got, c.letters) {
+			if !slices.Equal(got, c.deadLetters) {
 				t.Errorf("letters of %v", got)
 			}
 			if failed := n.Owner(id).Snapshot().DeadLetterFailures; (failed > 0) != c.failed {
 				t.Errorf("%d failures were counted", failed)
 			}
 			d.apply()
-			if l, ok := d.w.Blocker(0); ok != (len(c.letters) < 3) ||
+			if l, ok := d.w.Blocker(0); ok != (len(c.deadLetters) < 3) ||
 				ok && (l.State != window.Dead || l.Reason != window.Corrupt) {
 				t.Errorf("left is %+v", l)
 			}
@@ -214,7 +214,7 @@ func TestDeadLetterBacksOff(t *testing.T) {
 	fill(n, id, 3, 10, proto.CodecNone)
 	grave := n.Owner(dead.Partitions[0].ID).Parts(dead.Partitions[0].ID)
 	grave.Unavailable = core.ErrDiskFull
-	d := dyingWindow(n, id, window.New(0, 1))
+	d := deadLetteringWindow(n, id, window.New(0, 1))
 	d.die(7)
 	m := n.Owner(id)
 	for range 120 {
@@ -253,11 +253,11 @@ func TestRecordThatCannotBeDeadLetteredStaysInItsPartition(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
-	d := dyingWindow(n, id, window.New(0, 1))
+	d := deadLetteringWindow(n, id, window.New(0, 1))
 	d.die(4, 0, 3, 1, 2)
 	wait(n, d, 5)
 	d.apply()
-	if got := letters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{0, 1, 2}) {
+	if got := deadLetters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{0, 1, 2}) {
 		t.Errorf("letters of %v", got)
 	}
 	want := map[int64]window.Reason{3: window.Corrupt, 4: window.TooLarge}
@@ -267,8 +267,8 @@ func TestRecordThatCannotBeDeadLetteredStaysInItsPartition(t *testing.T) {
 			t.Errorf("record %d: %+v", o, l)
 		}
 	}
-	if d.w.Dead() != 2 || d.w.Dying() != 0 {
-		t.Errorf("%d dead, %d dying", d.w.Dead(), d.w.Dying())
+	if d.w.Dead() != 2 || d.w.DeadLettering() != 0 {
+		t.Errorf("%d dead, %d dying", d.w.Dead(), d.w.DeadLettering())
 	}
 }
 
@@ -284,11 +284,11 @@ func TestDeletedRecordsAreSettledWithoutADeadLetter(t *testing.T) {
 		Offset: 15}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	d := dyingWindow(n, id, window.New(0, 1))
+	d := deadLetteringWindow(n, id, window.New(0, 1))
 	d.die(20, 5, 21, 14, 15)
 	wait(n, d, 5)
 	d.apply()
-	if got := letters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{20, 21, 15}) ||
+	if got := deadLetters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{20, 21, 15}) ||
 		d.w.Dead() != 0 {
 		t.Errorf("letters of %v, %d dead", got, d.w.Dead())
 	}
@@ -300,13 +300,13 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 1)
 	fill(n, topic.Partitions[0].ID, 1, 10, proto.CodecNone)
-	d := dyingWindow(n, topic.Partitions[0].ID, window.New(0, 1))
+	d := deadLetteringWindow(n, topic.Partitions[0].ID, window.New(0, 1))
 	d.die(3, 4)
 	n.RunUntilIdle()
 	d.apply()
 	l, ok := d.w.Blocker(3)
 	if !ok || l.State != window.Dead || l.Reason != window.Rejected || l.Text != "why 3" ||
-		d.w.Dead() != 2 || d.w.Dying() != 0 {
+		d.w.Dead() != 2 || d.w.DeadLettering() != 0 {
 		t.Errorf("%+v, %d dead", l, d.w.Dead())
 	}
 }
@@ -320,7 +320,7 @@ func TestDeadLettersAreBatched(t *testing.T) {
 	var sources []*fakeSource
 	for i, p := range topic.Partitions {
 		fill(n, p.ID, records/100, 100, proto.CodecLZ4)
-		d := dyingWindow(n, p.ID, window.New(0, uint64(i)))
+		d := deadLetteringWindow(n, p.ID, window.New(0, uint64(i)))
 		d.die(ascending(0, records)...)
 		sources = append(sources, d)
 	}
@@ -342,7 +342,7 @@ func TestDeadLettersAreBatched(t *testing.T) {
 		t.Errorf("%d frames for %d dead letters, want at most %d", frames, 2*records, most)
 	}
 	for _, p := range topic.Partitions {
-		if got := letters(n, dead.Partitions[0].ID, p.ID); !slices.Equal(got,
+		if got := deadLetters(n, dead.Partitions[0].ID, p.ID); !slices.Equal(got,
 			ascending(0, records)) {
 			t.Errorf("%d letters", len(got))
 		}
@@ -359,7 +359,7 @@ func TestConcurrentDeadLetterWritersAreBounded(t *testing.T) {
 	n.Held = true
 	var sources []*fakeSource
 	for i := range 5 * queue.DeadLetterWritersMax {
-		d := dyingWindow(n, id, window.New(0, uint64(i)))
+		d := deadLetteringWindow(n, id, window.New(0, uint64(i)))
 		d.die(int64(i % 10))
 		sources = append(sources, d)
 	}
@@ -383,9 +383,9 @@ func TestConcurrentDeadLetterWritersAreBounded(t *testing.T) {
 			t.Errorf("window %d: %d ended", i, d.laidOps)
 		}
 	}
-	if m.Parts(0).Queues.DeadLetterWriters().Active() != 0 || m.Memory.Answers != 0 {
+	if m.Parts(0).Queues.DeadLetterWriters().Active() != 0 || m.Memory.Responses != 0 {
 		t.Errorf("%d active, %d bytes", m.Parts(0).Queues.DeadLetterWriters().Active(),
-			m.Memory.Answers)
+			m.Memory.Responses)
 	}
 }
 
@@ -396,7 +396,7 @@ func TestDeadLettersFollowAChangedTopic(t *testing.T) {
 	dead, other := n.Create("dead", 1).Partitions[0].ID, n.Create("other", 1).Partitions[0].ID
 	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID
 	fill(n, id, 1, 10, proto.CodecNone)
-	d := dyingWindow(n, id, window.New(0, 1))
+	d := deadLetteringWindow(n, id, window.New(0, 1))
 	n.Held = true
 	d.die(1, 2)
 	for range 20 {
@@ -417,7 +417,7 @@ func TestDeadLettersFollowAChangedTopic(t *testing.T) {
 	}
 	d.b.RetryNow()
 	n.RunUntilIdle()
-	if got := letters(n, other, id); !slices.Equal(got, []int64{1, 2}) || d.laidOps != 2 {
+	if got := deadLetters(n, other, id); !slices.Equal(got, []int64{1, 2}) || d.laidOps != 2 {
 		t.Errorf("letters of %v, %d ended", got, d.laidOps)
 	}
 }
@@ -431,7 +431,7 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 		fill(n, id, 1, 10, proto.CodecZstd)
 		n.Stop()
 		n.Crash(1, mem.CrashOptions{}) // it is read from the disk
-		d := dyingWindow(n, id, window.New(0, 1))
+		d := deadLetteringWindow(n, id, window.New(0, 1))
 		d.die(1, 2)
 		for range turns {
 			n.Turn()
@@ -440,10 +440,10 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 		n.Drop(id)
 		n.RunUntilIdle()
 		m := d.b.Partition().Machine()
-		if d.laidOps != ended || m.DeadLetterWriters().Active() != 0 || m.Memory.Answers != 0 ||
+		if d.laidOps != ended || m.DeadLetterWriters().Active() != 0 || m.Memory.Responses != 0 ||
 			m.PendingRPCs() != 0 {
 			t.Errorf("after %d turns: %d records ended, %d active, %d bytes, %d letters", turns,
-				d.laidOps, m.DeadLetterWriters().Active(), m.Memory.Answers,
+				d.laidOps, m.DeadLetterWriters().Active(), m.Memory.Responses,
 				m.PendingRPCs())
 		}
 	}
@@ -462,10 +462,10 @@ func TestTrimmedRecordsAreSettledInBulk(t *testing.T) {
 		Offset: 1000}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	d := dyingWindow(n, id, window.New(0, 1))
+	d := deadLetteringWindow(n, id, window.New(0, 1))
 	asked := 0
 	*d.b.Source() = &askedSource{d, &asked}
-	d.w.Apply(&window.Op{Kind: window.MarkDying, Base: 0, Next: 1000, Reason: window.Nacked}, 0)
+	d.w.Apply(&window.Op{Kind: window.MarkDeadLettering, Base: 0, Next: 1000, Reason: window.Nacked}, 0)
 	d.b.Schedule()
 	n.RunUntilIdle()
 	if d.laidOps != 1000 && len(d.ops) != 1 || asked > 1000/queue.DeadLetterRecordsMax+2 {
@@ -477,8 +477,8 @@ func TestTrimmedRecordsAreSettledInBulk(t *testing.T) {
 	}
 }
 
-func (a *askedSource) Pending(list []window.DyingRecord, number uint64,
-	most int) []window.DyingRecord {
+func (a *askedSource) Pending(list []window.DeadLetteringRecord, number uint64,
+	most int) []window.DeadLetteringRecord {
 	*a.asked++
 	return a.fakeSource.Pending(list, number, most)
 }
@@ -496,7 +496,7 @@ func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
-	before := dyingWindow(n, id, window.New(0, 1))
+	before := deadLetteringWindow(n, id, window.New(0, 1))
 	before.die(0, 1, 2)
 	n.RunUntilIdle()
 	if before.laidOps != 2 || before.ops[1].Kind != window.MarkDead {
@@ -507,7 +507,7 @@ func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "1MiB"}}}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	d := dyingWindow(n, id, before.w)
+	d := deadLetteringWindow(n, id, before.w)
 	d.b.Schedule()
 	wait(n, d, 3)
 	var got []int64

@@ -140,7 +140,7 @@ func (v *level) deliverySize(credit int64) int64 {
 
 // Start resumes the windows that were recovered at startup.
 func (p *Partition) Start() {
-	for _, group := range p.Cursors.Table.QueueNames() {
+	for _, group := range p.Offsets.Table.QueueNames() {
 		q := p.queueFor(group)
 		for _, v := range q.levels {
 			v.window.Recover(p.shard.Now, func(attempts uint16) int64 {

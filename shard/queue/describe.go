@@ -32,11 +32,11 @@ func (p *Partition) Describe(r *mail.Request) {
 	m := p.shard
 	q, err := p.existing(r.Body.(string))
 	if err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	body := q.describe(r)
-	m.Answer = mail.Answer{Kind: mail.AnswerQueue, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
+	m.Response = mail.Response{Kind: mail.ResponseQueue, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received, Body: &body}
 	m.Send(r.Reactor)
 }
@@ -45,7 +45,7 @@ func (p *Partition) Describe(r *mail.Request) {
 // started.
 func (m *Shard) DescribeQueues(r *mail.Request) {
 	if m.Stopping {
-		m.Refuse(r, port.ErrShuttingDown)
+		m.Reject(r, port.ErrShuttingDown)
 		return
 	}
 	group := r.Body.(*mail.Survey).Group
@@ -61,7 +61,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 		}
 		return int(int64(a.Partition) - int64(b.Partition))
 	})
-	m.Answer = mail.Answer{Kind: mail.AnswerQueues, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
+	m.Response = mail.Response{Kind: mail.ResponseQueues, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
 		Offset: -1, Timestamp: -1, Received: r.Received, Body: found}
 	m.Send(r.Reactor)
 }
@@ -73,7 +73,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	d := proto.QueuePartition{
 		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: math.MaxInt64,
 		Leased:  uint64(g.Leased),
-		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
+		Delayed: uint64(g.Delayed), Dying: uint64(g.DeadLetteringNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
 		Ready:    uint64(g.Ready),
 		Blockers: q.blockers(g.DeadNow > 0),
@@ -139,11 +139,11 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 	b := proto.QueueBlocker{Offset: info.Offset, Attempt: uint32(info.Attempts), UntilMs: -1,
 		Reason: cmp.Or(errorText(info.Text), info.Reason.String())}
 	switch info.State {
-	case window.Dying:
+	case window.DeadLettering:
 		b.State = proto.QueueRecordStateDying
 	case window.Dead:
 		b.State = proto.QueueRecordStateDead
-	case window.Held:
+	case window.Reserved:
 		b.State = proto.QueueRecordStateLeased
 		b.Reason = "acknowledged in a transaction that has not ended"
 	case window.Delayed:

@@ -57,7 +57,7 @@ func (x *queueGroup) Left() []*consumer                { return x.departed }
 func (x *queueGroup) Members() map[string]*consumer    { return x.members }
 func (x *queueGroup) Shares() []*consumer              { return x.consumers }
 func (x *queueGroup) Window() *window.Window {
-	return x.partition.Cursors.Table.Window(x.name)
+	return x.partition.Offsets.Table.Window(x.name)
 }
 
 type DeadLetterWriter = deadLetterWriter

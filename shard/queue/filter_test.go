@@ -34,8 +34,8 @@ func TestLargeBatchesAreSplit(t *testing.T) {
 		}
 		a.Disconnect()
 		b.Disconnect()
-		if m := n.Machines[0]; m.Memory.Answers != 0 || m.ConnectionCount() != 0 {
-			t.Errorf("%d bytes are held, %d peers", m.Memory.Answers, m.ConnectionCount())
+		if m := n.Machines[0]; m.Memory.Responses != 0 || m.ConnectionCount() != 0 {
+			t.Errorf("%d bytes are held, %d peers", m.Memory.Responses, m.ConnectionCount())
 		}
 	}
 }

@@ -56,7 +56,7 @@ func sortOps(q *queueGroup) {
 
 // header returns the header for the turn's ops.
 func (q *queueGroup) header() window.Header {
-	s, _ := q.partition.Cursors.Table.Get(q.name)
+	s, _ := q.partition.Offsets.Table.Get(q.name)
 	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
@@ -102,7 +102,7 @@ func (q *queueGroup) write() {
 		q.ops = slices.Delete(q.ops, 0, n)
 	}
 	p.writing++
-	p.Cursors.Write(&t.Write)
+	p.Offsets.Write(&t.Write)
 }
 
 // Written continues the requests and deliveries that waited for the ops, which have been applied.
@@ -145,8 +145,8 @@ func (q *queueGroup) countDead(ops []window.Op) {
 	for i := range ops {
 		n := uint64(ops[i].Next - ops[i].Base)
 		switch ops[i].Kind {
-		case window.MarkDying:
-			q.count(progress.QueueCounts{Dying: n})
+		case window.MarkDeadLettering:
+			q.count(progress.QueueCounts{DeadLettering: n})
 		case window.MarkDead:
 			q.count(progress.QueueCounts{Dead: n})
 		}
@@ -199,7 +199,7 @@ func (q *queueGroup) discardOps() {
 // Changed is called when a stored change to a group's offsets (a cursor entry) starts the group,
 // resets its offsets or deletes it.
 func (p *Partition) Changed(e *cursor.Entry) {
-	w := p.Cursors.Table.Window(e.Group)
+	w := p.Offsets.Table.Window(e.Group)
 	q := p.byName[e.Group]
 	if q == nil {
 		if w == nil {

@@ -70,7 +70,7 @@ func (c *gapCounter) readNext() {
 		return
 	}
 	c.busy = true
-	p.shard.Memory.Answers += queueGrantBytes
+	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(c.next), p.StableOffset()
 	r.BytesMax, r.Owner = queueGrantBytes, c
 	p.Read(r)
@@ -91,7 +91,7 @@ func (c *gapCounter) ReadDone(r *segment.Read) {
 		c.budget = 0
 	}
 	r.Release()
-	c.queue.shard().Memory.Answers -= queueGrantBytes
+	c.queue.shard().Memory.Responses -= queueGrantBytes
 	c.busy = false
 	c.readNext()
 }

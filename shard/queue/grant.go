@@ -127,7 +127,7 @@ func (g *grant) leaseBatches(r *segment.Read) {
 		}
 	}
 	g.skip(at, int64(r.Next))
-	if len(out) > core.AnswerSlicesMax {
+	if len(out) > core.ResponseSlicesMax {
 		// Dropping the batches without leased records would leave too many slices for one socket
 		// write, so send everything that was read.
 		g.slices = out
@@ -211,7 +211,7 @@ func (g *grant) push() {
 		uint32(timeout/1e6)
 	more := l.Credit == 0 && !l.announced && q.claimable()
 	l.announced = l.announced || more
-	a := l.AnswerOf(mail.AnswerLeased, p.Partition, core.Offset(g.level.window.High()), g.batches)
+	a := l.ResponseOf(mail.ResponseLeased, p.Partition, core.Offset(g.level.window.High()), g.batches)
 	a.More, a.Body = more, &g.leased
 	l.Send()
 	if q.permits != nil {

@@ -36,7 +36,7 @@ func TestForgottenQueue(t *testing.T) {
 	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeUnknownGroup {
 		t.Errorf("told %v", w.Errors)
 	}
-	if cs, qs := m.Parts(id).Cursors, m.Parts(id).Queue; len(qs.ByName()) != 0 ||
+	if cs, qs := m.Parts(id).Offsets, m.Parts(id).Queue; len(qs.ByName()) != 0 ||
 		len(qs.List()) != 0 || cs.Table.Groups() != 0 || *qs.Settles() != 0 {
 		t.Errorf("left: %d, %d, %d groups, %d settles", len(qs.ByName()), len(qs.List()),
 			cs.Table.Groups(), *qs.Settles())
@@ -66,7 +66,7 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 		} else {
 			code = proto.CodeShuttingDown
 			n.Stop()
-			w.Take(n.Answers())
+			w.Take(n.Responses())
 		}
 		if len(w.Errors) != 1 || w.Errors[0].Code != code {
 			t.Errorf("%s: told %v", way, w.Errors)
@@ -75,8 +75,8 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 			m.Receive(&mail.Request{Kind: mail.RequestReturn, Batches: p})
 		}
 		m.Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
-		if m.ConnectionCount() != 0 || m.Memory.Answers != 0 {
-			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Answers)
+		if m.ConnectionCount() != 0 || m.Memory.Responses != 0 {
+			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Responses)
 		}
 	}
 }
@@ -93,11 +93,11 @@ func TestQueueRollsBackAfterALostWrite(t *testing.T) {
 		Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
 	credit := w.Request(mail.RequestLeaseCredit)
 	credit.Records = 2
-	answers := w.Take(n.LoseWrite(id, credit, settle))
-	if len(answers) != 1 || len(w.Errors) != 1 {
-		t.Fatalf("the ack gets %+v and the subscription %v, want one error each", answers, w.Errors)
+	responses := w.Take(n.LoseWrite(id, credit, settle))
+	if len(responses) != 1 || len(w.Errors) != 1 {
+		t.Fatalf("the ack gets %+v and the subscription %v, want one error each", responses, w.Errors)
 	}
-	shardtest.WantCode(t, answers[0].Err, proto.CodeStorageError)
+	shardtest.WantCode(t, responses[0].Err, proto.CodeStorageError)
 	shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
 	w.Lease(0)
 	w.RunUntilIdle()
@@ -134,8 +134,8 @@ func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	n.Groups()
 	w.Lease(0)
 	if n.RunUntilIdle(); len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeUnknownGroup ||
-		n.Machines[0].Parts(id).Cursors.Table.Groups() != 0 {
-		t.Errorf("told %v, %d groups", w.Errors, n.Machines[0].Parts(id).Cursors.Table.Groups())
+		n.Machines[0].Parts(id).Offsets.Table.Groups() != 0 {
+		t.Errorf("told %v, %d groups", w.Errors, n.Machines[0].Parts(id).Offsets.Table.Groups())
 	}
 }
 
@@ -156,17 +156,17 @@ func TestShortLivedQueues(t *testing.T) {
 			}
 		}
 		n.RunUntilIdle()
-		refused := 0
-		for _, a := range n.Answers() {
+		rejected := 0
+		for _, a := range n.Responses() {
 			if a.Err != nil && a.Err.Code == proto.CodeGroupFull &&
 				a.Err.Limit == core.QueuesPerPartitionMax {
-				refused++
+				rejected++
 			} else if a.Err != nil {
 				t.Fatal(a.Err)
 			}
 		}
-		if refused != 1 {
-			t.Errorf("%d groups were refused", refused)
+		if rejected != 1 {
+			t.Errorf("%d groups were refused", rejected)
 		}
 		for g := range core.QueuesPerPartitionMax + 1 {
 			m.Receive(&mail.Request{Kind: mail.RequestDisconnect,
@@ -175,8 +175,8 @@ func TestShortLivedQueues(t *testing.T) {
 				RequestID: uint64(g + 1), Group: fmt.Sprint("g", round, "-", g), Owner: 1 << 40})
 		}
 		n.RunUntilIdle()
-		n.Answers()
-		cs, qs := m.Parts(id).Cursors, m.Parts(id).Queue
+		n.Responses()
+		cs, qs := m.Parts(id).Offsets, m.Parts(id).Queue
 		if len(qs.ByName()) != 0 || len(qs.List()) != 0 || cs.Table.Queues() != 0 ||
 			cs.Table.Groups() != 0 || cs.WindowGrowth != 0 || cs.Growth != 0 || m.ConnectionCount() != 0 {
 			t.Fatalf("left: %d, %d, %d windows, %d groups, %d and %d bytes reckoned, %d peers",

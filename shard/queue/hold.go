@@ -24,7 +24,7 @@ const holdRunsMax = 4096
 // hold handles a SETTLE in a transaction. It holds all of the jobs or none. A lost lease fails the
 // whole request, so that a client cannot overlook it and commit the rest.
 func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
-	m, cs := q.shard(), q.partition.Cursors
+	m, cs := q.shard(), q.partition.Offsets
 	retried, ops, err := q.planHold(b)
 	var entry *cursor.Entry
 	if len(ops) > 0 {
@@ -39,7 +39,7 @@ func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
 		err = cs.AdmitIntent(entry)
 	}
 	if err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	for _, op := range ops {
@@ -55,9 +55,9 @@ func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
 		switch {
 		case !pending.Stop():
 		case err != nil:
-			m.Refuse(&pending.Request, err)
+			m.Reject(&pending.Request, err)
 		default:
-			m.answerSettle(&pending.Request, results)
+			m.respondToSettle(&pending.Request, results)
 		}
 	})
 }
@@ -83,14 +83,14 @@ func (q *queueGroup) planHold(b *mail.Settle) (retried []*cursor.Entry, ops []wi
 		for _, v := range q.levels {
 			for offset := range v.window.LeasedTo(holders, uint16(r.Attempt), r.BaseOffset, r.NextOffset) {
 				missing[i]--
-				ops = window.Add(ops, window.Op{Kind: window.Hold, Level: v.number,
+				ops = window.Add(ops, window.Op{Kind: window.Reserve, Level: v.number,
 					Attempts: uint16(r.Attempt), Base: offset, Next: offset + 1})
 			}
 		}
 	}
 	incomplete := func(jobs int64) bool { return jobs > 0 }
 	if slices.ContainsFunc(missing, incomplete) {
-		retried = q.findHeld(b, missing)
+		retried = q.findReserved(b, missing)
 	}
 	if i := slices.IndexFunc(missing, incomplete); i >= 0 {
 		r := &b.Ranges[i]
@@ -106,13 +106,13 @@ func (q *queueGroup) planHold(b *mail.Settle) (retried []*cursor.Entry, ops []wi
 
 // findHeld returns the transaction's intents that hold some of the request's jobs. It subtracts
 // those jobs from missing, which has a count for each range.
-func (q *queueGroup) findHeld(b *mail.Settle, missing []int64) (intents []*cursor.Entry) {
-	for in := range q.partition.Cursors.Intents(q.name) {
+func (q *queueGroup) findReserved(b *mail.Settle, missing []int64) (intents []*cursor.Entry) {
+	for in := range q.partition.Offsets.Intents(q.name) {
 		if in.Intent.Producer != b.Transaction.Producer {
 			continue
 		}
 		found := false
-		for _, op := range in.HeldJobs() {
+		for _, op := range in.ReservedJobs() {
 			i := sort.Search(len(b.Ranges), func(i int) bool { return b.Ranges[i].NextOffset > op.Base })
 			for ; i < len(b.Ranges) && b.Ranges[i].BaseOffset < op.Next; i++ {
 				if r := &b.Ranges[i]; r.Attempt == uint32(op.Attempts) {
@@ -134,7 +134,7 @@ func (p *Partition) HoldEnded(intent *cursor.Entry, commit bool) {
 	if q == nil || !q.started() {
 		return
 	}
-	for _, op := range intent.HeldJobs() {
+	for _, op := range intent.ReservedJobs() {
 		if commit {
 			q.countOutcomes(int(op.Next-op.Base), 0)
 			q.count(progress.QueueCounts{Acked: uint64(op.Next - op.Base)})
@@ -160,12 +160,12 @@ func (v *level) backOffAborted(op *window.Op) {
 }
 
 // givesUpHeldJobs reports whether a request nacks, rejects or releases a held job.
-func (q *queueGroup) givesUpHeldJobs(b *mail.Settle) bool {
+func (q *queueGroup) givesUpReservedJobs(b *mail.Settle) bool {
 	for _, v := range q.levels {
-		for i := 0; v.window.Held() > 0 && i < len(b.Ranges); i++ {
+		for i := 0; v.window.Reserved() > 0 && i < len(b.Ranges); i++ {
 			switch r := &b.Ranges[i]; r.Outcome {
 			case proto.SettlementNack, proto.SettlementReject, proto.SettlementRelease:
-				if v.window.AnyHeld(r.Attempt, r.BaseOffset, r.NextOffset) {
+				if v.window.AnyReserved(r.Attempt, r.BaseOffset, r.NextOffset) {
 					return true
 				}
 			}
@@ -179,14 +179,14 @@ func (q *queueGroup) givesUpHeldJobs(b *mail.Settle) bool {
 func (q *queueGroup) delaySettle(r mail.Request) {
 	p, b := q.partition, r.Body.(*mail.Settle)
 	if p.settles+len(b.Ranges) > settleRangesWaitMax {
-		p.shard.Refuse(&r, errOverloadedSettle)
+		p.shard.Reject(&r, errOverloadedSettle)
 		return
 	}
 	p.settles += len(b.Ranges)
-	p.Cursors.AwaitIntents(q.name, func() bool { return q.givesUpHeldJobs(b) }, func(*proto.Error) {
+	p.Offsets.AwaitIntents(q.name, func() bool { return q.givesUpReservedJobs(b) }, func(*proto.Error) {
 		p.settles -= len(b.Ranges)
 		if err := p.CheckServable(-1); err != nil {
-			p.shard.Refuse(&r, err)
+			p.shard.Reject(&r, err)
 		} else {
 			p.settleNow(&r)
 		}

@@ -16,15 +16,15 @@ func TestDelayedSettlesCountTowardTheLimit(t *testing.T) {
 	for offset := range int64(2) {
 		w.N.Send(new(settleRequest(w, nil, shardtest.Outcome(proto.SettlementReject, 1, offset, offset+1))))
 	}
-	answers := w.RunUntilIdle()
-	if len(answers) != 1 {
-		t.Fatalf("got %+v, want only the second request's response", answers)
+	responses := w.RunUntilIdle()
+	if len(responses) != 1 {
+		t.Fatalf("got %+v, want only the second request's response", responses)
 	}
-	shardtest.WantCode(t, answers[0].Err, proto.CodeOverloaded)
+	shardtest.WantCode(t, responses[0].Err, proto.CodeOverloaded)
 	p.Abort()
-	if answers := w.RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil ||
-		answers[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
-		t.Fatalf("got %+v, want one dead job", answers)
+	if responses := w.RunUntilIdle(); len(responses) != 1 || responses[0].Err != nil ||
+		responses[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
+		t.Fatalf("got %+v, want one dead job", responses)
 	}
 	if want := queue.SettleRangesWaitMax - 1; *waiting != want {
 		t.Errorf("%d ranges are counted as waiting, want %d", *waiting, want)

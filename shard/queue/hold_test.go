@@ -25,11 +25,11 @@ func tryHold(w *shardtest.Worker, p *shardtest.TransactionalProducer,
 	ranges ...proto.SettledRange) *proto.Error {
 	w.N.T.Helper()
 	w.N.Send(new(settleRequest(w, p.Current(), ranges...)))
-	answers := w.RunUntilIdle()
-	if len(answers) != 1 {
-		w.N.T.Fatalf("got %+v, want one response", answers)
+	responses := w.RunUntilIdle()
+	if len(responses) != 1 {
+		w.N.T.Fatalf("got %+v, want one response", responses)
 	}
-	return answers[0].Err
+	return responses[0].Err
 }
 
 func mustHold(w *shardtest.Worker, p *shardtest.TransactionalProducer, ranges ...proto.SettledRange) {
@@ -50,7 +50,7 @@ func newHolder(t *testing.T, settings ...string) (*shardtest.Worker, *shardtest.
 
 func wantIntents(t *testing.T, w *shardtest.Worker, want int) {
 	t.Helper()
-	if got := len(w.N.Owner(w.ID).Parts(w.ID).Cursors.Table.Intents("g")); got != want {
+	if got := len(w.N.Owner(w.ID).Parts(w.ID).Offsets.Table.Intents("g")); got != want {
 		t.Fatalf("the group has %d intents, want %d", got, want)
 	}
 }
@@ -109,11 +109,11 @@ func TestOnlyOneOfTwoSimultaneousTransactionsReservesAJob(t *testing.T) {
 	other := w.N.NewTransactionalProducer("other")
 	w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 1)))) // it is not in the log yet
 	w.N.Send(new(settleRequest(w, other.Current(), acks(1, 0, 1))))
-	answers := w.RunUntilIdle()
-	if len(answers) != 2 || answers[1].Err != nil {
-		t.Fatalf("got %+v, want an error and then a success", answers)
+	responses := w.RunUntilIdle()
+	if len(responses) != 2 || responses[1].Err != nil {
+		t.Fatalf("got %+v, want an error and then a success", responses)
 	}
-	shardtest.WantCode(t, answers[0].Err, proto.CodeLeaseLost)
+	shardtest.WantCode(t, responses[0].Err, proto.CodeLeaseLost)
 	wantIntents(t, w, 1)
 }
 
@@ -133,8 +133,8 @@ func TestRetriedReservationSucceeds(t *testing.T) {
 	for range 2 {
 		w.N.Send(new(settleRequest(w, p.Current(), acks(1, 0, 2))))
 	}
-	if answers := w.RunUntilIdle(); len(answers) != 2 || answers[0].Err != nil || answers[1].Err != nil {
-		t.Fatalf("got %+v, want two successes", answers)
+	if responses := w.RunUntilIdle(); len(responses) != 2 || responses[0].Err != nil || responses[1].Err != nil {
+		t.Fatalf("got %+v, want two successes", responses)
 	}
 	shardtest.PowerLoss(w.N)
 	mustHold(w, p, acks(1, 0, 2))
@@ -182,13 +182,13 @@ func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
 	mustHold(w, p, acks(1, 0, 3))
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 0, 1)
 	w.N.Send(new(settleRequest(w, nil, reject)))
-	if answers := w.RunUntilIdle(); len(answers) > 0 {
-		t.Fatalf("got %+v, want the request to wait for the marker", answers)
+	if responses := w.RunUntilIdle(); len(responses) > 0 {
+		t.Fatalf("got %+v, want the request to wait for the marker", responses)
 	}
 	p.Abort()
-	if answers := w.RunUntilIdle(); len(answers) != 1 ||
-		answers[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
-		t.Fatalf("got %+v, want one dead job", answers)
+	if responses := w.RunUntilIdle(); len(responses) != 1 ||
+		responses[0].Body.(*proto.SettleResponse).Ranges[0].Dead != 1 {
+		t.Fatalf("got %+v, want one dead job", responses)
 	}
 	w.Ack(1, 1, 2)
 	mustHold(w, p, acks(1, 2, 3))
@@ -196,11 +196,11 @@ func TestWorkerReportsAnOutcomeAfterAnAbort(t *testing.T) {
 	w.N.Send(new(settleRequest(w, nil, shardtest.Outcome(proto.SettlementNack, 1, 2, 3))))
 	w.RunUntilIdle()
 	w.N.Clock.Advance(3 * time.Second)
-	answers := w.RunUntilIdle()
-	if len(answers) != 1 {
-		t.Fatalf("got %+v, want the nack's response after a short wait", answers)
+	responses := w.RunUntilIdle()
+	if len(responses) != 1 {
+		t.Fatalf("got %+v, want the nack's response after a short wait", responses)
 	}
-	shardtest.WantCode(t, &answers[0].Body.(*proto.SettleResponse).Ranges[0].Error, proto.CodeLeaseLost)
+	shardtest.WantCode(t, &responses[0].Body.(*proto.SettleResponse).Ranges[0].Error, proto.CodeLeaseLost)
 }
 
 func TestReservedJobKeepsItsKeyLocked(t *testing.T) {
@@ -270,8 +270,8 @@ func TestResetDiscardsReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
 	other := w.N.NewTransactionalProducer("other")
 	mustHold(w, p, acks(1, 0, 5))
-	w.Take(w.N.Ask(mail.Request{Kind: mail.RequestCursor, Partition: w.ID, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 1, Offset: 0}}))
+	w.Take(w.N.Ask(mail.Request{Kind: mail.RequestGroupOffset, Partition: w.ID, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 1, Offset: 0}}))
 	wantIntents(t, w, 0)
 	wantOffsets(t, "after the reset", w.Wait(0), 0, 1, 2, 3, 4)
 	mustHold(w, other, acks(1, 0, 2))

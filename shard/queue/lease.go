@@ -81,7 +81,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		}
 	}
 	if err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	q := p.queueFor(b.Group)
@@ -113,9 +113,9 @@ func (p *Partition) Lease(r *mail.Request) {
 		Write: progress.Write{Entry: cursor.Entry{Kind: cursor.Queue,
 			Group: b.Group, Epoch: b.Owner, Queue: body}}}
 	w.Waiter = w
-	w.Growth, w.WindowGrowth = p.Cursors.Table.QueueGrowth(b.Group)
+	w.Growth, w.WindowGrowth = p.Offsets.Table.QueueGrowth(b.Group)
 	m.StartTimeout(&w.RequestTimeout, r)
-	p.Cursors.Write(&w.Write)
+	p.Offsets.Write(&w.Write)
 }
 
 // queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's
@@ -136,7 +136,7 @@ func (p *Partition) queueIdentity(group string) uint64 {
 
 // leasable returns an error if a member can't lease from the partition.
 func (p *Partition) leasable(b *mail.Lease) *proto.Error {
-	cs := p.Cursors
+	cs := p.Offsets
 	known, _ := cs.Table.Get(b.Group)
 	if b.Owner < known.Owner {
 		return progress.StaleOwner(b.Group, p.Partition, b.Owner, known.Owner)
@@ -183,8 +183,8 @@ func (b *queueBegin) Written(_ *progress.Write, outcome cursor.Outcome) {
 	case !b.Stop(): // the request has already timed out
 		s.end(false)
 	case outcome == cursor.Stale:
-		now, _ := q.partition.Cursors.Table.Get(q.name)
-		m.Refuse(&b.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
+		now, _ := q.partition.Offsets.Table.Get(q.name)
+		m.Reject(&b.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
 		s.end(false)
 	default:
 		core.Assert(outcome == cursor.Done, "a begin entry that was just encoded must apply cleanly")
@@ -195,7 +195,7 @@ func (b *queueBegin) Written(_ *progress.Write, outcome cursor.Outcome) {
 // Failed responds with an error if the entry was lost.
 func (b *queueBegin) Failed(_ *progress.Write, err *proto.Error) {
 	if b.Stop() {
-		b.consumer.queue.shard().Refuse(&b.Request, err)
+		b.consumer.queue.shard().Reject(&b.Request, err)
 	}
 	b.consumer.end(false)
 }
@@ -204,9 +204,9 @@ func (b *queueBegin) Failed(_ *progress.Write, err *proto.Error) {
 func (s *consumer) start(r *mail.Request) {
 	p, m := s.queue.partition, s.queue.shard()
 	// The consumer may have ended in the meantime, and its group may have been dropped.
-	known, _ := p.Cursors.Table.Get(s.queue.name)
-	m.Answer = mail.Answer{
-		Kind: mail.AnswerLease, Conn: r.Conn, ID: r.ID, Partition: p.ID,
+	known, _ := p.Offsets.Table.Get(s.queue.name)
+	m.Response = mail.Response{
+		Kind: mail.ResponseLease, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(), Offset: core.Offset(known.Offset), Timestamp: -1,
 		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.StableOffset(),
 		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received,
@@ -250,16 +250,16 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 // the credit instead and uses it in this turn. If it gave the credit back, two shards that both
 // have records could take the last credit from each other forever.
 func (m *Shard) LeaseRecall(r *mail.Request) {
-	m.Answer = mail.Answer{Kind: mail.AnswerLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
+	m.Response = mail.Response{Kind: mail.ResponseLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
 	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l != nil {
 		l.requestPermits()
 	}
 	if l != nil && (!l.CanDeliver() || !l.claimable()) {
-		m.Answer.Records, l.Credit = uint32(l.Credit), 0
-		m.Answer.More = l.claimable()
-		if l.announced = m.Answer.More; !l.announced {
+		m.Response.Records, l.Credit = uint32(l.Credit), 0
+		m.Response.More = l.claimable()
+		if l.announced = m.Response.More; !l.announced {
 			l.unparkAll() // otherwise no consumer would ask for credit when records arrive
 		}
 	}
@@ -290,7 +290,7 @@ func (l *leaseSubscription) announceMore() {
 		return
 	}
 	l.announced = true
-	l.Answer(mail.AnswerLeaseCredit).More = true
+	l.NewResponse(mail.ResponseLeaseCredit).More = true
 	l.Send()
 }
 
@@ -352,7 +352,7 @@ func (l *leaseSubscription) End() {
 
 // fail ends the consumer and sends the client the error.
 func (s *consumer) fail(err *proto.Error) {
-	s.subscription.Refuse(mail.AnswerLeased, s.queue.partition.ID, err)
+	s.subscription.Reject(mail.ResponseLeased, s.queue.partition.ID, err)
 	s.end(false)
 }
 

@@ -91,9 +91,9 @@ func TestRelaxedAttempts(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10, "queue.attempts", "relaxed", "queue.max.deliveries", "4")
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	frames := n.Machines[0].Snapshot().CursorFrames
+	frames := n.Machines[0].Snapshot().OffsetFrames
 	shardtest.WantRecords(t, "relaxed", w.Credit(3), shardtest.Records(1, 0, 3))
-	if n.Machines[0].Snapshot().CursorFrames != frames {
+	if n.Machines[0].Snapshot().OffsetFrames != frames {
 		t.Error("a relaxed delivery took a frame")
 	}
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 1, 2))
@@ -184,8 +184,8 @@ func TestLeavingWorkerReleasesItsJobs(t *testing.T) {
 		if d := b.Describe(); d.Blockers[0].Reason != "abandoned" {
 			t.Errorf("%s: %+v", way, d.Blockers[0])
 		}
-		if m := n.Machines[0]; m.ConnectionCount() != 0 || m.Memory.Answers != 0 {
-			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Answers)
+		if m := n.Machines[0]; m.ConnectionCount() != 0 || m.Memory.Responses != 0 {
+			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Responses)
 		}
 	}
 }
@@ -271,7 +271,7 @@ func TestLeaseCredit(t *testing.T) {
 	recall = stranger.Request(mail.RequestLeaseRecall)
 	n.Send(&recall)
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 1 || got[0].Records != 0 || !got[0].Recalled ||
+	if got := n.Responses(); len(got) != 1 || got[0].Records != 0 || !got[0].Recalled ||
 		n.Machines[0].ConnectionCount() != 1 {
 		t.Fatalf("%+v, %d peers", got, n.Machines[0].ConnectionCount())
 	}
@@ -294,10 +294,10 @@ func TestLeasesAreGrantedRoundRobin(t *testing.T) {
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	answers := n.Answers()
+	responses := n.Responses()
 	total := 0
 	for _, w := range all {
-		answers = w.Take(answers)
+		responses = w.Take(responses)
 		if n := len(w.Got); n < 10 || n > 40 {
 			t.Errorf("%s has %d records", w.Name, n)
 		}
@@ -333,14 +333,14 @@ func TestLeasesInFlightRespectARaisedDurability(t *testing.T) {
 	}
 	g.ReadDone(&g.Read)
 	n.Turn()
-	if at := p.Cursors.Table.Window("g"); at.High() > 2 || at.Leased() != 1 {
+	if at := p.Offsets.Table.Window("g"); at.High() > 2 || at.Leased() != 1 {
 		t.Fatalf("high %d, %d leased", at.High(), at.Leased())
 	}
 	n.Held = false
 	w.RunUntilIdle()
 	shardtest.WantRecords(t, "after the sync", w.NewDeliveries(), shardtest.Records(1, 0, 2))
-	if m.Memory.Answers != 0 {
-		t.Errorf("%d bytes are held", m.Memory.Answers)
+	if m.Memory.Responses != 0 {
+		t.Errorf("%d bytes are held", m.Memory.Responses)
 	}
 }
 
@@ -371,11 +371,11 @@ func TestQueueReadErrors(t *testing.T) {
 		t.Fatalf("%+v", produceAndTake)
 	}
 	w.Wait(40 * time.Millisecond)
-	if m.Memory.Answers != 0 || len(w.Errors) != 0 {
-		t.Errorf("%d bytes are held, told %v", m.Memory.Answers, w.Errors)
+	if m.Memory.Responses != 0 || len(w.Errors) != 0 {
+		t.Errorf("%d bytes are held, told %v", m.Memory.Responses, w.Errors)
 	}
 	fail(&proto.Error{Code: proto.CodeStorageError})
-	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeStorageError || m.Memory.Answers != 0 {
-		t.Errorf("told %v, %d bytes are held", w.Errors, m.Memory.Answers)
+	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeStorageError || m.Memory.Responses != 0 {
+		t.Errorf("told %v, %d bytes are held", w.Errors, m.Memory.Responses)
 	}
 }

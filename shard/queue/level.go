@@ -39,7 +39,7 @@ type level struct {
 
 // loadLevels syncs the levels with the group's windows in the cursor table.
 func (q *queueGroup) loadLevels() {
-	windows := q.partition.Cursors.Table.Windows(q.name)
+	windows := q.partition.Offsets.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
 		v.scanner, v.removed = nil, true
 		v.charge()
@@ -195,7 +195,7 @@ func (v *level) failPermanently(base, next int64, attempts uint16, reason window
 	}
 	op := window.Op{Kind: window.MarkDead, Base: base, Next: next, Reason: reason, Text: text}
 	if v.queue.config().DeadLetterTopic != "" {
-		op.Kind = window.MarkDying
+		op.Kind = window.MarkDeadLettering
 	}
 	v.add(op)
 }

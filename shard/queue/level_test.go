@@ -23,7 +23,7 @@ func TestUrgentRecordsOvertakeABacklog(t *testing.T) {
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	wantOffsets(t, "after a power cut", w.Credit(3), 3003, 3000, 1)
-	if s, _ := n.Owner(id).Parts(id).Cursors.Table.Get("g"); s.Offset != 1 {
+	if s, _ := n.Owner(id).Parts(id).Offsets.Table.Get("g"); s.Offset != 1 {
 		t.Fatalf("committed is %d, which is not that of the level furthest behind", s.Offset)
 	}
 }
@@ -92,7 +92,7 @@ func TestSeekRestartsAllPriorities(t *testing.T) {
 	w.Lease(0)
 	settleAll(w, proto.SettlementAck, w.Credit(4))
 	w.Disconnect()
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 2, Offset: 1})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 1})
 	if err := w.TryLease(2, -1); err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ type limiter struct {
 
 // Report handles a partition's report about a group that this shard coordinates.
 func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
-	answer := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
+	response := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
 	report, ok := limit.ParseReport(r.Body)
 	// If the group has no limits here, one of the two nodes has stale metadata.
 	if settings := m.settingsOf(r.Group); ok && settings.Coordinated() {
@@ -34,11 +34,11 @@ func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
 			l = m.newLimiter(coordinator, r.Group, settings)
 		}
 		l.Configure(settings)
-		answer.Records = uint32(l.Report(m.Now, r.RequestID, report))
-		answer.Owner = int64(l.Hold(m.Now))
+		response.Records = uint32(l.Report(m.Now, r.RequestID, report))
+		response.Owner = int64(l.Hold(m.Now))
 		l.Expire()
 	}
-	m.AnswerRPC(r.From, r.RequestID, answer)
+	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
 func (m *Shard) newLimiter(coordinator *port.Partition, group string,

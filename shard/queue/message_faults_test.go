@@ -20,7 +20,7 @@ func TestDeadLettersWithFaultyMessages(t *testing.T) {
 		sources := make([]*fakeSource, len(topic.Partitions))
 		for i, p := range topic.Partitions {
 			fill(n, p.ID, 6, 10, proto.CodecNone)
-			sources[i] = dyingWindow(n, p.ID, window.New(0, uint64(i)))
+			sources[i] = deadLetteringWindow(n, p.ID, window.New(0, uint64(i)))
 			sources[i].die(ascending(0, 20)...)
 		}
 		for _, upTo := range []int{20, 40} {
@@ -38,13 +38,13 @@ func TestDeadLettersWithFaultyMessages(t *testing.T) {
 		}
 		n.Replay()
 		for i, p := range topic.Partitions {
-			if got := letters(n, dead.Partitions[i%2].ID, p.ID); !slices.Equal(got,
+			if got := deadLetters(n, dead.Partitions[i%2].ID, p.ID); !slices.Equal(got,
 				ascending(0, 40)) {
 				t.Errorf("seed %d, partition %d: letters of %v", seed, i, got)
 			}
 		}
 		for i, m := range n.Machines {
-			if held := fmt.Sprint(m.PendingRPCs(), m.Memory.Pending, m.Memory.Answers,
+			if held := fmt.Sprint(m.PendingRPCs(), m.Memory.Pending, m.Memory.Responses,
 				m.Parts(0).Queues.DeadLetterWriters().Active()); held != "0 0 0 0" {
 				t.Errorf("seed %d: shard %d holds %s", seed, i, held)
 			}

@@ -14,12 +14,12 @@ func TestTooManyQueues(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	cs := n.Machines[0].Parts(id).Cursors
+	cs := n.Machines[0].Parts(id).Offsets
 	cs.WindowGrowth = cs.Table.QueueRoom(0)
 	r := w.Request(mail.RequestLease)
 	r.ID, r.Body = 78, &mail.Lease{Group: "h", Member: "x", Owner: 2}
 	if a := n.One(r); a.Err == nil || a.Err.Code != proto.CodeGroupFull ||
-		a.Kind != mail.AnswerLease {
+		a.Kind != mail.ResponseLease {
 		t.Fatalf("%+v", a)
 	}
 	cs.WindowGrowth = 0
@@ -41,10 +41,10 @@ func TestQueueWaitsForMemory(t *testing.T) {
 	}
 	var all []*shardtest.Worker
 	total := 0
-	take := func(answers []mail.Answer) {
+	take := func(responses []mail.Response) {
 		for _, w := range all {
 			before := len(w.Kept)
-			answers = w.Take(answers)
+			responses = w.Take(responses)
 			total += len(w.Kept) - before
 		}
 	}
@@ -57,7 +57,7 @@ func TestQueueWaitsForMemory(t *testing.T) {
 		r.Records = 100
 		n.Send(&r)
 		n.RunUntilIdle()
-		take(n.Answers())
+		take(n.Responses())
 	}
 	m := n.Machines[0]
 	if most := len(all[0].Kept); most > 5 || m.Stats.MemoryWaits == 0 || total >= count {
@@ -76,20 +76,20 @@ func TestQueueWaitsForMemory(t *testing.T) {
 			}
 		}
 		n.RunUntilIdle()
-		take(n.Answers())
+		take(n.Responses())
 	}
 	for _, w := range all {
 		m.Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
 	}
 	n.RunUntilIdle()
-	take(n.Answers())
+	take(n.Responses())
 	for _, w := range all {
 		for _, batches := range w.Kept {
 			n.ReturnBatches(id, batches)
 		}
 	}
-	if m.Memory.Answers != 0 || m.ConnectionCount() != 0 || m.CanResumeReader() {
-		t.Errorf("%d bytes are held, %d peers, a group waits: %v", m.Memory.Answers, m.ConnectionCount(),
+	if m.Memory.Responses != 0 || m.ConnectionCount() != 0 || m.CanResumeReader() {
+		t.Errorf("%d bytes are held, %d peers, a group waits: %v", m.Memory.Responses, m.ConnectionCount(),
 			m.CanResumeReader())
 	}
 }

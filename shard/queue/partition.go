@@ -18,7 +18,7 @@ import (
 type Partition struct {
 	*port.Partition
 	shard   *Shard
-	Cursors *progress.Log
+	Offsets *progress.Log
 
 	byName     map[string]*queueGroup
 	peak       int
@@ -30,9 +30,9 @@ type Partition struct {
 }
 
 // NewPartition creates the queue state of the partition that the cursors belong to.
-func (m *Shard) NewPartition(cursors *progress.Log) *Partition {
-	p := &Partition{Partition: cursors.Partition, shard: m, Cursors: cursors}
-	cursors.Queues = p
+func (m *Shard) NewPartition(offsets *progress.Log) *Partition {
+	p := &Partition{Partition: offsets.Partition, shard: m, Offsets: offsets}
+	offsets.Queues = p
 	return p
 }
 
@@ -41,18 +41,18 @@ func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
 
 // AppendState appends the windows.
 func (p *Partition) AppendState(b []byte) []byte {
-	if p.Cursors.Table.Queues() == 0 {
+	if p.Offsets.Table.Queues() == 0 {
 		return b
 	}
-	return p.Cursors.Table.AppendQueues(b)
+	return p.Offsets.Table.AppendQueues(b)
 }
 
 // Restore loads the windows, after the cursors have been restored.
-func (p *Partition) Restore(state []byte) error { return p.Cursors.Table.RestoreQueues(state) }
+func (p *Partition) Restore(state []byte) error { return p.Offsets.Table.RestoreQueues(state) }
 
 // Restored is called when the log may have lost committed entries. It gives each window a new
 // identity, derived from era, a number that rises with each such loss (see port.EraCounter).
-func (p *Partition) Restored(era int64) { p.Cursors.Table.Restored(era) }
+func (p *Partition) Restored(era int64) { p.Offsets.Table.Restored(era) }
 
 // RetentionHold returns the offset of the oldest job that a group has not finished, if the topic
 // keeps such jobs.
@@ -60,7 +60,7 @@ func (p *Partition) RetentionHold() core.Offset {
 	if !p.Topic.Config.KeepsUnfinished() {
 		return segment.NoHold
 	}
-	return core.Offset(p.Cursors.Table.OldestUnfinished())
+	return core.Offset(p.Offsets.Table.OldestUnfinished())
 }
 
 // Receive handles a worker's or an operator's request.
@@ -115,8 +115,8 @@ func (p *Partition) Stop(why *proto.Error) {
 // disconnects.
 func (p *Partition) Inherit(previous port.Part) {
 	old := previous.(*Partition)
-	for _, name := range p.Cursors.Table.QueueNames() {
-		windows, before := p.Cursors.Table.Windows(name), old.Cursors.Table.Windows(name)
+	for _, name := range p.Offsets.Table.QueueNames() {
+		windows, before := p.Offsets.Table.Windows(name), old.Offsets.Table.Windows(name)
 		for i := range min(len(windows), len(before)) {
 			windows[i].InheritLeases(before[i], int64(p.Replica.LogEndOffset()))
 		}

@@ -129,15 +129,15 @@ func (t *permits) report() {
 }
 
 // Answered accepts the permits granted in response to a report.
-func (t *permits) Answered(answer *mail.Message) {
+func (t *permits) OnResponse(response *mail.Message) {
 	m := t.queue.shard()
-	if t.reporting, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
+	if t.reporting, t.hold = false, proto.QueueHold(response.Owner); response.Code != proto.CodeNone {
 		t.hold = proto.QueueHoldCoordinator
 	}
 	if t.hold != proto.QueueHoldCoordinator {
 		t.queue.noteBreaker(t.hold == proto.QueueHoldBreaker)
 	}
-	if n := int(answer.Records); n > 0 {
+	if n := int(response.Records); n > 0 {
 		t.left, t.counted, t.next.Wanted = n, t.counted+n, 0
 		t.until = min(m.Now+int64(permitHoldTime), t.reportedAt+int64(limit.PermitLifetime))
 	} else if t.hold == proto.QueueHoldBreaker && t.left > 1 { // a single one may be the trial

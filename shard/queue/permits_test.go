@@ -40,9 +40,9 @@ func (m *team) pass(d time.Duration) {
 	for ; d > 0; d -= 5 * time.Millisecond {
 		m.Clock.Advance(5 * time.Millisecond)
 		m.RunUntilIdle()
-		answers := m.Answers()
+		responses := m.Responses()
 		for _, w := range m.workers {
-			answers = w.Take(answers)
+			responses = w.Take(responses)
 		}
 	}
 }

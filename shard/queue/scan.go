@@ -169,7 +169,7 @@ func (v *level) compact() {
 func (s *scanner) begin() {
 	p, r := s.level.queue.partition, &s.read
 	s.busy = true
-	p.shard.Memory.Answers += queueGrantBytes
+	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.StableOffset()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
 	p.Read(r)
@@ -229,7 +229,7 @@ func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterato
 func (s *scanner) Done() {
 	q := s.level.queue
 	s.read.Release()
-	q.shard().Memory.Answers -= queueGrantBytes
+	q.shard().Memory.Responses -= queueGrantBytes
 	s.busy, s.pending = false, s.classifier.runs
 	q.enqueue()
 }

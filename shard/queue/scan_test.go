@@ -177,7 +177,7 @@ func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
 		if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
 			t.Fatalf("%v: %d more have passed it since the upgrade is final", c, passed)
 		}
-		if sparse := n.Owner(id).Parts(id).Cursors.Table.Window("g").Sparse; sparse != (c.level == core.LevelJobs) {
+		if sparse := n.Owner(id).Parts(id).Offsets.Table.Window("g").Sparse; sparse != (c.level == core.LevelJobs) {
 			t.Fatalf("%v: sparse is %v", c, sparse)
 		}
 	}

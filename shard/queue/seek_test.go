@@ -15,14 +15,14 @@ func TestQueueSeek(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(10)
 	shardtest.WantRecords(t, "first", w.Credit(5), shardtest.Records(1, 10, 15))
-	for _, op := range []mail.CursorOp{mail.CursorCommit, mail.CursorOwn} {
-		if _, err := n.Cursor(id, mail.Cursor{Op: op, Group: "g", Owner: 3,
+	for _, op := range []mail.OffsetOp{mail.OffsetCommit, mail.OffsetOwn} {
+		if _, err := n.CommittedOffset(id, mail.CommittedOffset{Op: op, Group: "g", Owner: 3,
 			Offset: 12}); err == nil || err.Code != proto.CodeGroupKindMismatch {
 			t.Errorf("op %d: %v", op, err)
 		}
 	}
-	if a := w.Take(n.Ask(mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 3,
+	if a := w.Take(n.Ask(mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 3,
 			Offset: 2}})); len(a) != 1 || a[0].Err != nil {
 		t.Fatalf("%+v", a)
 	}
@@ -42,10 +42,10 @@ func TestQueueSeek(t *testing.T) {
 	}
 	shardtest.WantRecords(t, "after the seek", w.Credit(9), shardtest.Records(1, 2, 11))
 	// A group whose offset was set before its first lease starts there.
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "h", Owner: 1, Offset: 4})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "h", Owner: 1, Offset: 4})
 	r := w.Request(mail.RequestLease)
 	r.ID, r.Body = 78, &mail.Lease{Group: "h", Member: "x", Owner: 2, Start: -1}
-	if a := n.Ask(r)[0]; a.Err != nil || a.Kind != mail.AnswerLease || a.Offset != 4 {
+	if a := n.Ask(r)[0]; a.Err != nil || a.Kind != mail.ResponseLease || a.Offset != 4 {
 		t.Fatalf("%+v", a)
 	}
 }
@@ -62,8 +62,8 @@ func TestSeekIgnoresLeasesAndAcksInFlight(t *testing.T) {
 	a.Credit(5)
 	a.NewDeliveries()
 	n.Held = true
-	seek := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 9, Offset: 12}}
+	seek := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 9, Offset: 12}}
 	n.Send(&seek)
 	n.Turn()
 	settle := a.Request(mail.RequestSettle)
@@ -76,7 +76,7 @@ func TestSeekIgnoresLeasesAndAcksInFlight(t *testing.T) {
 	b.RunUntilIdle()
 	settled := false
 	for _, o := range others {
-		if o.Kind == mail.AnswerSettle {
+		if o.Kind == mail.ResponseSettle {
 			settled = true
 			if r := o.Body.(*proto.SettleResponse).Ranges[0]; r.Settled != 0 ||
 				r.Error.Code != proto.CodeLeaseLost {
@@ -111,15 +111,15 @@ func TestSeekWithPendingRequests(t *testing.T) {
 	}
 	settle(101, 10, 11)
 	settle(103, 11, 12) // in the same frame as the seek, after it
-	seek := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
-		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 9, Offset: 12}}
+	seek := mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 9, Offset: 12}}
 	n.Send(&seek)
 	n.Turn()
 	settle(102, 12, 14)
 	n.Held = false
 	settled := map[uint64]uint32{}
 	for _, o := range a.RunUntilIdle() {
-		if o.Kind == mail.AnswerSettle {
+		if o.Kind == mail.ResponseSettle {
 			settled[o.ID] = o.Body.(*proto.SettleResponse).Ranges[0].Settled
 		}
 	}

@@ -34,8 +34,8 @@ func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records 
 	n.T.Helper()
 	r := n.ProduceBatch(id, jobBatch(n, codec, records))
 	n.Send(&r)
-	if answers := n.Worker(id, 1).RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil {
-		n.T.Fatalf("%+v", answers)
+	if responses := n.Worker(id, 1).RunUntilIdle(); len(responses) != 1 || responses[0].Err != nil {
+		n.T.Fatalf("%+v", responses)
 	}
 }
 

@@ -25,7 +25,7 @@ var errOverloadedSettle = port.Overloaded("too many acks and nacks for this part
 // Settle handles a SETTLE request.
 func (p *Partition) Settle(r *mail.Request) {
 	b := r.Body.(*mail.Settle)
-	if q := p.byName[b.Group]; q != nil && q.givesUpHeldJobs(b) {
+	if q := p.byName[b.Group]; q != nil && q.givesUpReservedJobs(b) {
 		q.delaySettle(*r)
 		return
 	}
@@ -39,7 +39,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 		err = errOverloadedSettle
 	}
 	if err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	if b.Transaction != nil {
@@ -65,7 +65,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 		if q.permits != nil {
 			q.permits.report() // leases may have been resumed
 		}
-		m.answerSettle(r, results)
+		m.respondToSettle(r, results)
 		return
 	}
 	st := settlements.Get(m.Shard)
@@ -81,7 +81,7 @@ func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 	if q := p.byName[group]; q != nil && q.started() {
 		return q, nil
 	}
-	if _, ok := p.Cursors.Table.Get(group); ok {
+	if _, ok := p.Offsets.Table.Get(group); ok {
 		return nil, proto.CodeGroupKindMismatch.Errorf("group %s has offsets in partition %d of topic %s but has never leased a job there: either it is a consumer group, or it is a queue group that has not started on this partition",
 			core.Quote(group), p.Number, p.Topic.Name)
 	}
@@ -226,8 +226,8 @@ func (s *consumer) noteDeadline(deadline int64, records int) int64 {
 	return int64(records)
 }
 
-func (m *Shard) answerSettle(r *mail.Request, results []proto.SettledResult) {
-	m.Answer = mail.Answer{Kind: mail.AnswerSettle, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
+func (m *Shard) respondToSettle(r *mail.Request, results []proto.SettledResult) {
+	m.Response = mail.Response{Kind: mail.ResponseSettle, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1,
 		Received: r.Received, Body: &proto.SettleResponse{Ranges: results}}
 	m.Send(r.Reactor)
@@ -243,7 +243,7 @@ func (st *settlement) stored(stale bool) {
 		}
 	}
 	if st.Stop() {
-		m.answerSettle(&st.Request, st.results)
+		m.respondToSettle(&st.Request, st.results)
 	}
 	st.done()
 }
@@ -251,7 +251,7 @@ func (st *settlement) stored(stale bool) {
 // fail responds with an error because the outcomes did not reach the disk.
 func (st *settlement) fail(err *proto.Error) {
 	if st.Stop() {
-		st.queue.shard().Refuse(&st.Request, err)
+		st.queue.shard().Reject(&st.Request, err)
 	}
 	st.done()
 }

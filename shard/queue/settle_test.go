@@ -199,7 +199,7 @@ func TestAllLeasesExpireAtOnce(t *testing.T) {
 	w.Credit(count)
 	p := n.Owner(id).Parts(id)
 	for round := 0; ; round++ {
-		if s, _ := p.Cursors.Table.Get("g"); s.Offset == count {
+		if s, _ := p.Offsets.Table.Get("g"); s.Offset == count {
 			break
 		}
 		if round > 2_000 {
@@ -207,15 +207,15 @@ func TestAllLeasesExpireAtOnce(t *testing.T) {
 		}
 		n.Clock.Advance(200 * time.Millisecond)
 		w.RunUntilIdle()
-		if records := p.Cursors.Table.Window("g").Records(); records > 500 {
+		if records := p.Offsets.Table.Window("g").Records(); records > 500 {
 			t.Fatalf("%d records in the window", records)
 		}
 	}
 	seen := map[string]int{}
-	letters := 0
+	deadLetters := 0
 	for _, to := range dead.Partitions {
 		for _, r := range n.ReadAll(to.ID) {
-			letters++
+			deadLetters++
 			for _, h := range r.Headers {
 				if string(h.Key) == "mq-offset" {
 					seen[string(h.Value)]++
@@ -223,10 +223,10 @@ func TestAllLeasesExpireAtOnce(t *testing.T) {
 			}
 		}
 	}
-	if letters != count || len(seen) != count {
-		t.Errorf("%d dead letters of %d records, %d were expected", letters, len(seen), count)
+	if deadLetters != count || len(seen) != count {
+		t.Errorf("%d dead letters of %d records, %d were expected", deadLetters, len(seen), count)
 	}
-	if got := n.Owner(id).Snapshot().Queue; got.Dying != count || got.TimedOut != count ||
+	if got := n.Owner(id).Snapshot().Queue; got.DeadLettering != count || got.TimedOut != count ||
 		got.Delivered != count {
 		t.Errorf("counted %+v", got)
 	}
@@ -254,7 +254,7 @@ func TestManyJobsDelayedByADay(t *testing.T) {
 	for _, when := range []string{"an hour", "a second hour"} {
 		shardtest.PowerLoss(n)
 		p := n.Machines[0].Parts(id)
-		if state := p.Cursors.Table.AppendQueues(nil); len(state) > 200 {
+		if state := p.Offsets.Table.AppendQueues(nil); len(state) > 200 {
 			t.Errorf("the state of a run of delays takes %d bytes", len(state))
 		}
 		w.Lease(-1)

@@ -81,7 +81,7 @@ func (s *sweeper) Expire() {
 		return
 	}
 	s.level = v
-	p.shard.Memory.Answers += queueGrantBytes
+	p.shard.Memory.Responses += queueGrantBytes
 	r := &s.read
 	r.Offset, r.Limit = core.Offset(first.Base), p.StableOffset()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, queueGrantRecordsMax, s
@@ -101,7 +101,7 @@ func (s *sweeper) ReadDone(r *segment.Read) {
 		s.download.Await(d, s)
 	}
 	r.Release()
-	q.shard().Memory.Answers -= queueGrantBytes
+	q.shard().Memory.Responses -= queueGrantBytes
 	if s.level = nil; ended > 0 {
 		q.armSweep(stallDuration)
 	} else {

@@ -20,13 +20,13 @@ func turns(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]i
 		w.N.Send(&r)
 		for range 2 {
 			w.N.RunUntilIdle()
-			answers := w.N.Answers()
-			for _, a := range answers {
-				if a.Kind == mail.AnswerLeased && a.Err == nil && a.Conn == w.Conn {
+			responses := w.N.Responses()
+			for _, a := range responses {
+				if a.Kind == mail.ResponseLeased && a.Err == nil && a.Conn == w.Conn {
 					got[a.Partition] += int(a.Body.(*mail.Leased).Records)
 				}
 			}
-			w.Take(answers)
+			w.Take(responses)
 		}
 	}
 	return got
@@ -51,7 +51,7 @@ func TestPartitionsTakeTurns(t *testing.T) {
 					n.Send(&r)
 				}
 				n.RunUntilIdle()
-				n.Answers()
+				n.Responses()
 				for _, w := range workers {
 					w.ID = p.ID
 					w.Lease(0)

@@ -139,7 +139,7 @@ func BenchmarkMillionWaitingJobs(b *testing.B) {
 			for range 3000 { // fills the cache
 				q.turn(64)
 			}
-			before, table := heapMiB(), &q.Machines[0].Parts(q.ID).Cursors.Table
+			before, table := heapMiB(), &q.Machines[0].Parts(q.ID).Offsets.Table
 			if q.nackEven = name == "retries"; name == "key" {
 				q.UseBatch(jobBatch(q.Node, proto.CodecNone, "a.a."))
 			}

@@ -50,15 +50,15 @@ func TestDeadRecordsDoNotBlockTheWindow(t *testing.T) {
 	}
 	w.RunUntilIdle()
 	shardtest.WantRecords(t, "behind the dead", w.NewDeliveries(), shardtest.Records(1, 20, 40))
-	places := []proto.QueuePlace{{BaseOffset: 0, NextOffset: 2, Attempt: 1,
+	positions := []proto.QueuePlace{{BaseOffset: 0, NextOffset: 2, Attempt: 1,
 		Reason: "no such customer"}, {BaseOffset: 5, NextOffset: 6, Attempt: 1, Reason: "nacked"}}
 	for _, when := range []string{"at once", "after a power cut"} {
 		d := w.Describe()
-		if d.Dead != 3 || d.LowOffset != 0 || !slices.Equal(d.DeadPlaces, places) ||
+		if d.Dead != 3 || d.LowOffset != 0 || !slices.Equal(d.DeadPlaces, positions) ||
 			d.Blockers[0].State != proto.QueueRecordStateDead {
 			t.Fatalf("%s: %+v", when, d)
 		}
-		if s, _ := n.Machines[0].Parts(id).Cursors.Table.Get("g"); s.Offset != 20 {
+		if s, _ := n.Machines[0].Parts(id).Offsets.Table.Get("g"); s.Offset != 20 {
 			t.Fatalf("%s: the committed offset is %d", when, s.Offset)
 		}
 		shardtest.PowerLoss(n)

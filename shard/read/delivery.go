@@ -57,7 +57,7 @@ func (s *subscription) NextReadSize() int64 {
 	case s.ready.Len() > 1:
 		return min(s.Credit, deliverBytesShared)
 	}
-	return min(s.Credit, core.AnswerChunkBytesMax)
+	return min(s.Credit, core.ResponseChunkBytesMax)
 }
 
 // reserve starts a delivery of the partition's unread records.
@@ -87,7 +87,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	s.Credit += d.Reserved - bytes // the last push may overdraw by a batch
 	s.AdjustReservation(&d.Delivery, bytes)
 	h.offset, h.lastEpoch, h.state = r.Next, core.LeaderEpoch(r.Term), pushIdle
-	s.AnswerOf(mail.AnswerDeliver, p.Partition, h.offset, s.shard.Pack(r, d))
+	s.ResponseOf(mail.ResponseDeliver, p.Partition, h.offset, s.shard.Pack(r, d))
 	s.Send()
 	h.wake()
 	s.Resume()

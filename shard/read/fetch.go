@@ -92,7 +92,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f.uncommitted = r.Uncommitted
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
-	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.AnswerChunkBytesMax)
+	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.ResponseChunkBytesMax)
 	f.deadline = max(r.Received, m.Now-int64(m.Options.FetchWaitMax)) +
 		min(max(r.Wait, 0), int64(m.Options.FetchWaitMax))
 	f.waitExpired = f.bytesMin == 0 || f.deadline <= m.Now
@@ -169,7 +169,7 @@ func (f *fetch) NextReadSize() int64 {
 	if f.done {
 		return 0
 	}
-	return int64(min(f.bytesLeft, core.AnswerChunkBytesMax))
+	return int64(min(f.bytesLeft, core.ResponseChunkBytesMax))
 }
 
 func (f *fetch) checkServable() *proto.Error {
@@ -240,7 +240,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		// Only the first batch of a response may exceed the limits.
 		r.Release()
 		f.releaseMemory()
-		f.answerEmpty()
+		f.respondEmpty()
 		return
 	}
 	if found == 0 { // only frames without records between offset and limit
@@ -255,7 +255,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		}
 		return
 	}
-	f.answer(r)
+	f.respond(r)
 }
 
 // skipGapMax is how long past its deadline a fetch searches for the end of a gap.
@@ -277,7 +277,7 @@ func (f *fetch) skipGap(r *segment.Read) bool {
 }
 
 // answer sends one chunk.
-func (f *fetch) answer(r *segment.Read) {
+func (f *fetch) respond(r *segment.Read) {
 	p := f.partition
 	m := p.Shard
 	p.CountRead(r)
@@ -305,12 +305,12 @@ func (f *fetch) send(batches *mail.Batches) {
 		return
 	}
 	p := f.partition
-	a := p.NewAnswer(mail.AnswerFetch, f.conn, f.id, f.received)
+	a := p.NewResponse(mail.ResponseFetch, f.conn, f.id, f.received)
 	a.Offset, a.Batches, a.More = f.offset, batches, f.moreFollows && batches != nil
 	p.Shard.Send(f.reactor)
 }
 
-func (f *fetch) answerEmpty() {
+func (f *fetch) respondEmpty() {
 	f.send(nil)
 	f.end()
 }
@@ -321,7 +321,7 @@ func (f *fetch) fail(err *proto.Error) {
 	if f.set != nil {
 		f.set.parts[f.part].Outcome = mail.FetchFailed
 	}
-	p.Shard.RefuseByID(f.reactor, f.conn, f.id, p.ID, f.received, err)
+	p.Shard.RejectByID(f.reactor, f.conn, f.id, p.ID, f.received, err)
 	f.end()
 }
 

@@ -23,13 +23,13 @@ func (f *fetch) awaitDownload(r *segment.Read, d *port.Download) {
 		r.Next, r.Term = f.offset, core.Term(f.lastEpoch)
 		endWithControlBatch(r, epochAt(p.Partition, r.Next-1))
 		f.recordsLeft = 0 // no other chunk follows
-		f.answer(r)
+		f.respond(r)
 		return
 	}
 	f.releaseMemory()
 	if f.set != nil {
 		f.set.sources[f.part].download = d
-		f.answerEmpty()
+		f.respondEmpty()
 		return
 	}
 	if f.moreFollows { // the records were offloaded between two chunks
@@ -57,7 +57,7 @@ func (f *fetch) downloadExpired() {
 	if f.gaps == mail.GapsShown {
 		f.fail(port.ErrDownloading)
 	} else {
-		f.answerEmpty()
+		f.respondEmpty()
 	}
 }
 

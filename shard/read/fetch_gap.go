@@ -67,7 +67,7 @@ func endWithControlBatch(r *segment.Read, epoch core.LeaderEpoch) {
 	}
 	control := commitBatch(int64(r.Next-1), int32(epoch))
 	r.Slices, r.Bytes = append(r.Slices, control), r.Bytes+len(control)
-	if len(r.Slices) > core.AnswerSlicesMax {
+	if len(r.Slices) > core.ResponseSlicesMax {
 		r.Replace(bytes.Join(r.Slices, nil))
 	}
 }

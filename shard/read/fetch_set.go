@@ -98,7 +98,7 @@ func (s *fetchSet) start() {
 func (s *fetchSet) accept(p *Partition) {
 	part := &s.parts[s.next]
 	s.sources[s.next].partition, part.Next, part.Outcome = p, part.Offset, mail.FetchWatched
-	limit := min(int(part.BytesMax), s.room, core.AnswerChunkBytesMax)
+	limit := min(int(part.BytesMax), s.room, core.ResponseChunkBytesMax)
 	if limit <= 0 || s.batches != nil && s.room < s.batchBytes ||
 		part.Offset >= p.ReadEnd(s.request.Uncommitted) {
 		return
@@ -152,7 +152,7 @@ func (s *fetchSet) finish() {
 				w.watch(source, part, r.Uncommitted)
 			}
 		}
-		m.Answer = mail.Answer{Kind: mail.AnswerFetchSet, Conn: r.Conn, ID: r.ID,
+		m.Response = mail.Response{Kind: mail.ResponseFetchSet, Conn: r.Conn, ID: r.ID,
 			Received: r.Received, Batches: s.batches}
 		m.Send(r.Reactor)
 	}

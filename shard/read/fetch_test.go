@@ -29,8 +29,8 @@ func TestFetchReturnsProducedRecords(t *testing.T) {
 	n.ReturnBatches(id, a.Batches)
 	n.RunUntilIdle()
 	m := n.Machines[0]
-	if m.Memory.Answers != 0 || m.ConnectionCount() != 0 || n.Timers() != 0 {
-		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.ConnectionCount(),
+	if m.Memory.Responses != 0 || m.ConnectionCount() != 0 || n.Timers() != 0 {
+		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Responses, m.ConnectionCount(),
 			n.Timers())
 	}
 	// A fetch from the middle of a batch returns the whole batch.
@@ -71,14 +71,14 @@ func TestFetchHidesRecordsThatAreNotDurable(t *testing.T) {
 	n.Send(&f)
 	n.Turn()
 	n.Turn()
-	answered := false
-	for _, a := range n.Answers() {
-		if answered = answered || a.Kind == mail.AnswerFetch; a.Kind == mail.AnswerFetch &&
+	responded := false
+	for _, a := range n.Responses() {
+		if responded = responded || a.Kind == mail.ResponseFetch; a.Kind == mail.ResponseFetch &&
 			(a.Batches != nil || a.HighWatermark != 1) {
 			t.Errorf("shown before it is durable: %+v", a)
 		}
 	}
-	if !answered {
+	if !responded {
 		t.Error("the fetch was not answered")
 	}
 }
@@ -94,7 +94,7 @@ func TestFetchComesInChunks(t *testing.T) {
 	var total, chunks int
 	next := int64(0)
 	for more := true; more; {
-		got := n.Answers()
+		got := n.Responses()
 		if len(got) != 1 || got[0].ID != f.ID {
 			t.Fatalf("chunk %d: answers %+v", chunks, got)
 		}
@@ -102,7 +102,7 @@ func TestFetchComesInChunks(t *testing.T) {
 		if got[0].Batches == nil { // the next batch exceeded the remaining limit
 			break
 		}
-		if got[0].Batches.Bytes > core.AnswerChunkBytesMax {
+		if got[0].Batches.Bytes > core.ResponseChunkBytesMax {
 			t.Errorf("a chunk of %d bytes", got[0].Batches.Bytes)
 		}
 		for _, r := range shardtest.RecordsIn(t, got[0].Batches) {
@@ -114,7 +114,7 @@ func TestFetchComesInChunks(t *testing.T) {
 		total += got[0].Batches.Bytes
 		chunks++
 		n.RunUntilIdle()
-		if more && len(n.Answers()) != 0 {
+		if more && len(n.Responses()) != 0 {
 			t.Fatal("the next chunk came before the last one had left")
 		}
 		n.ReturnBatches(id, got[0].Batches)
@@ -123,8 +123,8 @@ func TestFetchComesInChunks(t *testing.T) {
 	if chunks < 2 || total > 2<<20 || next < 4 {
 		t.Errorf("%d chunks, %d bytes, %d records", chunks, total, next)
 	}
-	if m := n.Machines[0]; m.Memory.Answers != 0 || m.ConnectionCount() != 0 {
-		t.Errorf("left behind: %d bytes, %d peers", m.Memory.Answers, m.ConnectionCount())
+	if m := n.Machines[0]; m.Memory.Responses != 0 || m.ConnectionCount() != 0 {
+		t.Errorf("left behind: %d bytes, %d peers", m.Memory.Responses, m.ConnectionCount())
 	}
 }
 
@@ -140,7 +140,7 @@ func TestFetchLimits(t *testing.T) {
 	f = n.FetchRequest(id, 0)
 	f.RecordsMax = 7
 	total := 0
-	for got := n.Ask(f); len(got) == 1; got = n.Answers() {
+	for got := n.Ask(f); len(got) == 1; got = n.Responses() {
 		total += len(shardtest.RecordsIn(t, got[0].Batches))
 		if !got[0].More {
 			break
@@ -193,7 +193,7 @@ func TestReadsInFlightRespectARaisedDurability(t *testing.T) {
 		n.Configure(id, &raised)
 		read.Owner.ReadDone(read)
 		n.Turn()
-		got := n.Answers()
+		got := n.Responses()
 		if len(got) != 1 || got[0].Batches == nil ||
 			len(shardtest.RecordsIn(t, got[0].Batches)) != 1 ||
 			got[0].HighWatermark != 1 {
@@ -202,14 +202,14 @@ func TestReadsInFlightRespectARaisedDurability(t *testing.T) {
 		n.ReturnBatches(id, got[0].Batches)
 		n.Held = false
 		n.RunUntilIdle()
-		if got = n.Answers(); (len(got) == 1) != (way == "push") {
+		if got = n.Responses(); (len(got) == 1) != (way == "push") {
 			t.Fatalf("%s after the sync: %+v", way, got)
 		}
 		for _, a := range got {
 			n.ReturnBatches(id, a.Batches)
 		}
-		if n.RunUntilIdle(); m.Memory.Answers != 0 {
-			t.Errorf("%s: %d bytes are held", way, m.Memory.Answers)
+		if n.RunUntilIdle(); m.Memory.Responses != 0 {
+			t.Errorf("%s: %d bytes are held", way, m.Memory.Responses)
 		}
 	}
 }

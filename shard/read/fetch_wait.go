@@ -7,7 +7,7 @@ import "github.com/pulsemq/pulsemq/core"
 func (f *fetch) waitFor(found int) {
 	p := f.partition
 	if f.waitExpired || f.moreFollows {
-		f.answerEmpty()
+		f.respondEmpty()
 		return
 	}
 	f.wakeBytes, f.wakeAbove = 0, f.readEnd()

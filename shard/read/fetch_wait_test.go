@@ -19,7 +19,7 @@ func TestFetchWaitsForData(t *testing.T) {
 	}
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Producer: -1})
 	got := n.Ask(r)
-	if len(got) != 2 || got[0].Kind != mail.AnswerProduce || got[1].Kind != mail.AnswerFetch ||
+	if len(got) != 2 || got[0].Kind != mail.ResponseProduce || got[1].Kind != mail.ResponseFetch ||
 		len(shardtest.RecordsIn(t, got[1].Batches)) != 2 {
 		t.Fatalf("answers %+v", got)
 	}
@@ -67,7 +67,7 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 		LastEpoch: -1, Offset: 4, Conn: conn}
 	n.Send(&subscribe)
 	n.RunUntilIdle()
-	got := n.Answers()
+	got := n.Responses()
 	queued := n.FetchRequest(id, 0) // still in the run queue when the connection closes
 	queued.Conn = conn
 	n.Send(&queued)
@@ -79,16 +79,16 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 		}
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Errorf("answers for a closed connection: %+v", got)
 	}
 	m := n.Machines[0]
 	p := m.Parts(id)
 	if m.ConnectionCount() != 0 || len(p.Readers.Waiters()) != 0 || len(p.Readers.Shares()) != 0 ||
-		m.Memory.Answers != 0 ||
+		m.Memory.Responses != 0 ||
 		n.Timers() != 0 {
 		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.ConnectionCount(),
-			len(p.Readers.Waiters()), len(p.Readers.Shares()), m.Memory.Answers,
+			len(p.Readers.Waiters()), len(p.Readers.Shares()), m.Memory.Responses,
 			n.Timers())
 	}
 }
@@ -115,12 +115,12 @@ func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	f.BytesMin, f.Wait = 1, int64(time.Minute)
 	n.Send(&f)
 	n.Turn()
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("answered before the sync: %+v", got)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 {
+	if got := n.Responses(); len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 {
 		t.Fatalf("after the sync: %+v", got)
 	}
 }

@@ -20,8 +20,8 @@ type watcher struct {
 	scratch watch // counts the bytes of a part that is not watched
 	set     fetchSet
 
-	alarm   port.Timer
-	alarmID uint64
+	timer   port.Timer
+	timerID uint64
 }
 
 // watch reports a partition's new bytes to a reactor without reading them. See mail.FetchPart.
@@ -60,7 +60,7 @@ func (w *watcher) End() {
 		each.stop()
 	}
 	w.ended, w.watches = true, nil
-	w.shard.Wheel.Disarm(&w.alarm)
+	w.shard.Wheel.Disarm(&w.timer)
 	w.client.RemoveSubscription(w)
 	w.shard.ReleaseConnection(w.client)
 }
@@ -69,15 +69,15 @@ func (w *watcher) End() {
 func (m *Shard) Unwatch(r *mail.Request) { m.watcher(r).End() }
 
 // SetAlarm handles RequestAlarm.
-func (m *Shard) SetAlarm(r *mail.Request) {
+func (m *Shard) SetTimer(r *mail.Request) {
 	w := m.watcher(r)
-	w.alarmID = r.ID
-	w.shard.Wheel.Arm(&w.alarm, w, r.Received+r.Wait)
+	w.timerID = r.ID
+	w.shard.Wheel.Arm(&w.timer, w, r.Received+r.Wait)
 }
 
 // Expire sends the alarm.
 func (w *watcher) Expire() {
-	w.shard.Answer = mail.Answer{Kind: mail.AnswerAlarm, Conn: w.conn, ID: w.alarmID}
+	w.shard.Response = mail.Response{Kind: mail.ResponseTimer, Conn: w.conn, ID: w.timerID}
 	w.shard.Send(w.reactor)
 }
 
@@ -135,7 +135,7 @@ func (t *watch) count(p *Partition) bool {
 // signal reports the available bytes, and ends the watch if they are enough.
 func (t *watch) signal(stable, blocked, logStartOffset core.Offset) {
 	w := t.watcher
-	w.shard.Answer = mail.Answer{Kind: mail.AnswerWatch, Conn: w.conn, ID: t.id,
+	w.shard.Response = mail.Response{Kind: mail.ResponseWatch, Conn: w.conn, ID: t.id,
 		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: stable, Blocked: blocked,
 		LogStartOffset: logStartOffset}
 	w.shard.Send(w.reactor)

@@ -19,7 +19,7 @@ const (
 
 	// deliverBytesShared limits one push while other partitions of the subscription also have
 	// unread data. Otherwise a push may fill a whole chunk.
-	deliverBytesShared = core.AnswerChunkBytesMax / 4
+	deliverBytesShared = core.ResponseChunkBytesMax / 4
 )
 
 // These errors are allocated once, because an overloaded shard must not allocate for each request.

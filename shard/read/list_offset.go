@@ -20,15 +20,15 @@ func (p *Partition) ListOffset(r *mail.Request) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
 	case mail.LookupEarliest:
-		answerLookup(p, r, p.Replica.LogStartOffset(), -1)
+		respondToLookup(p, r, p.Replica.LogStartOffset(), -1)
 	case mail.LookupEarliestLocal:
-		answerLookup(p, r, max(p.Replica.LogStartOffset(), p.OffloadedEnd()), -1)
+		respondToLookup(p, r, max(p.Replica.LogStartOffset(), p.OffloadedEnd()), -1)
 	case mail.LookupLatestTiered:
-		answerLookup(p, r, latestTiered(p), -1)
+		respondToLookup(p, r, latestTiered(p), -1)
 	case mail.LookupLatest:
-		answerLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
+		respondToLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
 	case mail.LookupEpochEnd:
-		answerEpochEnd(p, r)
+		respondWithEpochEnd(p, r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
 		if p.shard.lookups >= lookupsMax {
 			return errOverloadedLookup
@@ -78,20 +78,20 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 	switch {
 	case !l.Stop():
 	case p.Retired:
-		m.Refuse(r, p.RetiredErr)
+		m.Reject(r, p.RetiredErr)
 	case err != nil:
-		m.Refuse(r, port.StorageError(err))
+		m.Reject(r, port.StorageError(err))
 	case found.Offset < 0 || found.Offset >= p.ReadEnd(r.Uncommitted):
-		answerLookup(p, r, -1, -1)
+		respondToLookup(p, r, -1, -1)
 	default:
-		answerLookup(p, r, found.Offset, found.Timestamp)
+		respondToLookup(p, r, found.Offset, found.Timestamp)
 	}
 }
 
 // answerLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
-func answerLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
-	a := p.NewAnswer(mail.AnswerListOffset, r.Conn, r.ID, r.Received)
+func respondToLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
+	a := p.NewResponse(mail.ResponseListOffset, r.Conn, r.ID, r.Received)
 	if a.Offset, a.Timestamp, a.LeaderEpoch = offset, timestamp, -1; offset >= 0 {
 		a.LeaderEpoch = epochAt(p.Partition, offset)
 	}
@@ -100,7 +100,7 @@ func answerLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp i
 
 // answerEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start for
 // an epoch that is older than the log.
-func answerEpochEnd(p *Partition, r *mail.Request) {
+func respondWithEpochEnd(p *Partition, r *mail.Request) {
 	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
 	if epoch < 0 || epoch > p.LeaderEpoch() {
 		epoch, end = -1, -1
@@ -109,7 +109,7 @@ func answerEpochEnd(p *Partition, r *mail.Request) {
 	} else if epoch < p.LeaderEpoch() {
 		end = p.Replica.LogStartOffset()
 	}
-	p.Shard.Answer = mail.Answer{Kind: mail.AnswerListOffset, Conn: r.Conn, ID: r.ID,
+	p.Shard.Response = mail.Response{Kind: mail.ResponseListOffset, Conn: r.Conn, ID: r.ID,
 		Partition:   p.ID,
 		LeaderEpoch: epoch, Offset: end, Timestamp: -1, Received: r.Received}
 	p.Shard.Send(r.Reactor)

@@ -14,7 +14,7 @@ func TestListOffsetsAndDescribe(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 3, 2, 10)
-	look := func(kind mail.Lookup) mail.Answer {
+	look := func(kind mail.Lookup) mail.Response {
 		return n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1,
 			Lookup: kind})
 	}
@@ -52,12 +52,12 @@ func TestLookupTimesOut(t *testing.T) {
 		Lookup: mail.LookupTime, Wait: int64(100 * time.Millisecond)})
 	n.Clock.Advance(110 * time.Millisecond)
 	n.Machines[0].Tick()
-	if got := n.Answers(); len(got) != 1 || got[0].Err == nil ||
+	if got := n.Responses(); len(got) != 1 || got[0].Err == nil ||
 		got[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("answers %+v", got)
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 0 || n.Owner(id).Parts(id).Readers.Lookups() != 0 ||
+	if got := n.Responses(); len(got) != 0 || n.Owner(id).Parts(id).Readers.Lookups() != 0 ||
 		n.Timers() != 0 {
 		t.Errorf("answers %+v, %d look-ups", got, n.Owner(id).Parts(id).Readers.Lookups())
 	}
@@ -84,7 +84,7 @@ func TestOffsetsByTime(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
-	look := func(at int64) mail.Answer {
+	look := func(at int64) mail.Response {
 		return n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1,
 			Lookup: mail.LookupTime, Timestamp: at})
 	}

@@ -60,7 +60,7 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if err != nil {
 		return err
 	}
-	p.NewAnswer(mail.AnswerSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
+	p.NewResponse(mail.ResponseSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
 	p.Shard.Send(r.Reactor)
 	if old := s.Find(p.ID, p.subscribers); old != nil {
 		old.end()
@@ -90,7 +90,7 @@ func (m *Shard) Unsubscribe(r *mail.Request, p *Partition) {
 func (m *Shard) Credit(r *mail.Request) {
 	s, err := m.subscription(r)
 	if err != nil {
-		m.Refuse(r, err)
+		m.Reject(r, err)
 		return
 	}
 	s.Credit += int64(r.Bytes)
@@ -124,7 +124,7 @@ func (h *subscribedPartition) Downloaded() {
 
 // fail sends the client an error for the partition and removes it.
 func (h *subscribedPartition) fail(err *proto.Error) {
-	h.subscription.Refuse(mail.AnswerDeliver, h.partition.ID, err)
+	h.subscription.Reject(mail.ResponseDeliver, h.partition.ID, err)
 	h.end()
 }
 

@@ -16,7 +16,7 @@ func TestPushNeedsCredit(t *testing.T) {
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 4, 1, 1000)
 	n.Subscribe(id, 0)
-	if got := n.Answers(); len(got) != 0 {
+	if got := n.Responses(); len(got) != 0 {
 		t.Fatalf("pushed without credit: %+v", got)
 	}
 	m := n.Machines[0]
@@ -40,7 +40,7 @@ func TestPushNeedsCredit(t *testing.T) {
 	// New data is pushed automatically while there is credit.
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Producer: -1})
 	got = n.Ask(r)
-	if len(got) != 2 || got[1].Kind != mail.AnswerDeliver ||
+	if len(got) != 2 || got[1].Kind != mail.ResponseDeliver ||
 		len(shardtest.RecordsIn(t, got[1].Batches)) != 2 {
 		t.Fatalf("new data: %+v", got)
 	}
@@ -66,7 +66,7 @@ func TestPushIsFairAndIdlePartitionsCostNothing(t *testing.T) {
 	got := n.Lend(m, 2<<20)
 	for rounds := 0; len(got) > 0; rounds++ {
 		for _, a := range got {
-			if a.Kind != mail.AnswerDeliver {
+			if a.Kind != mail.ResponseDeliver {
 				t.Fatalf("answer %+v", a)
 			}
 			order[a.Partition] += a.Batches.Bytes
@@ -84,7 +84,7 @@ func TestPushIsFairAndIdlePartitionsCostNothing(t *testing.T) {
 			n.ReturnBatches(a.Partition, a.Batches)
 		}
 		n.RunUntilIdle()
-		got = n.Answers()
+		got = n.Responses()
 	}
 	least, most := 1<<40, 0
 	for _, id := range busy {
@@ -132,11 +132,11 @@ func TestPushReportsTopicDeletion(t *testing.T) {
 	var deleted, push, fetch bool
 	for _, a := range got {
 		switch {
-		case a.Kind == mail.AnswerAdmin:
+		case a.Kind == mail.ResponseAdmin:
 			deleted = a.Body.(*proto.DeleteTopicResponse) != nil
-		case a.Kind == mail.AnswerDeliver && a.Err != nil:
+		case a.Kind == mail.ResponseDeliver && a.Err != nil:
 			push = a.Err.Code == proto.CodeUnknownTopic
-		case a.Kind == mail.AnswerError && a.ID == f.ID:
+		case a.Kind == mail.ResponseError && a.ID == f.ID:
 			fetch = a.Err.Code == proto.CodeUnknownTopic
 		}
 	}

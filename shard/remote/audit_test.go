@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func (b *broker) loseBucket() { b.Bucket.Store, b.damaged = &mem.Store{}, true }
+func (b *broker) loseBucket() { b.Bucket.Store, b.corrupted = &mem.Store{}, true }
 
 // readFrom returns how many records a consumer gets from an offset to the end of the log.
 func (b *broker) readFrom(offset core.Offset) int {
@@ -30,7 +30,7 @@ func TestAResumeInAnEmptyBucketUploadsTheLocalRecordsAgain(t *testing.T) {
 			b.loseBucket()
 			b.resumeCluster()
 			b.idle()
-			b.damaged = false
+			b.corrupted = false
 			b.wantProtected()
 			if s := b.status(); s.MissingObjects != 0 || s.VerifyErr != nil && policy == "delete" {
 				t.Errorf("the status is %+v", s)
@@ -58,7 +58,7 @@ func TestNothingIsOffloadedAfterAResumeUntilItIsInTheBucketAgain(t *testing.T) {
 			b.fail = nil
 			b.idle()
 			b.idle()
-			if b.damaged = false; b.localStart() == 0 {
+			if b.corrupted = false; b.localStart() == 0 {
 				t.Fatal("nothing is offloaded after the repair")
 			}
 			b.wantProtected()
@@ -89,7 +89,7 @@ func TestAFlushAfterAResumeWaitsUntilTheLocalRecordsAreInTheBucketAgain(t *testi
 				if s := b.status(); s.PointIndex < s.Index {
 					t.Fatalf("the flush does not finish: %+v", s)
 				}
-				b.damaged = false
+				b.corrupted = false
 				b.wantProtected()
 			})
 		}
@@ -114,10 +114,10 @@ func partlyOffloaded(t *testing.T) (b *broker, offloaded []string) {
 
 func TestASweepUploadsAMissingObjectAgainIfItsRecordsAreLocal(t *testing.T) {
 	b, offloaded := partlyOffloaded(t)
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(b.dataKeys()[len(offloaded)])
 	b.wait(sweepInterval)
-	b.damaged = false
+	b.corrupted = false
 	if b.offload(); b.localStart() != 90 || b.status().MissingObjects != 0 {
 		t.Fatalf("the local start is %d, and the status is %+v", b.localStart(), b.status())
 	}
@@ -130,7 +130,7 @@ func TestAMissingPageWithOffloadedRecordsIsReportedUntilItIsBackOrTrimmed(t *tes
 			b, _ := partlyOffloaded(t)
 			key := b.manifest().Entries[0].Key(b.id)
 			page, _ := b.Bucket.Store.Object(key)
-			b.damaged = true
+			b.corrupted = true
 			b.Bucket.Store.Delete(key)
 			b.verify()
 			b.offload()
@@ -144,7 +144,7 @@ func TestAMissingPageWithOffloadedRecordsIsReportedUntilItIsBackOrTrimmed(t *tes
 			} else {
 				b.Bucket.Store.Put(key, page)
 			}
-			b.damaged = false
+			b.corrupted = false
 			b.verify()
 			b.wantProtected()
 			b.wantNoGarbage()
@@ -176,7 +176,7 @@ func TestPartlyOffloadedObjectsCanBePutBackAfterARepair(t *testing.T) {
 				data, _ := old.Object(key)
 				b.Bucket.Store.Put(key, data)
 			}
-			b.damaged = false
+			b.corrupted = false
 			b.restart()
 			b.offload()
 			b.verify()
@@ -193,7 +193,7 @@ func TestARepairKeepsAnErrorForTheRecordsThatAreLost(t *testing.T) {
 		t.Run(lost, func(t *testing.T) {
 			b, older := partlyOffloaded(t)
 			local := b.localStart()
-			b.damaged = true
+			b.corrupted = true
 			for _, key := range b.dataKeys() {
 				data, _ := b.Bucket.Store.Object(key)
 				if lost == "everything" || len(data) > object.HeaderBytes && (lost == "the objects" || key > older[len(older)-1]) {
@@ -206,7 +206,7 @@ func TestARepairKeepsAnErrorForTheRecordsThatAreLost(t *testing.T) {
 				t.Fatalf("the local start is still %d", b.localStart())
 			}
 			if lost == "the newest objects" {
-				b.damaged = false
+				b.corrupted = false
 				b.wantProtected()
 				return
 			}
@@ -219,7 +219,7 @@ func TestARepairKeepsAnErrorForTheRecordsThatAreLost(t *testing.T) {
 				t.Errorf("%d records are readable from offset %d", n, local)
 			}
 			b.flush()
-			b.damaged = false
+			b.corrupted = false
 			b.verify()
 			b.wantProtected()
 			b.wantNoGarbage()
@@ -250,7 +250,7 @@ func TestAResumeThatFailsAfterItsUploadStillCausesAnAudit(t *testing.T) {
 	if b.offload(); !strings.Contains(strings.Join(b.Bucket.Store.Keys(""), " "), "/point/") {
 		t.Fatal("the broker has not accepted the bucket")
 	}
-	b.damaged = false
+	b.corrupted = false
 	b.wantProtected()
 }
 
@@ -274,7 +274,7 @@ func TestTheManifestSaysWhichRecordsStayMissing(t *testing.T) {
 		b, offloaded := partlyOffloaded(t)
 		data, _ := b.Bucket.Store.Object(offloaded[0])
 		name, _ := object.ParseDataKey(b.cluster, b.id, offloaded[0])
-		b.damaged = true
+		b.corrupted = true
 		b.Bucket.Store.Delete(offloaded[0])
 		if b.verify(); b.manifest().MissingNext != name.Next {
 			t.Fatalf("%s is missing, and the manifest is %+v", offloaded[0], b.manifest())
@@ -290,7 +290,7 @@ func TestANewLeaderUploadsTheMissingRecordsThatItHasKept(t *testing.T) {
 	b := uploaded(t)
 	key := b.dataKeys()[0]
 	name, _ := object.ParseDataKey(b.cluster, b.id, key)
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(key)
 	m := b.manifest().Clone()
 	m.MissingNext = name.Next // as a leader that had offloaded the object would report it
@@ -302,7 +302,7 @@ func TestANewLeaderUploadsTheMissingRecordsThatItHasKept(t *testing.T) {
 	}
 	b.fail = nil
 	b.idle()
-	b.damaged = false
+	b.corrupted = false
 	if b.offload(); b.localStart() == 0 {
 		t.Fatalf("nothing is offloaded, and the manifest is %+v", b.manifest())
 	}
@@ -312,14 +312,14 @@ func TestANewLeaderUploadsTheMissingRecordsThatItHasKept(t *testing.T) {
 func TestObjectsThatGoMissingWhileTieringIsOffAreUploadedBeforeOffloadingContinues(t *testing.T) {
 	b := uploaded(t)
 	b.set("remote.storage.enable", "false")
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(b.dataKeys()[0])
 	b.verify()
 	b.set("remote.storage.enable", "true")
 	if b.offload(); b.localStart() == 0 {
 		t.Fatalf("nothing is offloaded, and the manifest is %+v", b.manifest())
 	}
-	b.damaged = false
+	b.corrupted = false
 	b.wantProtected()
 }
 

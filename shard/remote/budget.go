@@ -18,21 +18,21 @@ type budget struct {
 	exports     int
 	sweeps      int
 
-	forBuffers, forState, forSweep line
+	forBuffers, forState, forSweep waitQueue
 }
 
 // line is a first-come, first-served queue of sessions. A session asks again in each of its steps,
 // and loses its place if it doesn't.
-type line struct{ waiting list.List }
+type waitQueue struct{ waiting list.List }
 
 // place is a session's place in a line.
-type place struct {
+type waitPosition struct {
 	element *list.Element
 	asked   bool // in the current step
 }
 
 // admit reports whether a session may proceed: there is room, and nobody is ahead of it.
-func (l *line) admit(s *session, at *place, room bool) bool {
+func (l *waitQueue) admit(s *session, at *waitPosition, room bool) bool {
 	if room && l.waiting.Front() == at.element {
 		l.leave(at)
 		return true
@@ -44,14 +44,14 @@ func (l *line) admit(s *session, at *place, room bool) bool {
 }
 
 // endStep removes a session that has not asked in this step.
-func (l *line) endStep(at *place) {
+func (l *waitQueue) endStep(at *waitPosition) {
 	if !at.asked {
 		l.leave(at)
 	}
 	at.asked = false
 }
 
-func (l *line) leave(at *place) {
+func (l *waitQueue) leave(at *waitPosition) {
 	if at.element != nil {
 		l.waiting.Remove(at.element)
 		at.element = nil
@@ -59,7 +59,7 @@ func (l *line) leave(at *place) {
 	}
 }
 
-func (l *line) wakeFirst() {
+func (l *waitQueue) wakeFirst() {
 	if first := l.waiting.Front(); first != nil {
 		first.Value.(*session).wake()
 	}

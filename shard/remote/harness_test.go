@@ -48,9 +48,9 @@ type broker struct {
 	// fail, if set, decides the outcome of the requests for the partition's keys.
 	fail func(*core.BucketOp) error
 	// damaged turns the checks off, because the test itself has removed something.
-	damaged  bool
-	written  map[string][]byte
-	requests []string // for the partition's keys, as "kind key"
+	corrupted bool
+	written   map[string][]byte
+	requests  []string // for the partition's keys, as "kind key"
 }
 
 func newBroker(t *testing.T, remoteOptions func(*port.RemoteOptions), settings ...string) *broker {
@@ -193,7 +193,7 @@ func (b *broker) crash() {
 
 func (b *broker) check() {
 	b.t.Helper()
-	if b.damaged || b.id == 0 {
+	if b.corrupted || b.id == 0 {
 		return
 	}
 	if p := b.parts(); p.Partition != nil && p.Manifest != nil {
@@ -257,7 +257,7 @@ func (b *broker) restored() (records []proto.Record) {
 	if err := w.Write(piece); err != nil {
 		b.t.Fatal(err)
 	}
-	if err := w.Finish(piece.State); err != nil || len(w.Gaps) > 0 && !b.damaged {
+	if err := w.Finish(piece.State); err != nil || len(w.Gaps) > 0 && !b.corrupted {
 		b.t.Fatalf("installing the restore point: error %v, gaps %v", err, w.Gaps)
 	}
 	objects, _ := b.objects("the highest restore point", m.Entries, piece.State.LogStart)
@@ -287,9 +287,9 @@ func (b *broker) recordsIn(frames []byte) (records []proto.Record) {
 func (b *broker) readAll() (records []proto.Record) {
 	b.t.Helper()
 	for offset := b.parts().Log.StartOffset(); offset < b.end(); {
-		answers := b.Ask(b.FetchRequest(b.id, offset))
-		for before := offset; len(answers) > 0; answers = b.Answers() {
-			for _, a := range answers {
+		responses := b.Ask(b.FetchRequest(b.id, offset))
+		for before := offset; len(responses) > 0; responses = b.Responses() {
+			for _, a := range responses {
 				if a.Err != nil {
 					b.t.Fatalf("reading offset %d: %v", offset, a.Err)
 				}

@@ -18,7 +18,7 @@ func TestTheGroupsTopicHasRestorePointsButNoObjects(t *testing.T) {
 	b := newBroker(t, small)
 	b.Groups()
 	b.Join("billing", "m1", "", "t")
-	b.id, b.damaged = b.GroupRequest("billing", nil).Partition, true // the checks need a manifest
+	b.id, b.corrupted = b.GroupRequest("billing", nil).Partition, true // the checks need a manifest
 	for _, change := range []func(){func() {}, b.restart, b.crash, b.loseBucketAndResume} {
 		change()
 		b.wait(pointInterval)
@@ -40,7 +40,7 @@ func TestTheGroupsTopicHasAStatusAsSoonAsItAdoptsARestorePoint(t *testing.T) {
 	b := newBroker(t, small)
 	b.Groups()
 	b.Join("billing", "m1", "", "t")
-	b.id, b.damaged = b.GroupRequest("billing", nil).Partition, true
+	b.id, b.corrupted = b.GroupRequest("billing", nil).Partition, true
 	b.wait(pointInterval)
 	adopted := false
 	b.Bucket.Started = func(r *mem.Request) {

@@ -35,7 +35,7 @@ func TestAFlushWaitsForItsEntriesToBeApplied(t *testing.T) {
 	b.flush()
 	b.Held = false
 	b.RunUntilIdle()
-	b.Answers()
+	b.Responses()
 	b.wantProtected()
 }
 

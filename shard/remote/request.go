@@ -22,7 +22,7 @@ const (
 type requests struct {
 	queued    list.List // of *request, oldest first
 	inFlight  int
-	refused   bool // the bucket has refused the first one; another turn follows when a request finishes
+	rejected  bool // the bucket has refused the first one; another turn follows when a request finishes
 	warned    bool
 	warnAfter int64 // monotonic
 }
@@ -60,9 +60,9 @@ func (s *Shard) maySubmit() bool {
 
 func (s *Shard) submitRequests() {
 	q := &s.requests
-	for q.refused = false; s.maySubmit(); {
+	for q.rejected = false; s.maySubmit(); {
 		r := q.queued.Front().Value.(*request)
-		if q.refused = !s.Ports.Bucket.Submit(&r.BucketOp); q.refused {
+		if q.rejected = !s.Ports.Bucket.Submit(&r.BucketOp); q.rejected {
 			return
 		}
 		q.queued.Remove(r.queued)

@@ -74,7 +74,7 @@ func (s *session) stepRewrite() {
 		s.exporting || s.objects.uploads.Len() > 0 || !s.manifestSettled() {
 		return
 	}
-	if r.holding = true; !s.Replica.HoldCompaction() {
+	if r.holding = true; !s.Replica.PauseCompaction() {
 		s.due(s.Shard.Now + int64(s.shared.options().BackoffMin))
 		return
 	}
@@ -122,7 +122,7 @@ func (s *session) abandonRewrite(cause error) {
 func (s *session) endRewrite() {
 	r := &s.rewrites
 	if r.holding {
-		s.Replica.ReleaseCompaction()
+		s.Replica.ResumeCompaction()
 	}
 	r.running, r.holding = false, false
 }

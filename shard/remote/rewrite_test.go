@@ -87,7 +87,7 @@ func TestTheFirstUploadOfACompactedLogIsCommittedAsAWhole(t *testing.T) {
 // needsRewrite returns a compacted log that has lost an object, which the next full sweep will find.
 func needsRewrite(t *testing.T, settings ...string) *broker {
 	b := uploaded(t, append(settings, "cleanup.policy", "compact")...)
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(b.dataKeys()[0])
 	return b
 }
@@ -120,7 +120,7 @@ func TestASweepWaitsForTheRestorePointAfterARewrite(t *testing.T) {
 	}
 	b.fail = nil
 	b.wait(time.Minute)
-	b.damaged = false
+	b.corrupted = false
 	b.wantProtected()
 	b.wantNoGarbage()
 }
@@ -152,7 +152,7 @@ func TestARewriteWaitsForTheUploadsInFlight(t *testing.T) {
 	b.Bucket.Hold = nil
 	b.wait(time.Second)
 	b.flush()
-	b.damaged = false
+	b.corrupted = false
 	b.wantProtected()
 }
 
@@ -177,7 +177,7 @@ func TestASweepRunsBetweenTwoAbandonedRewrites(t *testing.T) {
 	b.produce(70)
 	b.flush()
 	b.corrupt(recordAt(40))
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(b.dataKeys()[0])
 	before := b.dataKeys()
 	b.verify()
@@ -198,7 +198,7 @@ func withGap(t *testing.T) *broker {
 	b := newBroker(t, small, "cleanup.policy", "compact", "remote.storage.enable", "false")
 	b.produce(70)
 	b.corrupt(recordAt(12))
-	b.damaged = true
+	b.corrupted = true
 	b.set("remote.storage.enable", "true")
 	if b.idle(); len(b.restored()) != 69 {
 		t.Fatalf("the bucket has the offsets %v", offsets(b.restored()))
@@ -251,7 +251,7 @@ func TestARewriteKeepsIntactObjectsWhosePageIsMissing(t *testing.T) {
 	page := b.manifest().Entries[0]
 	data, _ := b.Bucket.Store.Object(page.Key(b.id))
 	b.corrupt(recordAt(2))
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(page.Key(b.id))
 	b.verify()
 	b.idle()

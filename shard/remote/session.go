@@ -31,7 +31,7 @@ type session struct {
 	timer    timer
 	wakeAt   int64 // the earliest time that the current step waits for
 
-	forBuffers, forState, forSweep place
+	forBuffers, forState, forSweep waitPosition
 
 	// A session runs one export at a time, because each begins where the previous one has ended.
 	exporting      bool
@@ -79,7 +79,7 @@ func (s *session) step() {
 		}
 	}
 	s.stepSweep()
-	s.leaveLines()
+	s.leaveWaitQueues()
 	s.shared.setTimer(&s.timer, s.wakeAt)
 }
 
@@ -92,7 +92,7 @@ func (s *session) due(at int64) bool {
 }
 
 // leaveLines gives up the places that the session has not asked for in this step.
-func (s *session) leaveLines() {
+func (s *session) leaveWaitQueues() {
 	b := &s.shared.budget
 	b.forBuffers.endStep(&s.forBuffers)
 	b.forState.endStep(&s.forState)
@@ -108,7 +108,7 @@ func (s *session) end() {
 	s.abandonPoint()
 	s.endRewrite()
 	s.endSweep()
-	s.leaveLines()
+	s.leaveWaitQueues()
 	s.shared.setTimer(&s.timer, never)
 }
 

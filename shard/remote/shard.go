@@ -77,5 +77,5 @@ func (s *Shard) clusterChanged(now clusterState) {
 // Busy reports whether the next call of Run has work to do.
 func (s *Shard) Busy() bool {
 	return s.runnable.Len() > 0 || s.parts.Len() > 0 &&
-		(s.clusterState() != s.seen || !s.requests.refused && s.maySubmit())
+		(s.clusterState() != s.seen || !s.requests.rejected && s.maySubmit())
 }

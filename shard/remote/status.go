@@ -137,10 +137,10 @@ func (p *Part) pendingBytes() int64 {
 // Status.PointIndex reaches the Status.Index of this moment.
 func (p *Part) Flush() *proto.Error {
 	if !p.Tiered() {
-		return p.refuse("is not tiered: set remote.storage.enable=true")
+		return p.reject("is not tiered: set remote.storage.enable=true")
 	}
 	if p.fencedBy != "" {
-		return p.refuseFenced()
+		return p.rejectFenced()
 	}
 	p.flushing = true
 	p.wake()
@@ -151,10 +151,10 @@ func (p *Part) Flush() *proto.Error {
 // Status.Verifying is false.
 func (p *Part) Verify() *proto.Error {
 	if p.wantedMode() == modeIdle {
-		return p.refuse("has nothing in the bucket, because it has never been tiered")
+		return p.reject("has nothing in the bucket, because it has never been tiered")
 	}
 	if p.fencedBy != "" {
-		return p.refuseFenced()
+		return p.rejectFenced()
 	}
 	if err := p.checkBucket(); err != nil {
 		return err
@@ -187,10 +187,10 @@ func (p *Part) checkBucket() *proto.Error {
 		p.Number, p.TopicLabel())
 }
 
-func (p *Part) refuseFenced() *proto.Error {
-	return p.refuse("is fenced by the restore point " + p.fencedBy + "; see pulsectl remote resume")
+func (p *Part) rejectFenced() *proto.Error {
+	return p.reject("is fenced by the restore point " + p.fencedBy + "; see pulsectl remote resume")
 }
 
-func (p *Part) refuse(why string) *proto.Error {
+func (p *Part) reject(why string) *proto.Error {
 	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s %s", p.Number, p.TopicLabel(), why)
 }

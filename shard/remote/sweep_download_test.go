@@ -16,7 +16,7 @@ func TestSweepRepeatsACorruptDownloadOfAPage(t *testing.T) {
 	}
 	page, _ := b.Bucket.Store.Object(top.Key(b.id))
 	downloads, lists := 0, 0
-	b.damaged, b.fail = true, func(op *core.BucketOp) error {
+	b.corrupted, b.fail = true, func(op *core.BucketOp) error {
 		if op.Kind == core.BucketGet && op.Key == top.Key(b.id) {
 			downloads++
 			page[len(page)-1] ^= 1 // the second download undoes this

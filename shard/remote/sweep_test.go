@@ -81,7 +81,7 @@ func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 			b.offload()
 			key := b.manifest().Entries[0].Key(b.id)
 			page, _ := b.Bucket.Store.Object(key)
-			if b.damaged = true; fault == "missing" {
+			if b.corrupted = true; fault == "missing" {
 				b.Bucket.Store.Delete(key)
 			} else {
 				b.Bucket.Store.Put(key, make([]byte, len(page)))
@@ -93,7 +93,7 @@ func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 				t.Fatalf("the status is %+v", s)
 			}
 			b.Bucket.Store.Put(key, page)
-			b.damaged = false
+			b.corrupted = false
 			b.verify()
 			if s := b.status(); s.VerifyErr != nil || s.VerifiedTime == 0 || s.MissingObjects != 0 {
 				t.Fatalf("after the repair, the status is %+v", s)
@@ -109,7 +109,7 @@ func TestVerifyReportsMissingAndTruncatedObjectsUntilTheyAreTrimmed(t *testing.T
 		data, _ := b.Bucket.Store.Object(key)
 		return len(data) < object.HeaderBytes
 	})
-	b.damaged = true
+	b.corrupted = true
 	b.Bucket.Store.Delete(keys[0])
 	b.Bucket.Store.Put(keys[1], []byte("short"))
 	b.verify()
@@ -170,7 +170,7 @@ func TestADeposedLeaderStopsItsSweep(t *testing.T) {
 	if b.verify(); len(b.Bucket.Pending) != 1 {
 		t.Fatal("the sweep has not started")
 	}
-	b.damaged = true // there is no serving copy to check
+	b.corrupted = true // there is no serving copy to check
 	b.Depose(b.View.TopicByName("t"), 0)
 	b.RunUntilIdle()
 	requests := len(b.requests)
@@ -234,7 +234,7 @@ func TestTurningTieringOffAndOnContinuesTheManifest(t *testing.T) {
 // from that one. It returns their keys, each page after its objects.
 func (b *broker) inherit() (keys []string) {
 	old, m := b.manifest(), b.manifest().Clone()
-	m.Entries, m.Origins, b.damaged = nil, nil, true
+	m.Entries, m.Origins, b.corrupted = nil, nil, true
 	put := func(e object.Entry, data []byte) {
 		b.Bucket.Store.Put(e.Key(b.id), data)
 		keys = append(keys, e.Key(b.id))
@@ -260,7 +260,7 @@ func (b *broker) inherit() (keys []string) {
 	move(old.Entries)
 	b.commitManifest(m)
 	b.restart()
-	b.damaged = false
+	b.corrupted = false
 	return keys
 }
 
@@ -286,7 +286,7 @@ func TestVerifyReportsMissingInheritedObjects(t *testing.T) {
 	b.offload()
 	for _, key := range b.inherit() {
 		data, _ := b.Bucket.Store.Object(key)
-		b.damaged = true
+		b.corrupted = true
 		b.Bucket.Store.Delete(key)
 		b.Bucket.Store.Put(strings.Replace(key, "older", b.cluster, 1), data) // readers don't look there
 		if b.verify(); b.status().MissingObjects != 1 || b.status().MissingKey != key {

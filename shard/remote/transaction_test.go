@@ -110,7 +110,7 @@ func TestARestorePointHasNoTransactionState(t *testing.T) {
 	w := b.Worker(b.id, 1)
 	w.Lease(0)
 	w.Credit(1)
-	b.MustCursor(b.id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: 1,
+	b.MustCommittedOffset(b.id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 1, Offset: 1,
 		Metadata: "staged offset", Transaction: p.Current()})
 	hold := w.Request(mail.RequestSettle)
 	hold.Body = &mail.Settle{Group: "g", Member: w.Name, Transaction: p.Current(),
@@ -127,7 +127,7 @@ func TestARestorePointHasNoTransactionState(t *testing.T) {
 	}
 	p.Commit()
 	w.WantState(2, 2, 0, 0, 0, 0)
-	if got := b.MustCursor(b.id, mail.Cursor{Op: mail.CursorRead, Group: "readers"}); got.Offset != 1 {
+	if got := b.MustCommittedOffset(b.id, mail.CommittedOffset{Op: mail.OffsetRead, Group: "readers"}); got.Offset != 1 {
 		t.Errorf("the restore point has changed the live state: the offset is %d", got.Offset)
 	}
 }
@@ -158,14 +158,14 @@ func TestALostMarkerCostsTheBucketOnlyItsTransaction(t *testing.T) {
 	b.Send(&second)
 	b.Send(&plain)
 	b.RunUntilIdle()
-	b.Answers()
+	b.Responses()
 	p.Abort()
 	b.produce(10)
 	for range aborted.RangesDefault { // these push the aborted range out of the partition's state
 		p.Produce(b.id, 1)
 		p.Abort()
 	}
-	b.damaged = true
+	b.corrupted = true
 	b.corrupt(func(h *format.FrameHeader) bool { return h.Kind == format.FrameMarker && h.BaseOffset == 3 })
 	b.fail = nil
 	b.idle()
@@ -183,7 +183,7 @@ func TestAnOnlyCopyIsUploadedWithItsGap(t *testing.T) {
 	b := newBroker(t, small, "remote.storage.enable", "false")
 	b.produce(40)
 	b.corrupt(recordAt(12))
-	b.damaged = true
+	b.corrupted = true
 	b.set("remote.storage.enable", "true")
 	b.idle()
 	if got := offsets(b.restored()); len(got) != 39 || slices.Contains(got, 12) {

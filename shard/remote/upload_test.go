@@ -198,7 +198,7 @@ func TestSlabsOutliveADeletedPartitionUntilTheDriverIsDone(t *testing.T) {
 func TestAGibibyteTakesAtMost75Requests(t *testing.T) {
 	const mebibytes = 128
 	b := newBroker(t, func(*port.RemoteOptions) {})
-	b.damaged, b.Bucket.Started = true, nil // the checks would copy every object
+	b.corrupted, b.Bucket.Started = true, nil // the checks would copy every object
 	before := b.Bucket.Requests
 	shardtest.ProduceN(b.Node, b.id, mebibytes*4, 1, 256<<10)
 	requests := 0

@@ -83,14 +83,14 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 	}
 	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: parserFor(&s, w.table.Schedule(s.Name))}
 	job.done = func(e *cron.Expression, err error) {
-		refused := errEnded
+		rejected := errEnded
 		if err != nil {
-			refused = proto.CodeInvalidRequest.Errorf("%v", err)
+			rejected = proto.CodeInvalidRequest.Errorf("%v", err)
 		} else if !w.ended {
-			refused = set(w, &r, s, e)
+			rejected = set(w, &r, s, e)
 		}
-		if refused != nil {
-			w.Shard.Refuse(&r, refused)
+		if rejected != nil {
+			w.Shard.Reject(&r, rejected)
 		}
 	}
 	if !w.Shard.Ports.Workers.Submit(job) {

@@ -77,7 +77,7 @@ func (l *lister) run(stalled bool) {
 		if p.InTransit = l.stage.inTransit(); p.search != nil {
 			p.response = p.search.respond(p.search.Found)
 		}
-		l.pages.Pop().answer(nil)
+		l.pages.Pop().respond(nil)
 		l.wake()
 	}
 }
@@ -183,6 +183,6 @@ func (p *page) noteNulls(c *content) {
 
 func (l *lister) end(err *proto.Error) {
 	for l.pages.Len() > 0 {
-		l.pages.Pop().answer(err)
+		l.pages.Pop().respond(err)
 	}
 }

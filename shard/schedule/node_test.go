@@ -92,11 +92,11 @@ func (n *node) must(r mail.Request) any {
 	n.Send(&r)
 	for range 100_000 {
 		n.Turn()
-		if answers := n.Answers(); len(answers) > 0 {
-			if answers[0].Err != nil {
-				n.T.Fatal(answers[0].Err)
+		if responses := n.Responses(); len(responses) > 0 {
+			if responses[0].Err != nil {
+				n.T.Fatal(responses[0].Err)
 			}
-			return answers[0].Body
+			return responses[0].Body
 		}
 	}
 	n.T.Fatal("a request is not answered")

@@ -134,9 +134,9 @@ func (o *outbox) send(d *delivery, target *core.Topic) {
 }
 
 // Answered handles the partition's response. The batch is retried after any error.
-func (d *delivery) Answered(answer *mail.Message) {
+func (d *delivery) OnResponse(response *mail.Message) {
 	w := d.reader.writer
-	d.inFlight, d.done, d.retryAt = false, answer.Code == 0, w.Shard.Now+deliveryRetryWait
+	d.inFlight, d.done, d.retryAt = false, response.Code == 0, w.Shard.Now+deliveryRetryWait
 	if d.done {
 		w.shared.Counts.ScheduledDelivered += uint64(d.Count)
 	}

@@ -120,12 +120,12 @@ func TestTooManyCancelsAreRejectedTemporarily(t *testing.T) {
 		n.Send(&r)
 	}
 	n.RunUntilIdle()
-	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeOverloaded {
+	if got := n.Responses(); len(got) != 1 || got[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("%+v", got)
 	}
 	n.Held = false
 	n.RunUntilIdle()
-	n.Answers()
+	n.Responses()
 	n.cancel(false, large)
 }
 

@@ -48,7 +48,7 @@ func (s *Scheduler) AdmitBatch(batch proto.Batch, _ *port.Batch) *proto.Error {
 // Receive handles a command about scheduled messages.
 func (s *Scheduler) Receive(r mail.Request) {
 	if err := s.receive(&r); err != nil {
-		s.partition.Shard.Refuse(&r, err)
+		s.partition.Shard.Reject(&r, err)
 	}
 }
 

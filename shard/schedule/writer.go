@@ -45,11 +45,11 @@ type request struct {
 	response proto.Message
 }
 
-func (r *request) answer(err *proto.Error) {
+func (r *request) respond(err *proto.Error) {
 	switch {
 	case !r.Stop():
 	case err != nil:
-		r.Shard.Refuse(&r.Request, err)
+		r.Shard.Reject(&r.Request, err)
 	default:
 		r.Shard.Reply(&r.Request, r.response)
 	}
@@ -187,13 +187,13 @@ func (f *frame) Committed() {
 	w := f.writer
 	w.committedEnd, w.committedBytes = f.end, f.bytes
 	if f.request != nil {
-		f.request.answer(nil)
+		f.request.respond(nil)
 	}
 }
 
 // Failed fails the frame's request.
 func (f *frame) Failed(err *proto.Error) {
 	if f.request != nil {
-		f.request.answer(err)
+		f.request.respond(err)
 	}
 }

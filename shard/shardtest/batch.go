@@ -119,7 +119,7 @@ func RecordsIn(t testing.TB, batches *mail.Batches) (records []proto.Record) {
 func (n *Node) ReadAll(id core.PartitionID) (records []proto.Record) {
 	n.T.Helper()
 	f := n.FetchRequest(id, n.Owner(id).Parts(id).Log.StartOffset())
-	for got := n.Ask(f); ; got = n.Answers() {
+	for got := n.Ask(f); ; got = n.Responses() {
 		if len(got) != 1 || got[0].Err != nil {
 			n.T.Fatalf("reading partition %d: %+v", id, got)
 		}
@@ -146,7 +146,7 @@ func ProduceN(n *Node, id core.PartitionID, batches, records, value int) {
 }
 
 // ProduceAttributes sends a batch with one record for each of the attributes, all of one key.
-func (n *Node) ProduceAttributes(id core.PartitionID, list ...proto.Attributes) mail.Answer {
+func (n *Node) ProduceAttributes(id core.PartitionID, list ...proto.Attributes) mail.Response {
 	var b proto.BatchBuilder
 	b.UseAttributes()
 	for _, a := range list {
@@ -170,14 +170,14 @@ func (n *Node) Subscribe(id core.PartitionID, offset core.Offset) {
 	n.T.Helper()
 	a := n.One(mail.Request{Kind: mail.RequestSubscribe, ID: Subscription, Partition: id,
 		LeaderEpoch: -1, LastEpoch: -1, Offset: offset})
-	if a.Kind != mail.AnswerSubscribe || a.Err != nil {
+	if a.Kind != mail.ResponseSubscribe || a.Err != nil {
 		n.T.Fatalf("subscribe: %+v", a)
 	}
 }
 
 // Lend gives the subscription credit on one shard, and returns what was pushed.
-func (n *Node) Lend(m *shard.Machine, bytes uint32) []mail.Answer {
+func (n *Node) Lend(m *shard.Machine, bytes uint32) []mail.Response {
 	m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: Subscription, Bytes: bytes})
 	n.RunUntilIdle()
-	return n.Answers()
+	return n.Responses()
 }

@@ -66,7 +66,7 @@ func (n *Node) leadsAll() bool {
 func (n *Node) LeadersActive() bool {
 	state := n.Service().State()
 	active := n.View.Epoch() == state.Epoch()
-	state.Appointments(func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+	state.LeaderAssignments(func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
 		active = active && a.Active
 		return active
 	})
@@ -109,5 +109,5 @@ const errNoPeers = "a cluster of one has no peers to replicate to"
 
 func (noLinks) SendBatch(link.Address, []link.Entry, []byte, *core.Slab) bool { panic(errNoPeers) }
 func (noLinks) Send(link.Address, link.MessageKind, []byte) bool              { panic(errNoPeers) }
-func (noLinks) Answer(link.Address, link.MessageKind, []byte) bool            { panic(errNoPeers) }
+func (noLinks) Respond(link.Address, link.MessageKind, []byte) bool           { panic(errNoPeers) }
 func (noLinks) Ack(*replica.Delivery)                                         { panic(errNoPeers) }

@@ -11,7 +11,7 @@ import (
 )
 
 // Admin sends a metadata request.
-func (n *Node) Admin(body any) mail.Answer {
+func (n *Node) Admin(body any) mail.Response {
 	n.T.Helper()
 	return n.One(mail.Request{Kind: mail.RequestAdmin, Body: body})
 }
@@ -62,19 +62,19 @@ func (n *Node) Heartbeat(group, member string, epoch, applied int64) (*proto.Hea
 }
 
 // Cursor asks a partition about the offset of a group.
-func (n *Node) Cursor(id core.PartitionID, c mail.Cursor) (*mail.CursorState, *proto.Error) {
+func (n *Node) CommittedOffset(id core.PartitionID, c mail.CommittedOffset) (*mail.CommittedOffsetState, *proto.Error) {
 	n.T.Helper()
-	a := n.One(mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1, Body: &c})
+	a := n.One(mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1, Body: &c})
 	if a.Err != nil {
 		return nil, a.Err
 	}
-	return a.Body.(*mail.CursorState), nil
+	return a.Body.(*mail.CommittedOffsetState), nil
 }
 
 // MustCursor is like Cursor, but fails the test on an error.
-func (n *Node) MustCursor(id core.PartitionID, c mail.Cursor) *mail.CursorState {
+func (n *Node) MustCommittedOffset(id core.PartitionID, c mail.CommittedOffset) *mail.CommittedOffsetState {
 	n.T.Helper()
-	s, err := n.Cursor(id, c)
+	s, err := n.CommittedOffset(id, c)
 	if err != nil {
 		n.T.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func (n *Node) MustCursor(id core.PartitionID, c mail.Cursor) *mail.CursorState 
 // Own takes ownership of a partition for a group.
 func (n *Node) Own(id core.PartitionID, group string, epoch int64) {
 	n.T.Helper()
-	n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: group, Owner: epoch})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: group, Owner: epoch})
 }
 
 // WantCode fails the test unless err has the given code.

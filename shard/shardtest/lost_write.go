@@ -12,14 +12,14 @@ import (
 // LoseWrite makes a partition lose the log entries that the requests append. The topic must have
 // sync durability. LoseWrite first sends a large batch whose fsync fails, and then the requests. It
 // waits until the partition serves again, and returns all responses except the large batch's.
-func (n *Node) LoseWrite(id core.PartitionID, requests ...mail.Request) []mail.Answer {
+func (n *Node) LoseWrite(id core.PartitionID, requests ...mail.Request) []mail.Response {
 	n.T.Helper()
 	return n.LoseWriteTo(mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 1}, id, requests...)
 }
 
 // LoseWriteTo is LoseWrite with another fault for the large batch.
 func (n *Node) LoseWriteTo(fault mem.Fault, id core.PartitionID,
-	requests ...mail.Request) []mail.Answer {
+	requests ...mail.Request) []mail.Response {
 	n.T.Helper()
 	n.Clock.Advance(time.Second)
 	n.RunUntilIdle()
@@ -37,5 +37,5 @@ func (n *Node) LoseWriteTo(fault mem.Fault, id core.PartitionID,
 	if n.RunUntilIdle(); n.Owner(id).Snapshot().RolledBack == before {
 		n.T.Fatal("the log was not rolled back")
 	}
-	return slices.DeleteFunc(n.Answers(), func(a mail.Answer) bool { return a.ID == large.ID })
+	return slices.DeleteFunc(n.Responses(), func(a mail.Response) bool { return a.ID == large.ID })
 }

@@ -72,15 +72,15 @@ func (n *Node) Until(what string, enough func() bool) {
 }
 
 // AskLossy sends a request and advances time until its response arrives.
-func (n *Node) AskLossy(r mail.Request) mail.Answer {
+func (n *Node) AskLossy(r mail.Request) mail.Response {
 	n.T.Helper()
 	n.Send(&r)
-	var got []mail.Answer
+	var got []mail.Response
 	n.Until("an answer", func() bool {
-		got = append(got, n.Answers()...)
+		got = append(got, n.Responses()...)
 		return len(got) > 0
 	})
-	if got = append(got, n.Answers()...); len(got) != 1 {
+	if got = append(got, n.Responses()...); len(got) != 1 {
 		n.T.Fatalf("%d answers to one request: %+v", len(got), got)
 	}
 	return got[0]

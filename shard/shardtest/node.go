@@ -198,7 +198,7 @@ func (n *Node) Turn() bool {
 		m.Tick()
 		m.Flush()
 		moved = moved || n.Outs[i].Count != before ||
-			m.Busy() && !n.Outs[i].AnswersFull && !n.Outs[i].MessagesFull ||
+			m.Busy() && !n.Outs[i].ResponsesFull && !n.Outs[i].MessagesFull ||
 			n.Disks[i].Pending() && !n.Held
 		if err := m.Err(); err != nil {
 			n.T.Fatal(err)
@@ -233,29 +233,29 @@ func (n *Node) RunUntilIdle() {
 }
 
 // Answers returns the responses sent since the last call, shard by shard.
-func (n *Node) Answers() (all []mail.Answer) {
+func (n *Node) Responses() (all []mail.Response) {
 	for _, o := range n.Outs {
-		all = append(all, o.Answers...)
-		o.Answers = nil
+		all = append(all, o.Responses...)
+		o.Responses = nil
 	}
 	return all
 }
 
 // Ask sends a partition or metadata request, calls RunUntilIdle, and returns the responses.
-func (n *Node) Ask(r mail.Request) []mail.Answer {
+func (n *Node) Ask(r mail.Request) []mail.Response {
 	n.Send(&r)
 	n.RunUntilIdle()
-	return n.Answers()
+	return n.Responses()
 }
 
 // One is Ask for a request with exactly one answer.
-func (n *Node) One(r mail.Request) mail.Answer {
+func (n *Node) One(r mail.Request) mail.Response {
 	n.T.Helper()
-	answers := n.Ask(r)
-	if len(answers) != 1 {
-		n.T.Fatalf("%d answers: %+v", len(answers), answers)
+	responses := n.Ask(r)
+	if len(responses) != 1 {
+		n.T.Fatalf("%d answers: %+v", len(responses), responses)
 	}
-	return answers[0]
+	return responses[0]
 }
 
 // Send hands a request to its shard.
@@ -295,22 +295,22 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 
 // order sends a metadata change to a shard as the metadata shard would, but immediately, without
 // waiting for the disks.
-func (n *Node) order(m mail.Message) {
+func (n *Node) sendCommand(m mail.Message) {
 	m.From, m.RequestID, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)
 }
 
 // Configure gives a partition another configuration.
 func (n *Node) Configure(id core.PartitionID, topic *core.Topic) {
-	order := mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic}
+	command := mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic}
 	if clustered {
-		order.Kind = mail.MessageAssignPartition
-		_, order.Number, _ = n.Service().State().Partition(id)
+		command.Kind = mail.MessageAssignPartition
+		_, command.Number, _ = n.Service().State().Partition(id)
 	}
-	n.order(order)
+	n.sendCommand(command)
 }
 
 // Drop deletes a partition.
 func (n *Node) Drop(id core.PartitionID) {
-	n.order(mail.Message{Kind: mail.MessageDeletePartition, Partition: id})
+	n.sendCommand(mail.Message{Kind: mail.MessageDeletePartition, Partition: id})
 }

@@ -44,24 +44,24 @@ func (w *Workers) Submit(j core.Job) bool {
 
 // Out collects what a machine sends.
 type Out struct {
-	node         *Node
-	shard        int
-	Answers      []mail.Answer
-	AnswersFull  bool
-	MessagesFull bool
-	keep         bool // if false, responses are counted and discarded
-	Count        int
-	Batches      bool // keep the batches of discarded responses
-	Out          []*mail.Batches
+	node          *Node
+	shard         int
+	Responses     []mail.Response
+	ResponsesFull bool
+	MessagesFull  bool
+	keep          bool // if false, responses are counted and discarded
+	Count         int
+	Batches       bool // keep the batches of discarded responses
+	Out           []*mail.Batches
 }
 
-func (o *Out) Answer(_ int, a *mail.Answer) bool {
-	if o.AnswersFull {
+func (o *Out) Respond(_ int, a *mail.Response) bool {
+	if o.ResponsesFull {
 		return false
 	}
 	o.Count++
 	if o.keep {
-		o.Answers = append(o.Answers, *a)
+		o.Responses = append(o.Responses, *a)
 	} else if o.Batches && a.Batches != nil {
 		o.Out = append(o.Out, a.Batches)
 	}

@@ -70,7 +70,7 @@ func (p *TransactionalProducer) Command(c mail.TransactionCommand) *proto.Error 
 }
 
 // TakeResult returns the error in the response to a command, and takes over any new epoch.
-func (p *TransactionalProducer) TakeResult(a mail.Answer) *proto.Error {
+func (p *TransactionalProducer) TakeResult(a mail.Response) *proto.Error {
 	if a.Err != nil {
 		return a.Err
 	}
@@ -83,13 +83,13 @@ func (p *TransactionalProducer) TakeResult(a mail.Answer) *proto.Error {
 
 // await sends a request, and removes only its response from those that the node has sent. It
 // advances the clock only if the response needs a retry between shards.
-func (n *Node) await(r mail.Request) (answer mail.Answer) {
+func (n *Node) await(r mail.Request) (response mail.Response) {
 	n.T.Helper()
-	answered := func() bool {
+	onResponse := func() bool {
 		for _, o := range n.Outs {
-			for i, a := range o.Answers {
+			for i, a := range o.Responses {
 				if a.ID == r.ID && a.Conn == r.Conn {
-					answer, o.Answers = a, append(o.Answers[:i:i], o.Answers[i+1:]...)
+					response, o.Responses = a, append(o.Responses[:i:i], o.Responses[i+1:]...)
 					return true
 				}
 			}
@@ -97,10 +97,10 @@ func (n *Node) await(r mail.Request) (answer mail.Answer) {
 		return false
 	}
 	n.Send(&r)
-	if n.RunUntilIdle(); !answered() {
-		n.Until("a response", answered)
+	if n.RunUntilIdle(); !onResponse() {
+		n.Until("a response", onResponse)
 	}
-	return answer
+	return response
 }
 
 // Current returns the Body for a write in the current transaction.

@@ -47,14 +47,14 @@ func (w *Worker) Request(kind mail.RequestKind) mail.Request {
 }
 
 // Take consumes the worker's lease responses, and returns all other responses.
-func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
+func (w *Worker) Take(responses []mail.Response) (others []mail.Response) {
 	w.N.T.Helper()
-	for _, a := range answers {
+	for _, a := range responses {
 		switch {
-		case a.Kind != mail.AnswerLeased && a.Kind != mail.AnswerLeaseCredit || a.Conn != w.Conn:
+		case a.Kind != mail.ResponseLeased && a.Kind != mail.ResponseLeaseCredit || a.Conn != w.Conn:
 			others = append(others, a)
 			continue
-		case a.Kind == mail.AnswerLeaseCredit:
+		case a.Kind == mail.ResponseLeaseCredit:
 			w.Recalled += a.Records
 		case a.Err != nil:
 			w.Errors = append(w.Errors, a.Err)
@@ -71,7 +71,7 @@ func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
 
 // leased handles a delivery that was pushed to the worker, and checks that its batches contain
 // every leased record.
-func (w *Worker) leased(a mail.Answer) {
+func (w *Worker) leased(a mail.Response) {
 	w.N.T.Helper()
 	there := map[int64]bool{}
 	for _, r := range RecordsIn(w.N.T, a.Batches) {
@@ -105,12 +105,12 @@ func (w *Worker) leased(a mail.Answer) {
 
 // RunUntilIdle runs turns until the node is idle, consumes the worker's lease responses, and
 // returns the others.
-func (w *Worker) RunUntilIdle() []mail.Answer {
+func (w *Worker) RunUntilIdle() []mail.Response {
 	w.N.T.Helper()
 	w.N.RunUntilIdle()
-	others := w.Take(w.N.Answers())
+	others := w.Take(w.N.Responses())
 	w.N.RunUntilIdle()
-	return append(others, w.Take(w.N.Answers())...)
+	return append(others, w.Take(w.N.Responses())...)
 }
 
 // TryLease sends a LEASE for records from start, and returns its error.
@@ -120,7 +120,7 @@ func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: owner, Start: start}
 	w.N.Send(&r)
 	others := w.RunUntilIdle()
-	if len(others) != 1 || others[0].Kind != mail.AnswerLease {
+	if len(others) != 1 || others[0].Kind != mail.ResponseLease {
 		w.N.T.Fatalf("a LEASE is answered with %+v", others)
 	}
 	return others[0].Err
@@ -236,7 +236,7 @@ func (w *Worker) WantState(low, high int64, available, leased, delayed, dead uin
 			d.LowOffset, d.HighOffset, d.Available, d.Leased, d.Delayed, d.Dead+d.Dying, low, high,
 			available, leased, delayed, dead)
 	}
-	if s, _ := w.N.Owner(w.ID).Parts(w.ID).Cursors.Table.Get("g"); s.Offset != low &&
+	if s, _ := w.N.Owner(w.ID).Parts(w.ID).Offsets.Table.Get("g"); s.Offset != low &&
 		dead == 0 || s.Offset < low {
 		// The committed offset may skip past dead records.
 		w.N.T.Fatalf("the committed offset is %d, low is %d", s.Offset, low)

@@ -31,9 +31,9 @@ func (b *broker) bombs(t *testing.T) {
 		for i := range count {
 			write(t, c, produce(checked, 10+i, bomb))
 		}
-		for _, a := range answers(t, c, 10, 10+count) {
+		for _, a := range responses(t, c, 10, 10+count) {
 			h, p := a.header, a.payload
-			if e := refusal(p); h.Command != proto.CommandError ||
+			if e := rejection(p); h.Command != proto.CommandError ||
 				e.Code != proto.CodeBatchTooLarge && e.Code != proto.CodeCorruptBatch &&
 					e.Code != proto.CodeOverloaded {
 				if size <= openedBytesMax && h.Command == proto.CommandProduce {
@@ -43,8 +43,8 @@ func (b *broker) bombs(t *testing.T) {
 			}
 		}
 		write(t, c, produce(stored, 30, bomb))
-		if h, p := answerTo(t, c, 30); h.Command != proto.CommandProduce {
-			t.Errorf("%v: a topic that does not open batches refuses one: %v", codec, refusal(p))
+		if h, p := responseTo(t, c, 30); h.Command != proto.CommandProduce {
+			t.Errorf("%v: a topic that does not open batches refuses one: %v", codec, rejection(p))
 		}
 		for id, item := range map[uint64]proto.ListOffsetsItem{
 			40: {TopicID: stored, LeaderEpoch: -1, Kind: proto.OffsetKindMaxTimestamp},
@@ -52,8 +52,8 @@ func (b *broker) bombs(t *testing.T) {
 		} {
 			write(t, c, proto.AppendFrame(nil, id,
 				&proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{item}}))
-			if h, p := answerTo(t, c, id); h.Command != proto.CommandListOffsets {
-				t.Errorf("%v: a look-up by time inside a bomb: %v", codec, refusal(p))
+			if h, p := responseTo(t, c, id); h.Command != proto.CommandListOffsets {
+				t.Errorf("%v: a look-up by time inside a bomb: %v", codec, rejection(p))
 			}
 		}
 		c.Close()

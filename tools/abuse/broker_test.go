@@ -28,7 +28,7 @@ const (
 	idleTimeout       = 3 * time.Second
 	slowReaderTimeout = time.Second
 
-	answerWait = 30 * time.Second
+	responseWait = 30 * time.Second
 	// slack is what a deadline of the broker may be late by on a machine with other work.
 	slack = 15 * time.Second
 
@@ -137,7 +137,7 @@ func (b *broker) descriptors() int {
 // segments and connections that come and go.
 func (b *broker) calm(t *testing.T, before int) {
 	t.Helper()
-	processtest.Must(t, process.Poll(t.Context(), answerWait, func() error {
+	processtest.Must(t, process.Poll(t.Context(), responseWait, func() error {
 		return process.Want(b.descriptors() <= before+20, "%d descriptors are open, %d were before", b.descriptors(), before)
 	}))
 }

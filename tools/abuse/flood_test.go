@@ -18,7 +18,7 @@ func (b *broker) idle(t *testing.T) {
 	all := make([]net.Conn, 0, count)
 	began := time.Now()
 	for range count {
-		c, err := net.DialTimeout("tcp", b.Address, answerWait)
+		c, err := net.DialTimeout("tcp", b.Address, responseWait)
 		if err != nil {
 			t.Fatalf("after %d connections: %v", len(all), err)
 		}
@@ -65,7 +65,7 @@ func (b *broker) flood(t *testing.T) {
 	for worker := range 8 {
 		all.Go(func() {
 			for i := 0; time.Now().Before(deadline); i++ {
-				c, err := net.DialTimeout("tcp", b.Address, answerWait)
+				c, err := net.DialTimeout("tcp", b.Address, responseWait)
 				if err != nil {
 					t.Error(err)
 					return

@@ -18,8 +18,8 @@ func (b *broker) truncated(t *testing.T) {
 	for _, r := range b.requests(t)[1:] {
 		c := b.raw(t)
 		write(t, c, r.frame)
-		if h, p := answer(t, c); h.Command != proto.CommandError ||
-			refusal(p).Code != proto.CodeHandshakeRequired {
+		if h, p := nextResponse(t, c); h.Command != proto.CommandError ||
+			rejection(p).Code != proto.CodeHandshakeRequired {
 			t.Errorf("%s before HELLO: answered with %v", r.name, h.Command)
 		}
 		c.Close()
@@ -32,7 +32,7 @@ func (b *broker) truncated(t *testing.T) {
 			write(t, c, cut)
 			sent++
 		}
-		refused := 0
+		rejected := 0
 		write(t, c, proto.AppendFrame(nil, pingID, &proto.PingRequest{}))
 		for {
 			h, p, err := readResponse(c)
@@ -45,16 +45,16 @@ func (b *broker) truncated(t *testing.T) {
 			if h.Command != proto.CommandError {
 				t.Errorf("%s, cut to %d bytes: answered with %v", r.name, h.RequestID-1000,
 					h.Command)
-			} else if code := refusal(p).Code; code != proto.CodeMalformedRequest && code != proto.CodeCorruptBatch &&
+			} else if code := rejection(p).Code; code != proto.CodeMalformedRequest && code != proto.CodeCorruptBatch &&
 				// Who may not change users is told so before the request is read.
 				(code != proto.CodeNotAllowed ||
 					proto.Command(r.frame[5]) != proto.CommandAlterAccess) {
 				t.Errorf("%s, cut to %d bytes: refused with %v", r.name, h.RequestID-1000, code)
 			}
-			refused++
+			rejected++
 		}
-		if refused != sent {
-			t.Errorf("%s, truncated at every byte: %d of %d were refused", r.name, refused, sent)
+		if rejected != sent {
+			t.Errorf("%s, truncated at every byte: %d of %d were refused", r.name, rejected, sent)
 		}
 		c.Close()
 	}
@@ -173,9 +173,9 @@ func (b *broker) unknown(t *testing.T) {
 		id++
 		h := proto.FrameHeader{Version: version, Command: command, RequestID: id}
 		write(t, c, append(proto.AppendFrameHeader(nil, h, 3), 1, 2, 3))
-		if h, p := answerTo(t, c, id); h.Command != proto.CommandError || refusal(p).Code != want {
+		if h, p := responseTo(t, c, id); h.Command != proto.CommandError || rejection(p).Code != want {
 			t.Errorf("command %d, version %d: answered with %v, %v, expected %v", command, version,
-				h.Command, refusal(p).Code, want)
+				h.Command, rejection(p).Code, want)
 		}
 	}
 	for command := range proto.Command(128) {
@@ -253,7 +253,7 @@ func (b *broker) numbers(t *testing.T) {
 			}
 			id++
 			write(t, c, produce(b.topic, id, hurt))
-			answerTo(t, c, id)
+			responseTo(t, c, id)
 		}
 	}
 	if err := ping(c); err != nil {

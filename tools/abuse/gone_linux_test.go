@@ -60,10 +60,10 @@ func (b *broker) blackhole(t *testing.T) {
 	}
 	for i, c := range all {
 		defer c.Close()
-		_ = c.SetDeadline(time.Now().Add(answerWait))
+		_ = c.SetDeadline(time.Now().Add(responseWait))
 		write(t, c, helloFrame)
-		if h, p := answer(t, c); h.Command != proto.CommandHello {
-			t.Fatalf("HELLO from another network: %v", refusal(p))
+		if h, p := nextResponse(t, c); h.Command != proto.CommandHello {
+			t.Fatalf("HELLO from another network: %v", rejection(p))
 		}
 		if i%2 == 0 { // there is more for it than its socket takes
 			write(t, c, proto.AppendFrame(nil, 10,
@@ -93,10 +93,10 @@ func (b *broker) start(t *testing.T) int64 {
 	write(t, c, proto.AppendFrame(nil, 10,
 		&proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{TopicID: b.topic, LeaderEpoch: -1,
 			Kind: proto.OffsetKindEarliest}}}))
-	h, p := answerTo(t, c, 10)
+	h, p := responseTo(t, c, 10)
 	var m proto.ListOffsetsResponse
 	if h.Command != proto.CommandListOffsets || m.Decode(p) != nil || len(m.Items) != 1 {
-		t.Fatalf("LIST_OFFSETS: %v", refusal(p))
+		t.Fatalf("LIST_OFFSETS: %v", rejection(p))
 	}
 	return m.Items[0].Offset
 }
@@ -117,7 +117,7 @@ func dialInside(space, address string, count int) (all []net.Conn, err error) {
 		}
 		for range count {
 			var c net.Conn
-			if c, err = net.DialTimeout("tcp", address, answerWait); err != nil {
+			if c, err = net.DialTimeout("tcp", address, responseWait); err != nil {
 				return
 			}
 			all = append(all, c)

@@ -47,7 +47,7 @@ func (b *broker) kafkaSays(t *testing.T, p []byte) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(answerWait))
+	_ = c.SetDeadline(time.Now().Add(responseWait))
 	if _, err := c.Write(p); err != nil {
 		return // closed before it had heard everything
 	}

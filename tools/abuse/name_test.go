@@ -22,8 +22,8 @@ func (b *broker) names(t *testing.T) {
 	for _, name := range badNames {
 		c := b.dial(t)
 		write(t, c, proto.AppendFrame(nil, 9, &proto.CreateTopicRequest{Name: name, Partitions: 1}))
-		h, p := answerTo(t, c, 9)
-		if e := refusal(p); h.Command != proto.CommandError || e.Code != proto.CodeInvalidName {
+		h, p := responseTo(t, c, 9)
+		if e := rejection(p); h.Command != proto.CommandError || e.Code != proto.CodeInvalidName {
 			t.Errorf("topic %.20q: answered with %v, %v", name, h.Command, e)
 		}
 		if len(p) > 2000 {
@@ -39,11 +39,11 @@ func (b *broker) names(t *testing.T) {
 				Set: []proto.TopicConfig{{Key: "retention.ms", Value: name}}},
 		} {
 			write(t, c, proto.AppendFrame(nil, id, m))
-			h, p := answerTo(t, c, id)
+			h, p := responseTo(t, c, id)
 			if id > 10 && (h.Command != proto.CommandError ||
-				refusal(p).Code != proto.CodeInvalidConfig) {
+				rejection(p).Code != proto.CodeInvalidConfig) {
 				t.Errorf("%.20q in request %d: answered with %v, %v", name, id, h.Command,
-					refusal(p))
+					rejection(p))
 			}
 			if len(p) > 1<<20+2000 || id > 10 && len(p) > 4000 {
 				t.Errorf("%.20q in request %d: answered in %d bytes", name, id, len(p))
@@ -53,9 +53,9 @@ func (b *broker) names(t *testing.T) {
 		c = b.raw(t)
 		write(t, c, proto.AppendFrame(nil, 1,
 			&proto.HelloRequest{Magic: proto.Magic, ClientName: name, ClientVersion: name}))
-		if h, p := answer(t, c); len(name) <= 255 && h.Command != proto.CommandHello ||
+		if h, p := nextResponse(t, c); len(name) <= 255 && h.Command != proto.CommandHello ||
 			len(name) > 255 && h.Command != proto.CommandError {
-			t.Errorf("a client called %.20q: answered with %v, %v", name, h.Command, refusal(p))
+			t.Errorf("a client called %.20q: answered with %v, %v", name, h.Command, rejection(p))
 		}
 		c.Close()
 	}

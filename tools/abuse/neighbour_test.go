@@ -131,10 +131,10 @@ func (n *neighbour) verify(t *testing.T, b *broker) {
 				&proto.FetchRequest{TopicID: n.topic, LeaderEpoch: -1, LastEpoch: -1, Offset: next,
 					MaxBytes: 1 << 20}))
 		}
-		h, p := answerTo(t, c, id)
+		h, p := responseTo(t, c, id)
 		var m proto.FetchResponse
 		if h.Command != proto.CommandFetch || m.Decode(p) != nil {
-			t.Fatalf("the neighbour's messages from %d on: %v %v", next, h.Command, refusal(p))
+			t.Fatalf("the neighbour's messages from %d on: %v %v", next, h.Command, rejection(p))
 		}
 		if more = m.More; len(m.Batches) == 0 {
 			t.Fatalf("the neighbour's messages end at %d, %d were acknowledged", next, len(n.acked))

@@ -13,9 +13,9 @@ func (b *broker) fiveInFlight(t *testing.T) {
 	c := b.dial(t)
 	write(t, c, proto.AppendFrame(nil, 10, &proto.InitProducerRequest{}))
 	var producer proto.InitProducerResponse
-	if h, p := answerTo(t, c, 10); h.Command != proto.CommandInitProducer ||
+	if h, p := responseTo(t, c, 10); h.Command != proto.CommandInitProducer ||
 		producer.Decode(p) != nil {
-		t.Fatalf("INIT_PRODUCER: %v", refusal(p))
+		t.Fatalf("INIT_PRODUCER: %v", rejection(p))
 	}
 	frames := func(hurt int) (all []byte) {
 		for i := range 5 {
@@ -29,30 +29,30 @@ func (b *broker) fiveInFlight(t *testing.T) {
 		return all
 	}
 	write(t, c, frames(1))
-	got := answers(t, c, 20, 25)
+	got := responses(t, c, 20, 25)
 	for i := range uint64(5) {
 		h, p := got[20+i].header, got[20+i].payload
 		switch {
 		case i == 0 && h.Command != proto.CommandProduce:
-			t.Errorf("the first of five: %v", refusal(p))
+			t.Errorf("the first of five: %v", rejection(p))
 		case i == 1 && (h.Command != proto.CommandError ||
-			refusal(p).Code != proto.CodeCorruptBatch):
-			t.Errorf("the second of five, whose checksum is wrong: %v, %v", h.Command, refusal(p))
+			rejection(p).Code != proto.CodeCorruptBatch):
+			t.Errorf("the second of five, whose checksum is wrong: %v, %v", h.Command, rejection(p))
 		case i > 1 && (h.Command != proto.CommandError ||
-			refusal(p).Code != proto.CodeOutOfOrderSequence):
+			rejection(p).Code != proto.CodeOutOfOrderSequence):
 			t.Errorf("number %d of five, behind one that failed: %v, %v", i+1, h.Command,
-				refusal(p))
+				rejection(p))
 		}
 	}
 	for range 2 { // the retry, and a retry of the retry
 		write(t, c, frames(-1))
-		got := answers(t, c, 20, 25)
+		got := responses(t, c, 20, 25)
 		for i := range uint64(5) {
 			h, p := got[20+i].header, got[20+i].payload
 			var m proto.ProduceResponse
 			if h.Command != proto.CommandProduce || m.Decode(p) != nil || m.BaseOffset != int64(i) {
 				t.Errorf("the retry of number %d: %v, offset %d, %v", i+1, h.Command, m.BaseOffset,
-					refusal(p))
+					rejection(p))
 			}
 		}
 	}

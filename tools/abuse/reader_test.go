@@ -17,8 +17,8 @@ func (b *broker) filler(t *testing.T, topic [16]byte, n int) {
 	large := batch(t, proto.CodecNone, make([]byte, 200_000))
 	for i := range n {
 		write(t, c, produce(topic, uint64(10+i), large))
-		if h, p := answerTo(t, c, uint64(10+i)); h.Command != proto.CommandProduce {
-			t.Fatalf("produce: %v", refusal(p))
+		if h, p := responseTo(t, c, uint64(10+i)); h.Command != proto.CommandProduce {
+			t.Fatalf("produce: %v", rejection(p))
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (b *broker) gorge(t *testing.T) {
 		time.Sleep(slowReaderTimeout / 20)
 	}
 	// Read all connections at once, because the broker soon discards a reason that was not read.
-	var told atomic.Bool
+	var reported atomic.Bool
 	var reading sync.WaitGroup
 	for i, c := range all {
 		reading.Go(func() {
@@ -56,11 +56,11 @@ func (b *broker) gorge(t *testing.T) {
 			if err != nil {
 				t.Errorf("slow reader %d is still served: %v", i, err)
 			} else if last != nil && last.Code == proto.CodeSlowConsumer {
-				told.Store(true)
+				reported.Store(true)
 			}
 		})
 	}
-	if reading.Wait(); !told.Load() {
+	if reading.Wait(); !reported.Load() {
 		t.Error("no slow reader was told why it was closed")
 	}
 }
@@ -75,10 +75,10 @@ func (b *broker) small(t *testing.T) {
 			MaxRecords: 1<<32 - 1, MinBytes: 1<<32 - 1, MaxWaitMs: 100}))
 	total := 0
 	for more := true; more; {
-		h, p := answerTo(t, c, 10)
+		h, p := responseTo(t, c, 10)
 		var m proto.FetchResponse
 		if h.Command != proto.CommandFetch || m.Decode(p) != nil {
-			t.Fatalf("FETCH of everything: %v", refusal(p))
+			t.Fatalf("FETCH of everything: %v", rejection(p))
 		}
 		if len(p) > 2<<20 {
 			t.Errorf("one frame of the answer has %d bytes", len(p))
@@ -104,10 +104,10 @@ func (b *broker) tooLarge(t *testing.T) {
 		write(t, c, proto.AppendFrame(nil, 100+uint64(offset),
 			&proto.FetchRequest{TopicID: id, LeaderEpoch: -1, LastEpoch: -1, Offset: offset,
 				MaxBytes: 1000}))
-		h, p := answerTo(t, c, 100+uint64(offset))
+		h, p := responseTo(t, c, 100+uint64(offset))
 		var m proto.FetchResponse
 		if h.Command != proto.CommandFetch || m.Decode(p) != nil {
-			t.Fatalf("a message above the limit: %v", refusal(p))
+			t.Fatalf("a message above the limit: %v", rejection(p))
 		}
 		one, rest, err := proto.NextBatch(m.Batches)
 		if err != nil || len(rest) > 0 || one.BaseOffset() != offset || len(one) < 200_000 {

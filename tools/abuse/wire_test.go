@@ -23,7 +23,7 @@ func (b *broker) raw(t *testing.T) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = c.SetDeadline(time.Now().Add(answerWait))
+	_ = c.SetDeadline(time.Now().Add(responseWait))
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -36,12 +36,12 @@ func (b *broker) dial(t *testing.T) net.Conn {
 	processtest.Eventually(t, func() error {
 		c = b.raw(t)
 		write(t, c, helloFrame)
-		h, p := answer(t, c)
+		h, p := nextResponse(t, c)
 		if h.Command == proto.CommandHello {
 			return nil
 		}
 		c.Close()
-		return refusal(p)
+		return rejection(p)
 	}, proto.CodeTooManyConnections)
 	return c
 }
@@ -54,7 +54,7 @@ func write(t *testing.T, c net.Conn, b []byte) {
 }
 
 // answer is the next frame that is no request of the broker.
-func answer(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
+func nextResponse(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
 	t.Helper()
 	h, p, err := readResponse(c)
 	if err != nil {
@@ -64,28 +64,28 @@ func answer(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
 }
 
 // answered is a frame that came.
-type answered struct {
+type responseFrame struct {
 	header  proto.FrameHeader
 	payload []byte
 }
 
 // answers are those to the requests [first, next), in whatever order they come.
-func answers(t *testing.T, c net.Conn, first, next uint64) map[uint64]answered {
+func responses(t *testing.T, c net.Conn, first, next uint64) map[uint64]responseFrame {
 	t.Helper()
-	got := map[uint64]answered{}
+	got := map[uint64]responseFrame{}
 	for len(got) < int(next-first) {
-		if h, p := answer(t, c); h.RequestID >= first && h.RequestID < next {
-			got[h.RequestID] = answered{h, p}
+		if h, p := nextResponse(t, c); h.RequestID >= first && h.RequestID < next {
+			got[h.RequestID] = responseFrame{h, p}
 		}
 	}
 	return got
 }
 
 // answerTo is the answer to one request; others are passed over.
-func answerTo(t *testing.T, c net.Conn, id uint64) (proto.FrameHeader, []byte) {
+func responseTo(t *testing.T, c net.Conn, id uint64) (proto.FrameHeader, []byte) {
 	t.Helper()
 	for {
-		if h, p := answer(t, c); h.RequestID == id {
+		if h, p := nextResponse(t, c); h.RequestID == id {
 			return h, p
 		}
 	}
@@ -126,7 +126,7 @@ func readFrame(c net.Conn) (proto.FrameHeader, []byte, error) {
 }
 
 // refusal is the ERROR of a payload.
-func refusal(p []byte) *proto.Error {
+func rejection(p []byte) *proto.Error {
 	e := new(proto.Error)
 	if err := e.Decode(p); err != nil {
 		e.Text = err.Error()
@@ -162,7 +162,7 @@ func closed(c net.Conn, within time.Duration) (last *proto.Error, err error) {
 		case err != nil:
 			return last, nil // closed or reset, whichever came
 		case h.Command == proto.CommandError && !pushed(h):
-			last = refusal(p)
+			last = rejection(p)
 		}
 	}
 }

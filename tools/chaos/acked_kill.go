@@ -36,7 +36,7 @@ func runAckedKill(ctx context.Context, s *env) error {
 	var all sync.WaitGroup
 	for i := range faults {
 		lane := *s
-		lane.folder = filepath.Join(s.folder, "lane-"+strconv.Itoa(i))
+		lane.dir = filepath.Join(s.dir, "lane-"+strconv.Itoa(i))
 		lane.random = rand.New(rand.NewPCG(s.seed, uint64(i)))
 		all.Go(func() {
 			if err := runAckedKillLane(ctx, &lane, kills); err != nil {
@@ -56,7 +56,7 @@ func runAckedKill(ctx context.Context, s *env) error {
 
 func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 	const partitions = 4
-	if err := os.MkdirAll(s.folder, 0o700); err != nil {
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
 	b := newBroker(s)
@@ -78,7 +78,7 @@ func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 			return fmt.Errorf("kill %d: %w", kill+1, err)
 		}
 		if n := kill + 1; n%50 == 0 {
-			s.say("%s: %d of %d kills", filepath.Base(s.folder), n, kills)
+			s.say("%s: %d of %d kills", filepath.Base(s.dir), n, kills)
 		}
 	}
 	records, err := c.verify(ctx)
@@ -86,7 +86,7 @@ func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 		return err
 	}
 	sent, acked := c.counts()
-	s.say("%s: %d kills: %d sent, %d acknowledged, %d read back", filepath.Base(s.folder), kills,
+	s.say("%s: %d kills: %d sent, %d acknowledged, %d read back", filepath.Base(s.dir), kills,
 		sent, acked, records)
 	return b.checkHealth()
 }

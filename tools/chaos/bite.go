@@ -14,18 +14,18 @@ import (
 )
 
 // biteRounds bounds how many rounds may pass before the loss shows.
-const biteRounds = 10
+const mutantRounds = 10
 
 // bite is a broker that forgets to make something durable: a text of the source is taken out. What
 // loses power under it has to find acknowledged records lost, or the tests that never do prove
 // nothing.
-type bite struct {
+type mutant struct {
 	name   string
 	strict bool // on a disk where only the sync of a folder makes names durable
 	edits  []overlay.Edit
 }
 
-var bites = []bite{
+var mutants = []mutant{
 	{name: "no fdatasync", edits: []overlay.Edit{
 		{Find: "entry.PrepOperation(iouring.IORING_OP_FSYNC, fd, 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)",
 			Put: "entry.PrepOperation(iouring.IORING_OP_NOP, fd, 0, 0, 0)"},
@@ -43,25 +43,25 @@ var bites = []bite{
 	}},
 }
 
-var biteScenario = scenario{name: "bite",
-	what: "the loss of power finds what a broker loses that does not sync", lack: lackBite,
-	run: runBite}
+var mutantScenario = scenario{name: "bite",
+	what: "the loss of power finds what a broker loses that does not sync", lack: lackMutant,
+	run: runMutant}
 
 // lackBite says why such brokers cannot be built and tried here.
-func lackBite(s *env) error {
+func lackMutant(s *env) error {
 	if err := lackSource(s); err != nil {
 		return err
 	}
 	return lackForgetful(s)
 }
 
-func runBite(ctx context.Context, s *env) error {
+func runMutant(ctx context.Context, s *env) error {
 	root, err := overlay.Root(ctx)
 	if err != nil {
 		return err
 	}
 	var failed []error
-	for _, b := range bites {
+	for _, b := range mutants {
 		if err := b.run(ctx, s, root); err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", b.name, err))
 		}
@@ -80,18 +80,18 @@ var lost = regexp.MustCompile(`acknowledged there was|is missing|are missing|and
 // run requires that the loss of power is noticed, and that it is the missing sync which it
 // notices: the broker as it is loses nothing on the same disk with the same seed, in as many
 // rounds.
-func (b *bite) run(ctx context.Context, s *env, root string) error {
-	folder := filepath.Join(s.folder, strings.ReplaceAll(b.name, " ", "-"))
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+func (b *mutant) run(ctx context.Context, s *env, root string) error {
+	dir := filepath.Join(s.dir, strings.ReplaceAll(b.name, " ", "-"))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	program, err := buildEdited(ctx, root, folder, b.edits)
+	program, err := buildEdited(ctx, root, dir, b.edits)
 	if err != nil {
 		return err
 	}
-	bitten := b.plan(s, program, folder, biteRounds)
-	if err = bitten.run(ctx); err == nil {
-		return fmt.Errorf("it lost nothing in %d rounds", biteRounds)
+	mutated := b.plan(s, program, dir, mutantRounds)
+	if err = mutated.run(ctx); err == nil {
+		return fmt.Errorf("it lost nothing in %d rounds", mutantRounds)
 	}
 	failure, _, _ := strings.Cut(err.Error(), "; its log ") // whose lines may say anything
 	switch {
@@ -104,29 +104,29 @@ func (b *bite) run(ctx context.Context, s *env, root string) error {
 	if !lost.MatchString(first) {
 		first += "; " + strings.TrimSpace(lost.FindString(more))
 	}
-	whole := b.plan(s, s.program, folder+"-whole", bitten.began)
+	whole := b.plan(s, s.program, dir+"-whole", mutated.began)
 	if err := whole.run(ctx); err != nil {
 		return fmt.Errorf("the broker as it is failed as well, so that this proves nothing: %w\nwithout the sync: %s",
 			err, first)
 	}
 	s.say("%s, seed %d: %s; the broker as it is lost nothing in %d rounds", b.name, s.seed, first,
-		bitten.began)
+		mutated.began)
 	return nil
 }
 
-func (b *bite) plan(s *env, program, folder string, rounds int) *plan {
-	return &plan{program: program, folder: folder, forgetful: s.forgetful, strict: b.strict,
+func (b *mutant) plan(s *env, program, dir string, rounds int) *plan {
+	return &plan{program: program, dir: dir, forgetful: s.forgetful, strict: b.strict,
 		faults: []string{"power"}, rounds: rounds, seed: s.seed, say: s.say}
 }
 
 // buildEdited builds a broker of the source with some edits.
-func buildEdited(ctx context.Context, root, folder string, edits []overlay.Edit) (program string,
+func buildEdited(ctx context.Context, root, dir string, edits []overlay.Edit) (program string,
 	err error) {
-	laid, err := overlay.Write(root, folder, edits)
+	laid, err := overlay.Write(root, dir, edits)
 	if err != nil {
 		return "", err
 	}
-	program = filepath.Join(folder, "pulsemq")
+	program = filepath.Join(dir, "pulsemq")
 	command := exec.CommandContext(ctx, "go", "build", "-overlay", laid, "-o", program,
 		"./cmd/pulsemq")
 	command.Dir = root

@@ -18,7 +18,7 @@ func TestMutantsMatchTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range bites {
+	for _, b := range mutants {
 		if _, err := source.Apply(b.edits); err != nil {
 			t.Errorf("%s: %v", b.name, err)
 		}

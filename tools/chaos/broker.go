@@ -36,8 +36,8 @@ type broker struct {
 // soon. Settings given here come after those and win.
 func newBroker(s *env, sets ...string) *broker {
 	return &broker{
-		program: s.program, data: filepath.Join(s.folder, "data"),
-		log: filepath.Join(s.folder, "broker.log"),
+		program: s.program, data: filepath.Join(s.dir, "data"),
+		log: filepath.Join(s.dir, "broker.log"),
 		sets: append([]string{
 			"storage.journal-size=16MiB", "storage.journal-file-size=4MiB",
 			"storage.flush-bytes=64KiB", "storage.min-free=1MiB",

@@ -40,7 +40,7 @@ var buildForgetful = sync.OnceValues(func() (string, error) {
 // testEnv returns an env for the short form. Its seed is fixed; make chaos draws new ones.
 func testEnv(t *testing.T) *env {
 	t.Helper()
-	s := &env{program: processtest.Broker(t), folder: t.TempDir(), seed: 1,
+	s := &env{program: processtest.Broker(t), dir: t.TempDir(), seed: 1,
 		rounds: roundsDefault, say: t.Logf}
 	var err error
 	if s.forgetful, err = buildForgetful(); err != nil {
@@ -69,7 +69,7 @@ func runShort(t *testing.T, name string) {
 	}
 	t.Logf("seed %d", s.seed)
 	if err := runOne(context.Background(), chosen[0], *s); err != nil {
-		logs, _ := filepath.Glob(filepath.Join(s.folder, name, "*.log"))
+		logs, _ := filepath.Glob(filepath.Join(s.dir, name, "*.log"))
 		for _, file := range logs {
 			log, _ := os.ReadFile(file)
 			t.Logf("%s ends with\n%s", filepath.Base(file), log[max(0, len(log)-8<<10):])

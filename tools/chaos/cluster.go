@@ -53,7 +53,7 @@ func runCluster(ctx context.Context, s *env) error {
 
 func runClusterDisk(ctx context.Context, s *env) (err error) {
 	r := &clusterRun{env: s}
-	if r.disk, err = mountForgetful(s.forgetful, s.folder, s.seed%2 == 1); err != nil {
+	if r.disk, err = mountForgetful(s.forgetful, s.dir, s.seed%2 == 1); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.disk.unmount()) }()
@@ -104,7 +104,7 @@ func (r *clusterRun) run(ctx context.Context, rounds []nodeFault) (err error) {
 }
 
 func (r *clusterRun) layOut() (err error) {
-	r.Cluster, err = process.NewCluster(r.program, r.folder, clusterNodes, process.Small...)
+	r.Cluster, err = process.NewCluster(r.program, r.dir, clusterNodes, process.Small...)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (r *clusterRun) runHistory(ctx context.Context, first int, rounds []nodeFau
 		time.Sleep(time.Duration(r.random.IntN(1000)) * time.Millisecond)
 		n, began := r.Nodes[r.random.IntN(clusterNodes)], time.Now()
 		r.history.hurt()
-		machine, err := process.WatchMachine(ctx, r.folder)
+		machine, err := process.WatchMachine(ctx, r.dir)
 		if err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (r *clusterRun) runHistory(ctx context.Context, first int, rounds []nodeFau
 			fault.name, n.ID, outage.Round(time.Millisecond), time.Since(began).Round(time.Second),
 			machine())
 	}
-	machine, err := process.WatchMachine(ctx, r.folder)
+	machine, err := process.WatchMachine(ctx, r.dir)
 	if err != nil {
 		return err
 	}
@@ -188,11 +188,11 @@ func (r *clusterRun) settled(ctx context.Context) error {
 
 // rebalance gives every node leaders again, so that the next fault meets some.
 func (r *clusterRun) rebalance(ctx context.Context) error {
-	return cmp.Or(r.order(ctx, pulsemq.Balance()), r.settled(ctx))
+	return cmp.Or(r.sendCommand(ctx, pulsemq.Balance()), r.settled(ctx))
 }
 
 // order sends a cluster command once.
-func (r *clusterRun) order(ctx context.Context, change pulsemq.ClusterChange) error {
+func (r *clusterRun) sendCommand(ctx context.Context, change pulsemq.ClusterChange) error {
 	_, err := r.admin().AlterCluster(ctx, change)
 	return err
 }

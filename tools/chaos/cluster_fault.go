@@ -198,7 +198,7 @@ func (r *clusterRun) reassign(ctx context.Context, n *process.Node) error {
 	for _, step := range [][]pulsemq.ClusterChange{{pulsemq.SetReplicas(role.name, 1)}, moves,
 		{pulsemq.SetReplicas(role.name, clusterNodes)}} {
 		for _, change := range step {
-			if err := r.order(ctx, change); err != nil {
+			if err := r.sendCommand(ctx, change); err != nil {
 				return err
 			}
 		}
@@ -214,7 +214,7 @@ func (r *clusterRun) reassign(ctx context.Context, n *process.Node) error {
 // replace gives a node that is down an empty disk.
 func (r *clusterRun) replace(ctx context.Context, n *process.Node) error {
 	if err := errors.Join(os.RemoveAll(n.Data), r.awaitNode(ctx, n, func(d pulsemq.Node) bool { return !d.Up }),
-		r.order(ctx, pulsemq.ReplaceNode(uint32(n.ID))),
+		r.sendCommand(ctx, pulsemq.ReplaceNode(uint32(n.ID))),
 		r.awaitNode(ctx, n, func(d pulsemq.Node) bool { return d.State == pulsemq.NodeVacant })); err != nil {
 		return err
 	}

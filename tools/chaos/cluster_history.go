@@ -64,7 +64,7 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 		return err
 	}
 	h.stream, h.queue = newStreamLedger(h.workload.ledgers[streamTopic]),
-		&queueLedger{acked: map[place]int{}}
+		&queueLedger{acked: map[position]int{}}
 	for range 2 {
 		g, err := client.NewGroupConsumer(streamGroup, pulsemq.GroupTopics(streamTopic),
 			pulsemq.GroupAutoCommit(0), pulsemq.GroupSessionTimeout(deliverWait),
@@ -101,8 +101,8 @@ func (h *history) verify(ctx context.Context, s *env) error {
 	h.stopWriters()
 	h.writers.Wait()
 	c, admin := h.workload, h.workload.client.Admin()
-	if c.refusals() > 0 {
-		return fmt.Errorf("producers did not go on by themselves: %v", c.refused)
+	if c.rejections() > 0 {
+		return fmt.Errorf("producers did not go on by themselves: %v", c.rejected)
 	}
 	_, canary := h.canary.Verify(ctx)
 	if err := errors.Join(canary, h.follower.caughtUp(ctx, c.ledgers[streamTopic]),
@@ -112,7 +112,7 @@ func (h *history) verify(ctx context.Context, s *env) error {
 	}
 	h.stopReaders()
 	h.readers.Wait()
-	letters, err := h.queue.audit(ctx, c)
+	deadLetters, err := h.queue.audit(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (h *history) verify(ctx context.Context, s *env) error {
 		return err
 	}
 	s.say("verified: %d records, %d read by the stream group, %d acks of the queue group, %d dead letters",
-		records, len(h.stream.seen), len(h.queue.acked), letters)
+		records, len(h.stream.seen), len(h.queue.acked), deadLetters)
 	topics, err := admin.ListTopics(ctx) // a topic comes before that of its dead letters
 	for _, t := range topics {
 		err = errors.Join(err, admin.DeleteTopicID(ctx, t.ID))

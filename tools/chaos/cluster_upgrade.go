@@ -34,7 +34,7 @@ func runClusterUpgrade(ctx context.Context, s *env) error {
 	if err != nil {
 		return err
 	}
-	next, err := buildEdited(ctx, root, s.folder, nextRelease)
+	next, err := buildEdited(ctx, root, s.dir, nextRelease)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (r *clusterRun) upgrade(ctx context.Context, last *process.Node, next strin
 		return errors.New("a level was finalized that a node cannot read")
 	}
 	if err := errors.Join(r.restart(ctx, last, next),
-		r.order(ctx, pulsemq.FinalizeLevel(nextLevel)), last.Terminate()); err != nil {
+		r.sendCommand(ctx, pulsemq.FinalizeLevel(nextLevel)), last.Terminate()); err != nil {
 		return err
 	}
 	last.Program = r.program

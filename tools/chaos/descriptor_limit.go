@@ -98,7 +98,7 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	}
 	hangUp(idle)
 	if err := process.Poll(ctx, 30*time.Second, func() error {
-		l, err := dialLine(b.Address)
+		l, err := dialRawConn(b.Address)
 		if err != nil {
 			return err
 		}
@@ -106,14 +106,14 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	}, proto.CodeTooManyConnections); err != nil {
 		return fmt.Errorf("after the connections were closed, a new one is not served: %w", err)
 	}
-	refused, err := b.Metric("pulsemq_connections_refused_total")
+	rejected, err := b.Metric("pulsemq_connections_refused_total")
 	if err != nil {
 		return err
 	}
 	stop()
 	all.Wait()
-	if len(c.refused) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.refused)
+	if len(c.rejected) > 0 {
+		return fmt.Errorf("messages were refused for good: %v", c.rejected)
 	}
 	records, err := c.verify(ctx)
 	if err != nil {
@@ -127,7 +127,7 @@ func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 		return err
 	}
 	s.say("%s: %d descriptors at rest of %d; %v connections refused, %d records read back", driver,
-		calm, descriptorsMax, refused, records)
+		calm, descriptorsMax, rejected, records)
 	return errors.Join(b.checkHealth(), b.Terminate())
 }
 
@@ -138,21 +138,21 @@ func connectionsOnce(ctx context.Context, s *env) error {
 		return err
 	}
 	defer func() { b.end() }()
-	var lines []*line
+	var lines []*rawConn
 	defer func() {
 		for _, l := range lines {
 			l.close()
 		}
 	}()
 	for range connectionsMax {
-		l, err := dialLine(b.Address)
+		l, err := dialRawConn(b.Address)
 		if err != nil {
 			return fmt.Errorf("connection %d of %d: %w", len(lines)+1, connectionsMax, err)
 		}
 		lines = append(lines, l)
 	}
 	for range 50 {
-		l, err := dialLine(b.Address)
+		l, err := dialRawConn(b.Address)
 		if err == nil {
 			l.close()
 			return errors.New("a connection above network.max-connections is served")
@@ -168,7 +168,7 @@ func connectionsOnce(ctx context.Context, s *env) error {
 	}
 	lines[0].close()
 	if err := process.Poll(ctx, 10*time.Second, func() error {
-		l, err := dialLine(b.Address)
+		l, err := dialRawConn(b.Address)
 		if err == nil {
 			lines[0] = l
 		}

@@ -27,7 +27,7 @@ var diskFaults []diskFault
 func init() {
 	diskFaults = slices.Concat(segmentFaults, journalFaults, readFaults, powerFaults,
 		[]diskFault{interruptions, stallFault, spaceFault, rotFault})
-	scenarios = slices.Concat(scenarios, diskScenarios(), []scenario{biteScenario})
+	scenarios = slices.Concat(scenarios, diskScenarios(), []scenario{mutantScenario})
 }
 
 func diskFaultOf(name string) *diskFault {

@@ -23,7 +23,7 @@ func diskScenarios() []scenario {
 // diskPlan is a plan on the disk that forgets. Whether only the sync of a folder makes names
 // durable follows from the seed.
 func (s *env) diskPlan(faults ...string) *plan {
-	return &plan{program: s.program, folder: s.folder, forgetful: s.forgetful,
+	return &plan{program: s.program, dir: s.dir, forgetful: s.forgetful,
 		strict: s.seed%2 == 0, brief: !s.long, faults: faults, rounds: s.rounds, seed: s.seed,
 		say: s.say}
 }

@@ -55,8 +55,8 @@ func runFileLimit(ctx context.Context, s *env) error {
 		if err != nil {
 			return err
 		}
-		if len(c.refused) > 0 {
-			return fmt.Errorf("messages were refused for good: %v", c.refused)
+		if len(c.rejected) > 0 {
+			return fmt.Errorf("messages were refused for good: %v", c.rejected)
 		}
 		if _, err := c.verify(ctx); err != nil {
 			return err

@@ -16,18 +16,18 @@ import (
 
 // forgetfulDisk is a mount of tools/chaos/forgetful: at a cut it loses whatever was not synced.
 type forgetfulDisk struct {
-	mount   string
-	process *exec.Cmd
-	control net.Conn
-	answers *bufio.Reader
-	counted map[string]int // of each kind of fault, at the last disarm
+	mount     string
+	process   *exec.Cmd
+	control   net.Conn
+	responses *bufio.Reader
+	counted   map[string]int // of each kind of fault, at the last disarm
 }
 
 // mountForgetful mounts the disk. With strict, only the sync of a folder makes names durable;
 // without, the sync of a file makes its own name durable too, as ext4 does.
-func mountForgetful(program, folder string, strict bool) (*forgetfulDisk, error) {
-	d := &forgetfulDisk{mount: filepath.Join(folder, "mount")}
-	backing, socket := filepath.Join(folder, "backing"), filepath.Join(folder, "control")
+func mountForgetful(program, dir string, strict bool) (*forgetfulDisk, error) {
+	d := &forgetfulDisk{mount: filepath.Join(dir, "mount")}
+	backing, socket := filepath.Join(dir, "backing"), filepath.Join(dir, "control")
 	if err := errors.Join(os.MkdirAll(d.mount, 0o700), os.MkdirAll(backing, 0o700)); err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func mountForgetful(program, folder string, strict bool) (*forgetfulDisk, error)
 		d.process.Args = append(d.process.Args, "--ext4")
 	}
 	d.process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	log, err := os.Create(filepath.Join(folder, "forgetful.log"))
+	log, err := os.Create(filepath.Join(dir, "forgetful.log"))
 	if err != nil {
 		return nil, err
 	}
@@ -58,34 +58,34 @@ func mountForgetful(program, folder string, strict bool) (*forgetfulDisk, error)
 	if d.control, err = net.Dial("unix", socket); err != nil {
 		return nil, errors.Join(err, d.unmount())
 	}
-	d.answers = bufio.NewReader(d.control)
+	d.responses = bufio.NewReader(d.control)
 	return d, nil
 }
 
 // askLine sends a command and returns the line that answers it.
-func (d *forgetfulDisk) askLine(command string) (string, error) {
+func (d *forgetfulDisk) askRawConn(command string) (string, error) {
 	d.control.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := fmt.Fprintln(d.control, command); err != nil {
 		return "", err
 	}
-	return d.answers.ReadString('\n')
+	return d.responses.ReadString('\n')
 }
 
 // tell sends a command that has to succeed and returns what it answers behind ok.
-func (d *forgetfulDisk) tell(command string) (string, error) {
-	answer, err := d.askLine(command)
+func (d *forgetfulDisk) sendOneWay(command string) (string, error) {
+	response, err := d.askRawConn(command)
 	if err != nil {
 		return "", err
 	}
-	rest, ok := strings.CutPrefix(answer, "ok")
+	rest, ok := strings.CutPrefix(response, "ok")
 	if !ok {
-		return "", fmt.Errorf("forgetful: %s: %s", command, answer)
+		return "", fmt.Errorf("forgetful: %s: %s", command, response)
 	}
 	return rest, nil
 }
 
 func (d *forgetfulDisk) ask(command string) error {
-	_, err := d.tell(command)
+	_, err := d.sendOneWay(command)
 	return err
 }
 

@@ -23,17 +23,17 @@ type diskRule struct {
 
 // arm makes the disk fail as a rule says, and returns the rule's number.
 func (d *forgetfulDisk) arm(format string, words ...any) (int, error) {
-	answer, err := d.tell(fmt.Sprintf(format, words...))
+	response, err := d.sendOneWay(fmt.Sprintf(format, words...))
 	if err != nil {
 		return 0, err
 	}
-	return strconv.Atoi(strings.TrimSpace(answer))
+	return strconv.Atoi(strings.TrimSpace(response))
 }
 
 // disarm makes the disk whole again, and returns how often each kind of fault was injected since
 // the last time.
 func (d *forgetfulDisk) disarm() (counts map[string]int, err error) {
-	if _, err := d.tell("clear"); err != nil {
+	if _, err := d.sendOneWay("clear"); err != nil {
 		return nil, err
 	}
 	total, err := d.injected()
@@ -52,7 +52,7 @@ func (d *forgetfulDisk) disarm() (counts map[string]int, err error) {
 
 // injected is how often each kind of fault was injected since the disk was mounted.
 func (d *forgetfulDisk) injected() (map[string]int, error) {
-	line, err := d.askLine("stats")
+	line, err := d.askRawConn("stats")
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (d *forgetfulDisk) injected() (map[string]int, error) {
 
 // rules are the rules that are armed.
 func (d *forgetfulDisk) rules() (rules []diskRule, err error) {
-	line, err := d.askLine("rules")
+	line, err := d.askRawConn("rules")
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 func runFullDisk(ctx context.Context, s *env) (err error) {
-	disk, err := mountLoop(s.folder, fullDiskBytes)
+	disk, err := mountLoop(s.dir, fullDiskBytes)
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (f *fullness) fillUnderLoad(ctx context.Context) error {
 	}
 	stop()
 	all.Wait()
-	for why := range f.workload.refused {
+	for why := range f.workload.rejected {
 		f.env.say("refused: %s", why)
 	}
 	return f.disk.fill()
@@ -135,7 +135,7 @@ func (f *fullness) full(want float64) error {
 }
 
 // refused holds a message of each kind to being refused as it should be.
-func (f *fullness) refused(ctx context.Context) error {
+func (f *fullness) expectRejection(ctx context.Context) error {
 	for i := range f.workload.roles {
 		r := &f.workload.roles[i]
 		size := r.sizes[len(r.sizes)-1]
@@ -154,7 +154,7 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 	if err != nil {
 		return 0, err
 	}
-	line, err := dialLine(f.broker.Address)
+	line, err := dialRawConn(f.broker.Address)
 	if err != nil {
 		return 0, err
 	}
@@ -172,20 +172,20 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 		return 0, err
 	}
 	if h.Command != proto.CommandProduce {
-		return 0, refusalOf(h, payload)
+		return 0, rejectionOf(h, payload)
 	}
-	var answer proto.ProduceResponse
-	if err := answer.Decode(payload); err != nil {
+	var response proto.ProduceResponse
+	if err := response.Decode(payload); err != nil {
 		return 0, err
 	}
-	l.ack(st, answer.BaseOffset, "")
-	return answer.BaseOffset, nil
+	l.ack(st, response.BaseOffset, "")
+	return response.BaseOffset, nil
 }
 
 // work does on a full disk all that has to work there.
 func (f *fullness) work(ctx context.Context) error {
 	// Retention may free some space at any time, so the disk is filled again before each check.
-	refill := func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }
+	refill := func() error { return errors.Join(f.disk.fill(), f.expectRejection(ctx)) }
 	if err := process.Poll(ctx, fullDiskNotice, refill); err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (f *fullness) again(ctx context.Context, end func() error) error {
 		return err
 	}
 	if err := process.Poll(ctx, fullDiskNotice,
-		func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }); err != nil {
+		func() error { return errors.Join(f.disk.fill(), f.expectRejection(ctx)) }); err != nil {
 		return err
 	}
 	if _, err := f.workload.verify(ctx); err != nil {

@@ -15,7 +15,7 @@ var interruptions = diskFault{"interruptions",
 		if err != nil {
 			return err
 		}
-		refused := p.workload.refusals()
+		rejected := p.workload.rejections()
 		if p.driver == "posix" { // for io_uring the kernel makes EIO of it: see the disk's README
 			if _, err := p.disk.arm("short write 100%%%d", p.random.Uint32()); err != nil {
 				return err
@@ -47,8 +47,8 @@ var interruptions = diskFault{"interruptions",
 		if found, err := mark.errors(); err != nil || len(found) > 0 {
 			return fmt.Errorf("the log has errors: %q, %v", found, err)
 		}
-		if n := p.workload.refusals(); n > refused {
-			return fmt.Errorf("%d messages were refused", n-refused)
+		if n := p.workload.rejections(); n > rejected {
+			return fmt.Errorf("%d messages were refused", n-rejected)
 		}
 		return nil
 	}}

@@ -63,14 +63,14 @@ func restrict(name, value string) error {
 	case "filebytes":
 		return unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: number, Max: number})
 	case "refuse-uring":
-		return refuseUring(syscall.Errno(number))
+		return blockUring(syscall.Errno(number))
 	}
 	return errors.New("there is no such limit")
 }
 
 // refuseUring makes io_uring_setup answer an error in this process and what it becomes, for good,
 // as container profiles do (EPERM) and kernels built without it (ENOSYS).
-func refuseUring(errno syscall.Errno) error {
+func blockUring(errno syscall.Errno) error {
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // the system call's number
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_IO_URING_SETUP, Jt: 0, Jf: 1},

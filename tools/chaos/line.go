@@ -13,26 +13,26 @@ import (
 )
 
 // lineWait bounds every read and write of a line.
-const lineWait = time.Minute
+const rawConnTimeout = time.Minute
 
 // line is a bare connection to the broker: it repeats nothing and hides nothing, so that each
 // answer can be judged.
-type line struct {
+type rawConn struct {
 	conn net.Conn
 }
 
-func dialLine(address string) (*line, error) {
+func dialRawConn(address string) (*rawConn, error) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	l := &line{conn: conn}
+	l := &rawConn{conn: conn}
 	if err := l.send(1, &proto.HelloRequest{Magic: proto.Magic, ClientName: "chaos"}); err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	h, payload, err := l.next()
 	if err == nil && h.Command != proto.CommandHello {
-		err = refusalOf(h, payload)
+		err = rejectionOf(h, payload)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.close())
@@ -40,18 +40,18 @@ func dialLine(address string) (*line, error) {
 	return l, nil
 }
 
-func (l *line) close() error { return l.conn.Close() }
+func (l *rawConn) close() error { return l.conn.Close() }
 
-func (l *line) send(id uint64, m proto.Message) error {
-	l.conn.SetWriteDeadline(time.Now().Add(lineWait))
+func (l *rawConn) send(id uint64, m proto.Message) error {
+	l.conn.SetWriteDeadline(time.Now().Add(rawConnTimeout))
 	_, err := l.conn.Write(proto.AppendFrame(nil, id, m))
 	return err
 }
 
 // next is the next frame; what the broker asks of its own accord is left out.
-func (l *line) next() (proto.FrameHeader, []byte, error) {
+func (l *rawConn) next() (proto.FrameHeader, []byte, error) {
 	for {
-		l.conn.SetReadDeadline(time.Now().Add(lineWait))
+		l.conn.SetReadDeadline(time.Now().Add(rawConnTimeout))
 		head := make([]byte, proto.FrameHeaderBytes)
 		if _, err := io.ReadFull(l.conn, head); err != nil {
 			return proto.FrameHeader{}, nil, err
@@ -71,15 +71,15 @@ func (l *line) next() (proto.FrameHeader, []byte, error) {
 }
 
 // refusalOf is the error that a frame carries.
-func refusalOf(h proto.FrameHeader, payload []byte) error {
+func rejectionOf(h proto.FrameHeader, payload []byte) error {
 	if h.Command != proto.CommandError {
 		return fmt.Errorf("answered with %v", h.Command)
 	}
-	refusal := &proto.Error{}
-	if err := refusal.Decode(payload); err != nil {
+	rejection := &proto.Error{}
+	if err := rejection.Decode(payload); err != nil {
 		return err
 	}
-	return refusal
+	return rejection
 }
 
 // produceRequest is one message as a batch of its own, without a producer id.
@@ -101,7 +101,7 @@ func produceRequest(topic pulsemq.TopicID, partition uint32, value []byte) (*pro
 
 // pipeline keeps messages under way on a line and notes what becomes of each.
 type pipeline struct {
-	*line
+	*rawConn
 	topic  pulsemq.TopicID
 	ledger *ledger
 	size   int // of a value
@@ -113,7 +113,7 @@ type pipeline struct {
 	writer   uint64
 	under    map[uint64]stamp // by request id
 	acked    int
-	refused  map[proto.Code]int
+	rejected map[proto.Code]int
 	faults   []string
 	farewell error // what the broker said about the connection, if it did
 }
@@ -121,13 +121,13 @@ type pipeline struct {
 // newPipeline begins to listen for answers.
 func newPipeline(address string, topic pulsemq.TopicID, l *ledger, writer uint64, window,
 	size int) (*pipeline, error) {
-	dialled, err := dialLine(address)
+	dialled, err := dialRawConn(address)
 	if err != nil {
 		return nil, err
 	}
-	p := &pipeline{line: dialled, topic: topic, ledger: l, size: size, writer: writer,
+	p := &pipeline{rawConn: dialled, topic: topic, ledger: l, size: size, writer: writer,
 		window: make(chan struct{}, window),
-		ended:  make(chan struct{}), under: map[uint64]stamp{}, refused: map[proto.Code]int{}}
+		ended:  make(chan struct{}), under: map[uint64]stamp{}, rejected: map[proto.Code]int{}}
 	go p.listen()
 	return p, nil
 }
@@ -168,7 +168,7 @@ func (p *pipeline) listen() {
 		s, asked := p.under[h.RequestID]
 		switch {
 		case h.RequestID == 0:
-			p.farewell = refusalOf(h, payload)
+			p.farewell = rejectionOf(h, payload)
 		case !asked:
 			p.faults = append(p.faults,
 				fmt.Sprintf("an answer to request %d, which was never sent or is answered",
@@ -182,12 +182,12 @@ func (p *pipeline) listen() {
 			p.acked++
 			p.ledger.ack(s, r.BaseOffset, "")
 		default:
-			code, ok := proto.CodeOf(refusalOf(h, payload))
+			code, ok := proto.CodeOf(rejectionOf(h, payload))
 			if !ok || !code.Retriable() {
 				p.faults = append(p.faults, fmt.Sprintf("%v was refused for good: %v", s,
-					refusalOf(h, payload)))
+					rejectionOf(h, payload)))
 			}
-			p.refused[code]++
+			p.rejected[code]++
 		}
 		if asked {
 			delete(p.under, h.RequestID)
@@ -199,15 +199,15 @@ func (p *pipeline) listen() {
 
 // outcome is what has become of what was sent on a pipeline.
 type outcome struct {
-	acked      int
-	refused    map[proto.Code]int
-	unanswered int
-	farewell   error    // what the broker said about the connection
-	faults     []string // what should not have been
+	acked    int
+	rejected map[proto.Code]int
+	pending  int
+	farewell error    // what the broker said about the connection
+	faults   []string // what should not have been
 }
 
 func (p *pipeline) outcome() outcome {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return outcome{p.acked, p.refused, len(p.under), p.farewell, p.faults}
+	return outcome{p.acked, p.rejected, len(p.under), p.farewell, p.faults}
 }

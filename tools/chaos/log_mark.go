@@ -15,7 +15,7 @@ type logMark struct {
 }
 
 func (p *plan) markLog() (logMark, error) {
-	m := logMark{file: filepath.Join(p.folder, "broker.log")}
+	m := logMark{file: filepath.Join(p.dir, "broker.log")}
 	info, err := os.Stat(m.file)
 	if err == nil {
 		m.from = info.Size()

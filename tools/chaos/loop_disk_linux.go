@@ -33,9 +33,9 @@ func lackLoop(*env) error {
 }
 
 // mountLoop makes and mounts a disk. No blocks are kept back for root, who the broker may be.
-func mountLoop(folder string, bytes int64) (*loopDisk, error) {
-	image := filepath.Join(folder, "disk")
-	d := &loopDisk{mount: filepath.Join(folder, "mount")}
+func mountLoop(dir string, bytes int64) (*loopDisk, error) {
+	image := filepath.Join(dir, "disk")
+	d := &loopDisk{mount: filepath.Join(dir, "mount")}
 	if err := os.MkdirAll(d.mount, 0o700); err != nil {
 		return nil, err
 	}

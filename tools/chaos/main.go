@@ -22,7 +22,7 @@ func main() {
 	var names, faults string
 	keep := false
 	flag.StringVar(&on.program, "bin", "bin/pulsemq", "the broker's `program`")
-	flag.StringVar(&on.folder, "dir", "", "`folder` to work in; a temporary one by default")
+	flag.StringVar(&on.dir, "dir", "", "`folder` to work in; a temporary one by default")
 	flag.StringVar(&on.forgetful, "forgetful", "",
 		"the `program` of tools/chaos/forgetful, for scenarios on its disk; they need root and /dev/fuse")
 	flag.StringVar(&names, "scenario", "", "`list` of scenarios; all by default: "+scenarioNames())
@@ -58,9 +58,9 @@ func run(on env, names, faults []string, keep bool) error {
 	on.faults = faults
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	temporary := on.folder == ""
+	temporary := on.dir == ""
 	if temporary {
-		if on.folder, err = os.MkdirTemp("", "pulsemq-chaos-"); err != nil {
+		if on.dir, err = os.MkdirTemp("", "pulsemq-chaos-"); err != nil {
 			return err
 		}
 	}
@@ -69,13 +69,13 @@ func run(on env, names, faults []string, keep bool) error {
 			*program, _ = filepath.Abs(found)
 		}
 	}
-	fmt.Printf("seed %d, folder %s\n", on.seed, on.folder)
+	fmt.Printf("seed %d, folder %s\n", on.seed, on.dir)
 	on.say = func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
 	if err := runAll(ctx, chosen, on); err != nil {
-		return fmt.Errorf("%w\nseed %d; everything is left in %s", err, on.seed, on.folder)
+		return fmt.Errorf("%w\nseed %d; everything is left in %s", err, on.seed, on.dir)
 	}
 	if temporary && !keep {
-		return os.RemoveAll(on.folder)
+		return os.RemoveAll(on.dir)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 		s.say("no control group bounds the broker, so only its own account does: %v", err)
 	} else {
 		defer group.remove()
-		b.limits = []string{"cgroup=" + group.folder}
+		b.limits = []string{"cgroup=" + group.dir}
 	}
 	if err := b.start(); err != nil {
 		return err
@@ -100,8 +100,8 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 	}
 	stop()
 	all.Wait()
-	served, refused := flood.outcome()
-	for code, n := range refused {
+	served, rejected := flood.outcome()
+	for code, n := range rejected {
 		// Retention overtakes the flood, which then continues at the new start of the log.
 		if !code.Retriable() && code != proto.CodeOffsetOutOfRange {
 			return fmt.Errorf("%d were refused for good with %v", n, code)
@@ -109,7 +109,7 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 	}
 	// The load has ended: who comes is served, and what was acknowledged is there.
 	if err := process.Poll(ctx, 15*time.Second, func() error {
-		l, err := dialLine(b.Address)
+		l, err := dialRawConn(b.Address)
 		if err != nil {
 			return err
 		}
@@ -117,8 +117,8 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 	}, proto.CodeTooManyConnections); err != nil {
 		return fmt.Errorf("after the load: %w", err)
 	}
-	if len(c.refused) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.refused)
+	if len(c.rejected) > 0 {
+		return fmt.Errorf("messages were refused for good: %v", c.rejected)
 	}
 	records, err := c.verify(ctx)
 	if err != nil {
@@ -129,7 +129,7 @@ func runMemoryLimit(ctx context.Context, s *env) error {
 		return err
 	}
 	s.say("peak %d MiB, %d MiB afterwards; flood: %d served, refused %v; %d records read back",
-		peak>>20, now>>20, served, refused, records)
+		peak>>20, now>>20, served, rejected, records)
 	return errors.Join(b.checkHealth(), b.Terminate())
 }
 
@@ -140,27 +140,27 @@ type flood struct {
 	count   int
 	starts  [4]atomic.Int64 // the earliest offset of each partition, as far as known
 
-	mu      sync.Mutex
-	served  int
-	refused map[proto.Code]int
+	mu       sync.Mutex
+	served   int
+	rejected map[proto.Code]int
 }
 
 func floodOf(address string, topic pulsemq.TopicID, count int) *flood {
-	return &flood{address: address, topic: topic, count: count, refused: map[proto.Code]int{}}
+	return &flood{address: address, topic: topic, count: count, rejected: map[proto.Code]int{}}
 }
 
-func (f *flood) outcome() (served int, refused map[proto.Code]int) {
+func (f *flood) outcome() (served int, rejected map[proto.Code]int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.served, maps.Clone(f.refused)
+	return f.served, maps.Clone(f.rejected)
 }
 
 // pushedBack reports whether the broker has rejected a request or made one wait for memory.
 func (f *flood) pushedBack(b *broker) (bool, error) {
 	waits, err := b.Metric("pulsemq_starved_answers_total")
-	_, refused := f.outcome()
+	_, rejected := f.outcome()
 	return waits > 0 ||
-		refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] > 0, err
+		rejected[proto.CodeOverloaded]+rejected[proto.CodeTooManyConnections] > 0, err
 }
 
 func (f *flood) run(ctx context.Context) {
@@ -178,7 +178,7 @@ func (f *flood) run(ctx context.Context) {
 // visit is one connection that asks for far more than fits. One in two reads nothing of it; the
 // others read it all.
 func (f *flood) visit(ctx context.Context, i int) {
-	l, err := dialLine(f.address)
+	l, err := dialRawConn(f.address)
 	if err != nil {
 		if code, ok := proto.CodeOf(err); ok {
 			f.note(code)
@@ -206,10 +206,10 @@ func (f *flood) visit(ctx context.Context, i int) {
 		if err != nil || ctx.Err() != nil {
 			return
 		}
-		if refusal, ok := errors.AsType[*proto.Error](refusalOf(h, payload)); ok {
-			f.note(refusal.Code)
-			if refusal.Offsets != nil {
-				f.starts[(h.RequestID-10)%4].Store(refusal.Offsets.Earliest)
+		if rejection, ok := errors.AsType[*proto.Error](rejectionOf(h, payload)); ok {
+			f.note(rejection.Code)
+			if rejection.Offsets != nil {
+				f.starts[(h.RequestID-10)%4].Store(rejection.Offsets.Earliest)
 			}
 		}
 	}
@@ -218,7 +218,7 @@ func (f *flood) visit(ctx context.Context, i int) {
 func (f *flood) note(code proto.Code) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.refused[code]++
+	f.rejected[code]++
 }
 
 func pauseFor(ctx context.Context, d time.Duration) {
@@ -229,7 +229,7 @@ func pauseFor(ctx context.Context, d time.Duration) {
 }
 
 // memoryGroup is a control group that kills what takes more memory than it allows.
-type memoryGroup struct{ folder string }
+type memoryGroup struct{ dir string }
 
 // newMemoryGroup makes one under version 1, where the memory controller is mounted by itself, or
 // version 2.
@@ -238,12 +238,12 @@ func newMemoryGroup(bytes int64) (*memoryGroup, error) {
 		root,
 		limit string
 	}{{"/sys/fs/cgroup/memory", "memory.limit_in_bytes"}, {"/sys/fs/cgroup", "memory.max"}} {
-		folder := filepath.Join(try.root, fmt.Sprintf("pulsemq-chaos-%d", os.Getpid()))
-		if err := os.Mkdir(folder, 0o755); err != nil {
+		dir := filepath.Join(try.root, fmt.Sprintf("pulsemq-chaos-%d", os.Getpid()))
+		if err := os.Mkdir(dir, 0o755); err != nil {
 			continue
 		}
-		g := &memoryGroup{folder}
-		if err := os.WriteFile(filepath.Join(folder, try.limit),
+		g := &memoryGroup{dir}
+		if err := os.WriteFile(filepath.Join(dir, try.limit),
 			[]byte(strconv.FormatInt(bytes, 10)), 0); err != nil {
 			g.remove()
 			continue
@@ -253,4 +253,4 @@ func newMemoryGroup(bytes int64) (*memoryGroup, error) {
 	return nil, errors.New("no control group for memory can be made here")
 }
 
-func (g *memoryGroup) remove() { os.Remove(g.folder) }
+func (g *memoryGroup) remove() { os.Remove(g.dir) }

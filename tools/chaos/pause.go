@@ -105,10 +105,10 @@ func runPause(ctx context.Context, s *env) error {
 	}
 	stop()
 	all.Wait()
-	if len(c.refused) > 0 {
-		return fmt.Errorf("messages of the patient producer were refused for good: %v", c.refused)
+	if len(c.rejected) > 0 {
+		return fmt.Errorf("messages of the patient producer were refused for good: %v", c.rejected)
 	}
-	if len(hasty.refused) == 0 {
+	if len(hasty.rejected) == 0 {
 		return fmt.Errorf("no message was given up during %v: the pause did not bite", length)
 	}
 	if err := behind.caughtUp(ctx, c.ledgers["little"]); err != nil {

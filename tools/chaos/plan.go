@@ -31,7 +31,7 @@ const (
 // plan is what a run does.
 type plan struct {
 	program   string // the broker
-	folder    string
+	dir       string
 	forgetful string   // the disk that forgets; empty for the real one
 	strict    bool     // there, only the sync of a folder makes names durable
 	brief     bool     // stalls are short
@@ -68,11 +68,11 @@ func (p *plan) run(ctx context.Context) (err error) {
 	if p.listen, err = process.FreeAddress(); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(p.folder, 0o700); err != nil {
+	if err := os.MkdirAll(p.dir, 0o700); err != nil {
 		return err
 	}
 	if p.forgetful != "" {
-		if p.disk, err = mountForgetful(p.forgetful, p.folder, p.strict); err != nil {
+		if p.disk, err = mountForgetful(p.forgetful, p.dir, p.strict); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, p.disk.unmount()) }()
@@ -136,7 +136,7 @@ func (p *plan) keepMetrics() {
 	}
 	b := &broker{Process: p.process}
 	if status, text, err := b.page("/metrics"); err == nil && status == 200 {
-		_ = os.WriteFile(filepath.Join(p.folder, "metrics.txt"), []byte(text), 0o600)
+		_ = os.WriteFile(filepath.Join(p.dir, "metrics.txt"), []byte(text), 0o600)
 	}
 }
 
@@ -167,7 +167,7 @@ func (p *plan) startWith(shards int) error {
 		"--set", "broker.shards=" + strconv.Itoa(shards),
 		"--set", "storage.disk=" + p.driver,
 	}
-	started, err := process.Start(p.program, filepath.Join(p.folder, "broker.log"), arguments...)
+	started, err := process.Start(p.program, filepath.Join(p.dir, "broker.log"), arguments...)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (p *plan) dataRoot() string {
 	if p.disk != nil {
 		return p.disk.mount
 	}
-	return p.folder
+	return p.dir
 }
 
 // round is load, one to three faults, and an audit.
@@ -219,7 +219,7 @@ func (p *plan) round(ctx context.Context, number int) error {
 	}
 	sent, acked := p.workload.counts()
 	p.say("round %d: %s; %d sent, %d acknowledged, %d read back, refused %v; %v", number,
-		strings.Join(done, ", "), sent, acked, records, p.workload.refused,
+		strings.Join(done, ", "), sent, acked, records, p.workload.rejected,
 		time.Since(began).Round(time.Millisecond))
 	return nil
 }

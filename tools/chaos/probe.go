@@ -32,21 +32,21 @@ func (p *plan) makeProbe(ctx context.Context) (err error) {
 // probeEach sends a message to each partition of a topic of its own, and counts those that were
 // stored within a time and those that were not. It fails when one is heard of much later than that.
 // why are the different reasons of those that were not stored.
-func (p *plan) probeEach(ctx context.Context, told time.Duration) (quick, slow int, why []string,
+func (p *plan) probeEach(ctx context.Context, reported time.Duration) (quick, slow int, why []string,
 	err error) {
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	for partition := range uint32(probePartitions) {
 		all.Go(func() {
 			began := time.Now()
-			failure := p.probePartition(ctx, partition, told)
+			failure := p.probePartition(ctx, partition, reported)
 			took := time.Since(began)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case failure == nil && took < told:
+			case failure == nil && took < reported:
 				quick++
-			case took > told+stallTold:
+			case took > reported+stallReportMax:
 				err = errors.Join(err, fmt.Errorf("partition %d answered after %v: %v", partition,
 					took, failure))
 			default:

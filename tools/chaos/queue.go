@@ -18,10 +18,10 @@ var queueRounds = scenario{
 }
 
 const (
-	queueTopic   = "jobs"
-	queueLetters = "jobs-dead"
-	queueGroup   = "workers"
-	queueWorkers = 3
+	queueTopic       = "jobs"
+	queueDeadLetters = "jobs-dead"
+	queueGroup       = "workers"
+	queueWorkers     = 3
 
 	// queuePoison is one message in how many that nobody acks.
 	queuePoison = 25
@@ -30,16 +30,16 @@ const (
 )
 
 var queueRoles = []role{
-	{name: queueLetters, partitions: 2},
+	{name: queueDeadLetters, partitions: 2},
 	{name: queueTopic, partitions: 4,
 		config: map[string]string{"segment.bytes": "1MiB", "max.message.bytes": "512KiB",
-			"dead.letter.topic": queueLetters, "queue.max.deliveries": "3",
+			"dead.letter.topic": queueDeadLetters, "queue.max.deliveries": "3",
 			"queue.ack.timeout.ms": "2000"},
 		sizes: []int{100, 100, 3000}, windows: 30},
 }
 
 // place is where a message lies.
-type place struct {
+type position struct {
 	partition uint32
 	offset    int64
 }
@@ -47,12 +47,12 @@ type place struct {
 // queueLedger is what the group was told of its messages.
 type queueLedger struct {
 	mu     sync.Mutex
-	acked  map[place]int // the attempt whose ack was answered
+	acked  map[position]int // the attempt whose ack was answered
 	faults []string
 }
 
 // delivered takes a message that came.
-func (l *queueLedger) delivered(at place, attempt int) {
+func (l *queueLedger) delivered(at position, attempt int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if before, ok := l.acked[at]; ok && attempt > before && len(l.faults) < 10 {
@@ -64,7 +64,7 @@ func (l *queueLedger) delivered(at place, attempt int) {
 }
 
 // ack takes that an ack is durable.
-func (l *queueLedger) ack(at place, attempt int) {
+func (l *queueLedger) ack(at position, attempt int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acked[at] = attempt
@@ -87,7 +87,7 @@ func runQueue(ctx context.Context, s *env) error {
 	if err := c.create(ctx); err != nil {
 		return err
 	}
-	ledger := &queueLedger{acked: map[place]int{}}
+	ledger := &queueLedger{acked: map[position]int{}}
 	working, stop := context.WithCancel(ctx)
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -122,19 +122,19 @@ func runQueue(ctx context.Context, s *env) error {
 	}
 	stop()
 	workers.Wait()
-	letters, err := ledger.audit(ctx, c)
+	deadLetters, err := ledger.audit(ctx, c)
 	if err != nil {
 		return err
 	}
 	sent, stored := c.counts()
 	s.say("%d kills: %d messages sent, %d stored, %d acks answered, %d dead letters", kills, sent,
-		stored, len(ledger.acked), letters)
+		stored, len(ledger.acked), deadLetters)
 	return b.checkHealth()
 }
 
 // workQueue acks what it gets, but for what is poisoned.
 func workQueue(ctx context.Context, q *pulsemq.QueueConsumer, ledger *queueLedger) {
-	var answers sync.WaitGroup
+	var responses sync.WaitGroup
 	for {
 		m, err := q.Poll(ctx)
 		var about *pulsemq.PartitionError
@@ -145,17 +145,17 @@ func workQueue(ctx context.Context, q *pulsemq.QueueConsumer, ledger *queueLedge
 			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 			_ = q.Close(ending) // else its leases end
 			cancel()
-			answers.Wait()
+			responses.Wait()
 			return
 		}
-		at := place{m.Partition, m.Offset}
+		at := position{m.Partition, m.Offset}
 		ledger.delivered(at, m.Attempt)
 		if poisoned(m.Value) {
 			m.Nack(time.Millisecond, "poisoned")
 			continue
 		}
 		settling, attempt := m.Ack(), m.Attempt
-		answers.Go(func() {
+		responses.Go(func() {
 			if settling.Wait(ctx) == nil {
 				ledger.ack(at, attempt)
 			}
@@ -189,7 +189,7 @@ func queueDone(ctx context.Context, client *pulsemq.Client) error {
 
 // audit compares the messages with the dead letters: each that is poisoned is one of them, once,
 // and no other is.
-func (l *queueLedger) audit(ctx context.Context, c *workload) (letters int, err error) {
+func (l *queueLedger) audit(ctx context.Context, c *workload) (deadLetters int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.faults) > 0 {
@@ -214,10 +214,10 @@ func (l *queueLedger) audit(ctx context.Context, c *workload) (letters int, err 
 			}
 		}
 	}
-	if d, err = c.client.Admin().DescribeTopic(ctx, queueLetters); err != nil {
+	if d, err = c.client.Admin().DescribeTopic(ctx, queueDeadLetters); err != nil {
 		return 0, err
 	}
-	for _, ledger := range c.ledgers[queueLetters] {
+	for _, ledger := range c.ledgers[queueDeadLetters] {
 		records, _, _, err := c.read(ctx, ledger, d)
 		if err != nil {
 			return 0, err
@@ -226,7 +226,7 @@ func (l *queueLedger) audit(ctx context.Context, c *workload) (letters int, err 
 			if r.err != nil {
 				return 0, fmt.Errorf("dead letter %d: %w", r.offset, r.err)
 			}
-			letters++
+			deadLetters++
 			want[r.stamp]--
 		}
 	}
@@ -244,14 +244,14 @@ func (l *queueLedger) audit(ctx context.Context, c *workload) (letters int, err 
 			return 0, fmt.Errorf("%v was acked and is a dead letter", s)
 		}
 	}
-	return letters, nil
+	return deadLetters, nil
 }
 
 // hasAcked says whether the ack of a message was answered.
 func (l *queueLedger) hasAcked(c *workload, s stamp) bool {
 	for _, ledger := range c.ledgers[queueTopic] {
 		if offset, ok := ledger.where[s]; ok {
-			_, acked := l.acked[place{ledger.partition, offset}]
+			_, acked := l.acked[position{ledger.partition, offset}]
 			return acked
 		}
 	}

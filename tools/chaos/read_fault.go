@@ -51,9 +51,9 @@ func (p *plan) oldSegments(ctx context.Context) (found []oldSegment, err error) 
 			return nil, err
 		}
 		for _, l := range p.workload.ledgers[r.name] {
-			folder := filepath.Join(p.dataRoot(), "data", "topics", d.ID.String(),
+			dir := filepath.Join(p.dataRoot(), "data", "topics", d.ID.String(),
 				strconv.Itoa(int(l.partition)))
-			entries, err := os.ReadDir(folder)
+			entries, err := os.ReadDir(dir)
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return nil, err
 			}

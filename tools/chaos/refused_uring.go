@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-var refusedUring = scenario{
+var blockedUring = scenario{
 	name: "refused-uring", what: "io_uring refused, as containers and old kernels do: worker threads take over and say so",
-	lack: lackLauncher, run: runRefusedUring,
+	lack: lackLauncher, run: runBlockedUring,
 }
 
 // lackLauncher says why a broker cannot be started under limits.
@@ -28,19 +28,19 @@ func lackLauncher(*env) error {
 // fallbackLine is what the log says when worker threads take over.
 const fallbackLine = "io_uring cannot be used: worker threads do the disk's work, which is slower"
 
-func runRefusedUring(ctx context.Context, s *env) error {
-	for _, refusal := range []struct {
+func runBlockedUring(ctx context.Context, s *env) error {
+	for _, rejection := range []struct {
 		errno syscall.Errno
 		who   string
 	}{{syscall.EPERM, "a container's profile"}, {syscall.ENOSYS, "a kernel without it"}} {
-		if err := refusedUringOnce(ctx, s, refusal.errno); err != nil {
-			return fmt.Errorf("refused as by %s (%v): %w", refusal.who, refusal.errno, err)
+		if err := blockedUringOnce(ctx, s, rejection.errno); err != nil {
+			return fmt.Errorf("refused as by %s (%v): %w", rejection.who, rejection.errno, err)
 		}
 	}
 	return nil
 }
 
-func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
+func blockedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 	limit := fmt.Sprintf("refuse-uring=%d", errno)
 	b := newBroker(s, "storage.disk=uring")
 	b.data += fmt.Sprint("-", int(errno))
@@ -83,8 +83,8 @@ func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 		if err != nil {
 			return err
 		}
-		if len(c.refused) > 0 {
-			return fmt.Errorf("messages were refused for good: %v", c.refused)
+		if len(c.rejected) > 0 {
+			return fmt.Errorf("messages were refused for good: %v", c.rejected)
 		}
 		if _, err := c.verify(ctx); err != nil {
 			return err

@@ -47,7 +47,7 @@ func runRestart(ctx context.Context, s *env) error {
 }
 
 func runRestartFull(ctx context.Context, s *env) (err error) {
-	disk, err := mountLoop(s.folder, pick[int64](s, 1<<30, 6<<30))
+	disk, err := mountLoop(s.dir, pick[int64](s, 1<<30, 6<<30))
 	if err != nil {
 		return err
 	}
@@ -127,8 +127,8 @@ func runRestartOn(ctx context.Context, s *env, b *broker, disk *loopDisk) error 
 	if err != nil {
 		return err
 	}
-	if damages, err := b.Metric("pulsemq_damages_total"); err != nil || damages > 0 {
-		return fmt.Errorf("%v damages (%v)", damages, err)
+	if corruptions, err := b.Metric("pulsemq_damages_total"); err != nil || corruptions > 0 {
+		return fmt.Errorf("%v damages (%v)", corruptions, err)
 	}
 	s.say("%d records read back", records)
 	return b.checkHealth()

@@ -23,21 +23,21 @@ var rotFault = diskFault{"rot",
 		if err := p.process.Terminate(); err != nil {
 			return err
 		}
-		folder := s.path[:strings.LastIndexByte(s.path, '/')+1]
+		dir := s.path[:strings.LastIndexByte(s.path, '/')+1]
 		file := []string{"*.log", "*.log", "*.index", "*.state", "*"}[p.random.IntN(5)]
-		answer, err := p.disk.tell(fmt.Sprintf("rot %d %d %s%s", 1+p.random.IntN(4),
+		response, err := p.disk.sendOneWay(fmt.Sprintf("rot %d %d %s%s", 1+p.random.IntN(4),
 			p.random.Uint32(),
-			folder, file))
+			dir, file))
 		if err != nil && file != "*.state" && file != "*.index" { // there may be none of these yet
-			dirty, _ := p.disk.askLine("dirty")
+			dirty, _ := p.disk.askRawConn("dirty")
 			return errors.Join(err, fmt.Errorf("not durable after a clean stop: %s", dirty))
 		}
-		var places []struct {
+		var positions []struct {
 			Path   string
 			Offset int64
 		}
 		if err == nil {
-			if err := json.Unmarshal([]byte(answer), &places); err != nil {
+			if err := json.Unmarshal([]byte(response), &positions); err != nil {
 				return err
 			}
 			for _, l := range p.workload.ledgers[s.ledger.topic] {
@@ -51,30 +51,30 @@ var rotFault = diskFault{"rot",
 			return err
 		}
 		if err := p.start(); err != nil {
-			return fmt.Errorf("start after %v changed: %w", places, err)
+			return fmt.Errorf("start after %v changed: %w", positions, err)
 		}
 		logs := 0
-		for _, place := range places {
-			if strings.HasSuffix(place.Path, ".log") {
+		for _, position := range positions {
+			if strings.HasSuffix(position.Path, ".log") {
 				logs++
 			}
 		}
 		_, gaps, err := p.readThrough(ctx, s.ledger)
 		if err != nil {
-			return fmt.Errorf("after %v changed: %w", places, err)
+			return fmt.Errorf("after %v changed: %w", positions, err)
 		}
-		p.say("rot: %v changed, %v called damaged", places, gaps)
+		p.say("rot: %v changed, %v called damaged", positions, gaps)
 		s.ledger.rotted += logs // those of earlier in the round are still there
 		if len(gaps) > s.ledger.rotted {
 			return fmt.Errorf("%d bits of segments changed (now %v), and %d ranges are called damaged: %v",
-				s.ledger.rotted, places, len(gaps), gaps)
+				s.ledger.rotted, positions, len(gaps), gaps)
 		}
 		if logs == 0 {
 			// an index or a state that is not read again rots unseen, and is missed by nobody
 			return nil
 		}
 		if err := p.surfaced(mark, "damage"); err != nil {
-			return fmt.Errorf("%v changed, and %w", places, err)
+			return fmt.Errorf("%v changed, and %w", positions, err)
 		}
 		return nil
 	}}

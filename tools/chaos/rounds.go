@@ -21,7 +21,7 @@ func runRounds(ctx context.Context, s *env) error {
 	if len(faults) == 0 {
 		faults = []string{"kill", "kill", "term", "pause"}
 	}
-	p := plan{program: s.program, folder: s.folder, faults: faults, always: faults[0],
+	p := plan{program: s.program, dir: s.dir, faults: faults, always: faults[0],
 		rounds: s.rounds, seed: s.seed, say: s.say}
 	if slices.Contains(faults, "power") {
 		p.forgetful = s.forgetful

@@ -22,14 +22,14 @@ type scenario struct {
 
 // scenarios are all there are, in the order in which they are played.
 var scenarios = slices.Concat(roundScenarios,
-	[]scenario{ackedKill, queueRounds, terminate, pause, fullDisk, refusedUring, descriptorLimit,
+	[]scenario{ackedKill, queueRounds, terminate, pause, fullDisk, blockedUring, descriptorLimit,
 		fileLimit, littleMemory, restart, restartFull, steady}, clusterScenarios)
 
 // env is where a scenario plays, and how far it goes.
 type env struct {
 	program   string // the broker
 	forgetful string // the program of the disk that forgets; empty where there is none
-	folder    string // of this scenario alone
+	dir       string // of this scenario alone
 	seed      uint64
 	long      bool     // the long form: everything as large as the faults list has it
 	rounds    int      // of rounds that are repeated until one fails
@@ -105,13 +105,13 @@ func runAll(ctx context.Context, chosen []scenario, on env) error {
 
 // runOne plays a scenario and removes its folder when it passed.
 func runOne(ctx context.Context, one scenario, on env) error {
-	on.folder = filepath.Join(on.folder, one.name)
+	on.dir = filepath.Join(on.dir, one.name)
 	on.random = rand.New(rand.NewPCG(on.seed, 0))
-	if err := os.MkdirAll(on.folder, 0o700); err != nil {
+	if err := os.MkdirAll(on.dir, 0o700); err != nil {
 		return err
 	}
 	if err := one.run(ctx, &on); err != nil {
 		return err
 	}
-	return os.RemoveAll(on.folder)
+	return os.RemoveAll(on.dir)
 }

@@ -14,7 +14,7 @@ const (
 	stallLong  = 10 * time.Second
 	stallBrief = 2 * time.Second
 	// stallTold is how late a client may hear that its message was not stored in time.
-	stallTold = 2 * time.Second
+	stallReportMax = 2 * time.Second
 	// stallOthers is what a message to a shard whose disk works may take meanwhile, unless one
 	// takes longer before: the machine may do other things too.
 	stallOthers = time.Second
@@ -65,7 +65,7 @@ var stallFault = diskFault{"stall", "the disk of one shard's journal stands stil
 		began = time.Now()
 		_, err = p.disk.hit(number, ruleWait)
 		var quick, slow, repeats int
-		for err == nil && (quick == 0 || time.Since(began) < stall-stallTold) {
+		for err == nil && (quick == 0 || time.Since(began) < stall-stallReportMax) {
 			var q, s int
 			var why []string
 			var machine func() process.Delays

@@ -24,13 +24,13 @@ type streamLedger struct {
 	mu        sync.Mutex
 	next      []int64 // behind the highest offset that any member was given
 	committed []int64
-	seen      map[place]stamp
+	seen      map[position]stamp
 	faults    []error
 }
 
 func newStreamLedger(written []*ledger) *streamLedger {
 	return &streamLedger{written: written, next: make([]int64, len(written)),
-		committed: make([]int64, len(written)), seen: map[place]stamp{}}
+		committed: make([]int64, len(written)), seen: map[position]stamp{}}
 }
 
 func (l *streamLedger) fault(format string, args ...any) {
@@ -78,7 +78,7 @@ func (l *streamLedger) work(ctx context.Context, g *pulsemq.GroupConsumer) {
 func (l *streamLedger) given(r *pulsemq.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at := place{r.Partition, r.Offset}
+	at := position{r.Partition, r.Offset}
 	s, err := stampOf(r.Value)
 	switch before, again := l.seen[at]; {
 	case r.Offset > l.next[r.Partition]:
@@ -129,7 +129,7 @@ func (l *streamLedger) finalCheck(ctx context.Context, admin *pulsemq.Admin) err
 		defer l.mu.Unlock()
 		for _, w := range l.written {
 			for offset, s := range w.acked {
-				if at := (place{w.partition, offset}); l.seen[at] != s && len(l.faults) == 0 {
+				if at := (position{w.partition, offset}); l.seen[at] != s && len(l.faults) == 0 {
 					return process.Want(false, "the stream group was given %v at %v; acknowledged was %v; it has read up to %v",
 						l.seen[at], at, s, l.next)
 				}

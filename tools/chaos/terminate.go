@@ -100,10 +100,10 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 		<-p.ended
 		o := p.outcome()
 		if i == 0 {
-			if o.unanswered > 0 {
+			if o.pending > 0 {
 				o.faults = append(o.faults,
 					fmt.Sprintf("%d requests that were under way at the signal have no answer",
-						o.unanswered))
+						o.pending))
 			}
 			if !errors.Is(o.farewell, pulsemq.ErrShuttingDown) {
 				o.faults = append(o.faults,
@@ -115,7 +115,7 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 			return errors.New(strings.Join(o.faults, "\n"))
 		}
 		s.say("exit in %v; line %d: %d acknowledged, refused %v, without answer %d",
-			took.Round(time.Millisecond), i, o.acked, o.refused, o.unanswered)
+			took.Round(time.Millisecond), i, o.acked, o.rejected, o.pending)
 	}
 	if err := b.start(); err != nil {
 		return err
@@ -123,8 +123,8 @@ func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pu
 	stop()
 	hush()
 	all.Wait()
-	if len(c.refused) > 0 {
-		return fmt.Errorf("messages were refused for good: %v", c.refused)
+	if len(c.rejected) > 0 {
+		return fmt.Errorf("messages were refused for good: %v", c.rejected)
 	}
 	if cut, err := b.Metric("pulsemq_tails_cut_total"); err != nil || cut > 0 {
 		return fmt.Errorf("after a clean exit %v tails were cut (%v)", cut, err)

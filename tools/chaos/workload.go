@@ -65,7 +65,7 @@ type workload struct {
 	pace     time.Duration
 	throttle time.Duration  // of a writer, for each message and each throttleBytes of it
 	resting  atomic.Bool    // nothing is sent for the moment
-	refused  map[string]int // messages without an acknowledgement, by topic and error
+	rejected map[string]int // messages without an acknowledgement, by topic and error
 	mu       sync.Mutex     // of refused
 }
 
@@ -83,7 +83,7 @@ func newWorkload(ctx context.Context, address string, roles []role,
 		return nil, errors.Join(err, client.Close())
 	}
 	return &workload{client: client, producer: producer, roles: roles, churn: &churn{client: client},
-		refused: map[string]int{}}, nil
+		rejected: map[string]int{}}, nil
 }
 
 // startWorkload connects to a broker and creates the topics of the roles.
@@ -209,13 +209,13 @@ func (c *workload) write(ctx context.Context, r *role, l *ledger, writer uint64,
 				if err == nil {
 					l.ack(s, result.Offset, key)
 				} else {
-					c.refuse(r, err)
+					c.reject(r, err)
 				}
 				<-window
 				under.Done()
 			})
 		if err != nil {
-			c.refuse(r, err)
+			c.reject(r, err)
 			<-window
 			under.Done()
 		}
@@ -223,7 +223,7 @@ func (c *workload) write(ctx context.Context, r *role, l *ledger, writer uint64,
 }
 
 // refuse counts a message that was not acknowledged.
-func (c *workload) refuse(r *role, err error) {
+func (c *workload) reject(r *role, err error) {
 	why := err.Error()
 	if code, ok := proto.CodeOf(err); ok {
 		why = code.String()
@@ -233,14 +233,14 @@ func (c *workload) refuse(r *role, err error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.refused[r.name+" "+why]++
+	c.rejected[r.name+" "+why]++
 }
 
 // refusals is how many messages were not acknowledged.
-func (c *workload) refusals() (n int) {
+func (c *workload) rejections() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, count := range c.refused {
+	for _, count := range c.rejected {
 		n += count
 	}
 	return n
@@ -341,7 +341,7 @@ func (c *workload) read(ctx context.Context, l *ledger, d pulsemq.TopicDescripti
 // has timed out, or under a new leader.
 func (c *workload) awaitCommitted(ctx context.Context, l *ledger,
 	p pulsemq.PartitionDescription) (pulsemq.PartitionDescription, error) {
-	if !l.unsynced && !c.cluster && c.refusals() == 0 {
+	if !l.unsynced && !c.cluster && c.rejections() == 0 {
 		return p, nil
 	}
 	for deadline := time.Now().Add(shownWait); time.Now().Before(deadline); {

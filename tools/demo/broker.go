@@ -20,10 +20,10 @@ type broker struct {
 }
 
 // startBroker returns once the broker serves. When it does not, nothing of it is left running.
-func startBroker(ctx context.Context, program, folder string) (*broker, error) {
-	b := &broker{data: filepath.Join(folder, "data")}
+func startBroker(ctx context.Context, program, dir string) (*broker, error) {
+	b := &broker{data: filepath.Join(dir, "data")}
 	var err error
-	b.Process, err = process.Launch(program, filepath.Join(folder, "broker.log"), "--data-dir",
+	b.Process, err = process.Launch(program, filepath.Join(dir, "broker.log"), "--data-dir",
 		b.data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")
 	if err != nil {
 		return nil, err

@@ -36,8 +36,8 @@ var sharing = []string{"--set", "broker.pin-threads=false", "--set", "broker.sha
 	"--set", "storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB"}
 
 // localCluster lays out three nodes on the usual ports.
-func localCluster(bin, folder string) (*process.Cluster, error) {
-	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), folder, clusterNodes, sharing...)
+func localCluster(bin, dir string) (*process.Cluster, error) {
+	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), dir, clusterNodes, sharing...)
 	if err != nil {
 		return nil, err
 	}
@@ -101,12 +101,12 @@ func supervise(ctx context.Context, out io.Writer, c *process.Cluster, n *proces
 
 // demoFailover kills a leader under a producer, and cleans up whatever happens.
 func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
-	folder, err := os.MkdirTemp("", "pulsemq-demo-")
+	dir, err := os.MkdirTemp("", "pulsemq-demo-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), folder, clusterNodes, sharing...)
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), dir, clusterNodes, sharing...)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func main() {
 	bin := flag.String("bin", "bin", "`directory` with pulsemq and pulsebench")
 	messages := flag.Int("messages", messagesDefault, "number of messages to send")
 	failover := flag.Bool("failover", false, "kill a cluster node while producing")
-	folder := flag.String("cluster", "", "run three nodes with their data in this `directory`")
+	dir := flag.String("cluster", "", "run three nodes with their data in this `directory`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM,
 		syscall.SIGHUP)
@@ -43,9 +43,9 @@ func main() {
 	switch {
 	case *failover:
 		err = demoFailover(ctx, os.Stdout, *bin)
-	case *folder != "":
+	case *dir != "":
 		var c *process.Cluster
-		if c, err = localCluster(*bin, *folder); err == nil {
+		if c, err = localCluster(*bin, *dir); err == nil {
 			err = serveCluster(ctx, os.Stdout, *bin, c)
 		}
 	default:
@@ -60,22 +60,22 @@ func main() {
 
 // demo runs everything, and cleans up whatever happens.
 func demo(ctx context.Context, out io.Writer, bin string, messages int) (err error) {
-	folder, err := os.MkdirTemp("", "pulsemq-demo-")
+	dir, err := os.MkdirTemp("", "pulsemq-demo-")
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if removeErr := os.RemoveAll(folder); removeErr != nil {
+		if removeErr := os.RemoveAll(dir); removeErr != nil {
 			err = errors.Join(err, removeErr)
 		}
 	}()
-	b, err := startBroker(ctx, filepath.Join(bin, "pulsemq"), folder)
+	b, err := startBroker(ctx, filepath.Join(bin, "pulsemq"), dir)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "Sending %d messages of %d bytes to a temporary broker...\n", messages,
 		messageBytes)
-	moved, moveErr := move(ctx, bin, folder, b, messages)
+	moved, moveErr := move(ctx, bin, dir, b, messages)
 	stopErr := b.Terminate()
 	if err := errors.Join(moveErr, stopErr); err != nil {
 		return err
@@ -100,8 +100,8 @@ type result struct {
 }
 
 // move sends and verifies the messages with pulsebench. Its report is shown only if it fails.
-func move(ctx context.Context, bin, folder string, b *broker, messages int) (*result, error) {
-	file := filepath.Join(folder, "result.json")
+func move(ctx context.Context, bin, dir string, b *broker, messages int) (*result, error) {
+	file := filepath.Join(dir, "result.json")
 	bench := exec.CommandContext(ctx, filepath.Join(bin, "pulsebench"), "produce", "--brokers",
 		b.Address, "--topic", "demo",
 		"--partitions", strconv.Itoa(partitions), "--durability", "sync", "--record-size",

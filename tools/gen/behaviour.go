@@ -7,11 +7,11 @@ import (
 )
 
 // behaviour is what every client does alike: proto/schema/behaviour.yaml.
-type behaviour struct {
+type behavior struct {
 	AnyRequest []string        `yaml:"any_request"` // codes that any request may get
 	Connection []string        `yaml:"connection"`  // codes with which a broker ends a connection
 	Brokers    []*receiver     `yaml:"brokers"`
-	Refusals   []*refusal      `yaml:"refusals"`
+	Rejections []*rejection    `yaml:"refusals"`
 	Defaults   []*defaultValue `yaml:"defaults"`
 }
 
@@ -22,7 +22,7 @@ type receiver struct {
 }
 
 // refusal says what a client does with each code that some commands are refused with.
-type refusal struct {
+type rejection struct {
 	Name      string   `yaml:"name"`
 	Commands  []string `yaml:"commands"`
 	Retriable string   `yaml:"retriable"` // the action for a retriable code that no rule names
@@ -44,14 +44,14 @@ type defaultValue struct {
 }
 
 // resolveBehaviour gives each code that a command may be refused with to exactly one rule.
-func (s *schema) resolveBehaviour() error {
-	for _, name := range slices.Concat(s.behaviour.AnyRequest, s.behaviour.Connection) {
+func (s *schema) resolveBehavior() error {
+	for _, name := range slices.Concat(s.behavior.AnyRequest, s.behavior.Connection) {
 		if s.errorNamed(name) == nil {
 			return fmt.Errorf("behaviour: no error %s", name)
 		}
 	}
 	sent := map[string]bool{}
-	for _, r := range s.behaviour.Brokers {
+	for _, r := range s.behavior.Brokers {
 		for _, name := range r.Commands {
 			if sent[name] {
 				return fmt.Errorf("behaviour: %s goes to two kinds of brokers", name)
@@ -70,16 +70,16 @@ func (s *schema) resolveBehaviour() error {
 	for name := range sent {
 		return fmt.Errorf("behaviour: no command %s", name)
 	}
-	for _, r := range s.behaviour.Refusals {
-		if err := s.resolveRefusal(r); err != nil {
+	for _, r := range s.behavior.Rejections {
+		if err := s.resolveRejection(r); err != nil {
 			return fmt.Errorf("behaviour of %s: %w", r.Name, err)
 		}
 	}
 	return nil
 }
 
-func (s *schema) resolveRefusal(r *refusal) error {
-	possible := slices.Clone(s.behaviour.AnyRequest)
+func (s *schema) resolveRejection(r *rejection) error {
+	possible := slices.Clone(s.behavior.AnyRequest)
 	for _, name := range r.Commands {
 		known := false
 		for _, c := range s.commands {
@@ -138,14 +138,14 @@ func (s *schema) errorNamed(name string) *errorCode {
 
 func (d *docs) brokerTable() {
 	d.p("| request | send it to |\n|---|---|")
-	for _, r := range d.s.behaviour.Brokers {
+	for _, r := range d.s.behavior.Brokers {
 		d.p("| %s | %s |", strings.Join(r.Commands, ", "), r.Broker)
 	}
 }
 
 // refusalTable shows the rules of one kind of refusal.
-func (d *docs) refusalTable(name string) (string, error) {
-	for _, r := range d.s.behaviour.Refusals {
+func (d *docs) rejectionTable(name string) (string, error) {
+	for _, r := range d.s.behavior.Rejections {
 		if r.Name != name {
 			continue
 		}
@@ -161,7 +161,7 @@ func (d *docs) refusalTable(name string) (string, error) {
 
 func (d *docs) defaultTable() {
 	d.p("| setting | default | meaning |\n|---|---|---|")
-	for _, one := range d.s.behaviour.Defaults {
+	for _, one := range d.s.behavior.Defaults {
 		d.p("| %s | %s | %s |", one.Name, one.Value, cell(one.Doc))
 	}
 }

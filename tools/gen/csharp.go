@@ -9,15 +9,15 @@ import (
 // need by hand is in PulseMQ.Wire.
 type csharpBackend struct{}
 
-const csharpFolder = "clients/dotnet/src/PulseMQ/Protocol/"
+const csharpDir = "clients/dotnet/src/PulseMQ/Protocol/"
 
 func (csharpBackend) name() string    { return "csharp" }
-func (csharpBackend) pattern() string { return csharpFolder + "*.cs" }
+func (csharpBackend) pattern() string { return csharpDir + "*.cs" }
 
 func (csharpBackend) files(s *schema, root string) ([]file, error) {
 	var out []file
 	emit := func(name string, c *csharpFile) {
-		out = append(out, file{csharpFolder + name + ".cs", c.source()})
+		out = append(out, file{csharpDir + name + ".cs", c.source()})
 	}
 	structure := func(l layout) {
 		c := &csharpFile{}
@@ -176,7 +176,7 @@ func (c *csharpFile) structure(l layout) {
 		c.p("    /// <inheritdoc/>\n    public static byte Command => %d;\n", l.command.Number)
 		c.p("    /// <inheritdoc/>\n    public static byte Version => %d;\n", l.command.Version)
 		c.p("    /// <inheritdoc/>\n    public static bool Answer => %v;\n",
-			l.message.role == "response" || l.message.Answer)
+			l.message.role == "response" || l.message.IsResponse)
 	}
 	c.read(l, name)
 	c.write(l)

@@ -102,10 +102,10 @@ func (d *docs) page(name string) ([]byte, error) {
 		"keys":       func() string { return part(d.keyTable) },
 		"comment":    d.comment,
 		"brokers":    func() string { return part(d.brokerTable) },
-		"refusals":   d.refusalTable,
+		"refusals":   d.rejectionTable,
 		"defaults":   func() string { return part(d.defaultTable) },
-		"anyRequest": func() string { return strings.Join(d.s.behaviour.AnyRequest, ", ") },
-		"connection": func() string { return strings.Join(d.s.behaviour.Connection, ", ") },
+		"anyRequest": func() string { return strings.Join(d.s.behavior.AnyRequest, ", ") },
+		"connection": func() string { return strings.Join(d.s.behavior.Connection, ", ") },
 	}).Parse(string(text))
 	if err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (d *docs) examples(c *command) error {
 
 func messageTitle(m *message) string {
 	switch {
-	case m.role == "push" && m.Answer:
+	case m.role == "push" && m.IsResponse:
 		return "Push (from the broker, with the response bit)"
 	case m.role == "push":
 		return "Push (from the broker)"

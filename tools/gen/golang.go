@@ -182,7 +182,7 @@ func (g *goFile) message(c *command, m *message) {
 	g.p("// Command returns the command that this %s belongs to.", m.role)
 	g.p("func (m *%s) Command() Command { return Command%s }\n", name, camel(c.Name))
 	g.p("// IsAnswer reports whether the frame has the response bit.")
-	g.p("func (m *%s) IsAnswer() bool { return %v }\n", name, m.role == "response" || m.Answer)
+	g.p("func (m *%s) IsAnswer() bool { return %v }\n", name, m.role == "response" || m.IsResponse)
 	if m.Bulk == nil {
 		g.p("// Size returns the number of bytes that AppendTo appends.")
 		g.p("func (m *%s) Size() int { return m.size() }\n", name)
@@ -230,7 +230,7 @@ func (g *goFile) commands(s *schema) {
 		}
 		g.p("{Command: Command%s, Name: %q, VersionMin: %d, VersionMax: %d, Request: %v, Answered: %v, Served: %v},",
 			camel(c.Name), c.Name, c.Version, versions[len(versions)-1].Version, c.Request != nil,
-			c.Answered, !c.Unserved)
+			c.HasResponse, !c.Unserved)
 	}
 	g.p("}\n")
 	g.p("func commandName(c Command) string {\nswitch c {")

@@ -11,15 +11,15 @@ import (
 // hand is in io.pulsemq.wire.
 type javaBackend struct{}
 
-const javaFolder = "clients/java/client/src/main/java/io/pulsemq/protocol/"
+const javaDir = "clients/java/client/src/main/java/io/pulsemq/protocol/"
 
 func (javaBackend) name() string    { return "java" }
-func (javaBackend) pattern() string { return javaFolder + "*.java" }
+func (javaBackend) pattern() string { return javaDir + "*.java" }
 
 func (javaBackend) files(s *schema, root string) ([]file, error) {
 	var out []file
 	emit := func(name string, j *javaFile) {
-		out = append(out, file{javaFolder + name + ".java", j.source()})
+		out = append(out, file{javaDir + name + ".java", j.source()})
 	}
 	structure := func(l layout) {
 		j := &javaFile{}

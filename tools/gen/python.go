@@ -11,10 +11,10 @@ import (
 // the modules need by hand is in _wire.py.
 type pythonBackend struct{}
 
-const pythonFolder = "clients/python/src/pulsemq/_protocol/"
+const pythonDir = "clients/python/src/pulsemq/_protocol/"
 
 func (pythonBackend) name() string    { return "python" }
-func (pythonBackend) pattern() string { return pythonFolder + "*.py" }
+func (pythonBackend) pattern() string { return pythonDir + "*.py" }
 
 func (pythonBackend) files(s *schema, root string) ([]file, error) {
 	homes := map[string]string{} // modules of structures
@@ -28,7 +28,7 @@ func (pythonBackend) files(s *schema, root string) ([]file, error) {
 	}
 	var out []file
 	emit := func(name string, m *pythonModule) {
-		out = append(out, file{pythonFolder + name + ".py", m.source(homes, name)})
+		out = append(out, file{pythonDir + name + ".py", m.source(homes, name)})
 	}
 	for _, c := range s.commands {
 		m := &pythonModule{}
@@ -58,7 +58,7 @@ func (pythonBackend) files(s *schema, root string) ([]file, error) {
 	m = &pythonModule{}
 	m.tables(s)
 	emit("tables", m)
-	out = append(out, file{pythonFolder + "__init__.py",
+	out = append(out, file{pythonDir + "__init__.py",
 		[]byte(generated("#") + `"""The protocol's messages, as docs/protocol describes them."""` +
 			"\n")})
 	return out, nil
@@ -258,7 +258,7 @@ func (m *pythonModule) structure(l layout) {
 	if l.message != nil {
 		m.p("    COMMAND = %d", l.command.Number)
 		m.p("    VERSION = %d", l.command.Version)
-		m.p("    ANSWER = %s", pythonBool(l.message.role == "response" || l.message.Answer))
+		m.p("    ANSWER = %s", pythonBool(l.message.role == "response" || l.message.IsResponse))
 	}
 	if len(params) > 0 {
 		m.p("\n    def __init__(\n        self,\n        %s,\n    ) -> None:",

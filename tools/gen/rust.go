@@ -11,17 +11,17 @@ import (
 // wire.rs.
 type rustBackend struct{}
 
-const rustFolder = "clients/rust/pulsemq-protocol/src/generated/"
+const rustDir = "clients/rust/pulsemq-protocol/src/generated/"
 
 func (rustBackend) name() string    { return "rust" }
-func (rustBackend) pattern() string { return rustFolder + "*.rs" }
+func (rustBackend) pattern() string { return rustDir + "*.rs" }
 
 func (rustBackend) files(s *schema, root string) ([]file, error) {
 	var out []file
 	var modules []string
 	emit := func(name string, m *rustModule) {
 		modules = append(modules, name)
-		out = append(out, file{rustFolder + name + ".rs", m.source()})
+		out = append(out, file{rustDir + name + ".rs", m.source()})
 	}
 	for _, c := range s.commands {
 		m := &rustModule{}
@@ -53,7 +53,7 @@ func (rustBackend) files(s *schema, root string) ([]file, error) {
 	for _, name := range modules {
 		fmt.Fprintf(&b, "pub use %s::*;\n", name)
 	}
-	out = append(out, file{rustFolder + "mod.rs", []byte(b.String())})
+	out = append(out, file{rustDir + "mod.rs", []byte(b.String())})
 	return out, nil
 }
 
@@ -156,7 +156,7 @@ func (m *rustModule) structure(l layout) {
 	if l.message != nil {
 		m.p("\nimpl Message for %s {", name)
 		m.p("    const COMMAND: u8 = %d;\n    const VERSION: u8 = %d;\n    const ANSWER: bool = %v;\n}",
-			l.command.Number, l.command.Version, l.message.role == "response" || l.message.Answer)
+			l.command.Number, l.command.Version, l.message.role == "response" || l.message.IsResponse)
 	}
 	if l.message != nil && l.message.role == "request" && l.command.Response != nil {
 		m.p("\nimpl crate::Request for %s {\n    type Response = %s;\n}", name,

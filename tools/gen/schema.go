@@ -23,8 +23,8 @@ type schema struct {
 	reserved []*errorCode // numbers kept for later or never to be used again
 	configs  []*topicConfig
 
-	behaviour behaviour
-	access    []*accessRow
+	behavior behavior
+	access   []*accessRow
 
 	structs map[string]*structure
 	enums   map[string]*enum
@@ -37,28 +37,28 @@ type command struct {
 	Name   string `yaml:"command"`
 	Number int    `yaml:"number"`
 	// a version is a layout: another layout is another version
-	Version  int          `yaml:"version"`
-	Reserved bool         `yaml:"reserved"`
-	Unserved bool         `yaml:"unserved"` // has a layout, and no broker of this release serves it
-	Answered bool         `yaml:"answered"`
-	Errors   []string     `yaml:"errors"` // besides those that any command may have
-	Doc      string       `yaml:"doc"`
-	Request  *message     `yaml:"request"`
-	Response *message     `yaml:"response"`
-	Push     *message     `yaml:"push"`
-	Enums    []*enum      `yaml:"enums"`
-	Structs  []*structure `yaml:"structs"`
-	Examples string       `yaml:"examples"` // what has to be said of the golden vectors
+	Version     int          `yaml:"version"`
+	Reserved    bool         `yaml:"reserved"`
+	Unserved    bool         `yaml:"unserved"` // has a layout, and no broker of this release serves it
+	HasResponse bool         `yaml:"answered"`
+	Errors      []string     `yaml:"errors"` // besides those that any command may have
+	Doc         string       `yaml:"doc"`
+	Request     *message     `yaml:"request"`
+	Response    *message     `yaml:"response"`
+	Push        *message     `yaml:"push"`
+	Enums       []*enum      `yaml:"enums"`
+	Structs     []*structure `yaml:"structs"`
+	Examples    string       `yaml:"examples"` // what has to be said of the golden vectors
 
 	file string
 }
 
 // message is the payload of a frame: a structure, or the name of a shared one.
 type message struct {
-	structure `yaml:",inline"`
-	Struct    string `yaml:"struct"` // the shared structure that is the payload
-	Answer    bool   `yaml:"answer"` // a push that carries the answer bit
-	Bulk      *bulk  `yaml:"bulk"`
+	structure  `yaml:",inline"`
+	Struct     string `yaml:"struct"` // the shared structure that is the payload
+	IsResponse bool   `yaml:"answer"` // a push that carries the answer bit
+	Bulk       *bulk  `yaml:"bulk"`
 
 	role string // request, response or push
 }
@@ -190,7 +190,7 @@ func loadSchema(dir string) (*schema, error) {
 	if err := s.checkAccess(); err != nil {
 		return nil, err
 	}
-	return s, s.resolveBehaviour()
+	return s, s.resolveBehavior()
 }
 
 // load reads one definition file; its name says what it holds.
@@ -222,7 +222,7 @@ func (s *schema) load(path string) error {
 		err = dec.Decode(&v)
 		s.access = v.Access
 	case "behaviour.yaml":
-		err = dec.Decode(&s.behaviour)
+		err = dec.Decode(&s.behavior)
 	case "topic_configs.yaml":
 		var v struct {
 			Configs []*topicConfig `yaml:"topic_configs"`

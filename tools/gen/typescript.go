@@ -10,10 +10,10 @@ import (
 // What they need by hand is in wire.ts.
 type typescriptBackend struct{}
 
-const typescriptFolder = "clients/node/src/protocol/"
+const typescriptDir = "clients/node/src/protocol/"
 
 func (typescriptBackend) name() string    { return "typescript" }
-func (typescriptBackend) pattern() string { return typescriptFolder + "*.ts" }
+func (typescriptBackend) pattern() string { return typescriptDir + "*.ts" }
 
 func (typescriptBackend) files(s *schema, root string) ([]file, error) {
 	homes := map[string]string{}
@@ -28,7 +28,7 @@ func (typescriptBackend) files(s *schema, root string) ([]file, error) {
 	var out []file
 	emit := func(name string, m *typescriptModule) {
 		name = strings.ReplaceAll(name, "_", "-")
-		out = append(out, file{typescriptFolder + name + ".ts", m.source(homes, name)})
+		out = append(out, file{typescriptDir + name + ".ts", m.source(homes, name)})
 	}
 	for _, c := range s.commands {
 		m := &typescriptModule{}

@@ -23,10 +23,10 @@ func TestDocumentsListEveryDirectory(t *testing.T) {
 			present = append(present, entry.Name())
 		}
 	}
-	mapsFolders(t, "docs/ARCHITECTURE.md", "Directories and their imports", present)
+	mapsDirectories(t, "docs/ARCHITECTURE.md", "Directories and their imports", present)
 }
 
-func mapsFolders(t *testing.T, file, title string, present []string) {
+func mapsDirectories(t *testing.T, file, title string, present []string) {
 	t.Helper()
 	_, section, found := strings.Cut(read(t, file), "\n## "+title+"\n")
 	if !found {

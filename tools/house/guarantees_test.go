@@ -43,14 +43,14 @@ func testsExist(t *testing.T, file, line string) {
 		t.Errorf("%s names no test for: %s", file, line)
 	}
 	for _, test := range tests {
-		name, folder, script := test[1], test[2], test[3]
+		name, dir, script := test[1], test[2], test[3]
 		if !slices.ContainsFunc(files(t, "_test.go"), func(file string) bool {
-			return path.Dir(file) == folder && strings.Contains(read(t, file), "\nfunc "+name+"(")
+			return path.Dir(file) == dir && strings.Contains(read(t, file), "\nfunc "+name+"(")
 		}) {
-			t.Errorf("%s names %s in %s, which there is none of", file, name, folder)
+			t.Errorf("%s names %s in %s, which there is none of", file, name, dir)
 		}
-		if script != "" && !exists(path.Join(folder, "testdata", script)) {
-			t.Errorf("%s names %s of %s in %s, which is not there", file, script, name, folder)
+		if script != "" && !exists(path.Join(dir, "testdata", script)) {
+			t.Errorf("%s names %s of %s in %s, which is not there", file, script, name, dir)
 		}
 	}
 }

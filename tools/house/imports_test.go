@@ -15,13 +15,13 @@ const module = "github.com/pulsemq/pulsemq"
 
 // folderRule says what the packages of a folder may import beside the standard
 // library and packages of the same rule. The longest matching folder decides.
-type folderRule struct {
-	folder string
+type dirRule struct {
+	dir    string
 	ours   []string // folders of this repository; a trailing /... takes those below too
 	theirs []string // module paths, or prefixes of packages
 }
 
-var folderRules = []folderRule{
+var dirRules = []dirRule{
 	{"core", nil, nil},
 	{"ring", []string{"core"}, []string{"golang.org/x/sys"}},
 	{"ring/mail", []string{"core", "proto", "ring", "cluster/link"}, nil},
@@ -171,12 +171,12 @@ var registered = []string{"shard/transaction/", "shard/remote"}
 const registryFile = "shard/parts.go"
 
 // ruleOf returns the rule of a folder, or nil.
-func ruleOf(folder string) *folderRule {
-	var best *folderRule
-	for i := range folderRules {
-		r := &folderRules[i]
-		if (folder == r.folder || strings.HasPrefix(folder, r.folder+"/")) &&
-			(best == nil || len(r.folder) > len(best.folder)) {
+func ruleOf(dir string) *dirRule {
+	var best *dirRule
+	for i := range dirRules {
+		r := &dirRules[i]
+		if (dir == r.dir || strings.HasPrefix(dir, r.dir+"/")) &&
+			(best == nil || len(r.dir) > len(best.dir)) {
 			best = r
 		}
 	}
@@ -184,14 +184,14 @@ func ruleOf(folder string) *folderRule {
 }
 
 // allows reports whether the rule lets its folder import the package.
-func (r *folderRule) allows(imported string) bool {
-	if folder, ours := strings.CutPrefix(imported, module+"/"); ours {
-		if ruleOf(folder) == r {
+func (r *dirRule) allows(imported string) bool {
+	if dir, ours := strings.CutPrefix(imported, module+"/"); ours {
+		if ruleOf(dir) == r {
 			return true
 		}
 		return slices.ContainsFunc(r.ours, func(allowed string) bool {
 			base, below := strings.CutSuffix(allowed, "/...")
-			return folder == base || below && (base == "" || strings.HasPrefix(folder, base+"/"))
+			return dir == base || below && (base == "" || strings.HasPrefix(dir, base+"/"))
 		})
 	}
 	if first, _, _ := strings.Cut(imported, "/"); !strings.Contains(first, ".") {
@@ -206,14 +206,14 @@ func (r *folderRule) allows(imported string) bool {
 // client small. Tests may import what they like.
 func TestImports(t *testing.T) {
 	for _, name := range files(t, ".go") {
-		folder := path.Dir(name)
+		dir := path.Dir(name)
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		rule := ruleOf(folder)
+		rule := ruleOf(dir)
 		if rule == nil {
 			t.Errorf("%s: no rule says what folder %s may import; add one here and to docs/ARCHITECTURE.md",
-				name, folder)
+				name, dir)
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil,
@@ -227,10 +227,10 @@ func TestImports(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !rule.allows(imported) {
-				t.Errorf("%s imports %s, which %s may not", name, imported, rule.folder)
+				t.Errorf("%s imports %s, which %s may not", name, imported, rule.dir)
 			}
 			for _, prefix := range registered {
-				if folder == "shard" && name != registryFile && strings.HasPrefix(imported, module+"/"+prefix) {
+				if dir == "shard" && name != registryFile && strings.HasPrefix(imported, module+"/"+prefix) {
 					t.Errorf("%s imports %s: add a hook to shard/port, or an adapter to %s", name, imported,
 						registryFile)
 				}
@@ -241,8 +241,8 @@ func TestImports(t *testing.T) {
 
 func TestDirectoryRulesRejectForbiddenImports(t *testing.T) {
 	for _, c := range []struct {
-		folder, imported string
-		want             bool
+		dir, imported string
+		want          bool
 	}{
 		{"core", "net/netip", true},
 		{"core", module + "/proto", false},
@@ -271,8 +271,8 @@ func TestDirectoryRulesRejectForbiddenImports(t *testing.T) {
 		{"cmd/pulsemq", module + "/shard/loop", true},
 		{"bench", module + "/shard", false},
 	} {
-		if got := ruleOf(c.folder).allows(c.imported); got != c.want {
-			t.Errorf("%s imports %s: allowed is %v, want %v", c.folder, c.imported, got, c.want)
+		if got := ruleOf(c.dir).allows(c.imported); got != c.want {
+			t.Errorf("%s imports %s: allowed is %v, want %v", c.dir, c.imported, got, c.want)
 		}
 	}
 }

@@ -18,10 +18,10 @@ func TestSequentialPackagesStartNoGoroutines(t *testing.T) {
 	if match == nil {
 		t.Fatal("tools/test/run does not list the sequential packages")
 	}
-	for folder := range strings.SplitSeq(match[1], "|") {
-		names, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
+	for dir := range strings.SplitSeq(match[1], "|") {
+		names, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 		if err != nil || len(names) == 0 {
-			t.Errorf("%s: no source: %v", folder, err)
+			t.Errorf("%s: no source: %v", dir, err)
 		}
 		for _, name := range names {
 			if strings.HasSuffix(name, "_bench_test.go") {
@@ -29,7 +29,7 @@ func TestSequentialPackagesStartNoGoroutines(t *testing.T) {
 			}
 			if at := startsGoroutine(t, name); at != "" {
 				t.Errorf("%s starts a goroutine: remove %s from sequential in tools/test/run",
-					at, folder)
+					at, dir)
 			}
 		}
 	}
@@ -39,8 +39,8 @@ func TestSequentialPackagesStartNoGoroutines(t *testing.T) {
 // if nowhere.
 func startsGoroutine(t *testing.T, name string) (at string) {
 	t.Helper()
-	places := token.NewFileSet()
-	file, err := parser.ParseFile(places, name, nil, parser.SkipObjectResolution)
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func startsGoroutine(t *testing.T, name string) (at string) {
 			isGo = ok && (s.Sel.Name == "Go" || s.Sel.Name == "Parallel")
 		}
 		if isGo && at == "" {
-			at = places.Position(n.Pos()).String()
+			at = positions.Position(n.Pos()).String()
 		}
 		return at == ""
 	})

@@ -51,4 +51,4 @@ func (b *broker) pulsectl(input string, arguments ...string) string {
 }
 
 // answerWait is far more than anything takes that works.
-const answerWait = processtest.Patience
+const responseWait = processtest.Patience

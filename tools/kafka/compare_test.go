@@ -20,9 +20,9 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-var record = flag.Bool("record", false, "write "+answersOfKafka+" anew, from a real Kafka")
+var record = flag.Bool("record", false, "write "+kafkaResponses+" anew, from a real Kafka")
 
-const answersOfKafka = "testdata/kafka-4.4.txt"
+const kafkaResponses = "testdata/kafka-4.4.txt"
 
 // The requests of testdata/requests.txt, in every version that is offered, are answered field by
 // field as Apache Kafka answered them, except for what testdata/differences.txt explains.
@@ -35,7 +35,7 @@ func TestResponsesMatchKafkas(t *testing.T) {
 		// Kafka answers changes before they can be seen.
 		converse(startKafka(t), offered, 1500*time.Millisecond).write(t)
 	}
-	theirs, got := readAnswers(t), converse(ours, offered, 0)
+	theirs, got := readResponses(t), converse(ours, offered, 0)
 	var explained []*regexp.Regexp
 	for _, line := range lines(t, "testdata/differences.txt") {
 		explained = append(explained, regexp.MustCompile(line))
@@ -92,15 +92,15 @@ func awaitTransactions(c conn) {
 }
 
 // answers says for each "step field=value" in which versions it was answered.
-type answers map[string][]string
+type responses map[string][]string
 
 // rounds is the most versions that a request has. Round n uses the nth, or the last.
 const rounds = 14
 
 // converse sends each step in all rounds. $NAME in a request is the round's own name of a topic or
 // group, or what an earlier answer has given.
-func converse(c conn, offered []kmsg.ApiVersionsResponseApiKey, pause time.Duration) answers {
-	got := answers{}
+func converse(c conn, offered []kmsg.ApiVersionsResponseApiKey, pause time.Duration) responses {
+	got := responses{}
 	var known [rounds]map[string]string
 	for round := range known {
 		known[round] = map[string]string{"Name": fmt.Sprintf("round%02d", round)}
@@ -177,17 +177,17 @@ func flatten(path string, v reflect.Value, known map[string]string, visit func(s
 	}
 }
 
-func (a answers) write(t *testing.T) {
+func (a responses) write(t *testing.T) {
 	text := "# What Apache Kafka 4.4.0 answered, and in which versions: go test -run Kafkas -record\n"
 	for _, field := range slices.Sorted(maps.Keys(a)) {
 		text += field + "\t" + strings.Join(a[field], " ") + "\n"
 	}
-	must(t, os.WriteFile(answersOfKafka, []byte(text), 0o644))
+	must(t, os.WriteFile(kafkaResponses, []byte(text), 0o644))
 }
 
-func readAnswers(t *testing.T) answers {
-	a := answers{}
-	for _, line := range lines(t, answersOfKafka) {
+func readResponses(t *testing.T) responses {
+	a := responses{}
+	for _, line := range lines(t, kafkaResponses) {
 		field, versions, _ := strings.Cut(line, "\t")
 		a[field] = strings.Fields(versions)
 	}

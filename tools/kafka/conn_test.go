@@ -33,7 +33,7 @@ func (c conn) ask(m kmsg.Request) kmsg.Response {
 }
 
 func (c conn) try(m kmsg.Request) (kmsg.Response, error) {
-	must(c.t, c.SetDeadline(time.Now().Add(answerWait)))
+	must(c.t, c.SetDeadline(time.Now().Add(responseWait)))
 	request := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, m, 1)
 	if _, err := c.Write(request); err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ func newClient(t *testing.T, b *broker, options ...kgo.Opt) *kgo.Client {
 }
 
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), answerWait)
+	ctx, cancel := context.WithTimeout(context.Background(), responseWait)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -153,7 +153,7 @@ func TestReadManyPartitions(t *testing.T) {
 func TestKilledBroker(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	c := newClient(t, b, kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(answerWait))
+	c := newClient(t, b, kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(responseWait))
 	createTopic(t, c, "orders", 1)
 	acked := make(chan struct{}, 100_000)
 	stop, stopped := make(chan struct{}), make(chan int)

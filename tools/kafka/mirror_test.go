@@ -23,9 +23,9 @@ type mirrorCommand struct {
 }
 
 func (b *broker) startMirror(arguments ...string) *mirrorCommand {
-	ctx, cancel := context.WithTimeout(b.t.Context(), 5*answerWait)
+	ctx, cancel := context.WithTimeout(b.t.Context(), 5*responseWait)
 	c := &mirrorCommand{exec.CommandContext(ctx, b.Ctl.Program,
-		slices.Concat([]string{"--brokers", b.native, "--timeout", answerWait.String(), "mirror"}, arguments)...),
+		slices.Concat([]string{"--brokers", b.native, "--timeout", responseWait.String(), "mirror"}, arguments)...),
 		b.t, filepath.Join(b.t.TempDir(), "output")}
 	output, err := os.Create(c.output)
 	must(b.t, err)

@@ -22,7 +22,7 @@ func TestMissingTopicRaisesAWarning(t *testing.T) {
 		o, err := operate.GetOverview(within(t), client.Admin())
 		must(t, err)
 		return slices.ContainsFunc(o.Findings, func(f alarm.Finding) bool {
-			return f.Alarm == "TopicMissing" && f.Subject == "orders" && f.Severity == alarm.Watch
+			return f.Alert == "TopicMissing" && f.Subject == "orders" && f.Severity == alarm.Watch
 		})
 	}
 	c := dial(t, b.kafka)

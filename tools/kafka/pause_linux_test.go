@@ -19,7 +19,7 @@ func TestPause(t *testing.T) {
 	createTopic(t, newClient(t, b), "orders", 1)
 	format, c := kmsg.NewRequestFormatter(kmsg.FormatterClientID("a-client-that-does-not-wait")),
 		dial(t, b.kafka)
-	must(t, c.SetDeadline(time.Now().Add(answerWait)))
+	must(t, c.SetDeadline(time.Now().Add(responseWait)))
 	all := format.AppendRequest(nil, &kmsg.FetchRequest{Version: 4, MaxWaitMillis: 1000,
 		MinBytes: 1,
 		Topics: []kmsg.FetchRequestTopic{{Topic: "orders",
@@ -28,13 +28,13 @@ func TestPause(t *testing.T) {
 		all = append(all, format.AppendRequest(nil, &kmsg.ListGroupsRequest{}, i+1)...)
 	}
 	go func() { _, _ = c.Write(all) }() // a failure shows in the answers
-	answers := bufio.NewReader(c)
+	responses := bufio.NewReader(c)
 	for i := range uint32(requests + 1) {
 		var head [2]uint32 // size and correlation
-		if err := binary.Read(answers, binary.BigEndian, &head); err != nil || head[1] != i {
+		if err := binary.Read(responses, binary.BigEndian, &head); err != nil || head[1] != i {
 			t.Fatalf("answer %d: %d, %v", i, head[1], err)
 		}
-		_, err := io.CopyN(io.Discard, answers, int64(head[0])-4)
+		_, err := io.CopyN(io.Discard, responses, int64(head[0])-4)
 		must(t, err)
 	}
 }

@@ -13,19 +13,19 @@ import (
 
 // installed is the folder that ./install has filled. Tests that need it are skipped without.
 func installed(t *testing.T) string {
-	folder := os.Getenv("KAFKA_CLIENTS")
-	if folder == "" {
+	dir := os.Getenv("KAFKA_CLIENTS")
+	if dir == "" {
 		t.Skip("KAFKA_CLIENTS is not set; make kafka runs this")
 	}
-	return folder
+	return dir
 }
 
 // java is the command that runs a class with the jars of a profile of smoke/java/pom.xml.
 func java(t *testing.T, profile string, arguments ...string) []string {
-	folder := installed(t)
+	dir := installed(t)
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", folder + "/classes:" + folder + "/" + profile + "/*"}, arguments...)
+		"-cp", dir + "/classes:" + dir + "/" + profile + "/*"}, arguments...)
 }
 
 // program is a client that runs until its test ends, at the longest.
@@ -36,10 +36,10 @@ type program struct {
 
 func launch(t *testing.T, command ...string) *program {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*answerWait)
-	folder := t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*responseWait)
+	dir := t.TempDir()
 	p := &program{exec.CommandContext(ctx, command[0], command[1:]...),
-		filepath.Join(folder, "output")}
+		filepath.Join(dir, "output")}
 	output, err := os.Create(p.output)
 	must(t, err)
 	defer output.Close()

@@ -39,7 +39,7 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	createTopic(t, newClient(t, b), "orders", 1)
-	producer := newClient(t, b, kgo.TransactionalID("writer"), kgo.TransactionTimeout(answerWait))
+	producer := newClient(t, b, kgo.TransactionalID("writer"), kgo.TransactionTimeout(responseWait))
 	expectOutput := func(want string, arguments ...string) {
 		t.Helper()
 		if got := b.pulsectl("", arguments...); got != want {
@@ -105,7 +105,7 @@ func TestFollowerServesBothIsolationLevels(t *testing.T) {
 		return committedFrom.node.Load() == 3 && uncommittedFrom.node.Load() == 3
 	})
 
-	producer := newClient(t, nodes[0], manual, kgo.TransactionalID("writer"), kgo.TransactionTimeout(answerWait))
+	producer := newClient(t, nodes[0], manual, kgo.TransactionalID("writer"), kgo.TransactionTimeout(responseWait))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
 		must(t, producer.BeginTransaction())
 		sendTo(t, producer, 0, "inside")

@@ -31,18 +31,18 @@ type secured struct {
 }
 
 func startSecured(t *testing.T, settings ...string) *secured {
-	folder := t.TempDir()
-	processtest.Pulsectl(t, "unix:"+folder).Run("tls issue localhost 127.0.0.1 --dir " + folder)
-	s := &secured{ca: folder + "/ca.pem",
+	dir := t.TempDir()
+	processtest.Pulsectl(t, "unix:"+dir).Run("tls issue localhost 127.0.0.1 --dir " + dir)
+	s := &secured{ca: dir + "/ca.pem",
 		tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"},
-		broker: startBroker(t, append(settings, "tls.cert-file="+folder+"/localhost.pem",
-			"tls.key-file="+folder+"/localhost.key")...)}
+		broker: startBroker(t, append(settings, "tls.cert-file="+dir+"/localhost.pem",
+			"tls.key-file="+dir+"/localhost.key")...)}
 	s.native = "unix:" + filepath.Join(s.Data, "admin.sock")
-	s.pulsectl("", "user", "create", "ops", "--admin", "--save", folder+"/ops")
-	s.pulsectl("", "user", "create", "app", "--save", folder+"/app")
+	s.pulsectl("", "user", "create", "ops", "--admin", "--save", dir+"/ops")
+	s.pulsectl("", "user", "create", "app", "--save", dir+"/app")
 	s.tls.RootCAs.AppendCertsFromPEM([]byte(strings.Join(lines(t, s.ca), "\n")))
-	s.secret = lines(t, folder+"/app")[0]
-	s.options = s.login("ops", lines(t, folder+"/ops")[0])
+	s.secret = lines(t, dir+"/app")[0]
+	s.options = s.login("ops", lines(t, dir+"/ops")[0])
 	return s
 }
 

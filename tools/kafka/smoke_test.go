@@ -22,12 +22,12 @@ type smokeClient struct {
 }
 
 func TestSmoke(t *testing.T) {
-	folder, consumer := installed(t), []string{"group.protocol=consumer"}
+	dir, consumer := installed(t), []string{"group.protocol=consumer"}
 	python := func(client string) []string {
 		return []string{"python3", "smoke/python/smoke.py", client}
 	}
 	python2023 := func(client string) []string {
-		return append([]string{"env", "PYTHONPATH=" + folder + "/python-2023"}, python(client)...)
+		return append([]string{"env", "PYTHONPATH=" + dir + "/python-2023"}, python(client)...)
 	}
 	for name, client := range map[string]smokeClient{
 		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, false},
@@ -39,20 +39,20 @@ func TestSmoke(t *testing.T) {
 		"librdkafka-consumer": {python("librdkafka"), consumer, 5, false},
 		"kafka-python":        {python("kafka-python"), nil, 5, false},
 		"aiokafka":            {python("aiokafka"), nil, 5, false},
-		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2, false},
-		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4, true},
-		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5, false},
-		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5, false},
-		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5, true},
+		"kafkajs":             {[]string{"node", dir + "/node/kafkajs.mjs"}, nil, 2, false},
+		"platformatic":        {[]string{"node", dir + "/node/platformatic.mjs"}, nil, 4, true},
+		"franz-go":            {[]string{dir + "/smoke-go", "franz-go"}, nil, 5, false},
+		"sarama":              {[]string{dir + "/smoke-go", "sarama"}, nil, 5, false},
+		"kafka-go":            {[]string{dir + "/smoke-go", "kafka-go"}, nil, 5, true},
 
 		// The versions of late 2023. The current kafkajs is that old as well.
 		"2023-java":         {java(t, "clients-3.6", "Smoke"), nil, 5, false},
 		"2023-librdkafka":   {python2023("librdkafka"), nil, 5, false},
 		"2023-kafka-python": {python2023("kafka-python"), nil, 5, false},
 		"2023-aiokafka":     {python2023("aiokafka"), nil, 5, false},
-		"2023-franz-go":     {[]string{folder + "/smoke-go-2023", "franz-go"}, nil, 5, false},
-		"2023-sarama":       {[]string{folder + "/smoke-go-2023", "sarama"}, nil, 5, false},
-		"2023-kafka-go":     {[]string{folder + "/smoke-go-2023", "kafka-go"}, nil, 5, true},
+		"2023-franz-go":     {[]string{dir + "/smoke-go-2023", "franz-go"}, nil, 5, false},
+		"2023-sarama":       {[]string{dir + "/smoke-go-2023", "sarama"}, nil, 5, false},
+		"2023-kafka-go":     {[]string{dir + "/smoke-go-2023", "kafka-go"}, nil, 5, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -134,18 +134,18 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 //
 // The programs don't handle errors, so the broker restarts only while they are idle.
 func TestSmokeTransactions(t *testing.T) {
-	folder := installed(t)
+	dir := installed(t)
 	python := func(client string) []string { return []string{"python3", "smoke/python/transact.py", client} }
 	python2023 := func(client string) []string {
-		return append([]string{"env", "PYTHONPATH=" + folder + "/python-2023"}, python(client)...)
+		return append([]string{"env", "PYTHONPATH=" + dir + "/python-2023"}, python(client)...)
 	}
 	for name, command := range map[string][]string{
 		"librdkafka": python("librdkafka"), "2023-librdkafka": python2023("librdkafka"),
 		"aiokafka": python("aiokafka"), "2023-aiokafka": python2023("aiokafka"),
 		"kafka-python": python("kafka-python"),
-		"kafkajs":      {"node", folder + "/node/kafkajs-transact.mjs"},
-		"sarama":       {folder + "/smoke-go", "sarama", "transact"},
-		"2023-sarama":  {folder + "/smoke-go-2023", "sarama", "transact"},
+		"kafkajs":      {"node", dir + "/node/kafkajs-transact.mjs"},
+		"sarama":       {dir + "/smoke-go", "sarama", "transact"},
+		"2023-sarama":  {dir + "/smoke-go-2023", "sarama", "transact"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -36,7 +36,7 @@ func runSuite(t *testing.T, table string, passed func(name string) *regexp.Regex
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 8*answerWait)
+			ctx, cancel := context.WithTimeout(t.Context(), 8*responseWait)
 			defer cancel()
 			out, err := command(ctx, t, name).CombinedOutput()
 			must(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "output"), out, 0o644))
@@ -101,17 +101,17 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 	if !*suites {
 		t.Skip("make kafka-suites runs this")
 	}
-	source, folder := installed(t)+"/librdkafka", t.TempDir()
-	must(t, os.Mkdir(folder+"/bin", 0o700))
+	source, dir := installed(t)+"/librdkafka", t.TempDir()
+	must(t, os.Mkdir(dir+"/bin", 0o700))
 	for script, class := range map[string]string{"topics": "TopicCommand",
 		"configs": "ConfigCommand"} {
-		must(t, os.WriteFile(folder+"/bin/kafka-"+script+".sh",
+		must(t, os.WriteFile(dir+"/bin/kafka-"+script+".sh",
 			fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n",
 				strings.Join(java(t, "kafka", "org.apache.kafka.tools."+class), "' '")), 0o700))
 	}
 	// 0098 compiles and runs a Java producer of its own.
-	must(t, os.Symlink(installed(t)+"/kafka", folder+"/libs"))
-	must(t, os.WriteFile(folder+"/bin/kafka-run-class.sh", []byte(
+	must(t, os.Symlink(installed(t)+"/kafka", dir+"/libs"))
+	must(t, os.WriteFile(dir+"/bin/kafka-run-class.sh", []byte(
 		"#!/bin/sh\nexec java -XX:TieredStopAtLevel=1 -cp \"$CLASSPATH:$KAFKA_PATH/libs/*\" \"$@\"\n"), 0o700))
 	runSuite(t, "suites/librdkafka.md", func(name string) *regexp.Regexp {
 		if _, subtest, ok := strings.Cut(name, "/"); ok {
@@ -129,7 +129,7 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 		c := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 		c.Dir = source + "/tests"
 		c.Env = append(os.Environ(), "TESTS="+name[:4], "TEST_KAFKA_VERSION=4.2.0", "CI=true",
-			"RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+folder, "TEST_SCENARIO="+scenario,
+			"RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+dir, "TEST_SCENARIO="+scenario,
 			"BROKERS="+address, "LD_LIBRARY_PATH="+source+"/src:"+source+"/src-cpp")
 		if _, subtest, ok := strings.Cut(name, "/"); subtest == "read_committed" {
 			c.Env = append(c.Env, "SUBTESTS=isolation.level="+subtest)

@@ -58,7 +58,7 @@ func newOffloadedTopic(t *testing.T) *offloadedTopic {
 	for i, codec := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.NoCompression(),
 		kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		c := newClient(t, o.broker, manual, kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(200<<10),
-			kgo.TransactionalID(fmt.Sprint("writer-", i)), kgo.TransactionTimeout(answerWait))
+			kgo.TransactionalID(fmt.Sprint("writer-", i)), kgo.TransactionTimeout(responseWait))
 		o.transact(t, c, 20, kgo.TryAbort)
 		o.transact(t, c, 400, kgo.TryCommit)
 		o.transact(t, c, 20, kgo.TryAbort)

@@ -51,8 +51,8 @@ func TestTransactions(t *testing.T) {
 
 // newTransactional returns a producer whose timeouts and retries outlast a failover on a slow machine.
 func newTransactional(t *testing.T, b *broker, id string, options ...kgo.Opt) *kgo.Client {
-	return newClient(t, b, append([]kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(answerWait),
-		kgo.RetryTimeout(answerWait), kgo.RequestRetries(1000),
+	return newClient(t, b, append([]kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(responseWait),
+		kgo.RetryTimeout(responseWait), kgo.RequestRetries(1000),
 		kgo.RecordPartitioner(kgo.ManualPartitioner())}, options...)...)
 }
 

@@ -152,7 +152,7 @@ var cluster = []mutant{
 	{
 		Name:  "accident-restored-windows",
 		Rule:  "A restored frame gives each queue window a new identity.",
-		Find:  "p.Cursors.Table.Restored(era)",
+		Find:  "p.Offsets.Table.Restored(era)",
 		Put:   "",
 		Tests: []string{"TestRestoredFrameNeverRepeatsACounter"},
 	},

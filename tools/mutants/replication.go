@@ -96,15 +96,15 @@ var replication = []mutant{
 	{
 		Name:  "suspects-do-not-count",
 		Rule:  "A replica that may have lost what it acknowledged does not count among those that have promised.",
-		Find:  "hasAnswered; !a.Suspect {",
-		Put:   "hasAnswered; true {",
+		Find:  "hasResponded; !a.Suspect {",
+		Put:   "hasResponded; true {",
 		Tests: []string{"TestEveryState"},
 	},
 	{
 		Name:  "suspect-leader-does-not-count",
 		Rule:  "A leader that may have lost what it acknowledged does not count its own promise.",
-		Find:  "hasAnswered; !s.Suspect {",
-		Put:   "hasAnswered; true {",
+		Find:  "hasResponded; !s.Suspect {",
+		Put:   "hasResponded; true {",
 		Tests: []string{"TestEveryState"},
 	},
 	{

@@ -35,8 +35,8 @@ var transactions = []mutant{
 	{
 		Name:  "join-response-follows-fsync",
 		Rule:  "The coordinator responds to a join only after its log is committed.",
-		Find:  "c.await(&rpcResponse{c, request, answer})",
-		Put:   "(&rpcResponse{c, request, answer}).Committed()",
+		Find:  "c.await(&rpcResponse{c, request, response})",
+		Put:   "(&rpcResponse{c, request, response}).Committed()",
 		Tests: []string{"TestNothingIsSentBeforeTheLogIsCommitted"},
 	},
 	{
@@ -136,7 +136,7 @@ var transactions = []mutant{
 		Name:  "marker-ack-waits-for-commit",
 		Rule:  "A partition acknowledges a marker only after it is committed.",
 		Find:  "s.Commits.Wait(index, port.CommitDurable, m)",
-		Put:   "s.Commits.Wait(index, port.CommitDurable, m)\nm.answer(proto.CodeNone)",
+		Put:   "s.Commits.Wait(index, port.CommitDurable, m)\nm.respond(proto.CodeNone)",
 		Tests: []string{"TestAMarkerTakesEffectAndWakesReadersOnceItIsCommitted"},
 	},
 	{
@@ -190,9 +190,9 @@ var transactions = []mutant{
 	{
 		Name: "held-job-is-exclusive",
 		Rule: "A job that a transaction holds cannot be leased or acknowledged by anyone else.",
-		Find: "w.set(i, r, Held, free, false)",
+		Find: "w.set(i, r, Reserved, free, false)",
 		Put:  "w.set(i, r, Available, free, true)",
-		Also: []overlay.Edit{{Find: "case r.state != Held: // it was trimmed",
+		Also: []overlay.Edit{{Find: "case r.state != Reserved: // it was trimmed",
 			Put: "case r.state.ended():"}},
 		Tests: []string{"TestReservedJobCannotBeLeasedOrChanged"},
 	},

@@ -33,7 +33,7 @@ func rules() []byte {
 // sentence capitalizes a clause and ends it with a period.
 func sentence(clause string) string { return strings.ToUpper(clause[:1]) + clause[1:] + "." }
 
-const alarmIntroduction = `# Alerts
+const alertIntroduction = `# Alerts
 
 The broker checks its own health and raises the alerts on this page. To list those that are firing, run:
 
@@ -54,8 +54,8 @@ restarts.
 `
 
 // alarmPage is an index of the alerts, followed by a runbook for each.
-func alarmPage() []byte {
-	index := fmt.Appendf(nil, "<!-- %s -->\n\n%s", notice, alarmIntroduction)
+func alertPage() []byte {
+	index := fmt.Appendf(nil, "<!-- %s -->\n\n%s", notice, alertIntroduction)
 	var runbooks []byte
 	for _, a := range alarm.Table {
 		subject := strings.ToUpper(string(a.Scope))

@@ -45,7 +45,7 @@ func files() (map[string][]byte, error) {
 		"docs/api/openapi.yaml":        append([]byte("# "+notice+"\n"), description...),
 		"docs/api/README.md":           routePage(routes.OpenAPI()),
 		"admin/console/src/schema.ts":  typeScript(routes.OpenAPI()),
-		"docs/operations/alarms.md":    alarmPage(),
+		"docs/operations/alarms.md":    alertPage(),
 		"deploy/prometheus/rules.yaml": rules(),
 		"deploy/grafana/pulsemq.json":  append(grafana, '\n'),
 	}, nil

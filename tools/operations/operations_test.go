@@ -149,7 +149,7 @@ func TestEachAlertFiresOnlyForItsOwnCondition(t *testing.T) {
 		}
 		found := alarm.Judge(brokers)
 		if quiet := strings.Contains(name, " "); quiet && len(found) > 0 ||
-			!quiet && (len(found) != 1 || found[0].Alarm != name) {
+			!quiet && (len(found) != 1 || found[0].Alert != name) {
 			t.Errorf("%s: %+v", name, found)
 		}
 	}

@@ -115,7 +115,7 @@ func (source Source) Apply(edits []Edit) (Source, error) {
 
 // Write writes the changed files into a folder, and what -overlay of the go command takes; it
 // returns the latter's name.
-func Write(root, folder string, edits []Edit) (string, error) {
+func Write(root, dir string, edits []Edit) (string, error) {
 	source, err := Read(root)
 	if err != nil {
 		return "", err
@@ -124,15 +124,15 @@ func Write(root, folder string, edits []Edit) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return changed.Write(folder)
+	return changed.Write(dir)
 }
 
 // Write writes the files into a directory, and returns the name of the file that the go command's
 // -overlay flag takes.
-func (source Source) Write(folder string) (string, error) {
+func (source Source) Write(dir string) (string, error) {
 	replace := map[string]string{}
 	for name, text := range source {
-		to := filepath.Join(folder, fmt.Sprintf("%d.go", len(replace)))
+		to := filepath.Join(dir, fmt.Sprintf("%d.go", len(replace)))
 		if err := os.WriteFile(to, text, 0o600); err != nil {
 			return "", err
 		}
@@ -142,6 +142,6 @@ func (source Source) Write(folder string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name := filepath.Join(folder, "overlay.json")
+	name := filepath.Join(dir, "overlay.json")
 	return name, os.WriteFile(name, b, 0o600)
 }

@@ -51,27 +51,27 @@ type Cluster struct {
 	// Client holds the dialer, TLS settings and credentials that Start needs to connect, if any.
 	Client []pulsemq.ClientOption
 
-	program, folder string
-	arguments       []string
-	founders        int
+	program, dir string
+	arguments    []string
+	founders     int
 }
 
 // NewCluster lays out nodes on free ports of the loopback, with data and logs in a folder. None is
 // started yet.
-func NewCluster(program, folder string, nodes int, arguments ...string) (*Cluster, error) {
-	c := &Cluster{program: program, folder: folder, arguments: arguments, founders: nodes}
+func NewCluster(program, dir string, nodes int, arguments ...string) (*Cluster, error) {
+	c := &Cluster{program: program, dir: dir, arguments: arguments, founders: nodes}
 	for range nodes {
 		if _, err := c.Add(); err != nil {
 			return nil, err
 		}
 	}
-	return c, os.MkdirAll(folder, 0o750)
+	return c, os.MkdirAll(dir, 0o750)
 }
 
 // Add lays out one more node.
 func (c *Cluster) Add() (*Node, error) {
 	id := len(c.Nodes) + 1
-	data := filepath.Join(c.folder, fmt.Sprint("node-", id))
+	data := filepath.Join(c.dir, fmt.Sprint("node-", id))
 	n := &Node{ID: id, Program: c.program, Data: data, Log: data + ".log",
 		Operators: "127.0.0.1:0", Arguments: slices.Clone(c.arguments)}
 	var clients, peers error

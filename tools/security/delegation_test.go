@@ -20,10 +20,10 @@ func (s *fixture) apiAs(config *tls.Config) func(method, path, body string) stri
 	transport := &http.Transport{TLSClientConfig: config}
 	s.Cleanup(transport.CloseIdleConnections)
 	return func(method, path, body string) string {
-		answer := must(transport.RoundTrip(must(http.NewRequestWithContext(s.ctx, method,
+		response := must(transport.RoundTrip(must(http.NewRequestWithContext(s.ctx, method,
 			"https://"+s.Admin+"/api/v1"+path, strings.NewReader(body)))))
-		defer answer.Body.Close()
-		return fmt.Sprintf("%s %s", answer.Status, must(io.ReadAll(answer.Body)))
+		defer response.Body.Close()
+		return fmt.Sprintf("%s %s", response.Status, must(io.ReadAll(response.Body)))
 	}
 }
 
@@ -57,7 +57,7 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 	s.says(stranger("POST", "/session", `{"user":"cert:app","Chain":"a"}`), "422 Unprocessable")
 
 	for _, own := range []secure.Files{s.issue("other", year, x509.ExtKeyUsageClientAuth),
-		secure.FilesOf(s.folder, "127.0.0.1")} {
+		secure.FilesOf(s.dir, "127.0.0.1")} {
 		if s.delegates(own, config.Certificates[0].Certificate) || s.delegates(own, nil) {
 			t.Errorf("%s is served on behalf of another", own.Cert)
 		}

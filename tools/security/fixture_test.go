@@ -48,7 +48,7 @@ type fixture struct {
 	*testing.T
 	*processtest.Node
 	ctx       context.Context
-	folder    string
+	dir       string
 	authority *secure.CA
 	issuer    *logintest.Issuer
 	settings  []string
@@ -60,9 +60,9 @@ func prepare(t *testing.T) *fixture {
 	processtest.Broker(t) // the build does not count against testTime
 	ctx, cancel := context.WithTimeout(t.Context(), testTime)
 	t.Cleanup(cancel)
-	s := &fixture{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
+	s := &fixture{T: t, ctx: ctx, dir: t.TempDir(), issuer: logintest.NewIssuer()}
 	t.Cleanup(s.issuer.Close)
-	s.authority = must(secure.OpenCA(s.folder))
+	s.authority = must(secure.OpenCA(s.dir))
 	own := s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
 	check(os.WriteFile(s.path("admin"), []byte("ops:"+secret+"\n"), 0o600))
 	s.settings = []string{"oidc.issuer=" + s.issuer.URL, "oidc.audience=" + logintest.Audience,
@@ -96,10 +96,10 @@ func (s *fixture) awaitPage(path, want string, meanwhile ...string) {
 	}, want, meanwhile...)
 }
 
-func (s *fixture) path(name string) string { return filepath.Join(s.folder, name) }
+func (s *fixture) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s *fixture) issue(name string, life time.Duration, use x509.ExtKeyUsage) secure.Files {
-	files := secure.FilesOf(s.folder, name)
+	files := secure.FilesOf(s.dir, name)
 	check(s.authority.Issue(files, []string{name}, life, use))
 	return files
 }
@@ -164,11 +164,11 @@ func (s *fixture) change(op proto.AccessOp, principal string, grants ...string) 
 }
 
 func (s *fixture) topic(name string) [16]byte {
-	var answer proto.CreateTopicResponse
+	var response proto.CreateTopicResponse
 	l := s.dial(s.tls(), sasl.Secret("ops", constant(secret)))
 	defer l.Close()
-	check(l.Call(s.ctx, &proto.CreateTopicRequest{Name: name, Partitions: 1}, &answer))
-	return answer.TopicID
+	check(l.Call(s.ctx, &proto.CreateTopicRequest{Name: name, Partitions: 1}, &response))
+	return response.TopicID
 }
 
 func (s *fixture) send(c *pulsemq.Client, topic string, value []byte) error {

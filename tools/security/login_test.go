@@ -55,7 +55,7 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 	check(s.ops.Admin().AlterAccess(s.ctx,
 		proto.AccessChange{Op: proto.AccessOpDisable, Principal: "user:off"}))
 	s.awaitEnd(l, "is disabled")
-	answers := map[string]bool{}
+	responses := map[string]bool{}
 	for _, login := range []pulsemq.ClientOption{pulsemq.ClientUser("ops", "wrong"),
 		pulsemq.ClientUser("unknown", secret), pulsemq.ClientUser("off", secret),
 		pulsemq.ClientToken(constant("a.b.c")),
@@ -65,11 +65,11 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 			t.Fatal(err)
 		}
 		// The client words its error after the credentials that it sent, so compare the broker's.
-		refusal, _ := errors.AsType[*proto.Error](err)
-		answers[refusal.Text] = true
+		rejection, _ := errors.AsType[*proto.Error](err)
+		responses[rejection.Text] = true
 	}
-	if len(answers) != 1 {
-		t.Error(answers)
+	if len(responses) != 1 {
+		t.Error(responses)
 	}
 
 	l = s.dial(s.tls(), nil)
@@ -127,9 +127,9 @@ func (s *fixture) get(path, user, secret string, certificates ...string) (int, s
 		request.Header.Set("Authorization", "Bearer "+secret)
 	}
 	transport := http.Transport{TLSClientConfig: s.tls(certificates...), DisableKeepAlives: true}
-	answer := must(transport.RoundTrip(request))
-	defer answer.Body.Close()
-	return answer.StatusCode, string(must(io.ReadAll(answer.Body)))
+	response := must(transport.RoundTrip(request))
+	defer response.Body.Close()
+	return response.StatusCode, string(must(io.ReadAll(response.Body)))
 }
 
 func TestAdminPortHasTheSameUsers(t *testing.T) {
@@ -247,7 +247,7 @@ func TestSocketInADeepDirectory(t *testing.T) {
 		t.Skip("this system has no short names for folders")
 	}
 	s := prepare(t)
-	s.Data = filepath.Join(s.folder, strings.Repeat("deep", 30), "data")
+	s.Data = filepath.Join(s.dir, strings.Repeat("deep", 30), "data")
 	check(os.Mkdir(filepath.Dir(s.Data), 0o700))
 	s.start() // the administrator is made through the socket
 	for _, name := range []string{s.Data, s.Data + "/admin.sock"} {

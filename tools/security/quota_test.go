@@ -57,7 +57,7 @@ func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 
 	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpSetQuota,
 		Principal: access.Default, Quota: &proto.AccessQuota{Topics: 3, Partitions: 4, Groups: 4}}))
-	job := &backup.Job{Client: s.ops, Folder: s.path("backup"), Timeout: testTime}
+	job := &backup.Job{Client: s.ops, Dir: s.path("backup"), Timeout: testTime}
 	must(job.BackUpUsers(s.ctx))
 	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpDelete, Principal: access.Default}))
 	must(job.RestoreUsers(s.ctx))

@@ -72,13 +72,13 @@ func join(group, pattern string, topics ...string) *proto.JoinGroupRequest {
 
 // ask returns the answer as a text, and the error of the request or of its first item.
 func (s *fixture) ask(l *link.Link, m proto.Message) (string, proto.Code) {
-	answer := proto.NewResponse(m.Command())
-	err := l.Call(s.ctx, m, answer)
-	if e, refused := errors.AsType[*proto.Error](err); refused {
+	response := proto.NewResponse(m.Command())
+	err := l.Call(s.ctx, m, response)
+	if e, rejected := errors.AsType[*proto.Error](err); rejected {
 		return e.Text, e.Code
 	}
 	check(err)
-	for _, list := range reflect.ValueOf(answer).Elem().Fields() {
+	for _, list := range reflect.ValueOf(response).Elem().Fields() {
 		if list.Kind() == reflect.Slice && list.Len() > 0 &&
 			list.Index(0).Kind() == reflect.Struct {
 			if f := list.Index(0).FieldByName("Error"); f.IsValid() && !f.IsZero() {
@@ -86,7 +86,7 @@ func (s *fixture) ask(l *link.Link, m proto.Message) (string, proto.Code) {
 			}
 		}
 	}
-	return fmt.Sprint(answer), proto.CodeNone
+	return fmt.Sprint(response), proto.CodeNone
 }
 
 func denied(code proto.Code) bool {
@@ -96,10 +96,10 @@ func denied(code proto.Code) bool {
 
 // needed are the grants that the table asks for.
 func needed(need proto.Need, name string) (grants []string) {
-	for object, right := range map[string]proto.Right{"topic:" + name: need.Topic,
+	for object, permission := range map[string]proto.Right{"topic:" + name: need.Topic,
 		"group:" + name: need.Group, "cluster": need.Cluster} {
-		if right != proto.RightNone {
-			grants = append(grants, right.String()+" on "+object)
+		if permission != proto.RightNone {
+			grants = append(grants, permission.String()+" on "+object)
 		}
 	}
 	return grants
@@ -107,13 +107,13 @@ func needed(need proto.Need, name string) (grants []string) {
 
 // allBut is every grant that does not stand in for one, and that one on a neighbouring name.
 func allBut(lacking, name string, need proto.Need) (grants []string) {
-	right, object, _ := strings.Cut(lacking, " on ")
-	for on, rights := range map[string]string{"topic:" + name: "see produce consume manage",
+	permission, object, _ := strings.Cut(lacking, " on ")
+	for on, permissions := range map[string]string{"topic:" + name: "see produce consume manage",
 		"group:" + name: "see join manage", "cluster": "operate manage secure"} {
-		for _, r := range strings.Fields(rights) {
+		for _, r := range strings.Fields(permissions) {
 			switch {
-			case r == right && on == object:
-			case right == "see" && (on == object || r == "operate"):
+			case r == permission && on == object:
+			case permission == "see" && (on == object || r == "operate"):
 			case need.Managers && r == "manage" && on == "group:"+name:
 			default:
 				grants = append(grants, r+" on "+on)
@@ -189,7 +189,7 @@ func TestListsOmitHiddenResources(t *testing.T) {
 	s.ask(all, &proto.AlterTopicRequest{Name: "hidden",
 		Set: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "shown"}}})
 	l := s.user("some", "manage on topic:shown", "see on topic:new", "see on group:shown*")
-	tells := func(l *link.Link, m proto.Message) bool {
+	reports := func(l *link.Link, m proto.Message) bool {
 		text, _ := s.ask(l, m)
 		return strings.Contains(text, "hidden") || strings.Contains(text, fmt.Sprint(hidden))
 	}
@@ -197,9 +197,9 @@ func TestListsOmitHiddenResources(t *testing.T) {
 		&proto.DescribeGroupRequest{Group: "shown"},
 		&proto.FetchOffsetsRequest{Group: "shown", All: true},
 		&proto.DescribeQueueRequest{Group: "shown-queue", All: true}} {
-		if !tells(all, m) || tells(l, m) {
-			t.Errorf("%v: told to who may see it %v, to another %v", m.Command(), tells(all, m),
-				tells(l, m))
+		if !reports(all, m) || reports(l, m) {
+			t.Errorf("%v: told to who may see it %v, to another %v", m.Command(), reports(all, m),
+				reports(l, m))
 		}
 	}
 	text, _ := s.ask(l, &proto.DeleteTopicRequest{TopicID: shown})

@@ -199,7 +199,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	nodes := must(secure.OpenCA(s.path("nodes")))
 	settings := func(by *secure.CA, id int) []string {
 		name := fmt.Sprint("node-", id)
-		files := secure.FilesOf(s.folder, name)
+		files := secure.FilesOf(s.dir, name)
 		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,
 			x509.ExtKeyUsageClientAuth))
 		return []string{"cluster.cert-file=" + files.Cert, "cluster.key-file=" + files.Key,
@@ -247,7 +247,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.says(err, "unknown certificate authority")
 
 	// A revoked node loses its links, and gets no new one.
-	files := secure.FilesOf(s.folder, "node-1")
+	files := secure.FilesOf(s.dir, "node-1")
 	config.Certificates[0] = must(tls.LoadX509KeyPair(files.Cert, files.Key))
 	writeCRL(s.path("crl"), nodes, config.Certificates...)
 	s.reload()

@@ -29,16 +29,16 @@ var makers = map[string]func(context.Context, *pulsemq.Client, line.Fields) (obj
 
 // Call carries out a request and returns its answer.
 func (a *Adapter) Call(name, verb string, f line.Fields) line.Fields {
-	answer, err := a.call(name, verb, f)
+	response, err := a.call(name, verb, f)
 	if err == nil {
-		return answer
+		return response
 	}
-	answer = line.Fields{"error": errorName(err), "text": err.Error(),
+	response = line.Fields{"error": errorName(err), "text": err.Error(),
 		"retriable": strconv.FormatBool(pulsemq.Retriable(err))}
 	if about, ok := errors.AsType[*pulsemq.PartitionError](err); ok {
-		answer["stopped"] = strconv.FormatBool(about.Stopped)
+		response["stopped"] = strconv.FormatBool(about.Stopped)
 	}
-	return answer
+	return response
 }
 
 func (a *Adapter) call(name, verb string, f line.Fields) (line.Fields, error) {
@@ -69,7 +69,7 @@ func (a *Adapter) call(name, verb string, f line.Fields) (line.Fields, error) {
 }
 
 func errorName(err error) string {
-	code, refused := proto.CodeOf(err)
+	code, rejected := proto.CodeOf(err)
 	switch {
 	case errors.Is(err, errUnsupported):
 		return "UNSUPPORTED"
@@ -79,7 +79,7 @@ func errorName(err error) string {
 		return "BUFFER_FULL"
 	case errors.Is(err, pulsemq.ErrDeliveryTimeout):
 		return "DELIVERY_TIMEOUT"
-	case refused && code.Known():
+	case rejected && code.Known():
 		return code.String()
 	case errors.Is(err, pulsemq.ErrUnreachable):
 		return "UNREACHABLE"

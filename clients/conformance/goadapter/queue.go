@@ -44,9 +44,9 @@ func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 			return nil, err
 		}
 		q.last = m
-		answer := record(&m.Record)
-		answer["attempt"] = fmt.Sprint(m.Attempt)
-		return answer, nil
+		response := record(&m.Record)
+		response["attempt"] = fmt.Sprint(m.Attempt)
+		return response, nil
 	}
 	return nil, errUnsupported
 }

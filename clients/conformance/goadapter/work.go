@@ -78,13 +78,13 @@ func (c client) schedules(ctx context.Context, verb string, f line.Fields) (line
 			page, err = admin.DescribeScheduled(ctx, topic, f.Int("limit"), page.Cursor)
 			all.Messages = append(all.Messages, page.Messages...)
 		}
-		answer := list("values", all.Messages,
+		response := list("values", all.Messages,
 			func(m pulsemq.Message) any { return string(m.Value) })
-		answer["waiting"] = fmt.Sprint(all.Waiting)
-		answer["schedules"] = list("", all.Schedules, func(s pulsemq.Schedule) any {
+		response["waiting"] = fmt.Sprint(all.Waiting)
+		response["schedules"] = list("", all.Schedules, func(s pulsemq.Schedule) any {
 			return fmt.Sprintf("%s:%s:%v", s.Name, s.TimeZone, s.CatchUp)
 		})[""]
-		return answer, err
+		return response, err
 	}
 	return nil, errUnsupported
 }

@@ -20,11 +20,11 @@ func (f *fault) pending() bool { return f.hits < max(f.times, 1) }
 // An effect hurts a frame and says whether it is still forwarded.
 type effect func(*link, *frame, *fault) bool
 
-var requestFaults = map[string]effect{"drop-before": drop, "refuse": refuse}
+var requestFaults = map[string]effect{"drop-before": drop, "refuse": reject}
 
-var answerFaults = map[string]effect{
+var responseFaults = map[string]effect{
 	"drop-after":   drop,
-	"refuse-after": refuse,
+	"refuse-after": reject,
 	"hold": func(l *link, f *frame, _ *fault) bool {
 		l.held = append(l.held, f.bytes()...)
 		return false
@@ -68,7 +68,7 @@ func (p *Proxy) Fault(order line.Fields) error {
 	if err != nil {
 		return err
 	}
-	if requestFaults[order["do"]] == nil && answerFaults[order["do"]] == nil {
+	if requestFaults[order["do"]] == nil && responseFaults[order["do"]] == nil {
 		return fmt.Errorf("unknown fault %q; see the README", order["do"])
 	}
 	f := &fault{order: order, command: command, every: max(order.Int("every"), 1), times: 1}
@@ -119,19 +119,19 @@ func drop(l *link, _ *frame, _ *fault) bool {
 	return false
 }
 
-func refuse(l *link, f *frame, ordered *fault) bool {
+func reject(l *link, f *frame, ordered *fault) bool {
 	order := ordered.order
-	refusal := &proto.Error{Code: proto.Code(order.Int("code")), Text: "injected by the scenario",
+	rejection := &proto.Error{Code: proto.Code(order.Int("code")), Text: "injected by the scenario",
 		WaitMs: uint32(order.Int("wait"))}
 	for _, c := range proto.Codes() {
 		if c.Name == order["code"] {
-			refusal.Code = c.Code
+			rejection.Code = c.Code
 		}
 	}
 	if order.Has("end") {
-		refusal.Truncation = &proto.Truncation{Epoch: -1, EndOffset: int64(order.Int("end"))}
+		rejection.Truncation = &proto.Truncation{Epoch: -1, EndOffset: int64(order.Int("end"))}
 	}
-	l.refuse(f, refusal)
+	l.reject(f, rejection)
 	return false
 }
 

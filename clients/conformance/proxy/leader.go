@@ -31,12 +31,12 @@ func (l *link) lead(f *frame) bool {
 		binary.BigEndian.PutUint32(f.payload[16+4:], math.MaxUint32)
 		return true
 	}
-	refusal := proto.CodeNotLeader.Errorf("node %d is not the leader", l.node)
+	rejection := proto.CodeNotLeader.Errorf("node %d is not the leader", l.node)
 	if l.leader.hint {
-		refusal.Leader = &proto.LeaderHint{NodeID: l.leader.node, LeaderEpoch: l.leader.epoch,
+		rejection.Leader = &proto.LeaderHint{NodeID: l.leader.node, LeaderEpoch: l.leader.epoch,
 			Address: l.address(l.leader.node).String()}
 	}
-	l.refuse(f, refusal)
+	l.reject(f, rejection)
 	return false
 }
 

@@ -46,7 +46,7 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 		l.cut()
 	}
 	p.mu.Unlock()
-	go l.pump(FromBroker, server, client, l.answer)
+	go l.pump(FromBroker, server, client, l.respond)
 	l.pump(ToBroker, client, server, l.request)
 }
 
@@ -120,14 +120,14 @@ func (l *link) request(f *frame) bool {
 	return l.lead(f) && l.hurt(f, requestFaults)
 }
 
-func (l *link) answer(f *frame) bool {
+func (l *link) respond(f *frame) bool {
 	seen := l.seen[f.Command]
-	seen.answerBytes += len(f.payload)
+	seen.responseBytes += len(f.payload)
 	l.seen[f.Command] = seen
 	l.advertise(f)
-	return l.hurt(f, answerFaults)
+	return l.hurt(f, responseFaults)
 }
 
-func (l *link) refuse(f *frame, refusal *proto.Error) {
-	l.client.Write(proto.AppendFrame(nil, f.RequestID, refusal))
+func (l *link) reject(f *frame, rejection *proto.Error) {
+	l.client.Write(proto.AppendFrame(nil, f.RequestID, rejection))
 }

@@ -34,8 +34,8 @@ type Proxy struct {
 
 // traffic is what has passed of one command.
 type traffic struct {
-	requests, answerBytes int
-	codec                 proto.Codec // of the last batch that was produced
+	requests, responseBytes int
+	codec                   proto.Codec // of the last batch that was produced
 }
 
 // Start listens on loopback.
@@ -132,7 +132,7 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.seen[command]
-	return line.Fields{"requests": strconv.Itoa(t.requests), "bytes": strconv.Itoa(t.answerBytes),
+	return line.Fields{"requests": strconv.Itoa(t.requests), "bytes": strconv.Itoa(t.responseBytes),
 		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs)}, err
 }
 

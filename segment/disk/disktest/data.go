@@ -197,17 +197,17 @@ func testConcurrentChains(f *fixture) {
 		submitted = append(submitted, ops[0])
 	}
 	f.drain()
-	place := map[*core.DiskOp]int{}
+	position := map[*core.DiskOp]int{}
 	for i, op := range f.ended {
-		place[op] = i
+		position[op] = i
 	}
-	if len(place) != 4*chains || len(f.ended) != 4*chains {
-		f.Fatalf("%d ends of %d operations, want %d", len(f.ended), len(place), 4*chains)
+	if len(position) != 4*chains || len(f.ended) != 4*chains {
+		f.Fatalf("%d ends of %d operations, want %d", len(f.ended), len(position), 4*chains)
 	}
 	for i, first := range submitted {
 		ops := []*core.DiskOp{first, first.Next, first.Next.Next, first.Next.Next.Next}
 		for j := 1; j < len(ops); j++ {
-			if place[ops[j]] < place[ops[j-1]] {
+			if position[ops[j]] < position[ops[j-1]] {
 				f.Errorf("chain %d: operation %d ended before its predecessor", i, j)
 			}
 		}

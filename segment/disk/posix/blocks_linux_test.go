@@ -12,12 +12,12 @@ import (
 
 // OwnBlocks preserves a file's contents on every file system.
 func TestOwnBlocksKeepsTheBytes(t *testing.T) {
-	folder, err := OpenDir(t.TempDir(), DirOptions{})
+	dir, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer folder.Close()
-	files := folder.FS()
+	defer dir.Close()
+	files := dir.FS()
 	f, err := files.Create("one")
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestSpaceIsCountedInFragments(t *testing.T) {
 func TestCoarseAlignmentIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		stat   unix.Statx_t
-		refuse bool
+		reject bool
 	}{
 		{unix.Statx_t{Mask: unix.STATX_DIOALIGN, Dio_mem_align: 512, Dio_offset_align: 4096},
 			false},
@@ -62,7 +62,7 @@ func TestCoarseAlignmentIsRejected(t *testing.T) {
 			true},
 		{unix.Statx_t{Dio_offset_align: 16384}, false}, // the kernel does not know
 	} {
-		if err := checkAlignment(&c.stat); (err != nil) != c.refuse {
+		if err := checkAlignment(&c.stat); (err != nil) != c.reject {
 			t.Errorf("memory %d, offset %d: %v", c.stat.Dio_mem_align, c.stat.Dio_offset_align, err)
 		}
 	}

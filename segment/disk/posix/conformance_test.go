@@ -18,23 +18,23 @@ func openChosen(direct bool, choose func(*posix.Dir)) func(testing.TB) disktest.
 		if err != nil {
 			t.Fatal(err)
 		}
-		folder, err := posix.OpenDir(t.TempDir(),
+		dir, err := posix.OpenDir(t.TempDir(),
 			posix.DirOptions{Lock: true, Direct: direct})
 		if err != nil {
 			t.Fatal(err)
 		}
-		choose(folder)
-		driver := posix.NewDriver(folder, waker, posix.DriverOptions{
+		choose(dir)
+		driver := posix.NewDriver(dir, waker, posix.DriverOptions{
 			OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax, Workers: 3,
 		})
 		t.Cleanup(func() {
 			if driver.Pending() == 0 {
 				_ = driver.Close()
 			}
-			_ = folder.Close()
+			_ = dir.Close()
 			_ = waker.Close()
 		})
-		return disktest.Disk{Driver: driver, FS: folder.FS(), Waker: waker}
+		return disktest.Disk{Driver: driver, FS: dir.FS(), Waker: waker}
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 
 func openDirFlag(t *testing.T, dir string, options posix.DirOptions) *posix.Dir {
 	t.Helper()
-	folder, err := posix.OpenDir(dir, options)
+	directory, err := posix.OpenDir(dir, options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = folder.Close() })
-	return folder
+	t.Cleanup(func() { _ = directory.Close() })
+	return directory
 }
 
 // With every path resolver, symbolic links work inside the data directory but cannot escape it.
@@ -40,9 +40,9 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Dir)) {
 			t.Fatal(err)
 		}
 	}
-	folder := openDirFlag(t, dir, posix.DirOptions{})
-	choose(folder)
-	fs := folder.FS()
+	directory := openDirFlag(t, dir, posix.DirOptions{})
+	choose(directory)
+	fs := directory.FS()
 	for _, path := range []string{"out/secret", "file",
 		"up/" + filepath.Base(outside) + "/secret"} {
 		if file, err := fs.Open(path); err == nil {
@@ -159,9 +159,9 @@ func TestLockIsReleasedWhenItsProcessDies(t *testing.T) {
 
 // Errors name the operation and the path, and keep the error number.
 func TestErrorsNameTheFailedOperation(t *testing.T) {
-	folder := openDirFlag(t, t.TempDir(), posix.DirOptions{})
+	dir := openDirFlag(t, t.TempDir(), posix.DirOptions{})
 	op := &core.DiskOp{Kind: core.DiskOpen, Path: "topics/a", File: 1}
-	folder.Execute(op, nil)
+	dir.Execute(op, nil)
 	if op.Err == nil || !errors.Is(op.Err, os.ErrNotExist) ||
 		!strings.Contains(op.Err.Error(), `open "topics/a"`) {
 		t.Errorf("error = %v", op.Err)

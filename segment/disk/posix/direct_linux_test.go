@@ -31,13 +31,13 @@ func TestDirectIOIsUnsupported(t *testing.T) {
 
 // Opening a journal file evicts it from the page cache. Segments stay cached for the next startup.
 func TestOnlyOverwrittenFilesBypassThePageCache(t *testing.T) {
-	folder, err := OpenDir(t.TempDir(), DirOptions{Direct: true})
+	dir, err := OpenDir(t.TempDir(), DirOptions{Direct: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer folder.Close()
+	defer dir.Close()
 	page := os.Getpagesize()
-	file := sized(t, filepath.Join(folder.dir, "a"), 0)
+	file := sized(t, filepath.Join(dir.dir, "a"), 0)
 	if _, err := file.Write(make([]byte, page)); err != nil || file.Sync() != nil {
 		t.Fatal("write and sync:", err)
 	}
@@ -62,7 +62,7 @@ func TestOnlyOverwrittenFilesBypassThePageCache(t *testing.T) {
 			t.Fatal(err)
 		}
 		op := &core.DiskOp{Kind: core.DiskOpen, Path: "a", File: 1, Length: length}
-		opened := folder.Execute(op, nil)
+		opened := dir.Execute(op, nil)
 		if op.Err != nil {
 			t.Fatal(op.Err)
 		}

@@ -54,11 +54,11 @@ var _ core.DiskDriver = (*Driver)(nil)
 
 // NewDriver starts the workers. The loop that uses the driver must call waker.PrepareToPark before
 // it sleeps in Park.
-func NewDriver(folder *Dir, waker core.Waker, options DriverOptions) *Driver {
+func NewDriver(dir *Dir, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")
 	d := &Driver{
-		dir:     folder,
+		dir:     dir,
 		waker:   waker,
 		options: options,
 		table:   NewTable(options.FilesMax),

@@ -30,12 +30,12 @@ func TestFullDiskIsReported(t *testing.T) {
 
 // If the file system cannot preallocate, zeros are written instead.
 func TestWriteZeros(t *testing.T) {
-	folder, err := OpenDir(t.TempDir(), DirOptions{})
+	dir, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer folder.Close()
-	file, err := folder.FS().Create("a")
+	defer dir.Close()
+	file, err := dir.FS().Create("a")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,12 +69,12 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := s.dir.root.Open(path)
+	dir, err := s.dir.root.Open(path)
 	if err != nil {
 		return nil, translateError(err)
 	}
-	defer folder.Close()
-	found, err := folder.ReadDir(-1)
+	defer dir.Close()
+	found, err := dir.ReadDir(-1)
 	if err != nil {
 		return nil, translateError(err)
 	}

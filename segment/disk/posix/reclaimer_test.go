@@ -16,16 +16,16 @@ import (
 // handle for inspecting the file after it is unlinked.
 func reclaimed(t *testing.T, name string) (*Dir, *os.File) {
 	t.Helper()
-	folder, err := OpenDir(t.TempDir(), DirOptions{})
+	dir, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = folder.Close() })
-	folder.reclaimer.fixedStep = true
-	if err := os.MkdirAll(filepath.Join(folder.dir, filepath.Dir(name)), 0o777); err != nil {
+	t.Cleanup(func() { _ = dir.Close() })
+	dir.reclaimer.fixedStep = true
+	if err := os.MkdirAll(filepath.Join(dir.dir, filepath.Dir(name)), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	return folder, sized(t, filepath.Join(folder.dir, name), 3*reclaimStepBytes+1)
+	return dir, sized(t, filepath.Join(dir.dir, name), 3*reclaimStepBytes+1)
 }
 
 func sized(t *testing.T, path string, size int64) *os.File {
@@ -71,11 +71,11 @@ func TestLargeFilesAreDeletedInSteps(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			folder, file := reclaimed(t, "a/b/c")
-			if err := remove(folder, "a/b/c"); err != nil {
+			dir, file := reclaimed(t, "a/b/c")
+			if err := remove(dir, "a/b/c"); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := os.Lstat(filepath.Join(folder.dir, "a/b/c")); !os.IsNotExist(err) {
+			if _, err := os.Lstat(filepath.Join(dir.dir, "a/b/c")); !os.IsNotExist(err) {
 				t.Errorf("its name is still there: %v", err)
 			}
 			until(t, file, 1)
@@ -86,18 +86,18 @@ func TestLargeFilesAreDeletedInSteps(t *testing.T) {
 // A file with another hard link is not truncated, since a backup of the data directory may consist
 // of hard links.
 func TestHardLinksKeepTheirData(t *testing.T) {
-	folder, file := reclaimed(t, "a")
-	if err := os.Link(filepath.Join(folder.dir, "a"), filepath.Join(folder.dir, "b")); err != nil {
+	dir, file := reclaimed(t, "a")
+	if err := os.Link(filepath.Join(dir.dir, "a"), filepath.Join(dir.dir, "b")); err != nil {
 		t.Skip(err)
 	}
-	if err := folder.FS().Remove("a"); err != nil {
+	if err := dir.FS().Remove("a"); err != nil {
 		t.Fatal(err)
 	}
-	if n := folder.reclaimer.queue.Len(); n > 0 || folder.reclaimer.running {
+	if n := dir.reclaimer.queue.Len(); n > 0 || dir.reclaimer.running {
 		t.Errorf("%d files wait to be cut shorter", n)
 	}
 	until(t, file, 3*reclaimStepBytes+1)
-	if err := folder.FS().Remove("b"); err != nil {
+	if err := dir.FS().Remove("b"); err != nil {
 		t.Fatal(err)
 	}
 	until(t, file, 1)
@@ -105,16 +105,16 @@ func TestHardLinksKeepTheirData(t *testing.T) {
 
 // The number of removed files held open is bounded, and a closed directory holds none.
 func TestReclaimerIsBounded(t *testing.T) {
-	folder, err := OpenDir(t.TempDir(), DirOptions{})
+	dir, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &folder.reclaimer
+	r := &dir.reclaimer
 	r.running = true // keep the queue from being drained
 	for i := range reclaimFilesMax + 10 {
 		name := fmt.Sprint(i)
-		file := sized(t, filepath.Join(folder.dir, name), reclaimStepBytes+1)
-		if err := folder.FS().Remove(name); err != nil {
+		file := sized(t, filepath.Join(dir.dir, name), reclaimStepBytes+1)
+		if err := dir.FS().Remove(name); err != nil {
 			t.Fatal(err)
 		}
 		if err := file.Close(); err != nil {
@@ -129,7 +129,7 @@ func TestReclaimerIsBounded(t *testing.T) {
 	for i := range held {
 		held[i] = *r.queue.At(i)
 	}
-	if err := folder.Close(); err != nil {
+	if err := dir.Close(); err != nil {
 		t.Fatal(err)
 	}
 	r.run()
@@ -147,14 +147,14 @@ func TestReclaimerIsBounded(t *testing.T) {
 // rate.
 func TestReclaimerHurries(t *testing.T) {
 	for _, waiting := range []int64{4 * reclaimStepBytes, 1 << 30, 64 << 30, 1 << 40} {
-		folder, err := OpenDir(t.TempDir(), DirOptions{})
+		dir, err := OpenDir(t.TempDir(), DirOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &folder.reclaimer
+		r := &dir.reclaimer
 		r.running = true // keep the queue from being drained
-		sized(t, filepath.Join(folder.dir, "a"), waiting)
-		if err := folder.FS().Remove("a"); err != nil {
+		sized(t, filepath.Join(dir.dir, "a"), waiting)
+		if err := dir.FS().Remove("a"); err != nil {
 			t.Fatal(err)
 		}
 		all, most := time.Duration(0), time.Duration(reclaimStepBytes*int64(time.Second)/reclaimRateMin)
@@ -165,28 +165,28 @@ func TestReclaimerHurries(t *testing.T) {
 				t.Fatalf("%d bytes wait: a step may take %v, and %v at most", waiting, rest, most)
 			}
 		}
-		_, free, _ := folder.FS().Space()
+		_, free, _ := dir.FS().Space()
 		if allowed := reclaimTimeFor(waiting, 2*free); all > allowed+time.Second {
 			t.Errorf("%d bytes take %v, allowed are %v", waiting, all, allowed)
 		}
-		_ = folder.Close()
+		_ = dir.Close()
 		_ = r.next().close()
 	}
 }
 
 // Removing a symbolic link does not touch its target.
 func TestRemoveAllFollowsNoLink(t *testing.T) {
-	folder, file := reclaimed(t, "real/a")
-	if err := os.Symlink("real", filepath.Join(folder.dir, "link")); err != nil {
+	dir, file := reclaimed(t, "real/a")
+	if err := os.Symlink("real", filepath.Join(dir.dir, "link")); err != nil {
 		t.Skip(err)
 	}
-	if err := folder.FS().RemoveAll("link"); err != nil {
+	if err := dir.FS().RemoveAll("link"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Lstat(filepath.Join(folder.dir, "link")); !os.IsNotExist(err) {
+	if _, err := os.Lstat(filepath.Join(dir.dir, "link")); !os.IsNotExist(err) {
 		t.Errorf("the link is still there: %v", err)
 	}
-	if _, err := os.Lstat(filepath.Join(folder.dir, "real/a")); err != nil {
+	if _, err := os.Lstat(filepath.Join(dir.dir, "real/a")); err != nil {
 		t.Error(err)
 	}
 	until(t, file, 3*reclaimStepBytes+1)

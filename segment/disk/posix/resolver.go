@@ -33,11 +33,11 @@ func (r rootResolver) remove(path string) error          { return r.root.Remove(
 func (r rootResolver) rename(path, pathNew string) error { return r.root.Rename(path, pathNew) }
 
 func (r rootResolver) syncDir(path string) error {
-	folder, err := r.root.OpenFile(path, os.O_RDONLY|openDirFlag, 0)
+	dir, err := r.root.OpenFile(path, os.O_RDONLY|openDirFlag, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 func (r rootResolver) close() error { return nil } // the root is owned by the Dir

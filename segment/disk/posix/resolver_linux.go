@@ -30,14 +30,14 @@ var errEscapes = errors.New("the path is outside the data directory")
 // newResolver tries openat2 on the directory itself, and falls back to os.Root if the kernel is
 // older than Linux 5.6 or a sandbox refuses the call.
 func newResolver(root *os.Root) (resolver, error) {
-	folder, err := root.Open(".")
+	dir, err := root.Open(".")
 	if err != nil {
 		return nil, err
 	}
-	b := &openat2Resolver{dir: folder}
+	b := &openat2Resolver{dir: dir}
 	fd, err := b.openat(".", unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
-		_ = folder.Close()
+		_ = dir.Close()
 		return rootResolver{root}, nil
 	}
 	_ = unix.Close(fd)

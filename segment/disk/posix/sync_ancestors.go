@@ -51,9 +51,9 @@ func sameDevice(a, b string) (bool, error) {
 }
 
 func syncDirPath(path string) error {
-	folder, err := os.Open(path)
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -23,12 +23,12 @@ func open(direct bool) func(testing.TB) disktest.Disk {
 		if err != nil {
 			t.Fatal(err)
 		}
-		folder, err := posix.OpenDir(t.TempDir(),
+		dir, err := posix.OpenDir(t.TempDir(),
 			posix.DirOptions{Lock: true, Direct: direct})
 		if err != nil {
 			t.Fatal(err)
 		}
-		driver, err := uring.New(folder, waker, uring.Options{
+		driver, err := uring.New(dir, waker, uring.Options{
 			OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax, Workers: 2,
 		})
 		if err != nil {
@@ -38,10 +38,10 @@ func open(direct bool) func(testing.TB) disktest.Disk {
 			if driver.Pending() == 0 {
 				_ = driver.Close()
 			}
-			_ = folder.Close()
+			_ = dir.Close()
 			_ = waker.Close()
 		})
-		return disktest.Disk{Driver: driver, FS: folder.FS(), Waker: waker}
+		return disktest.Disk{Driver: driver, FS: dir.FS(), Waker: waker}
 	}
 }
 

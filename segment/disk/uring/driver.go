@@ -63,7 +63,7 @@ var _ core.DiskDriver = (*Driver)(nil)
 
 // New creates a driver for the calling thread. That thread must be locked to its goroutine and must
 // make all later calls to the driver. It must call waker.PrepareToPark before it sleeps in Park.
-func New(folder *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
+func New(dir *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")
 	core.Assert(options.Workers > 0, "a driver must have a worker for path operations")
@@ -77,7 +77,7 @@ func New(folder *posix.Dir, waker core.Waker, options Options) (*Driver, error) 
 		waker:         waker,
 		options:       options,
 		table:         posix.NewTable(options.FilesMax),
-		workers:       newWorkerPool(folder, waker, options),
+		workers:       newWorkerPool(dir, waker, options),
 		slotPool:      newSlotPool(options.OpsMax),
 		completed:     make([]*core.DiskOp, size),
 		completedMask: uint32(size - 1),

@@ -65,7 +65,7 @@ func TestAnyLegalKernelResult(t *testing.T) {
 		}
 		// The answer action makes the kernel model execute the first of a sequence of linked
 		// operations.
-		answer := func(t *rapid.T) {
+		chooseResult := func(t *rapid.T) {
 			if len(running) == 0 {
 				t.Skip()
 			}
@@ -105,12 +105,12 @@ func TestAnyLegalKernelResult(t *testing.T) {
 			}
 			if !broken && len(run) > 1 {
 				running[i] = run[1:]
-				b.answer(run[0].slot, value)
+				b.chooseResult(run[0].slot, value)
 			} else {
 				running = append(running[:i:i], running[i+1:]...)
-				b.answer(run[0].slot, value)
+				b.chooseResult(run[0].slot, value)
 				for _, rest := range run[1:] {
-					b.answer(rest.slot, canceled)
+					b.chooseResult(rest.slot, canceled)
 				}
 			}
 			running = append(running, b.takeRuns()...)
@@ -147,11 +147,11 @@ func TestAnyLegalKernelResult(t *testing.T) {
 					running = append(running, b.takeRuns()...)
 				}
 			},
-			"answer": answer,
+			"answer": chooseResult,
 			"reap":   func(*rapid.T) { reap() },
 		})
 		for len(running) > 0 {
-			answer(t)
+			chooseResult(t)
 		}
 		reap()
 		if b.Pending() != 0 || b.inKernel != 0 {
@@ -186,9 +186,9 @@ func TestAnotherThreadIsRejected(t *testing.T) {
 		t.Skip("this kernel does not check the thread")
 	}
 	b.submit(b.write(0, 1))
-	refused := make(chan error)
-	go func() { refused <- b.Flush() }()
-	if err := <-refused; !errors.Is(err, syscall.EEXIST) {
+	unavailable := make(chan error)
+	go func() { unavailable <- b.Flush() }()
+	if err := <-unavailable; !errors.Is(err, syscall.EEXIST) {
 		t.Errorf("error = %v", err)
 	}
 	b.reap(1)

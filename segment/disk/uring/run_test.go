@@ -48,11 +48,11 @@ func newBench(t testing.TB) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder, err := posix.OpenDir(t.TempDir(), posix.DirOptions{Direct: true})
+	dir, err := posix.OpenDir(t.TempDir(), posix.DirOptions{Direct: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := New(folder, waker, Options{OpsMax: 16, FilesMax: 4, Workers: 1})
+	d, err := New(dir, waker, Options{OpsMax: 16, FilesMax: 4, Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,10 +60,10 @@ func newBench(t testing.TB) *bench {
 		if d.Pending() == 0 {
 			_ = d.Close()
 		}
-		_ = folder.Close()
+		_ = dir.Close()
 		_ = waker.Close()
 	})
-	b := &bench{TB: t, Driver: d, dir: folder}
+	b := &bench{TB: t, Driver: d, dir: dir}
 	op := &core.DiskOp{Kind: core.DiskCreate, Path: "a"}
 	b.submit(op)
 	b.reap(1)
@@ -123,7 +123,7 @@ func (b *bench) withhold() []int32 {
 	return slots
 }
 
-func (b *bench) answer(slot int32, result int32) {
+func (b *bench) chooseResult(slot int32, result int32) {
 	b.inKernel--
 	b.complete(slot, result)
 }
@@ -142,9 +142,9 @@ func TestInterruptedOperationsAreRetried(t *testing.T) {
 		if len(slots) != 3 {
 			t.Fatalf("%d entries", len(slots))
 		}
-		b.answer(slots[0], 4096)
-		b.answer(slots[1], -int32(errno))
-		b.answer(slots[2], canceled)
+		b.chooseResult(slots[0], 4096)
+		b.chooseResult(slots[1], -int32(errno))
+		b.chooseResult(slots[2], canceled)
 		if got := b.kernel.prepared(); got != 2 {
 			t.Fatalf("%v: %d entries are prepared again, want the write and the sync", errno, got)
 		}
@@ -170,7 +170,7 @@ func TestEndlessInterruption(t *testing.T) {
 		if len(slots) != 1 {
 			t.Fatalf("%d entries", len(slots))
 		}
-		b.answer(slots[0], -int32(syscall.EAGAIN))
+		b.chooseResult(slots[0], -int32(syscall.EAGAIN))
 	}
 	if b.Reap(make([]*core.DiskOp, 1)) != 1 || !errors.Is(op.Err, syscall.EAGAIN) {
 		t.Fatalf("error = %v", op.Err)
@@ -187,8 +187,8 @@ func TestShortWriteIsContinued(t *testing.T) {
 	}
 	b.submit(first, second)
 	slots := b.withhold()
-	b.answer(slots[0], 4096+512) // the second page has to be written again
-	b.answer(slots[1], canceled)
+	b.chooseResult(slots[0], 4096+512) // the second page has to be written again
+	b.chooseResult(slots[1], canceled)
 	b.reap(2)
 	if first.Err != nil || first.N != 3*4096 || second.Err != nil {
 		t.Fatalf("%v (%d bytes), %v", first.Err, first.N, second.Err)
@@ -214,8 +214,8 @@ func TestWriteThatStoresNothingFailsTheChain(t *testing.T) {
 		if len(slots) != 2 {
 			t.Fatalf("%d entries", len(slots))
 		}
-		b.answer(slots[0], 512)
-		b.answer(slots[1], canceled)
+		b.chooseResult(slots[0], 512)
+		b.chooseResult(slots[1], canceled)
 	}
 	if b.Reap(make([]*core.DiskOp, 3)) != 3 {
 		t.Fatal("the chain is not over")
@@ -237,7 +237,7 @@ func TestShortReadIsContinued(t *testing.T) {
 	b.submit(op)
 	slots := b.withhold()
 	copy(op.Buf, aligned(1, 4096))
-	b.answer(slots[0], 4096)
+	b.chooseResult(slots[0], 4096)
 	b.reap(1)
 	if op.Err != nil || op.N != 3*4096 || op.Buf[4096] != 2 || op.Buf[2*4096] != 3 {
 		t.Errorf("%d bytes, %v", op.N, op.Err)

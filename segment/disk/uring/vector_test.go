@@ -148,8 +148,8 @@ func TestShortVectoredWriteIsContinued(t *testing.T) {
 			{Kind: core.DiskSync, File: b.file}}
 		b.submit(ops...)
 		slots := b.withhold()
-		b.answer(slots[0], stored)
-		b.answer(slots[1], canceled)
+		b.chooseResult(slots[0], stored)
+		b.chooseResult(slots[1], canceled)
 		if _, writes := b.asked(); len(writes) != 2 || writes[0] != again {
 			t.Errorf("%d bytes stored: entries for %v writes, want %d and the sync", stored, writes,
 				again)
@@ -175,8 +175,8 @@ func TestFailedVectorFailsItsChain(t *testing.T) {
 	ops := []*core.DiskOp{b.write(0, 1), b.write(4096, 2), {Kind: core.DiskSync, File: b.file}}
 	b.submit(ops...)
 	slots := b.withhold()
-	b.answer(slots[0], -int32(syscall.EIO))
-	b.answer(slots[1], canceled)
+	b.chooseResult(slots[0], -int32(syscall.EIO))
+	b.chooseResult(slots[1], canceled)
 	b.reap(3)
 	if ops[0].Err == nil || ops[1].Err != core.ErrDiskCanceled ||
 		ops[2].Err != core.ErrDiskCanceled {

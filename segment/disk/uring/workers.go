@@ -37,9 +37,9 @@ type workerResult struct {
 	file *posix.File
 }
 
-func newWorkerPool(folder *posix.Dir, waker core.Waker, options Options) *workerPool {
+func newWorkerPool(dir *posix.Dir, waker core.Waker, options Options) *workerPool {
 	n := &workerPool{
-		dir:   folder,
+		dir:   dir,
 		waker: waker,
 		queue: make(chan workerTask, options.OpsMax),
 		done:  make(chan workerResult, options.OpsMax),

@@ -8,14 +8,14 @@ import (
 
 // JournalWriter builds a journal file in the engine's on-disk layout.
 type JournalWriter struct {
-	Header   format.FileHeader
-	Bytes    []byte
-	Sequence uint64 // of the next group
-	Flags    format.GroupFlags
-	Places   []GroupPlace
+	Header    format.FileHeader
+	Bytes     []byte
+	Sequence  uint64 // of the next group
+	Flags     format.GroupFlags
+	Positions []GroupPosition
 }
 
-type GroupPlace struct {
+type GroupPosition struct {
 	Position int64
 	Header   format.GroupHeader
 	Body     []byte
@@ -52,7 +52,7 @@ func (w *JournalWriter) Frames(synced uint64, body []byte) {
 		Sequence:       w.Sequence, Synced: synced, Bytes: uint32(len(body)),
 		BodyCRC: proto.CRC(body),
 		Salt:    w.Header.Salt}
-	w.Places = append(w.Places, GroupPlace{int64(len(w.Bytes)), h, body})
+	w.Positions = append(w.Positions, GroupPosition{int64(len(w.Bytes)), h, body})
 	b := make([]byte, format.GroupHeaderBytes)
 	h.Put(b)
 	w.Bytes = append(append(w.Bytes, b...), body...)

@@ -11,7 +11,7 @@ import (
 
 // scanned is the result of one scan.
 type scanned struct {
-	Frames []FramePlace
+	Frames []FramePosition
 	Holes  []format.Hole
 	Torn   bool
 	Tail   format.Hole
@@ -30,7 +30,7 @@ func ScanAll(t testing.TB, s *format.Scanner, r io.ReaderAt, size int64, want *f
 		s.Seek(*from)
 	}
 	for s.Next() {
-		got.Frames = append(got.Frames, FramePlace{
+		got.Frames = append(got.Frames, FramePosition{
 			Position: s.Position, Header: s.Frame, Payload: bytes.Clone(s.Payload)})
 	}
 	got.Holes, got.Torn, got.Tail, got.End, got.Err = append([]format.Hole(nil), s.Holes...),
@@ -42,7 +42,7 @@ func ScanBytes(t testing.TB, b []byte, want *format.FileHeader) scanned {
 	return ScanAll(t, &format.Scanner{}, bytes.NewReader(b), int64(len(b)), want, nil)
 }
 
-func SamePlaces(a, b []FramePlace) error {
+func SamePositions(a, b []FramePosition) error {
 	if len(a) != len(b) {
 		return fmt.Errorf("%d frames, want %d", len(a), len(b))
 	}

@@ -10,19 +10,19 @@ import (
 
 // SegmentWriter builds a segment file in the engine's on-disk layout.
 type SegmentWriter struct {
-	t      testing.TB
-	Header format.FileHeader
-	Bytes  []byte
-	Index  core.Index
-	Next   core.Offset
-	Term   core.Term
-	Gen    core.Generation
-	now    int64
-	built  proto.BatchBuilder
-	Places []FramePlace // of the frames, marks included
+	t         testing.TB
+	Header    format.FileHeader
+	Bytes     []byte
+	Index     core.Index
+	Next      core.Offset
+	Term      core.Term
+	Gen       core.Generation
+	now       int64
+	built     proto.BatchBuilder
+	Positions []FramePosition // of the frames, marks included
 }
 
-type FramePlace struct {
+type FramePosition struct {
 	Position int64
 	Header   format.FrameHeader
 	Payload  []byte
@@ -63,7 +63,7 @@ func (w *SegmentWriter) Mark(durable core.Index) {
 	b := make([]byte, format.FrameHeaderBytes)
 	mark.Put(b)
 	h, _ := format.ParseFrameHeader(b)
-	w.Places = append(w.Places, FramePlace{int64(len(w.Bytes)), h, nil})
+	w.Positions = append(w.Positions, FramePosition{int64(len(w.Bytes)), h, nil})
 	w.Bytes = append(w.Bytes, b...)
 }
 
@@ -82,7 +82,7 @@ func (w *SegmentWriter) Frame(kind format.FrameKind, span uint32, payload []byte
 		AppendTime: w.now}
 	b := make([]byte, format.FrameHeaderBytes)
 	h.Put(b)
-	w.Places = append(w.Places, FramePlace{int64(len(w.Bytes)), h, payload})
+	w.Positions = append(w.Positions, FramePosition{int64(len(w.Bytes)), h, payload})
 	w.Bytes = append(append(w.Bytes, b...), payload...)
 	w.Next += core.Offset(span)
 }

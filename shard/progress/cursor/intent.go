@@ -28,7 +28,7 @@ func (t *Table) Intents(group string) []*Entry {
 }
 
 // HeldJobs returns the Hold ops of an intent, or nil for a staged offset.
-func (e *Entry) HeldJobs() []window.Op {
+func (e *Entry) ReservedJobs() []window.Op {
 	if e.Kind != Queue {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (e *Entry) HeldJobs() []window.Op {
 func holdsJobs(body []byte) bool {
 	_, ops, err := window.Parse(body, nil)
 	return err == nil &&
-		!slices.ContainsFunc(ops, func(op window.Op) bool { return op.Kind != window.Hold })
+		!slices.ContainsFunc(ops, func(op window.Op) bool { return op.Kind != window.Reserve })
 }
 
 // Superseded reports whether a commit or seek would be rejected because of its epoch.
@@ -135,13 +135,13 @@ func (t *Table) EndIntent(id core.IntentID, commit bool) (in *Entry, applied boo
 
 // endHolds acknowledges or releases an intent's jobs.
 func (t *Table) endHolds(p *groupEntry, in *Entry, commit bool) {
-	for _, op := range in.HeldJobs() {
+	for _, op := range in.ReservedJobs() {
 		if int(op.Level) >= len(p.levels) {
 			continue
 		}
 		w := p.levels[op.Level]
 		ranges := w.DeadRangeCount()
-		if w.EndHold(op.Base, op.Next, commit); w.DeadRangeCount() > ranges {
+		if w.EndReservation(op.Base, op.Next, commit); w.DeadRangeCount() > ranges {
 			t.limitDeadRanges(w)
 		}
 		p.Offset = p.low()

@@ -25,13 +25,13 @@ func queueOp(op window.Op) Entry {
 var (
 	stagedSeek = inTransaction(Entry{Kind: Seek, Group: "g", Epoch: 7, Offset: 9, LastEpoch: 1,
 		Time: 5, Metadata: "m"}, 10)
-	heldJobs = inTransaction(queueOp(window.Op{Kind: window.Hold, Base: 0, Next: 2, Attempts: 1}), 11)
+	reservedJobs = inTransaction(queueOp(window.Op{Kind: window.Reserve, Base: 0, Next: 2, Attempts: 1}), 11)
 )
 
 // tableWithIntents has a staged offset for group g, and two held jobs for group q.
 func tableWithIntents(t testing.TB) *Table {
 	table := new(Table)
-	for _, e := range []*Entry{new(queueOp(window.Op{Kind: window.Begin})), stagedSeek, heldJobs} {
+	for _, e := range []*Entry{new(queueOp(window.Op{Kind: window.Begin})), stagedSeek, reservedJobs} {
 		if outcome := table.Apply(e); outcome != Done {
 			t.Fatalf("applying %+v: outcome %d", e, outcome)
 		}
@@ -43,8 +43,8 @@ func TestIntentFormats(t *testing.T) {
 	const (
 		seek = "060167" + "2c" + "0010000000000000" + "0003" + "ffffffff" + "03" +
 			"0000000000000007" + "0000000000000009" + "00000001" + "0000000000000005" + "6d"
-		hold = "060171" + "15" + "0010000000000000" + "0003" + "ffffffff" + "05" + "0102" + "0c000201"
-		none = "ffffffffffffffff"
+		reserve = "060171" + "15" + "0010000000000000" + "0003" + "ffffffff" + "05" + "0102" + "0c000201"
+		none    = "ffffffffffffffff"
 	)
 	table := tableWithIntents(t)
 	for name, c := range map[string]struct {
@@ -52,12 +52,12 @@ func TestIntentFormats(t *testing.T) {
 		want string
 	}{
 		"staged offset": {stagedSeek.Append(nil), seek},
-		"held jobs":     {heldJobs.Append(nil), hold},
+		"held jobs":     {reservedJobs.Append(nil), reserve},
 		"snapshot": {table.AppendSnapshot(nil), "0002" + "00000002" +
 			"000167" + none + none + "ffffffff" + "0000000000000000" + "0000" +
 			"000171" + none + "0000000000000000" + "ffffffff" + "0000000000000001" + "0000" +
 			"00000002" + "000000000000000a" + "00000000" + seek +
-			"00000002" + "000000000000000b" + "00000000" + hold},
+			"00000002" + "000000000000000b" + "00000000" + reserve},
 		"window": {table.Window("q").AppendSnapshot(nil), "00" + "0000000000000000" + "0002" + "020501"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
@@ -76,7 +76,7 @@ func TestIntentsSurviveASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, table := range []*Table{table, restored} {
-			for _, e := range []*Entry{stagedSeek, heldJobs} {
+			for _, e := range []*Entry{stagedSeek, reservedJobs} {
 				before := table.Bytes()
 				if in, applied := table.EndIntent(e.Intent, commit); in == nil || applied != commit {
 					t.Fatalf("ending %+v returned %+v and %t", e, in, applied)
@@ -123,7 +123,7 @@ func TestMarkerOrderDoesNotMatter(t *testing.T) {
 
 func TestDeleteDiscardsIntents(t *testing.T) {
 	table := tableWithIntents(t)
-	for _, e := range []*Entry{stagedSeek, heldJobs} {
+	for _, e := range []*Entry{stagedSeek, reservedJobs} {
 		table.Apply(&Entry{Kind: Delete, Group: e.Group})
 		if in, _ := table.EndIntent(e.Intent, true); in != nil {
 			t.Errorf("the marker found %+v", in)
@@ -136,7 +136,7 @@ func TestDeleteDiscardsIntents(t *testing.T) {
 
 func FuzzIntents(f *testing.F) {
 	f.Add(tableWithIntents(f).AppendSnapshot(nil))
-	f.Add(heldJobs.Append(stagedSeek.Append(AppendHeader(nil))))
+	f.Add(reservedJobs.Append(stagedSeek.Append(AppendHeader(nil))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		table := new(Table)
 		if table.Restore(b) != nil {

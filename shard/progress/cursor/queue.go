@@ -82,7 +82,7 @@ func (p *groupEntry) makeSparse() {
 func (t *Table) Queues() int { return len(t.windows) }
 
 // cursorBytesSpare is how much the cursors can still grow when the windows have taken all they may.
-const cursorBytesSpare = 1 << 20
+const offsetBytesSpare = 1 << 20
 
 // queueBytesReserved returns the most that the windows can take without getting more records.
 func (t *Table) queueBytesReserved() int {
@@ -98,14 +98,14 @@ func (t *Table) queueBytesReserved() int {
 func (t *Table) QueueRoom(growth int) int {
 	limit := core.QueueBytesMax
 	if slices.ContainsFunc(t.windows, func(p *groupEntry) bool { return p.levels[0].Sparse }) {
-		limit = max(limit, core.ProgressBytesMax-t.bytes-growth-cursorBytesSpare)
+		limit = max(limit, core.ProgressBytesMax-t.bytes-growth-offsetBytesSpare)
 	}
 	return limit - t.queueBytesReserved()
 }
 
 // BytesMax returns the limit for Bytes.
 func (t *Table) BytesMax() int {
-	return min(core.CursorBytesMax, core.ProgressBytesMax-t.queueBytesReserved())
+	return min(core.StateFrameBytesMax, core.ProgressBytesMax-t.queueBytesReserved())
 }
 
 // QueueNames are the groups with a window, in ascending order.

@@ -26,7 +26,7 @@ func drawOp(t *rapid.T) window.Op {
 	op := window.Op{
 		Kind: rapid.SampledFrom([]window.OpKind{window.Begin, window.Lease, window.Settle,
 			window.Settle,
-			window.Retry, window.MarkDying, window.MarkDead, window.AddLevel}).Draw(t, "op"),
+			window.Retry, window.MarkDeadLettering, window.MarkDead, window.AddLevel}).Draw(t, "op"),
 		Level: rapid.SampledFrom([]uint8{0, 0, 1, 1, 2}).Draw(t, "level"),
 		Base:  base, Next: base + rapid.Int64Range(1, 8).Draw(t, "records"),
 	}
@@ -37,7 +37,7 @@ func drawOp(t *rapid.T) window.Op {
 		op.Attempts = 1
 	case window.Retry:
 		op.Attempts, op.Time = 1, rapid.Int64Range(0, 2).Draw(t, "until")
-	case window.MarkDying, window.MarkDead:
+	case window.MarkDeadLettering, window.MarkDead:
 		op.Reason, op.Text = window.Nacked, rapid.StringN(0, 3, 6).Draw(t, "text")
 	}
 	return op

@@ -49,7 +49,7 @@ func deaths(offsets ...int64) (list []Failure) {
 }
 
 // letters returns a result's records, and checks the invariants of a dead-letter batch.
-func letters(t testing.TB, c *Result) (list []proto.Record) {
+func deadLetters(t testing.TB, c *Result) (list []proto.Record) {
 	t.Helper()
 	if c.Obstacle != NoObstacle || c.Err != nil {
 		t.Fatalf("obstacle %d: %v", c.Obstacle, c.Err)
@@ -93,7 +93,7 @@ func TestDeadLetterPreservesTheRecord(t *testing.T) {
 		batch := source(t, codec, 100, records...)
 		var c Composer
 		got := c.Compose([][]byte{batch}, origin, deaths(100, 101, 102, 103, 104), now, topicMax)
-		list := letters(t, &got)
+		list := deadLetters(t, &got)
 		if len(list) != len(records) {
 			t.Fatalf("%v: %d letters of %d", codec, len(list), len(records))
 		}
@@ -129,7 +129,7 @@ func TestDeadLetterWithLogAppendTime(t *testing.T) {
 	batch.SetAppendTime(firstTime + 999)
 	var c Composer
 	got := c.Compose([][]byte{batch}, origin, deaths(5), now, topicMax)
-	if p, err := ParseProvenance(letters(t, &got)[0].Headers); err != nil ||
+	if p, err := ParseProvenance(deadLetters(t, &got)[0].Headers); err != nil ||
 		p.Timestamp != firstTime+999 {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -138,7 +138,7 @@ func TestDeadLetterWithLogAppendTime(t *testing.T) {
 // offsets returns the original offsets of a result's records.
 func offsets(t testing.TB, c *Result) (list []int64) {
 	t.Helper()
-	for _, r := range letters(t, c) {
+	for _, r := range deadLetters(t, c) {
 		p, err := ParseProvenance(r.Headers)
 		if err != nil || string(r.Value) != fmt.Sprint(p.Offset) {
 			t.Fatalf("a letter of %.20q says %+v, %v", r.Value, p, err)
@@ -243,12 +243,12 @@ func TestSizeBounds(t *testing.T) {
 		var c Composer
 		whole := c.Compose([][]byte{batch}, origin, long, now, topicMax)
 		wholeBytes := len(whole.Batch)
-		p, err := ParseProvenance(letters(t, &whole)[0].Headers)
+		p, err := ParseProvenance(deadLetters(t, &whole)[0].Headers)
 		if err != nil || p.Text != long[0].Text {
 			t.Fatalf("%v: %v", codec, err)
 		}
 		short := c.Compose([][]byte{batch}, origin, long, now, wholeBytes-1)
-		if p, err = ParseProvenance(letters(t, &short)[0].Headers); err != nil || p.Text != "" ||
+		if p, err = ParseProvenance(deadLetters(t, &short)[0].Headers); err != nil || p.Text != "" ||
 			p.Reason != "rejected" || len(short.Batch) >= wholeBytes {
 			t.Errorf("%v: %d bytes with %+v, %v", codec, len(short.Batch), p, err)
 		}
@@ -311,7 +311,7 @@ func FuzzCompose(f *testing.F) {
 			t.Fatalf("%d bytes of %d", len(got.Batch), bytesMax)
 		}
 		if got.Count > 0 {
-			letters(t, &got)
+			deadLetters(t, &got)
 		}
 	})
 }
@@ -326,7 +326,7 @@ func TestRepeatedDeadLetteringDoesNotGrowARecord(t *testing.T) {
 	for life := range 5 {
 		got := c.Compose([][]byte{batch},
 			Origin{Topic: "orders.dead", Partition: 3, Group: "second"}, deaths(7), now, topicMax)
-		r := letters(t, &got)[0]
+		r := deadLetters(t, &got)[0]
 		if len(r.Headers) != 1+len(headerNames) || life > 1 && len(got.Batch) != before {
 			t.Fatalf("life %d: %d bytes after %d, headers %q", life, len(got.Batch), before,
 				r.Headers)

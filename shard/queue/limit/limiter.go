@@ -37,7 +37,7 @@ type holder struct {
 	partition  core.PartitionID
 	epoch      core.LeaderEpoch
 	number     uint64 // sequence number of the latest report
-	answered   int    // permits granted for that report
+	responded  int    // permits granted for that report
 	reportedAt int64
 
 	held, wanted int
@@ -81,7 +81,7 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	case r.Epoch < h.epoch || number < h.number:
 		return 0
 	case number == h.number:
-		return h.answered
+		return h.responded
 	}
 	l.held += r.Held - h.held
 	h.epoch, h.number, h.reportedAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
@@ -100,11 +100,11 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 		l.waiting.Push(h)
 	}
 	l.distribute(now, h)
-	h.answered = min(h.reserved, h.wanted)
-	h.held += h.answered
-	h.reserved -= h.answered
+	h.responded = min(h.reserved, h.wanted)
+	h.held += h.responded
+	h.reserved -= h.responded
 	l.unreserve(h)
-	return h.answered
+	return h.responded
 }
 
 func (l *Limiter) interval() int64 { return l.config.RateMax.Interval() }

@@ -48,7 +48,7 @@ func (c *causes) same(a, b uint32) bool {
 
 // of returns a dying or dead record's failure reason.
 func (c *causes) of(r *record) (Reason, string) {
-	if r.state != Dying && r.state != Dead {
+	if r.state != DeadLettering && r.state != Dead {
 		return NoReason, ""
 	}
 	return c.list[r.tag].reason, c.list[r.tag].text
@@ -56,7 +56,7 @@ func (c *causes) of(r *record) (Reason, string) {
 
 // drop releases a record's failure reason, if it has one.
 func (c *causes) drop(r *record) {
-	if r.state != Dying && r.state != Dead {
+	if r.state != DeadLettering && r.state != Dead {
 		return
 	}
 	c.release(r.tag, 1)

@@ -138,7 +138,7 @@ func (w *Window) Admit(hash uint64, now int64) {
 // dead.
 func (w *Window) Exclude() bool {
 	i, r := w.read()
-	marked := !r.state.ended() && r.state != Held && (r.mark == free || r.mark == backingOff)
+	marked := !r.state.ended() && r.state != Reserved && (r.mark == free || r.mark == backingOff)
 	if marked {
 		w.set(i, r, r.state, closing, false)
 	}

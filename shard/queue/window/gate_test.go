@@ -30,7 +30,7 @@ func TestGateReleasesTheOldestJobOfEachKey(t *testing.T) {
 				}
 			},
 			"end": func(t *rapid.T) {
-				op := Op{Kind: rapid.SampledFrom([]OpKind{Settle, MarkDying, MarkDead}).Draw(t,
+				op := Op{Kind: rapid.SampledFrom([]OpKind{Settle, MarkDeadLettering, MarkDead}).Draw(t,
 					"op"),
 					Base: rapid.Int64Range(w.Low(), w.High()).Draw(t, "base")}
 				op.Next = min(200, op.Base+rapid.Int64Range(1, 20).Draw(t, "records"))

@@ -11,7 +11,7 @@ import (
 // Settle op for a trimmed log changes it.
 
 // Held returns the number of held records.
-func (w *Window) Held() int { return w.byState[Held] }
+func (w *Window) Reserved() int { return w.byState[Reserved] }
 
 // LeasedTo iterates over the offsets in [from, next) that Take would find for any of the holders.
 func (w *Window) LeasedTo(holders []uint32, attempts uint16, from, next int64) iter.Seq[int64] {
@@ -37,9 +37,9 @@ func (w *Window) TakeForHold(base, next int64) {
 }
 
 // AnyHeld reports whether a record in [from, next) is held in the given attempt.
-func (w *Window) AnyHeld(attempts uint32, from, next int64) bool {
+func (w *Window) AnyReserved(attempts uint32, from, next int64) bool {
 	for i, to := w.slots(from, next); i < to; i++ {
-		if r := w.at(i); r.state == Held && uint32(r.attempts) == attempts {
+		if r := w.at(i); r.state == Reserved && uint32(r.attempts) == attempts {
 			return true
 		}
 	}
@@ -48,10 +48,10 @@ func (w *Window) AnyHeld(attempts uint32, from, next int64) bool {
 
 // EndHold ends the hold on the records in [base, next). A commit settles them. An abort makes them
 // available, with the attempt counted.
-func (w *Window) EndHold(base, next int64, commit bool) {
+func (w *Window) EndReservation(base, next int64, commit bool) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		switch r := w.at(i); {
-		case r.state != Held: // it was trimmed
+		case r.state != Reserved: // it was trimmed
 		case commit:
 			w.forgetError(i)
 			w.set(i, r, Settled, free, false)

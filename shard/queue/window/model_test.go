@@ -109,7 +109,7 @@ func (p *plain) apply(op *Op) {
 	}
 	for o := max(op.Base, p.low); o < op.Next; o++ {
 		d := p.known[o]
-		dead := d.state == Dying || d.state == Dead
+		dead := d.state == DeadLettering || d.state == Dead
 		switch {
 		case d.state == Settled:
 		case op.Kind == Settle:
@@ -121,8 +121,8 @@ func (p *plain) apply(op *Op) {
 			if op.Time != 0 {
 				d.state, d.at = Delayed, op.Time
 			}
-		case op.Kind == MarkDying && !dead:
-			d = durable{state: Dying, attempts: d.attempts, at: p.numbered, reason: op.Reason,
+		case op.Kind == MarkDeadLettering && !dead:
+			d = durable{state: DeadLettering, attempts: d.attempts, at: p.numbered, reason: op.Reason,
 				text: op.Text}
 			p.numbered++
 		case op.Kind == MarkDead:
@@ -147,33 +147,33 @@ type flight struct {
 }
 
 // rig is a group in one partition: its window, its log and its leases.
-type rig struct {
-	w       *Window
-	plain   plain
-	stored  []Op
-	frames  [][]Op // in flight
-	ops     []Op   // in no frame yet
-	flights []flight
-	held    map[int64]uint32 // according to the holders
-	until   map[int64]int64  // when their leases end
-	given   map[int64]int    // deliveries, as members have seen them
-	holders uint32
-	now     int64
-	end     int64
-	most    uint16
+type fixture struct {
+	w        *Window
+	plain    plain
+	stored   []Op
+	frames   [][]Op // in flight
+	ops      []Op   // in no frame yet
+	flights  []flight
+	reserved map[int64]uint32 // according to the holders
+	until    map[int64]int64  // when their leases end
+	given    map[int64]int    // deliveries, as members have seen them
+	holders  uint32
+	now      int64
+	end      int64
+	most     uint16
 }
 
-func newRig() *rig {
-	return &rig{w: New(3, 9), plain: plain{low: 3, known: map[int64]durable{},
-		passed: map[int64]durable{}}, held: map[int64]uint32{}, until: map[int64]int64{}, given: map[int64]int{}, most: 3}
+func newFixture() *fixture {
+	return &fixture{w: New(3, 9), plain: plain{low: 3, known: map[int64]durable{},
+		passed: map[int64]durable{}}, reserved: map[int64]uint32{}, until: map[int64]int64{}, given: map[int64]int{}, most: 3}
 }
 
 // rest is the model's BackoffFunc. Only records with an odd attempt count back off.
-func (r *rig) rest(attempts uint16) int64 { return 30 * int64(attempts%2) }
+func (r *fixture) rest(attempts uint16) int64 { return 30 * int64(attempts%2) }
 
-func (r *rig) spent(exhausted []Range) {
+func (r *fixture) spent(exhausted []Range) {
 	for _, s := range exhausted {
-		kind := MarkDying
+		kind := MarkDeadLettering
 		if s.Base%2 == 0 {
 			kind = MarkDead
 		}
@@ -183,7 +183,7 @@ func (r *rig) spent(exhausted []Range) {
 }
 
 // frame puts the pending ops into one log entry, as the shard does.
-func (r *rig) frame() {
+func (r *fixture) frame() {
 	if len(r.ops) == 0 {
 		return
 	}
@@ -202,7 +202,7 @@ func (r *rig) frame() {
 }
 
 // durable lets the first n frames take effect.
-func (r *rig) durable(t *rapid.T, n int) {
+func (r *fixture) durable(t *rapid.T, n int) {
 	for _, frame := range r.frames[:n] {
 		body := Header{Owner: 4, Time: 5}.Append(nil)
 		previous := int64(0)
@@ -236,7 +236,7 @@ func (r *rig) durable(t *rapid.T, n int) {
 				break
 			}
 			for o := base; o < end; o++ {
-				if holder, ok := r.held[o]; ok {
+				if holder, ok := r.reserved[o]; ok {
 					t.Fatalf("record %d goes to %d, and %d has it", o, f.holder, holder)
 				}
 				if r.given[o]++; r.given[o] > int(r.most) {
@@ -245,7 +245,7 @@ func (r *rig) durable(t *rapid.T, n int) {
 				if int(attempts) < r.given[o] {
 					t.Fatalf("delivery %d of record %d is counted as %d", r.given[o], o, attempts)
 				}
-				r.held[o], r.until[o] = f.holder, r.now+100
+				r.reserved[o], r.until[o] = f.holder, r.now+100
 			}
 			r.w.Grant(f.span.Tag, base, end, f.holder, r.now+100)
 			from = end
@@ -255,10 +255,10 @@ func (r *rig) durable(t *rapid.T, n int) {
 }
 
 // forget removes from the model the leases on the offsets that the callback selects.
-func (r *rig) forget(which func(o int64) bool) {
-	for o := range r.held {
+func (r *fixture) forget(which func(o int64) bool) {
+	for o := range r.reserved {
 		if which(o) {
-			delete(r.held, o)
+			delete(r.reserved, o)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func TestQueueModel(t *testing.T) {
 		_ = steps.Value.Set(strconv.Itoa(8 * n))
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRig()
+		r := newFixture()
 		snapshot, snapshotAt := r.w.AppendSnapshot(nil), 0
 		range2 := func(t *rapid.T) (int64, int64) {
 			base := rapid.Int64Range(0, r.end+2).Draw(t, "base")
@@ -356,10 +356,10 @@ func TestQueueModel(t *testing.T) {
 						break
 					}
 					for o := base; o < end; o++ {
-						if r.held[o] != holder {
-							t.Fatalf("%d settles record %d, and %d has it", holder, o, r.held[o])
+						if r.reserved[o] != holder {
+							t.Fatalf("%d settles record %d, and %d has it", holder, o, r.reserved[o])
 						}
-						delete(r.held, o)
+						delete(r.reserved, o)
 						if outcome == 2 {
 							r.given[o]--
 						}
@@ -375,7 +375,7 @@ func TestQueueModel(t *testing.T) {
 							op.Time += r.now
 						}
 					case outcome == 1 || outcome == 3:
-						op.Kind, op.Reason, op.Text = MarkDying, Rejected, "no"
+						op.Kind, op.Reason, op.Text = MarkDeadLettering, Rejected, "no"
 					}
 					r.ops = Add(r.ops, op)
 					from = end
@@ -386,7 +386,7 @@ func TestQueueModel(t *testing.T) {
 					rapid.Uint16Range(1, r.most).Draw(t, "attempt")
 				from, next := range2(t)
 				had := map[int64]bool{}
-				for o := range r.held {
+				for o := range r.reserved {
 					had[o] = true
 				}
 				r.w.Resume(holder, attempts, from, next, r.now+100)
@@ -396,7 +396,7 @@ func TestQueueModel(t *testing.T) {
 							t.Fatalf("record %d is resumed in attempt %d, and was delivered %d times",
 								o, attempts, w.attempts)
 						}
-						r.held[o], r.until[o] = holder, r.now+100
+						r.reserved[o], r.until[o] = holder, r.now+100
 					}
 				}
 			},
@@ -404,7 +404,7 @@ func TestQueueModel(t *testing.T) {
 				from, next := range2(t)
 				r.w.Extend(2, 1, from, next, r.now+200)
 				for o := from; o < next; o++ {
-					if r.held[o] == 2 && r.w.record(o).attempts == 1 {
+					if r.reserved[o] == 2 && r.w.record(o).attempts == 1 {
 						r.until[o] = r.now + 200
 					}
 				}
@@ -416,14 +416,14 @@ func TestQueueModel(t *testing.T) {
 				}
 			},
 			"mark dead": func(*rapid.T) {
-				for _, b := range r.w.AppendDying(nil, 0, 1) {
+				for _, b := range r.w.AppendDeadLettering(nil, 0, 1) {
 					r.ops = Add(r.ops, Op{Kind: Settle, Base: b.Offset, Next: b.Offset + 1})
 				}
 			},
 			"leave": func(t *rapid.T) {
 				holder := rapid.Uint32Range(1, 3).Draw(t, "holder")
 				r.w.AbandonLeases(holder, r.now, r.most, r.rest, 40)
-				r.forget(func(o int64) bool { return r.held[o] == holder })
+				r.forget(func(o int64) bool { return r.reserved[o] == holder })
 			},
 			"expire": func(t *rapid.T) {
 				r.now += rapid.Int64Range(0, 150).Draw(t, "time")
@@ -431,17 +431,17 @@ func TestQueueModel(t *testing.T) {
 				r.spent(e.Exhausted)
 				r.spent(e.Abandoned)
 				over := e.TimedOut
-				before := len(r.held)
+				before := len(r.reserved)
 				r.forget(func(o int64) bool {
 					return o < r.w.Low() || o >= r.w.High() || r.w.record(o).mark != leased
 				})
-				for o := range r.held {
+				for o := range r.reserved {
 					if r.until[o] <= r.now {
 						t.Fatalf("record %d is leased until %d, it is %d", o, r.until[o], r.now)
 					}
 				}
-				if before-len(r.held) != over {
-					t.Fatalf("%d leases are over, and %d were lost", over, before-len(r.held))
+				if before-len(r.reserved) != over {
+					t.Fatalf("%d leases are over, and %d were lost", over, before-len(r.reserved))
 				}
 				if lease, delay := r.w.Due(); lease <= r.now || delay <= r.now {
 					t.Fatalf("due at %d and %d, it is %d", lease, delay, r.now)
@@ -470,14 +470,14 @@ func TestQueueModel(t *testing.T) {
 				r.w = start(t)
 				r.w.InheritLeases(old, r.end)
 				r.frames, r.ops, r.flights = nil, nil, nil
-				for o, holder := range r.held {
+				for o, holder := range r.reserved {
 					if w := r.w.record(o); w.mark != leased || w.tag != holder {
 						t.Fatalf("record %d is no longer leased to %d", o, holder)
 					}
 				}
 				for o := r.w.Low(); o < r.w.High(); o++ { // lost outcomes return to their holders
 					if w := r.w.record(o); w.mark == leased {
-						r.held[o], r.until[o], r.given[o] = w.tag, w.at, int(w.attempts)
+						r.reserved[o], r.until[o], r.given[o] = w.tag, w.at, int(w.attempts)
 					}
 				}
 			},
@@ -487,7 +487,7 @@ func TestQueueModel(t *testing.T) {
 			"crash": func(t *rapid.T) {
 				r.w = start(t)
 				r.frames, r.ops, r.flights = nil, nil, nil
-				clear(r.held)
+				clear(r.reserved)
 			},
 			"": func(t *rapid.T) {
 				r.w.check(t)
@@ -499,15 +499,15 @@ func TestQueueModel(t *testing.T) {
 						t.Fatalf("record %d is %+v, by the list %+v", o, got, r.plain.known[o])
 					}
 				}
-				places := map[int64]durable{}
+				positions := map[int64]durable{}
 				for _, p := range r.w.AppendDeadRanges(nil, 0, math.MaxInt) {
 					for o := p.Base; o < p.Next; o++ {
-						places[o] = durable{state: Dead, attempts: p.Attempts, reason: p.Reason,
+						positions[o] = durable{state: Dead, attempts: p.Attempts, reason: p.Reason,
 							text: p.Text}
 					}
 				}
-				if !maps.Equal(places, r.plain.passed) {
-					t.Fatalf("places of dead records are %v, by the list %v", places,
+				if !maps.Equal(positions, r.plain.passed) {
+					t.Fatalf("places of dead records are %v, by the list %v", positions,
 						r.plain.passed)
 				}
 				again := start(t)
@@ -516,20 +516,20 @@ func TestQueueModel(t *testing.T) {
 					fmt.Sprintf("%x", again.AppendSnapshot(nil)); want != got {
 					t.Fatalf("a start comes to %s instead of %s", got, want)
 				}
-				dying := r.w.AppendDying(nil, 0, math.MaxInt)
-				if some := r.w.AppendDying(nil, 1, 2); len(dying) > 3 && dying[0].Sequence == 0 &&
-					!slices.Equal(some, dying[1:3]) {
-					t.Fatalf("dying are %v, the second and third of them %v", dying, some)
+				deadLettering := r.w.AppendDeadLettering(nil, 0, math.MaxInt)
+				if some := r.w.AppendDeadLettering(nil, 1, 2); len(deadLettering) > 3 && deadLettering[0].Sequence == 0 &&
+					!slices.Equal(some, deadLettering[1:3]) {
+					t.Fatalf("dying are %v, the second and third of them %v", deadLettering, some)
 				}
 				last := int64(-1)
-				for _, b := range dying {
+				for _, b := range deadLettering {
 					if int64(b.Sequence) <= last || r.plain.known[b.Offset].at != int64(b.Sequence) {
 						t.Fatalf("dying %d of record %d behind %d", b.Sequence, b.Offset, last)
 					}
 					last = int64(b.Sequence)
 				}
-				if len(dying) != r.w.Dying() {
-					t.Fatalf("%d are dying, %d are told", r.w.Dying(), len(dying))
+				if len(deadLettering) != r.w.DeadLettering() {
+					t.Fatalf("%d are dying, %d are told", r.w.DeadLettering(), len(deadLettering))
 				}
 			},
 		})

@@ -22,7 +22,7 @@ const (
 	// Retry makes records available again, now or later.
 	Retry OpKind = 4
 	// MarkDying queues records for the dead-letter topic.
-	MarkDying OpKind = 5
+	MarkDeadLettering OpKind = 5
 	// MarkDead keeps permanently failed records in place when they can't be dead-lettered.
 	MarkDead OpKind = 6
 	// AddLevel creates the window of the next priority level. It needs core.LevelQueues.
@@ -37,7 +37,7 @@ const (
 	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
 	Fail OpKind = 11
 	// Hold acknowledges records in a transaction. It needs core.LevelTransactions.
-	Hold OpKind = 12
+	Reserve OpKind = 12
 	// MakeSparse applies to all of a group's windows, present and future. It needs core.LevelJobs.
 	MakeSparse OpKind = 13
 )
@@ -138,14 +138,14 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	switch op.Kind {
 	case Begin, AddLevel:
 		b = binary.BigEndian.AppendUint64(b, op.Identity)
-	case Lease, Hold:
+	case Lease, Reserve:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
 	case Retry, Fail:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
 		if b = binary.AppendVarint(b, op.Time); op.Kind == Fail {
 			b = appendReason(b, Nacked, op.Text)
 		}
-	case MarkDying, MarkDead:
+	case MarkDeadLettering, MarkDead:
 		b = appendReason(b, op.Reason, op.Text)
 	}
 	return b
@@ -258,7 +258,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 		switch op.Kind {
 		case Begin, AddLevel:
 			op.Identity = r.u64()
-		case Lease, Hold:
+		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse:
 		case Retry, Fail:
@@ -266,7 +266,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			if op.Time = r.time(); op.Kind == Fail {
 				_, op.Text = r.reason()
 			}
-		case MarkDying, MarkDead:
+		case MarkDeadLettering, MarkDead:
 			op.Reason, op.Text = r.reason()
 		default:
 			r.fail(fmt.Errorf("found an operation of kind %d, which this build does not read", op.Kind))

@@ -1,7 +1,7 @@
 package window
 
 // DyingRecord is a record on its way to the dead-letter topic.
-type DyingRecord struct {
+type DeadLetteringRecord struct {
 	Offset   int64
 	Sequence uint64 // sequence number among the window's dying records; gapless even across crashes
 	Attempts uint16
@@ -11,19 +11,19 @@ type DyingRecord struct {
 
 // AppendDying appends to list the records that are being dead-lettered, in the order of their
 // sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
-func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
-	for rest, passed := w.dying, true; !rest.empty() && len(list) < limit; {
+func (w *Window) AppendDeadLettering(list []DeadLetteringRecord, number uint64, limit int) []DeadLetteringRecord {
+	for rest, passed := w.deadLettering, true; !rest.empty() && len(list) < limit; {
 		i, ok := w.lookup(rest.pop())
-		if !ok || w.at(i).state != Dying {
+		if !ok || w.at(i).state != DeadLettering {
 			if passed {
-				w.dying = rest
+				w.deadLettering = rest
 			}
 			continue
 		}
 		passed = false
 		if r := w.at(i); uint64(r.at) >= number {
 			reason, text := w.causes.of(r)
-			list = append(list, DyingRecord{r.offset, uint64(r.at), r.attempts, reason, text})
+			list = append(list, DeadLetteringRecord{r.offset, uint64(r.at), r.attempts, reason, text})
 		}
 	}
 	return list

@@ -6,11 +6,11 @@ import "testing"
 // none is skipped.
 func TestDeadLetteringAfterAReset(t *testing.T) {
 	w := New(0, 1)
-	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 2, Reason: Nacked}, 0)
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 0, Next: 2, Reason: Nacked}, 0)
 	w.Reset(0)
-	w.Apply(&Op{Kind: MarkDying, Base: 1, Next: 4, Reason: Nacked}, 0)
-	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 1, Reason: Nacked}, 0)
-	list := w.AppendDying(nil, 0, 10)
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 1, Next: 4, Reason: Nacked}, 0)
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 0, Next: 1, Reason: Nacked}, 0)
+	list := w.AppendDeadLettering(nil, 0, 10)
 	if len(list) != 4 {
 		t.Fatalf("%d records are dying, want 4: %+v", len(list), list)
 	}

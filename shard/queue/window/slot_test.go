@@ -38,7 +38,7 @@ func newSparse() *Window {
 func TestSparseSnapshotFormat(t *testing.T) {
 	w := newSparse()
 	for _, op := range []Op{{Kind: Retry, Base: 0, Next: 2, Attempts: 3, Time: 0x1234},
-		{Kind: Settle, Base: 2, Next: 1002}, {Kind: MarkDying, Base: 1002, Next: 1004, Reason: Rejected, Text: "no"},
+		{Kind: Settle, Base: 2, Next: 1002}, {Kind: MarkDeadLettering, Base: 1002, Next: 1004, Reason: Rejected, Text: "no"},
 		{Kind: Settle, Base: 1005, Next: 1010}} {
 		w.Apply(&op, 100)
 	}

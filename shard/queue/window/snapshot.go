@@ -57,7 +57,7 @@ func (w *Window) durable(i slot) durable {
 	switch r.state {
 	case Settled:
 		d.attempts = 0
-	case Delayed, Dying:
+	case Delayed, DeadLettering:
 		d.at = r.at
 	}
 	d.reason, d.text = w.causes.of(r)
@@ -68,7 +68,7 @@ func (w *Window) durable(i slot) durable {
 func (w *Window) restore(d durable) {
 	i, r := w.push()
 	r.attempts, r.at = d.attempts, d.at
-	if d.state == Dying || d.state == Dead {
+	if d.state == DeadLettering || d.state == Dead {
 		r.tag = w.causes.add(d.reason, d.text)
 	}
 	if d.state == Delayed {
@@ -132,7 +132,7 @@ func (w *Window) appendRuns(b []byte, end slot) []byte {
 		}
 		base, d := w.offsetOf(i), first
 		for i++; i < end; i++ {
-			if d.state == Dying {
+			if d.state == DeadLettering {
 				d.at++
 			}
 			if w.durable(i) != d || w.width(i) > 1 {
@@ -145,10 +145,10 @@ func (w *Window) appendRuns(b []byte, end slot) []byte {
 		switch first.state {
 		case Delayed:
 			b = binary.AppendVarint(b, first.at)
-		case Dying:
+		case DeadLettering:
 			b = binary.AppendUvarint(b, uint64(first.at))
 		}
-		if first.state == Dying || first.state == Dead {
+		if first.state == DeadLettering || first.state == Dead {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
@@ -198,7 +198,7 @@ func Restore(b []byte) (*Window, error) {
 	if r.err != nil {
 		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)
 	}
-	w.queueDying()
+	w.queueDeadLettering()
 	return w, nil
 }
 
@@ -212,10 +212,10 @@ func (w *Window) readRuns(r *reader) {
 			n, slotless, d.state = 1, n-1, Settled
 		}
 		switch d.state {
-		case Available, Settled, Dead, Held:
+		case Available, Settled, Dead, Reserved:
 		case Delayed:
 			d.at = r.time()
-		case Dying:
+		case DeadLettering:
 			d.at = int64(r.uvarint(timeMax))
 			if uint64(d.at+n) > w.nextSequence {
 				r.fail(fmt.Errorf("a job that is being dead-lettered has sequence number %d, but the group has issued only %d", d.at,
@@ -224,7 +224,7 @@ func (w *Window) readRuns(r *reader) {
 		default:
 			r.fail(fmt.Errorf("found a record in state %d, which is invalid", d.state))
 		}
-		if d.state == Dying || d.state == Dead {
+		if d.state == DeadLettering || d.state == Dead {
 			d.reason, d.text = r.reason()
 		}
 		if n == 0 || n > left {
@@ -235,7 +235,7 @@ func (w *Window) readRuns(r *reader) {
 				r.fail(fmt.Errorf("the window starts at a record that is already finished"))
 				break
 			}
-			if w.restore(d); d.state == Dying {
+			if w.restore(d); d.state == DeadLettering {
 				d.at++
 			}
 			left--
@@ -245,15 +245,15 @@ func (w *Window) readRuns(r *reader) {
 }
 
 // queueDying queues the restored dying records by sequence number.
-func (w *Window) queueDying() {
-	dying := make([]slot, 0, w.Dying())
-	for i := w.low; len(dying) < cap(dying); i++ {
-		if w.at(i).state == Dying {
-			dying = append(dying, i)
+func (w *Window) queueDeadLettering() {
+	deadLettering := make([]slot, 0, w.DeadLettering())
+	for i := w.low; len(deadLettering) < cap(deadLettering); i++ {
+		if w.at(i).state == DeadLettering {
+			deadLettering = append(deadLettering, i)
 		}
 	}
-	slices.SortFunc(dying, func(a, b slot) int { return cmp.Compare(w.at(a).at, w.at(b).at) })
-	for _, i := range dying {
-		w.dying.push(w.offsetOf(i))
+	slices.SortFunc(deadLettering, func(a, b slot) int { return cmp.Compare(w.at(a).at, w.at(b).at) })
+	for _, i := range deadLettering {
+		w.deadLettering.push(w.offsetOf(i))
 	}
 }

@@ -74,7 +74,7 @@ func (w *Window) appendEntries(b []byte, end slot, next int64) []byte {
 
 // repeated returns the state of a record that repeats d.
 func (d durable) repeated() durable {
-	if d.state == Dying {
+	if d.state == DeadLettering {
 		d.at++
 	}
 	return d
@@ -85,7 +85,7 @@ func (w *Window) word(d *durable) uint64 {
 	switch d.state {
 	case Delayed:
 		detail = min(uint64(d.at), 1<<detailBits-1)
-	case Dying:
+	case DeadLettering:
 		detail |= min(w.nextSequence-uint64(d.at), 1<<(detailBits-reasonBits-lengthBits)-1) <<
 			(reasonBits + lengthBits)
 	}
@@ -107,7 +107,7 @@ func (w *Window) readEntries(r *reader) {
 		}
 		w.next += int64(head / 2)
 		if w.high == 0 && head > 0 || records > min(uint64(sparseSizeMax-w.high), w.offsetsLeft()) ||
-			d.state == Dying && (d.at < 0 || uint64(d.at)+records > w.nextSequence) {
+			d.state == DeadLettering && (d.at < 0 || uint64(d.at)+records > w.nextSequence) {
 			r.fail(errEntry)
 		}
 		for ; records > 0 && r.err == nil; records-- {
@@ -126,10 +126,10 @@ func (w *Window) readWord(r *reader) durable {
 	d := durable{state: State(word >> (detailBits + 16)), attempts: uint16(word >> detailBits)}
 	detail := int64(word & (1<<detailBits - 1))
 	switch d.state {
-	case Available, Held:
+	case Available, Reserved:
 	case Delayed:
 		d.at = detail
-	case Dying:
+	case DeadLettering:
 		d.at = int64(w.nextSequence) - detail>>(reasonBits+lengthBits)
 		fallthrough
 	case Dead:

@@ -18,17 +18,17 @@ const (
 	// Settled records are finished.
 	Settled
 	// Dying records are being dead-lettered.
-	Dying
+	DeadLettering
 	// Dead records are never delivered again.
 	Dead
 	// Held records were acknowledged in a transaction that has not ended (held.go).
-	Held
+	Reserved
 
 	states
 )
 
 // ended reports whether the record will never be delivered to a worker again.
-func (s State) ended() bool { return s >= Settled && s != Held }
+func (s State) ended() bool { return s >= Settled && s != Reserved }
 
 // mark is a record's transient state. It exists only in memory.
 type mark uint8
@@ -90,11 +90,11 @@ type Window struct {
 	byMark     [marks]int
 	waiting    int // delayed records that are not due yet
 
-	identity     uint64
-	nextSequence uint64      // sequence numbers assigned to dying records so far
-	dying        offsetQueue // in the order of their sequence numbers
-	causes       causes
-	errors       lastErrors
+	identity      uint64
+	nextSequence  uint64      // sequence numbers assigned to dying records so far
+	deadLettering offsetQueue // in the order of their sequence numbers
+	causes        causes
+	errors        lastErrors
 
 	deadRanges   []deadRange // dead records below low, ascending
 	deadBelowLow int         // number of records in deadRanges
@@ -140,7 +140,7 @@ func (w *Window) Ready() int { return w.readyCount }
 
 // Leased returns the number of records that are claimed, leased, being settled or held.
 func (w *Window) Leased() int {
-	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Held]
+	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Reserved]
 }
 
 // Claims returns the number of records that are claimed but not delivered yet.
@@ -162,7 +162,7 @@ func (w *Window) Delayed() int { return w.waiting + w.byMark[backingOff] }
 func (w *Window) Dead() int { return w.byState[Dead] + w.deadBelowLow }
 
 // Dying returns the number of records being dead-lettered.
-func (w *Window) Dying() int { return w.byState[Dying] }
+func (w *Window) DeadLettering() int { return w.byState[DeadLettering] }
 
 // Identity returns a number that distinguishes the window from earlier, deleted ones.
 func (w *Window) Identity() uint64 { return w.identity }
@@ -329,7 +329,7 @@ func (w *Window) Apply(op *Op, room int) {
 	w.extendTo(next)
 	for i, to := w.slots(op.Base, next); i < to; i++ {
 		r := w.at(i)
-		if r.state == Settled || r.state == Held && op.Kind != Settle {
+		if r.state == Settled || r.state == Reserved && op.Kind != Settle {
 			continue
 		}
 		switch op.Kind {
@@ -345,22 +345,22 @@ func (w *Window) Apply(op *Op, room int) {
 			if w.retry(i, r, op); !r.state.ended() && r.attempts > 0 {
 				room = w.errors.put(w.offsetOf(i), op.Text, room)
 			}
-		case MarkDying:
-			if r.state != Dying && r.state != Dead {
+		case MarkDeadLettering:
+			if r.state != DeadLettering && r.state != Dead {
 				room -= w.setCause(i, r, op, room)
 				r.at = int64(w.nextSequence)
 				w.nextSequence++
-				w.set(i, r, Dying, free, false)
-				w.dying.push(w.offsetOf(i))
+				w.set(i, r, DeadLettering, free, false)
+				w.deadLettering.push(w.offsetOf(i))
 			}
 		case MarkDead:
 			room -= w.setCause(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
-		case Hold:
+		case Reserve:
 			if !r.state.ended() {
 				r.attempts, r.at, r.tag = op.Attempts, 0, NoHolder
-				w.set(i, r, Held, free, false)
+				w.set(i, r, Reserved, free, false)
 			}
 		}
 	}
@@ -380,7 +380,7 @@ func (w *Window) sizeMax() int {
 // lease stores a record's new attempt count. A record that is claimed stays claimed, because it has
 // yet to be delivered.
 func (w *Window) lease(i slot, r *record, attempts uint16) {
-	if r.state == Dying || r.state == Dead {
+	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
 	r.attempts = attempts
@@ -392,7 +392,7 @@ func (w *Window) lease(i slot, r *record, attempts uint16) {
 }
 
 func (w *Window) retry(i slot, r *record, op *Op) {
-	if r.state == Dying || r.state == Dead {
+	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
@@ -428,7 +428,7 @@ func (w *Window) settleAll(next int64) {
 	}
 	w.advance()
 	w.next, w.errors = next, lastErrors{}
-	w.dying = offsetQueue{} // after a Reset the same offsets may fail again
+	w.deadLettering = offsetQueue{} // after a Reset the same offsets may fail again
 }
 
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying

@@ -78,9 +78,9 @@ func TestBounds(t *testing.T) {
 		t.Fatalf("%d records", w.Records())
 	}
 	text := strings.Repeat("x", 100)
-	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 10, Reason: Nacked, Text: text}, 250)
-	if w.TextBytes() != 200 || w.Dying() != 10 {
-		t.Fatalf("%d bytes of text of %d records", w.TextBytes(), w.Dying())
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 0, Next: 10, Reason: Nacked, Text: text}, 250)
+	if w.TextBytes() != 200 || w.DeadLettering() != 10 {
+		t.Fatalf("%d bytes of text of %d records", w.TextBytes(), w.DeadLettering())
 	}
 	w.check(t)
 	w.Apply(&Op{Kind: Settle, Base: 0, Next: 1 << 40}, 0)
@@ -98,14 +98,14 @@ func TestBounds(t *testing.T) {
 func TestReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 10, End: 10, WindowMax: 100}, 1)
-	w.Apply(&Op{Kind: MarkDying, Base: 2, Next: 4, Reason: Nacked}, 0)
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 2, Next: 4, Reason: Nacked}, 0)
 	w.Reset(1)
 	w.check(t)
-	if len(w.AppendDying(nil, 0, 1)) > 0 || w.Low() != 1 || w.Records() != 0 || w.Leased() != 0 {
+	if len(w.AppendDeadLettering(nil, 0, 1)) > 0 || w.Low() != 1 || w.Records() != 0 || w.Leased() != 0 {
 		t.Fatalf("low %d, %d records, %d leased", w.Low(), w.Records(), w.Leased())
 	}
-	w.Apply(&Op{Kind: MarkDying, Base: 2, Next: 3, Reason: Nacked}, 0)
-	if b := w.AppendDying(nil, 0, 9); len(b) != 1 || b[0].Sequence != 2 {
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 2, Next: 3, Reason: Nacked}, 0)
+	if b := w.AppendDeadLettering(nil, 0, 9); len(b) != 1 || b[0].Sequence != 2 {
 		t.Errorf("dying %+v", b)
 	}
 }
@@ -129,7 +129,7 @@ func TestEndlessDelay(t *testing.T) {
 // No op changes a settled record.
 func TestSettledStaysSettled(t *testing.T) {
 	for _, op := range []Op{{Kind: Lease, Attempts: 1}, {Kind: Retry, Attempts: 1},
-		{Kind: Retry, Attempts: 1, Time: 9}, {Kind: MarkDying}, {Kind: MarkDead}} {
+		{Kind: Retry, Attempts: 1, Time: 9}, {Kind: MarkDeadLettering}, {Kind: MarkDead}} {
 		w := New(0, 1)
 		w.Apply(&Op{Kind: Settle, Base: 1, Next: 2}, 0)
 		op.Next = 3
@@ -195,7 +195,7 @@ func FuzzParse(f *testing.F) {
 	ops := []Op{{Kind: Begin, Base: 5, Next: 5, Identity: 7},
 		{Kind: Lease, Base: 5, Next: 9, Attempts: 2}, {Kind: Settle, Base: 5, Next: 6},
 		{Kind: Retry, Base: 6, Next: 7, Attempts: 1, Time: 99},
-		{Kind: MarkDying, Base: 7, Next: 8, Reason: Nacked, Text: "x"},
+		{Kind: MarkDeadLettering, Base: 7, Next: 8, Reason: Nacked, Text: "x"},
 		{Kind: MarkDead, Base: 8, Next: 9, Reason: Rejected}}
 	body := Header{Owner: -1, Time: 3}.Append(nil)
 	w, previous := New(5, 1), int64(0)
@@ -246,17 +246,17 @@ func FuzzParse(f *testing.F) {
 func TestDeadLetteringAgainAfterAReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 1)
-	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 3, Reason: Nacked}, 0)
+	w.Apply(&Op{Kind: MarkDeadLettering, Base: 0, Next: 3, Reason: Nacked}, 0)
 	w.Reset(0)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 2)
 	for _, o := range []int64{2, 0, 1} {
-		w.Apply(&Op{Kind: MarkDying, Base: o, Next: o + 1, Reason: Nacked}, 0)
+		w.Apply(&Op{Kind: MarkDeadLettering, Base: o, Next: o + 1, Reason: Nacked}, 0)
 	}
-	var got []DyingRecord
-	for _, b := range w.AppendDying(nil, 0, 10) {
-		got = append(got, DyingRecord{Offset: b.Offset, Sequence: b.Sequence})
+	var got []DeadLetteringRecord
+	for _, b := range w.AppendDeadLettering(nil, 0, 10) {
+		got = append(got, DeadLetteringRecord{Offset: b.Offset, Sequence: b.Sequence})
 	}
-	if want := []DyingRecord{{Offset: 2, Sequence: 3}, {Offset: 0, Sequence: 4},
+	if want := []DeadLetteringRecord{{Offset: 2, Sequence: 3}, {Offset: 0, Sequence: 4},
 		{Offset: 1, Sequence: 5}}; !slices.Equal(got, want) {
 		t.Fatalf("dying are %v, want %v", got, want)
 	}

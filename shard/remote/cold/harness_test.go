@@ -73,7 +73,7 @@ func (b *broker) cache() *cold.Cache   { return b.Owner(b.id).Cold.(*cold.Cache)
 func (b *broker) produce(records int)  { shardtest.ProduceN(b.Node, b.id, records, 1, valueBytes) }
 func (b *broker) hold()                { b.Bucket.Hold = b.isRead }
 func (b *broker) heal()                { b.Bucket.Hold, b.Bucket.Fail = nil, nil; b.RunUntilIdle() }
-func (b *broker) responseBytes() int64 { return b.Owner(b.id).Memory.Answers }
+func (b *broker) responseBytes() int64 { return b.Owner(b.id).Memory.Responses }
 
 func (b *broker) slabs() *shardtest.LimitedSlabs {
 	return b.Owner(b.id).Ports.ColdSlabs.(*shardtest.LimitedSlabs)
@@ -139,19 +139,19 @@ func (b *broker) take(batches *mail.Batches) (offsets []int64) {
 }
 
 // fetch sends a FETCH, and lets up to a minute pass until it has its response.
-func (b *broker) fetch(offset core.Offset) mail.Answer {
+func (b *broker) fetch(offset core.Offset) mail.Response {
 	b.t.Helper()
 	r := b.FetchRequest(b.id, offset)
 	r.Wait, r.BytesMax = int64(time.Minute), 1<<20
-	answers := b.Ask(r)
-	for i := 0; len(answers) == 0 && i < 100; i++ {
+	responses := b.Ask(r)
+	for i := 0; len(responses) == 0 && i < 100; i++ {
 		b.wait(700 * time.Millisecond)
-		answers = b.Answers()
+		responses = b.Responses()
 	}
-	if len(answers) != 1 || answers[0].More {
-		b.t.Fatalf("expected one complete response, but got %+v", answers)
+	if len(responses) != 1 || responses[0].More {
+		b.t.Fatalf("expected one complete response, but got %+v", responses)
 	}
-	return answers[0]
+	return responses[0]
 }
 
 // replay fetches from an offset to the end.
@@ -181,7 +181,7 @@ func span(base, next int64) (offsets []int64) {
 	return offsets
 }
 
-func (b *broker) wantError(a mail.Answer, code proto.Code) {
+func (b *broker) wantError(a mail.Response, code proto.Code) {
 	b.t.Helper()
 	shardtest.WantCode(b.t, a.Err, code)
 	if ranges := b.parts().Log.CorruptRanges(); len(ranges) > 0 || b.parts().Unreadable {

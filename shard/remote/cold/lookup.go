@@ -21,7 +21,7 @@ type search struct {
 	query     lookup.Query
 	best      segment.Lookup
 	owner     port.ColdLookupOwner
-	searched  map[place]bool
+	searched  map[blockRef]bool
 	wait      port.DownloadWait
 
 	// The block that a worker is searching.
@@ -31,7 +31,7 @@ type search struct {
 }
 
 // place is a block of an object, or with the number whole, an entire object or page.
-type place struct {
+type blockRef struct {
 	name   object.Name
 	number int
 }
@@ -43,7 +43,7 @@ const whole = -1
 // owner before it returns.
 func (c *Cache) Lookup(p *port.Partition, q lookup.Query, local segment.Lookup, owner port.ColdLookupOwner) {
 	q.Limit = p.OffloadedEnd()
-	s := &search{cache: c, partition: p, query: q, best: local, owner: owner, searched: map[place]bool{}}
+	s := &search{cache: c, partition: p, query: q, best: local, owner: owner, searched: map[blockRef]bool{}}
 	c.lookups++
 	s.step()
 }
@@ -64,7 +64,7 @@ func (s *search) step() {
 	} else if block == nil {
 		s.finish(err)
 	} else {
-		s.searched[place{block.entry.Name, block.number}] = true
+		s.searched[blockRef{block.entry.Name, block.number}] = true
 		s.slab, s.runs = block.slab, block.runs
 		s.slab.Retain()
 		c.pinned++
@@ -82,9 +82,9 @@ func (s *search) finish(err error) {
 // descend returns the next block to search below some entries, or nil if none can have a better record.
 func (s *search) descend(entries object.Entries, parent *item) (*item, error) {
 	for {
-		i := s.choose(len(entries), func(i int) (place, core.Offset, core.Offset, int64) {
+		i := s.choose(len(entries), func(i int) (blockRef, core.Offset, core.Offset, int64) {
 			e := &entries[i]
-			return place{e.Name, whole}, e.Base, e.Next, e.MaxTimestamp
+			return blockRef{e.Name, whole}, e.Base, e.Next, e.MaxTimestamp
 		})
 		if i < 0 {
 			return nil, nil
@@ -108,14 +108,14 @@ func (s *search) descend(entries object.Entries, parent *item) (*item, error) {
 		if block != nil {
 			return block, nil
 		}
-		s.searched[place{entries[i].Name, whole}] = true
+		s.searched[blockRef{entries[i].Name, whole}] = true
 	}
 }
 
 func (s *search) chooseBlock(header *item) (*item, error) {
 	blocks := header.header.Blocks
-	i := s.choose(len(blocks), func(i int) (place, core.Offset, core.Offset, int64) {
-		return place{header.entry.Name, i}, blocks[i].Base, blocks[i].Next, blocks[i].MaxTimestamp
+	i := s.choose(len(blocks), func(i int) (blockRef, core.Offset, core.Offset, int64) {
+		return blockRef{header.entry.Name, i}, blocks[i].Base, blocks[i].Next, blocks[i].MaxTimestamp
 	})
 	if i < 0 {
 		return nil, nil
@@ -124,7 +124,7 @@ func (s *search) chooseBlock(header *item) (*item, error) {
 }
 
 // choose returns the most promising of n places that have not been searched, or -1.
-func (s *search) choose(n int, describe func(int) (at place, base, next core.Offset, newest int64)) int {
+func (s *search) choose(n int, describe func(int) (at blockRef, base, next core.Offset, newest int64)) int {
 	chosen, chosenNewest := -1, format.TimestampNone
 	for i := range n {
 		at, base, next, newest := describe(i)

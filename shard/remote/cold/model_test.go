@@ -53,7 +53,7 @@ func TestReadersMakeProgressInASmallCache(t *testing.T) {
 				}
 				b.Clock.Advance(time.Duration(random.IntN(40)) * time.Millisecond)
 				b.Turn()
-				for _, a := range b.Answers() {
+				for _, a := range b.Responses() {
 					i := int(a.Conn.Slot)
 					if a.Err == nil {
 						b.want(b.take(a.Batches), next[i], int64(a.Offset))

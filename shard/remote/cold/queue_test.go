@@ -82,8 +82,8 @@ func TestDeadLetteringWaitsForTheBucket(t *testing.T) {
 	}
 	b.heal()
 	w.Wait(2 * time.Minute)
-	if letters := b.ReadAll(dead); len(letters) != 1 || len(letters[0].Value) != valueBytes {
-		t.Fatalf("got %d dead letters", len(letters))
+	if deadLetters := b.ReadAll(dead); len(deadLetters) != 1 || len(deadLetters[0].Value) != valueBytes {
+		t.Fatalf("got %d dead letters", len(deadLetters))
 	}
 }
 

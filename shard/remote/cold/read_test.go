@@ -41,15 +41,15 @@ func TestASeekReadsOneBlockAndAReplayOverlapsFourRequests(t *testing.T) {
 	b.hold()
 	overlapped := 0
 	for at := core.Offset(0); at < objects*64; {
-		answers := b.Ask(b.FetchRequest(b.id, at))
-		for ; len(answers) == 0; answers = b.Answers() {
+		responses := b.Ask(b.FetchRequest(b.id, at))
+		for ; len(responses) == 0; responses = b.Responses() {
 			blocks := slices.DeleteFunc(slices.Clone(b.Bucket.Pending), func(r *mem.Request) bool { return r.Position == 0 })
 			overlapped = max(overlapped, len(blocks))
 			b.Bucket.Pending[0].Succeed()
 			b.RunUntilIdle()
 		}
-		at = answers[0].Offset
-		b.take(answers[0].Batches)
+		at = responses[0].Offset
+		b.take(responses[0].Batches)
 	}
 	// 400 requests per GiB are 6.25 for each full object.
 	if overlapped != 4 || b.gets > objects*25/4 {
@@ -60,19 +60,19 @@ func TestASeekReadsOneBlockAndAReplayOverlapsFourRequests(t *testing.T) {
 func TestAFetchWaitsForTheBucketWithoutMemory(t *testing.T) {
 	b := offloaded(t, 10)
 	b.hold()
-	if answers := b.Ask(b.FetchRequest(b.id, 0)); len(answers) > 0 || b.responseBytes() != 0 {
-		t.Fatalf("got %+v, with %d bytes reserved", answers, b.responseBytes())
+	if responses := b.Ask(b.FetchRequest(b.id, 0)); len(responses) > 0 || b.responseBytes() != 0 {
+		t.Fatalf("got %+v, with %d bytes reserved", responses, b.responseBytes())
 	}
 	b.produce(2)
 	b.want(b.replay(10), 10, 12)
 	b.wait(time.Second)
-	b.wantError(b.Answers()[0], proto.CodeOverloaded) // an empty response could pass for the end
+	b.wantError(b.Responses()[0], proto.CodeOverloaded) // an empty response could pass for the end
 
 	kafka := b.FetchRequest(b.id, 0)
 	kafka.Gaps = mail.GapsSkipped
 	b.Ask(kafka)
 	b.wait(time.Second)
-	if a := b.Answers()[0]; a.Err != nil || a.Batches != nil || a.HighWatermark != 12 {
+	if a := b.Responses()[0]; a.Err != nil || a.Batches != nil || a.HighWatermark != 12 {
 		t.Fatalf("a Kafka client got %+v", a)
 	}
 	b.heal()
@@ -131,12 +131,12 @@ func TestAnUnusableObjectIsNeverSkipped(t *testing.T) {
 func TestAFrameIsCorruptOnlyAfterTwoDownloads(t *testing.T) {
 	b := offloaded(t, 10)
 	b.corrupt(1)
-	if answers := b.Ask(b.FetchRequest(b.id, 1)); len(answers) > 0 || b.gets != 2 {
-		t.Fatalf("after %d requests: %+v", b.gets, answers)
+	if responses := b.Ask(b.FetchRequest(b.id, 1)); len(responses) > 0 || b.gets != 2 {
+		t.Fatalf("after %d requests: %+v", b.gets, responses)
 	}
 	b.corrupt(1) // undoes it
 	b.wait(200 * time.Millisecond)
-	b.want(b.take(b.Answers()[0].Batches), 1, 4)
+	b.want(b.take(b.Responses()[0].Batches), 1, 4)
 
 	b.wait(10 * time.Minute)
 	b.corrupt(1)
@@ -170,12 +170,12 @@ func TestABadDownloadIsRepeated(t *testing.T) {
 			b := offloaded(t, 10)
 			_, data := b.firstObject()
 			spoil(b, data)
-			if answers := b.Ask(b.FetchRequest(b.id, 0)); len(answers) > 0 || b.gets == 0 {
-				t.Fatalf("after %d requests: %+v", b.gets, answers)
+			if responses := b.Ask(b.FetchRequest(b.id, 0)); len(responses) > 0 || b.gets == 0 {
+				t.Fatalf("after %d requests: %+v", b.gets, responses)
 			}
 			spoil(b, data) // undoes it
 			b.wait(200 * time.Millisecond)
-			b.want(b.take(b.Answers()[0].Batches), 0, 4)
+			b.want(b.take(b.Responses()[0].Batches), 0, 4)
 		})
 	}
 }
@@ -192,7 +192,7 @@ func TestTwoDownloadsMustAgreeOnTheCorruptFrame(t *testing.T) {
 	}
 	b.corrupt(1)
 	b.wait(400 * time.Millisecond)
-	b.want(b.take(b.Answers()[0].Batches), 1, 4)
+	b.want(b.take(b.Responses()[0].Batches), 1, 4)
 }
 
 // A consumer that reads to a fixed end stops at an empty chunk, so a response must not promise another
@@ -222,14 +222,14 @@ func TestASubscriptionWaitsForTheBucket(t *testing.T) {
 	b.failWith(mem.ErrTimeout)
 	b.One(mail.Request{Kind: mail.RequestSubscribe, ID: 9, Partition: b.id, LeaderEpoch: -1, LastEpoch: -1})
 	b.Owner(b.id).Receive(&mail.Request{Kind: mail.RequestCredit, ID: 9, Bytes: 1 << 20})
-	if b.wait(time.Minute); len(b.Answers()) > 0 || b.responseBytes() != 0 {
+	if b.wait(time.Minute); len(b.Responses()) > 0 || b.responseBytes() != 0 {
 		t.Fatal("the subscription has ended, or holds memory")
 	}
 	b.heal()
 	b.wait(10 * time.Second)
 	var got []int64
-	for answers := b.Answers(); len(answers) > 0; answers = b.Answers() {
-		for _, a := range answers {
+	for responses := b.Responses(); len(responses) > 0; responses = b.Responses() {
+		for _, a := range responses {
 			got = append(got, b.take(a.Batches)...)
 		}
 		b.RunUntilIdle()
@@ -259,7 +259,7 @@ func TestAColdPartitionDoesNotHoldBackAKafkaFetch(t *testing.T) {
 	for range 2 { // the header, and then the block
 		b.Bucket.Pending[0].Succeed()
 		b.RunUntilIdle()
-		if a := b.Answers(); len(a) != 1 || a[0].Kind != mail.AnswerWatch || a[0].ID != 1 {
+		if a := b.Responses(); len(a) != 1 || a[0].Kind != mail.ResponseWatch || a[0].ID != 1 {
 			t.Fatalf("expected the watch's signal, but got %+v", a)
 		}
 		parts = fetch()
@@ -320,7 +320,7 @@ func TestLookupsByTimeFindOffloadedRecords(t *testing.T) {
 	produce(300)
 	b.offload()
 	produce(20)
-	find := func(kind mail.Lookup, at int64) mail.Answer {
+	find := func(kind mail.Lookup, at int64) mail.Response {
 		return b.One(mail.Request{Kind: mail.RequestListOffset, Partition: b.id, LeaderEpoch: -1, Lookup: kind, Timestamp: at})
 	}
 	if local, tiered := find(mail.LookupEarliestLocal, 0), find(mail.LookupLatestTiered, 0); local.Offset != 300 ||

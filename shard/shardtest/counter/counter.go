@@ -80,7 +80,7 @@ func (c *Counter) Receive(r mail.Request) {
 
 // Message handles MessageOffsets.
 func (c *Counter) Message(r *mail.Message) {
-	c.Shard.AnswerRPC(r.From, r.RequestID, mail.Message{Records: uint32(c.offsets)})
+	c.Shard.RespondToRPC(r.From, r.RequestID, mail.Message{Records: uint32(c.offsets)})
 }
 
 // BatchAppended counts a batch on the serving copy, as Replay does in the committed state.
@@ -120,7 +120,7 @@ func (c *Counter) Start() {}
 // Stop fails the increments that are not appended.
 func (c *Counter) Stop(why *proto.Error) {
 	for _, r := range c.requests {
-		c.Shard.Refuse(&r, why)
+		c.Shard.Reject(&r, why)
 	}
 	c.requests = nil
 }
@@ -133,4 +133,4 @@ type response struct {
 }
 
 func (r *response) Committed()              { r.shard.Reply(&r.request, r.value) }
-func (r *response) Failed(err *proto.Error) { r.shard.Refuse(&r.request, err) }
+func (r *response) Failed(err *proto.Error) { r.shard.Reject(&r.request, err) }

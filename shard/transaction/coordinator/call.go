@@ -44,7 +44,7 @@ var (
 // Receive handles a mail.RequestTransaction.
 func (c *Coordinator) Receive(r mail.Request) {
 	if c.waiters >= waitersMax {
-		c.shard.Refuse(&r, errTooManyWaiters)
+		c.shard.Reject(&r, errTooManyWaiters)
 		return
 	}
 	k := &call{TransactionCommand: r.Body.(*mail.TransactionCommand), coordinator: c, request: r}
@@ -114,7 +114,7 @@ func (k *call) Committed() {
 // Failed responds with an error that the client can retry.
 func (k *call) Failed(err *proto.Error) {
 	if k.finish() {
-		k.coordinator.shard.Refuse(&k.request, err)
+		k.coordinator.shard.Reject(&k.request, err)
 	}
 }
 
@@ -129,7 +129,7 @@ func (k *call) finish() bool {
 func (k *call) Expire() {
 	c := k.coordinator
 	k.timedOut = true
-	c.shard.Refuse(&k.request, port.ErrTimedOutRequest)
+	c.shard.Reject(&k.request, port.ErrTimedOutRequest)
 	if id := k.parkedOn; id != nil {
 		c.wake(id, func(parked *call) bool { return parked == k })
 	}

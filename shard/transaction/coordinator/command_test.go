@@ -165,11 +165,11 @@ func TestANewProducerIDFollowsTheLastEpoch(t *testing.T) {
 		for i := range core.TransactionEpochMax {
 			if w.Send(w.request(initialize(1))); i%4096 == 0 {
 				w.RunUntilIdle()
-				w.Answers()
+				w.Responses()
 			}
 		}
 		w.RunUntilIdle()
-		w.Answers()
+		w.Responses()
 		w.producer.Epoch = core.TransactionEpochMax
 		w.down[w.a] = true
 		w.join(mail.JoinGranted, w.run(w.a, 1))
@@ -208,9 +208,9 @@ func TestNothingIsSentBeforeTheLogIsCommitted(t *testing.T) {
 	}
 	w.Held = false
 	w.RunUntilIdle()
-	if answers := w.Answers(); len(answers) != 4 || len(w.responses) != 1 || len(w.markers) != 1 {
+	if responses := w.Responses(); len(responses) != 4 || len(w.responses) != 1 || len(w.markers) != 1 {
 		t.Fatalf("got %d responses to commands, %d to the join and %d markers; want 4, 1 and 1",
-			len(answers), len(w.responses), len(w.markers))
+			len(responses), len(w.responses), len(w.markers))
 	}
 }
 
@@ -234,11 +234,11 @@ func TestWaitersAreBoundedAndTimeOut(t *testing.T) {
 	}
 	w.expect(w.end(true), proto.CodeOverloaded)
 	w.wait(11 * time.Second)
-	answers := w.Answers()
-	if len(answers) != 16_384 {
-		t.Fatalf("%d requests timed out, want all 16,384", len(answers))
+	responses := w.Responses()
+	if len(responses) != 16_384 {
+		t.Fatalf("%d requests timed out, want all 16,384", len(responses))
 	}
-	w.check(answers[0], proto.CodeTimedOut)
+	w.check(responses[0], proto.CodeTimedOut)
 	w.Held = false
 	w.RunUntilIdle()
 	w.ok(w.end(true)) // also shows that no request got a second response

@@ -28,10 +28,10 @@ type Coordinator struct {
 	lastIndex core.Index // of the last frame that this instance appended
 	dirty     bool       // in Shard.dirty
 
-	unqueued  []port.CommitWaiter // waiting for frames to be appended
-	woken     []*call             // to be evaluated again
-	waiters   int                 // calls and RPCs without a response
-	answering map[rpcID]struct{}
+	unqueued   []port.CommitWaiter // waiting for frames to be appended
+	woken      []*call             // to be evaluated again
+	waiters    int                 // calls and RPCs without a response
+	responding map[rpcID]struct{}
 
 	byUse      [useClasses]list.List // of *identity, least recently used first
 	sweep      port.Timer
@@ -56,7 +56,7 @@ func (c *Coordinator) Start() {
 		return
 	}
 	c.shard.serving = append(c.shard.serving, c)
-	c.answering = make(map[rpcID]struct{})
+	c.responding = make(map[rpcID]struct{})
 	c.rebind(&c.started, connection{})
 	retired := c.retireIfIncomplete()
 	c.orderByUse()

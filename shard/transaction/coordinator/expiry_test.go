@@ -75,7 +75,7 @@ func (w *world) initializeAll(ids []string, c command) (overloaded int) {
 			w.Send(w.request(on(id, c)))
 		}
 		w.RunUntilIdle()
-		for _, a := range w.Answers() {
+		for _, a := range w.Responses() {
 			if a.Err != nil {
 				w.check(a, proto.CodeOverloaded)
 				overloaded++
@@ -196,7 +196,7 @@ func TestTheLogDoesNotGrowWithoutBound(t *testing.T) {
 		}
 		w.RunUntilIdle()
 		w.wait(time.Second)
-		w.Answers()
+		w.Responses()
 	}
 	for range 10 {
 		w.wait(time.Minute)

@@ -37,7 +37,7 @@ type timedNode struct {
 
 // await sends requests in parallel, and returns their responses. Work that the responses do not need
 // stays in flight.
-func (n *timedNode) await(requests ...mail.Request) (answers []mail.Answer) {
+func (n *timedNode) await(requests ...mail.Request) (responses []mail.Response) {
 	n.T.Helper()
 	n.Held = true
 	for i := range requests {
@@ -45,14 +45,14 @@ func (n *timedNode) await(requests ...mail.Request) (answers []mail.Answer) {
 	}
 	for range 100 {
 		n.RunUntilIdle()
-		for _, a := range n.Answers() {
+		for _, a := range n.Responses() {
 			if a.Err != nil {
 				n.T.Fatal(a.Err)
 			}
-			answers = append(answers, a)
+			responses = append(responses, a)
 		}
-		if len(answers) == len(requests) {
-			return answers
+		if len(responses) == len(requests) {
+			return responses
 		}
 		n.round()
 	}
@@ -156,8 +156,8 @@ func (k *timedClient) transact() int {
 			Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, k.offset-1, k.offset)}}
 		n.await(write, settle)
 	case k.input == "an offset" && k.client == "SDK":
-		n.await(write, mail.Request{Kind: mail.RequestCursor, Partition: k.source.Partitions[0].ID,
-			LeaderEpoch: -1, Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: k.owner,
+		n.await(write, mail.Request{Kind: mail.RequestGroupOffset, Partition: k.source.Partitions[0].ID,
+			LeaderEpoch: -1, Body: &mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: k.owner,
 				Offset: k.offset, Transaction: p.Current()}})
 	case k.input == "an offset": // Kafka's clients may send records and offsets one after the other
 		n.await(write)

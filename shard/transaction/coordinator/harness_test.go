@@ -82,7 +82,7 @@ func (w *world) intercept(m *mail.Message) bool {
 	case m.Kind == mail.MessageEndIntents:
 		w.markers = append(w.markers, *m)
 		return w.down[m.Partition]
-	case m.Kind == mail.MessageAnswer && m.RequestID >= testRPCs:
+	case m.Kind == mail.MessageResponse && m.RequestID >= testRPCs:
 		w.responses = append(w.responses, *m)
 		return true
 	}
@@ -132,7 +132,7 @@ func (w *world) request(c command) *mail.Request {
 	return &mail.Request{Kind: mail.RequestTransaction, Partition: w.home, Conn: w.connection, Body: &c}
 }
 
-func (w *world) result(a mail.Answer) *mail.TransactionResult {
+func (w *world) result(a mail.Response) *mail.TransactionResult {
 	if a.Err != nil {
 		return &mail.TransactionResult{Err: a.Err}
 	}
@@ -145,7 +145,7 @@ func (w *world) expect(c command, want proto.Code) *mail.TransactionResult {
 	return w.check(w.One(*w.request(c)), want)
 }
 
-func (w *world) check(a mail.Answer, want proto.Code) *mail.TransactionResult {
+func (w *world) check(a mail.Response, want proto.Code) *mail.TransactionResult {
 	w.t.Helper()
 	r := w.result(a)
 	if r.Err == nil && want != proto.CodeNone || r.Err != nil && r.Err.Code != want {
@@ -157,11 +157,11 @@ func (w *world) check(a mail.Answer, want proto.Code) *mail.TransactionResult {
 // late checks the response to an earlier command, which must be the only new response.
 func (w *world) late(want proto.Code) *mail.TransactionResult {
 	w.t.Helper()
-	answers := w.Answers()
-	if len(answers) != 1 {
-		w.t.Fatalf("got %d responses, want one", len(answers))
+	responses := w.Responses()
+	if len(responses) != 1 {
+		w.t.Fatalf("got %d responses, want one", len(responses))
 	}
-	return w.check(answers[0], want)
+	return w.check(responses[0], want)
 }
 
 func (w *world) ok(c command) *mail.TransactionResult {
@@ -172,8 +172,8 @@ func (w *world) ok(c command) *mail.TransactionResult {
 // waits sends a command that must get no response yet.
 func (w *world) waits(c command) {
 	w.t.Helper()
-	if answers := w.Ask(*w.request(c)); len(answers) > 0 {
-		w.t.Fatalf("got the response %+v, want none yet", w.result(answers[0]))
+	if responses := w.Ask(*w.request(c)); len(responses) > 0 {
+		w.t.Fatalf("got the response %+v, want none yet", w.result(responses[0]))
 	}
 }
 

@@ -17,39 +17,39 @@ type rpcID struct {
 type rpcResponse struct {
 	coordinator *Coordinator
 	to          rpcID
-	answer      mail.Message
+	response    mail.Message
 }
 
 // Message handles mail.MessageJoinTransaction and mail.MessageTransactionNumber.
 func (c *Coordinator) Message(r *mail.Message) {
 	request := rpcID{r.From, r.RequestID}
-	if _, repeated := c.answering[request]; repeated || c.waiters >= waitersMax {
+	if _, repeated := c.responding[request]; repeated || c.waiters >= waitersMax {
 		return // the sender repeats its request until it has a response
 	}
-	var answer mail.Message
+	var response mail.Message
 	if r.Kind == mail.MessageJoinTransaction {
-		answer = c.joinAll(r.Body)
-	} else if answer = c.transactionNumber(r.Body); answer.Code == proto.CodeNone || answer.Code == proto.CodeTransactionBusy {
+		response = c.joinAll(r.Body)
+	} else if response = c.transactionNumber(r.Body); response.Code == proto.CodeNone || response.Code == proto.CodeTransactionBusy {
 		// A stale number does no harm, because the join of the staged offset checks it again.
-		c.shard.AnswerRPC(r.From, r.RequestID, answer)
+		c.shard.RespondToRPC(r.From, r.RequestID, response)
 		return
 	}
 	c.waiters++
-	c.answering[request] = struct{}{}
-	c.await(&rpcResponse{c, request, answer})
+	c.responding[request] = struct{}{}
+	c.await(&rpcResponse{c, request, response})
 }
 
 // Committed sends the response.
 func (r *rpcResponse) Committed() {
 	c := r.coordinator
 	c.waiters--
-	delete(c.answering, r.to)
-	c.shard.AnswerRPC(r.to.from, r.to.id, r.answer)
+	delete(c.responding, r.to)
+	c.shard.RespondToRPC(r.to.from, r.to.id, r.response)
 }
 
 // Failed makes the sender repeat its request, so that the next coordinator receives it.
 func (r *rpcResponse) Failed(*proto.Error) {
-	r.answer = mail.Message{Code: proto.CodeNotLeader}
+	r.response = mail.Message{Code: proto.CodeNotLeader}
 	r.Committed()
 }
 

@@ -139,9 +139,9 @@ func (m *Shard) send(to *target) {
 
 // Answered finishes the markers, or retries them. A node that does not know the partition may just
 // have older metadata, so only this node's own metadata can show that the partition is gone.
-func (r *markerRequest) Answered(answer *mail.Message) {
+func (r *markerRequest) OnResponse(response *mail.Message) {
 	m, partition := r.shard, r.target.partition
-	if answer.Code != proto.CodeNone && !m.deleted(partition) {
+	if response.Code != proto.CodeNone && !m.deleted(partition) {
 		r.failed = true
 		m.Wheel.Arm(&r.timer, r, m.Now+retryDelay)
 		return

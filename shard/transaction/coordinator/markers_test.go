@@ -55,7 +55,7 @@ func TestAMissingPartitionIsDoneOnlyIfItWasDeleted(t *testing.T) {
 	w.down[w.a] = true
 	w.join(mail.JoinGranted, w.run(w.a, 1))
 	w.ok(w.end(true))
-	w.machine().Message(&mail.Message{Kind: mail.MessageAnswer, RequestID: w.markers[0].RequestID,
+	w.machine().Message(&mail.Message{Kind: mail.MessageResponse, RequestID: w.markers[0].RequestID,
 		Code: proto.CodeUnknownTopic})
 	if w.wait(150 * time.Millisecond); len(w.markers) != 2 {
 		t.Fatalf("got %d requests, want a second one after the error", len(w.markers))
@@ -93,11 +93,11 @@ func TestAWaitingAddLearnsThatItIsFenced(t *testing.T) {
 		w.waits(w.add(1, w.a))
 	}
 	w.expect(w.add(1, w.a), proto.CodeOverloaded)
-	answers := w.Ask(*w.request(command{Op: mail.TransactionAbort}))
-	if len(answers) != 17 {
-		t.Fatalf("got %d responses, want 17", len(answers))
+	responses := w.Ask(*w.request(command{Op: mail.TransactionAbort}))
+	if len(responses) != 17 {
+		t.Fatalf("got %d responses, want 17", len(responses))
 	}
-	w.check(answers[16], proto.CodeInvalidProducerEpoch)
+	w.check(responses[16], proto.CodeInvalidProducerEpoch)
 }
 
 func TestEndWaitsWithEightUnfinishedTransactions(t *testing.T) {
@@ -148,7 +148,7 @@ func TestACommitSucceedsOnAFullDisk(t *testing.T) {
 	}
 	w.wait(time.Second)
 	w.wait(time.Second)
-	w.Answers()
+	w.Responses()
 	for _, other := range w.View.TopicByName("t").Partitions {
 		w.check(w.One(w.ProduceRequest(other.ID, shardtest.BatchSpec{Records: 1, Producer: -1})), proto.CodeStorageFull)
 	}

@@ -41,12 +41,12 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.restartWithCorrupt(f.lastIntent(p).Append(nil))
 	placement := &f.partition().Topic.Partitions[0]
 	placement.Voters = append(placement.Voters[:1:1], 2) // a node that never reports
-	f.answerJoins(mail.JoinLater)
+	f.respondToJoins(mail.JoinLater)
 	if f.pass(time.Minute); len(f.pending) != 0 {
 		t.Fatal("the join was sent without waiting for the other voter")
 	}
 	f.pass(5 * time.Minute)
-	f.answerJoins(mail.JoinRejected)
+	f.respondToJoins(mail.JoinRejected)
 	f.expectStable(3)
 }
 
@@ -64,7 +64,7 @@ func (f *fixture) writeEveryKindOfEntry() map[string]core.Index {
 	log, entries := f.partition().Log, map[string]core.Index{}
 	p.Produce(f.id, 2)
 	entries["batch"] = log.LastIndex()
-	f.MustCursor(f.id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: 1,
+	f.MustCommittedOffset(f.id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "readers", Owner: 1, Offset: 1,
 		Transaction: p.Current()})
 	entries["offset"] = log.LastIndex()
 	hold := w.Request(mail.RequestSettle)

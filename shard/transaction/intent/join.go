@@ -43,7 +43,7 @@ type waiter struct {
 func (w *waiter) Committed() {
 	w.committed = true
 	w.intent.release()
-	w.intent.dropAnswered()
+	w.intent.dropResponded()
 }
 
 // Failed fails all of the intent's writes, because the partition has stopped serving.
@@ -87,16 +87,16 @@ func (in *intent) wait(transactionalID string, owner port.CommitWaiter) *waiter 
 // could use up the slots of all the partition's transactions.
 func (s *State) timedOut(producer core.Producer) {
 	if in := s.byProducer[producer]; in != nil {
-		in.dropAnswered()
+		in.dropResponded()
 	}
 }
 
 // dropAnswered removes the oldest writes while they are committed and have timed out. An uncommitted
 // write keeps its slot, because the commit queue still refers to it.
-func (in *intent) dropAnswered() {
+func (in *intent) dropResponded() {
 	for in.waiters.Len() > 0 {
 		w := *in.waiters.Front()
-		if owner, ok := w.owner.(*ack); !ok || !w.committed || !owner.Answered {
+		if owner, ok := w.owner.(*ack); !ok || !w.committed || !owner.Responded {
 			return
 		}
 		in.state.waiters--

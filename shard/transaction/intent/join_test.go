@@ -27,8 +27,8 @@ func TestAcksWaitForTheJoinWithoutDelayingOtherProducers(t *testing.T) {
 	if pending := f.Owner(f.id).Memory.Pending; pending != 0 {
 		t.Errorf("batches that wait only for their coordinator hold %d bytes", pending)
 	}
-	f.answerJoins(mail.JoinGranted)
-	got := f.expect(f.Answers(), ok, ok, ok)
+	f.respondToJoins(mail.JoinGranted)
+	got := f.expect(f.Responses(), ok, ok, ok)
 	if got[0].Offset != 2 || got[1].Offset != 4 || got[2].Offset != 2 || !got[2].Duplicate {
 		t.Errorf("want offsets 2, 4 and the duplicate 2 in this order, but got %+v", got)
 	}
@@ -80,8 +80,8 @@ func TestJoinResultsThatEndTheRun(t *testing.T) {
 		p, base := f.producer(int64(i)), core.Offset(2*i)
 		f.expect(f.send(f.request(p, 0)))
 		f.expectStable(base)
-		f.answerJoins(c.result)
-		f.expect(f.Answers(), c.code)
+		f.respondToJoins(c.result)
+		f.expect(f.Responses(), c.code)
 		f.expectStable(base + 2)
 		f.expectAborted(p, base, c.result != mail.JoinCommitted)
 	}
@@ -96,9 +96,9 @@ func TestAckTimesOutAndItsRetrySucceeds(t *testing.T) {
 	f.automatic = false
 	p := f.producer(1)
 	f.expect(f.send(f.request(p, 0)))
-	f.answerJoins(mail.JoinLater)
+	f.respondToJoins(mail.JoinLater)
 	f.pass(11 * time.Second)
-	f.expect(f.Answers(), proto.CodeTimedOut)
+	f.expect(f.Responses(), proto.CodeTimedOut)
 	f.automatic = true
 	if a := f.produce(p, 0); !a.Duplicate || a.Offset != 0 {
 		t.Errorf("the retry gets %+v, want the duplicate at offset 0", a)
@@ -127,7 +127,7 @@ func TestOpenIntentsJoinAgainSoThatNoneHangs(t *testing.T) {
 	}
 	f.automatic = false
 	f.pass(11 * time.Second)
-	f.answerJoins(mail.JoinFenced)
+	f.respondToJoins(mail.JoinFenced)
 	f.expectStable(2)
 }
 
@@ -147,7 +147,7 @@ func TestAnIntentIsOverdueWhileItsCoordinatorIsDown(t *testing.T) {
 	f.automatic = false
 	f.pass(71 * time.Second)
 	expect("71 s after the last granted join", 61*time.Second, 62*time.Second)
-	f.answerJoins(mail.JoinGranted)
+	f.respondToJoins(mail.JoinGranted)
 	expect("once the coordinator is back", 0, 0)
 }
 
@@ -180,9 +180,9 @@ func TestACoordinatorThatIsDownCannotUseUpTheShardsRPCs(t *testing.T) {
 	if got := f.Owner(f.id).PendingRPCs(); got != 16 {
 		t.Errorf("%d RPCs are pending, want 16", got)
 	}
-	f.answerJoins(mail.JoinGranted)
-	f.answerJoins(mail.JoinGranted)
-	if got := len(f.Answers()); got != 40 {
+	f.respondToJoins(mail.JoinGranted)
+	f.respondToJoins(mail.JoinGranted)
+	if got := len(f.Responses()); got != 40 {
 		t.Errorf("%d of 40 batches are acknowledged", got)
 	}
 }
@@ -205,8 +205,8 @@ func TestAnotherTransactionalIDCannotWriteToARun(t *testing.T) {
 	f.restart(false)
 	f.automatic = false
 	f.expect(f.send(foreign(0)))
-	f.answerJoins(mail.JoinWrongID)
-	f.expect(f.Answers(), proto.CodeUnknownTransaction)
+	f.respondToJoins(mail.JoinWrongID)
+	f.expect(f.Responses(), proto.CodeUnknownTransaction)
 	f.automatic = true
 	f.produce(p, 2)
 	f.expectStable(0)
@@ -300,5 +300,5 @@ func TestShutdownDoesNotClaimThatAWaitingBatchWasNotStored(t *testing.T) {
 	f.automatic = false
 	f.expect(f.send(f.request(f.producer(1), 0)))
 	f.Stop()
-	f.expect(f.Answers(), proto.CodeTimedOut)
+	f.expect(f.Responses(), proto.CodeTimedOut)
 }

@@ -44,7 +44,7 @@ const (
 		intentsPerMarkerMax*(core.IntentIDBytes+format.AbortedRangeBytes))
 	_ = uint(stateBytesMax - 1024 - core.IntentsPerPartitionMax*storedIntentBytes -
 		aborted.RangesDefault*format.AbortedRangeBytes)
-	_ = uint(core.StateOwnerBytesMax - core.CursorBytesMax - core.QueueBytesMax -
+	_ = uint(core.StateOwnerBytesMax - core.StateFrameBytesMax - core.QueueBytesMax -
 		200*core.ProducersPerPartitionMax - stateBytesMax)
 )
 

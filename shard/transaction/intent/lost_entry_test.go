@@ -20,7 +20,7 @@ import (
 func (f *fixture) loseEntries(first, next core.Index) {
 	f.t.Helper()
 	f.stopWithStateFile()
-	f.damage(".", nil)
+	f.corruptFiles(".", nil)
 	f.corruptEntries(".", first, next)
 	f.restart(false)
 	if len(f.partition().Log.CorruptRanges()) == 0 {
@@ -99,7 +99,7 @@ func (f *fixture) writeRuns() (runs []*writtenRun, first, next core.Index) {
 }
 
 // answerJoinsFor answers like a coordinator that has finished all runs but the open ones.
-func (f *fixture) answerJoinsFor(runs []*writtenRun) {
+func (f *fixture) respondToJoinsFor(runs []*writtenRun) {
 	pending := f.pending
 	f.pending = nil
 	for _, m := range pending {
@@ -110,7 +110,7 @@ func (f *fixture) answerJoinsFor(runs []*writtenRun) {
 				body[i] = byte(mail.JoinGranted)
 			}
 		}
-		f.Owner(f.id).Message(&mail.Message{Kind: mail.MessageAnswer, RequestID: m.RequestID, Body: body})
+		f.Owner(f.id).Message(&mail.Message{Kind: mail.MessageResponse, RequestID: m.RequestID, Body: body})
 	}
 	f.RunUntilIdle()
 }
@@ -146,7 +146,7 @@ func TestNoLostEntryExposesUncommittedBatches(t *testing.T) {
 				}
 			}
 			check("after the restart", false)
-			f.answerJoinsFor(runs)
+			f.respondToJoinsFor(runs)
 			check("after the joins", false)
 			for _, r := range runs {
 				if r.marker == 0 {
@@ -185,7 +185,7 @@ func TestAnOpenRunKeepsItsIDAfterCompactedRunsOfTheSameEpoch(t *testing.T) {
 		t.Fatal("the log is not compacted")
 	}
 	f.Stop()
-	f.damage(".", nil)
+	f.corruptFiles(".", nil)
 	f.restart(false)
 	if f.expectStable(open); f.lastIntent(p) != id || f.joins[len(f.joins)-1].CheckOnly {
 		t.Errorf("the run %+v has joined as %+v", id, f.joins[len(f.joins)-1])

@@ -54,7 +54,7 @@ func (f *fixture) coordinatorID() core.PartitionID {
 }
 
 func (f *fixture) intercept(m *mail.Message) bool {
-	if _, ours := f.markers[m.RequestID]; ours && m.Kind == mail.MessageAnswer {
+	if _, ours := f.markers[m.RequestID]; ours && m.Kind == mail.MessageResponse {
 		f.markers[m.RequestID] = append(f.markers[m.RequestID], m.Code)
 		return true
 	}
@@ -66,20 +66,20 @@ func (f *fixture) intercept(m *mail.Message) bool {
 }
 
 // answerJoins gives all pending joins the same result.
-func (f *fixture) answerJoins(result mail.JoinResult) {
+func (f *fixture) respondToJoins(result mail.JoinResult) {
 	pending := f.pending
 	f.pending = nil
 	for _, m := range pending {
 		joins, _ := mail.ParseJoins(m.Body)
 		body := []byte(strings.Repeat(string(rune(result)), len(joins)))
-		f.Owner(f.id).Message(&mail.Message{Kind: mail.MessageAnswer, RequestID: m.RequestID, Body: body})
+		f.Owner(f.id).Message(&mail.Message{Kind: mail.MessageResponse, RequestID: m.RequestID, Body: body})
 	}
 	f.RunUntilIdle()
 }
 
 func (f *fixture) run() {
 	if f.RunUntilIdle(); f.automatic {
-		f.answerJoins(mail.JoinGranted)
+		f.respondToJoins(mail.JoinGranted)
 	}
 }
 
@@ -104,29 +104,29 @@ func (f *fixture) requestFor(p core.Producer, batch proto.Batch) mail.Request {
 	return r
 }
 
-func (f *fixture) send(requests ...mail.Request) []mail.Answer {
+func (f *fixture) send(requests ...mail.Request) []mail.Response {
 	for i := range requests {
 		f.Send(&requests[i])
 	}
 	f.run()
-	return f.Answers()
+	return f.Responses()
 }
 
 // expect checks that there is one response for each code.
-func (f *fixture) expect(answers []mail.Answer, codes ...proto.Code) []mail.Answer {
+func (f *fixture) expect(responses []mail.Response, codes ...proto.Code) []mail.Response {
 	f.t.Helper()
-	if len(answers) != len(codes) {
-		f.t.Fatalf("got %d responses, want %v: %+v", len(answers), codes, answers)
+	if len(responses) != len(codes) {
+		f.t.Fatalf("got %d responses, want %v: %+v", len(responses), codes, responses)
 	}
-	for i, a := range answers {
+	for i, a := range responses {
 		if a.Err == nil && codes[i] != proto.CodeNone || a.Err != nil && a.Err.Code != codes[i] {
 			f.t.Fatalf("response %d has error %v, want %v", i, a.Err, codes[i])
 		}
 	}
-	return answers
+	return responses
 }
 
-func (f *fixture) produce(p core.Producer, sequence int32) mail.Answer {
+func (f *fixture) produce(p core.Producer, sequence int32) mail.Response {
 	f.t.Helper()
 	return f.expect(f.send(f.request(p, sequence)), proto.CodeNone)[0]
 }

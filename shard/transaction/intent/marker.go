@@ -19,8 +19,8 @@ type marker struct {
 	gap     bool       // an empty batch is to precede it if it ends a run
 	request requestKey // the request that it completes, or zero
 
-	endsRun bool
-	held    []core.IntentID // the staged offsets and held jobs that it ends
+	endsRun  bool
+	reserved []core.IntentID // the staged offsets and held jobs that it ends
 }
 
 // requestKey identifies a coordinator's request.
@@ -32,7 +32,7 @@ type requestKey struct {
 // Message handles mail.MessageEndIntents. It responds once all markers are committed.
 func (s *State) Message(r *mail.Message) {
 	if !Enabled(s.Shard) { // this node's metadata is behind, so the coordinator must resend the request
-		s.Shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeNotLeader})
+		s.Shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeNotLeader})
 		return
 	}
 	key := requestKey{r.From, r.RequestID}
@@ -41,7 +41,7 @@ func (s *State) Message(r *mail.Message) {
 	}
 	decisions, ok := mail.ParseDecisions(r.Body)
 	if !ok || len(decisions) == 0 {
-		s.Shard.AnswerRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeInvalidRequest})
+		s.Shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeInvalidRequest})
 		return
 	}
 	s.requests[key] = true
@@ -127,7 +127,7 @@ func (s *State) append(m *marker) error {
 	s.Commits.Wait(index, port.CommitDurable, m)
 	for _, in := range ended {
 		if s.remove(in, m.Commit); in.Kind != core.IntentRun {
-			m.held = append(m.held, in.ID)
+			m.reserved = append(m.reserved, in.ID)
 		}
 	}
 	for _, in := range ended {
@@ -205,16 +205,16 @@ func (m *marker) Committed() {
 		s.readLimits.Pop()
 		s.readLimits.Shrink()
 	}
-	s.apply(&m.Marker, m.held)
-	m.answer(proto.CodeNone)
+	s.apply(&m.Marker, m.reserved)
+	m.respond(proto.CodeNone)
 }
 
 // Failed tells the coordinator to send the marker again.
-func (m *marker) Failed(err *proto.Error) { m.answer(err.Code) }
+func (m *marker) Failed(err *proto.Error) { m.respond(err.Code) }
 
-func (m *marker) answer(code proto.Code) {
+func (m *marker) respond(code proto.Code) {
 	if s := m.state; s.requests[m.request] {
 		delete(s.requests, m.request)
-		s.Shard.AnswerRPC(m.request.from, m.request.id, mail.Message{Code: code})
+		s.Shard.RespondToRPC(m.request.from, m.request.id, mail.Message{Code: code})
 	}
 }

@@ -161,7 +161,7 @@ func TestARunWhoseMarkerIsLostIsNeverRegisteredAgain(t *testing.T) {
 			f.restart(true)
 		}
 	}
-	f.answerJoins(mail.JoinRejected)
+	f.respondToJoins(mail.JoinRejected)
 	f.expectStable(3)
 	f.expectAborted(p, 0, true)
 	if s := f.Owner(f.id).Snapshot(); s.Intents.AbortsInDoubt != 1 {

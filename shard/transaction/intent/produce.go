@@ -149,8 +149,8 @@ func (s *State) Await(r *mail.Request, b *port.Batch, acker port.Acker) {
 
 // Committed acknowledges the batch.
 func (a *ack) Committed() {
-	if a.state.Shard.Wheel.Disarm(&a.timer); !a.Answered {
-		a.Answered = true
+	if a.state.Shard.Wheel.Disarm(&a.timer); !a.Responded {
+		a.Responded = true
 		a.acker.Acknowledge(&a.Ack, core.DurabilitySync)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // damage removes the state files, and corrupts every stored copy of lost unless it is nil.
-func (f *fixture) damage(dir string, lost []byte) {
+func (f *fixture) corruptFiles(dir string, lost []byte) {
 	must := func(err error) {
 		if err != nil {
 			f.t.Fatal(err)
@@ -25,7 +25,7 @@ func (f *fixture) damage(dir string, lost []byte) {
 	for _, e := range entries {
 		switch name := path.Join(dir, e.Name); {
 		case e.IsDir:
-			f.damage(name, lost)
+			f.corruptFiles(name, lost)
 		case path.Ext(name) == format.StateExtension:
 			must(fs.Remove(name))
 			must(fs.SyncDir(dir))
@@ -54,7 +54,7 @@ func TestARunThatLostItsFirstBatchStaysCommitted(t *testing.T) {
 	f.produce(p, 2)
 	f.end(p, true)
 	f.stopWithStateFile()
-	f.damage(".", lost)
+	f.corruptFiles(".", lost)
 	f.restart(false)
 	if len(f.partition().Log.CorruptRanges()) == 0 {
 		t.Fatal("the batch is not lost")
@@ -71,7 +71,7 @@ func TestALostAbortMarkerIsNotReplayedAsACommit(t *testing.T) {
 	f.produce(later, 0)
 	f.end(later, true)
 	f.stopWithStateFile()
-	f.damage(".", format.AbortedRange{Producer: p.ID, Next: 2}.Append(nil))
+	f.corruptFiles(".", format.AbortedRange{Producer: p.ID, Next: 2}.Append(nil))
 	f.restart(false)
 	f.expectStable(0)
 }
@@ -90,7 +90,7 @@ func TestACompactedLogWithoutStateFilesKeepsItsCommits(t *testing.T) {
 		t.Fatal("the log is not compacted")
 	}
 	f.Stop()
-	f.damage(".", nil)
+	f.corruptFiles(".", nil)
 	f.restart(false)
 	f.expectStable(core.Offset(3 * transactions))
 }

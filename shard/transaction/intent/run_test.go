@@ -70,8 +70,8 @@ func TestABatchThatArrivesAfterItsMarkerIsAborted(t *testing.T) {
 	f.expect(f.send(f.request(p, 2)))
 	f.decide(d) // a repeated marker does not end the new run
 	f.expectStable(2)
-	f.answerJoins(mail.JoinRejected)
-	f.expect(f.Answers(), proto.CodeTransactionAborted)
+	f.respondToJoins(mail.JoinRejected)
+	f.expect(f.Responses(), proto.CodeTransactionAborted)
 	f.expectStable(4)
 	f.expectAborted(p, 0, false)
 	f.expectAborted(p, 2, true)
@@ -214,7 +214,7 @@ func TestLimitsOfAPartition(t *testing.T) {
 		requests = append(requests, f.request(f.producer(counter), 0))
 	}
 	if got := f.send(requests...); len(got) != len(requests) ||
-		slices.ContainsFunc(got, func(a mail.Answer) bool { return a.Err != nil }) {
+		slices.ContainsFunc(got, func(a mail.Response) bool { return a.Err != nil }) {
 		t.Fatalf("not all of %d batches were acknowledged", len(requests))
 	}
 	last := f.producer(core.IntentsPerPartitionMax)

@@ -137,14 +137,14 @@ func (m *Shard) send(c *coordinator, partition core.PartitionID) {
 }
 
 // Answered passes each result to its intent. After an error, the joins are sent again.
-func (r *joinRequest) Answered(answer *mail.Message) {
-	valid := answer.Code == proto.CodeNone && len(answer.Body) == len(r.intents)
+func (r *joinRequest) OnResponse(response *mail.Message) {
+	valid := response.Code == proto.CodeNone && len(response.Body) == len(r.intents)
 	for i, in := range r.intents {
 		if in.request != r {
 			continue
 		}
 		if r.shard.withdraw(in); valid {
-			in.joined(mail.JoinResult(answer.Body[i]))
+			in.joined(mail.JoinResult(response.Body[i]))
 		} else {
 			in.joined(mail.JoinLater)
 		}

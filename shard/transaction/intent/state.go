@@ -239,12 +239,12 @@ func (s *State) OldestTransaction() string {
 
 // apply makes a committed marker visible. The held argument lists the staged offsets and held jobs
 // that it ends.
-func (s *State) apply(m *format.Marker, held []core.IntentID) {
+func (s *State) apply(m *format.Marker, reserved []core.IntentID) {
 	for _, r := range m.Aborted {
 		s.aborted.Add(r)
 	}
 	s.stable, s.gapStart = m.Stable, m.GapStart
-	for _, id := range held {
+	for _, id := range reserved {
 		if holder := s.host.IntentHolder(); holder != nil {
 			holder.EndIntent(id, m.Commit)
 		}

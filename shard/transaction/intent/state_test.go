@@ -56,7 +56,7 @@ func TestStagedOffsetsJoinAndDoNotBlockReaders(t *testing.T) {
 		t.Fatalf("want one join for the offset, but got %+v", j)
 	}
 	r.expect(t)
-	f.answerJoins(mail.JoinGranted)
+	f.respondToJoins(mail.JoinGranted)
 	r.expect(t, "joined")
 	intents.Join(staged.ID, "other", &r)
 	r.expect(t, "failed")
@@ -94,13 +94,13 @@ func TestReplayAndStoredFormat(t *testing.T) {
 		excerpt = append(excerpt, batch...)
 	}
 	s.ReplayBatches(&format.FrameHeader{Flags: format.FrameTransactional, Term: 2, Index: 5}, excerpt)
-	held := func(position uint32) core.IntentID {
+	reserved := func(position uint32) core.IntentID {
 		return core.IntentID{Producer: producer(0), Term: 2, Index: 6, Position: position}
 	}
-	s.Open(port.Intent{ID: held(0), Kind: core.IntentJobs, Number: -1})
-	s.Open(port.Intent{ID: held(1), Kind: core.IntentOffset, Number: 7})
+	s.Open(port.Intent{ID: reserved(0), Kind: core.IntentJobs, Number: -1})
+	s.Open(port.Intent{ID: reserved(1), Kind: core.IntentOffset, Number: 7})
 	marker(format.Marker{Stable: 11, GapStart: 10,
-		Intents: []core.IntentID{held(0), held(9), {Producer: producer(0), Term: 2, Index: 5, Position: 10}},
+		Intents: []core.IntentID{reserved(0), reserved(9), {Producer: producer(0), Term: 2, Index: 5, Position: 10}},
 		Aborted: []format.AbortedRange{{Producer: producer(0).ID, First: 10, Next: 11}}})
 	r.expect(t, "end 0 false")
 	if got := hex.EncodeToString(s.AppendState(nil)); got != storedState {
@@ -112,7 +112,7 @@ func TestReplayAndStoredFormat(t *testing.T) {
 	if err := s.Restore(stored); err != nil || s.ReadLimit() != 11 || !s.Aborted().Hides(producer(0).ID, 10) {
 		t.Fatalf("the restored state stops readers at %d, want 11: %v", s.ReadLimit(), err)
 	}
-	marker(format.Marker{Commit: true, Intents: []core.IntentID{held(0), held(1)}})
+	marker(format.Marker{Commit: true, Intents: []core.IntentID{reserved(0), reserved(1)}})
 	r.expect(t, "end 1 true")
 }
 

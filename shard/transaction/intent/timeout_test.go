@@ -22,10 +22,10 @@ func TestTimedOutWritesFreeTheirSlots(t *testing.T) {
 	f.expect(f.send(requests...))
 	f.expect(f.send(f.request(other, 0)), proto.CodeOverloaded)
 	f.pass(2 * time.Second)
-	f.expect(f.Answers(), slices.Repeat([]proto.Code{proto.CodeTimedOut}, len(requests))...)
+	f.expect(f.Responses(), slices.Repeat([]proto.Code{proto.CodeTimedOut}, len(requests))...)
 
 	// Both writes are admitted, and still need their joins.
 	f.expect(f.send(f.request(other, 0), f.request(stuck, 0)))
-	f.answerJoins(mail.JoinGranted)
-	f.expect(f.Answers(), proto.CodeNone, proto.CodeNone)
+	f.respondToJoins(mail.JoinGranted)
+	f.expect(f.Responses(), proto.CodeNone, proto.CodeNone)
 }

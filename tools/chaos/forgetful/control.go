@@ -87,11 +87,11 @@ func (f *FS) command(line string) string {
 		if err != nil {
 			return "err bad seed"
 		}
-		places, err := f.rot(count, seed, strings.Split(strings.Join(w[3:], " "), "*"))
+		positions, err := f.rot(count, seed, strings.Split(strings.Join(w[3:], " "), "*"))
 		if err != nil {
 			return "err " + err.Error()
 		}
-		return "ok " + jsonLine(places)
+		return "ok " + jsonLine(positions)
 	case "fail", "stall", "flip", "short", "power":
 		r, err := parseRule(w)
 		if err != nil {

@@ -54,32 +54,32 @@ func (f *FS) rot(count int, seed uint64, pattern pathPattern) ([]rotten, error) 
 		return nil, err
 	}
 	random := rand.New(rand.NewPCG(seed, 0))
-	var places []rotten
-	for tries := 0; len(places) < count && tries < rotTries*count && total > 0; tries++ {
+	var positions []rotten
+	for tries := 0; len(positions) < count && tries < rotTries*count && total > 0; tries++ {
 		at, i := random.Int64N(total), 0
 		for at >= sizes[i] {
 			at -= sizes[i]
 			i++
 		}
-		place := rotten{Path: strings.TrimPrefix(files[i], f.backing), Offset: at,
+		position := rotten{Path: strings.TrimPrefix(files[i], f.backing), Offset: at,
 			Bit: random.IntN(8)}
-		done, err := rotByte(files[i], at, byte(1)<<place.Bit)
+		done, err := rotByte(files[i], at, byte(1)<<position.Bit)
 		if err != nil {
-			return places, err
+			return positions, err
 		}
 		if done {
-			places = append(places, place)
+			positions = append(positions, position)
 		}
 	}
 	f.fmu.Lock()
-	f.injected["rot"] += int64(len(places))
+	f.injected["rot"] += int64(len(positions))
 	f.fmu.Unlock()
-	f.st.Faults.Add(int64(len(places)))
-	if len(places) < count {
-		return places, fmt.Errorf("no more than %d of %d bits could be changed: %d files match, with %d bytes",
-			len(places), count, len(files), total)
+	f.st.Faults.Add(int64(len(positions)))
+	if len(positions) < count {
+		return positions, fmt.Errorf("no more than %d of %d bits could be changed: %d files match, with %d bytes",
+			len(positions), count, len(files), total)
 	}
-	return places, nil
+	return positions, nil
 }
 
 // rotByte changes a byte unless it is zero.

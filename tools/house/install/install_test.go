@@ -132,10 +132,10 @@ func newOutside(t *testing.T) *outside {
 }
 
 // run runs a program in a folder and returns what it writes to its output.
-func (o *outside) run(t *testing.T, folder, program string, arguments ...string) string {
+func (o *outside) run(t *testing.T, dir, program string, arguments ...string) string {
 	t.Helper()
 	command := exec.Command(program, arguments...)
-	command.Dir, command.Env = folder, o.environment
+	command.Dir, command.Env = dir, o.environment
 	var out, said bytes.Buffer
 	command.Stdout, command.Stderr = &out, &said
 	if err := command.Run(); err != nil {

@@ -65,7 +65,7 @@ func (h *History) Strict() bool {
 }
 
 // Place records that a batch is committed at an offset.
-func (h *History) Place(b *Batch, base int64) {
+func (h *History) Position(b *Batch, base int64) {
 	if b.Rejected {
 		h.Fail("aborted read: %v was refused as not stored, and is at %d", b, base)
 	}
@@ -169,7 +169,7 @@ func (h *History) Observed(batch proto.Batch) (records []Record) {
 	case b == nil || b.History != h || int64(len(records)) == b.Span && !b.same(batch):
 		h.Fail("the batch at %d was never sent to it", batch.BaseOffset())
 	default:
-		h.Place(b, batch.BaseOffset())
+		h.Position(b, batch.BaseOffset())
 	}
 	return records
 }

@@ -18,21 +18,21 @@ func TestHistoryNamesAnomalies(t *testing.T) {
 	// Before each case the first batch of a producer is at offset 0.
 	for want, then := range map[string]func(h *History, first, second *Batch){
 		"": func(h *History, a, b *Batch) {
-			h.Place(b, 1)
+			h.Position(b, 1)
 			h.Audit(0, read(a, b))
 		},
 		"lost": func(h *History, a, b *Batch) {
-			h.Place(b, 1)
+			h.Position(b, 1)
 			h.Audit(0, read(a))
 		},
 		"lost: it starts":      func(h *History, _, _ *Batch) { h.Starts(1) },
-		"duplicate":            func(h *History, a, _ *Batch) { h.Place(a, 1) },
+		"duplicate":            func(h *History, a, _ *Batch) { h.Position(a, 1) },
 		"comes again":          func(h *History, a, _ *Batch) { h.Audit(0, read(a, a)) },
 		"reordered":            func(h *History, a, b *Batch) { h.Audit(0, read(b, a)) },
-		"inconsistent offsets": func(h *History, _, b *Batch) { h.Place(b, 0) },
+		"inconsistent offsets": func(h *History, _, b *Batch) { h.Position(b, 0) },
 		"aborted read": func(h *History, _, b *Batch) {
 			b.Rejected = true
-			h.Place(b, 1)
+			h.Position(b, 1)
 		},
 		"stale read": func(h *History, _, _ *Batch) { h.Latest(&world.Node{}, 0, h.End) },
 	} {
@@ -42,7 +42,7 @@ func TestHistoryNamesAnomalies(t *testing.T) {
 			return &Batch{Number: number, Span: 1, History: h, Base: -1}
 		}
 		first := batch(1)
-		h.Place(first, 0)
+		h.Position(first, 0)
 		then(h, first, batch(2))
 		if (c.Failed == nil) != (want == "") ||
 			want != "" && !strings.Contains(c.Failed.Error(), want) {

@@ -83,17 +83,17 @@ func (l *LedgerLog) audit() {
 	if r.End < l.firmEnd {
 		l.Fail("ends at %d, and everything up to %d is durable", r.End, l.firmEnd)
 	}
-	places := map[int64]*Batch{}
+	positions := map[int64]*Batch{}
 	for i, base := range r.Bases {
-		places[base] = r.Attempts[i]
+		positions[base] = r.Attempts[i]
 	}
 	for _, e := range l.Entries {
 		if e.Base < r.Start || e.next > l.firmEnd {
 			continue
 		}
-		if places[e.Base] != e.Attempt {
+		if positions[e.Base] != e.Attempt {
 			l.Fail("offset %d held %v, which is durable, and holds %v", e.Base, e.Attempt,
-				places[e.Base])
+				positions[e.Base])
 		}
 	}
 

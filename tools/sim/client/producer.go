@@ -131,7 +131,7 @@ func (w *Producer) acked(b *Batch, r *proto.ProduceResponse) {
 			r.BaseOffset)
 	}
 	if h.Topic.Level != proto.DurabilityNone {
-		h.Place(b, r.BaseOffset)
+		h.Position(b, r.BaseOffset)
 	}
 	if b.Doubted = true; !w.Idempotent || len(w.waiting) > 0 && w.waiting[0] == b {
 		w.drop(b)
@@ -185,7 +185,7 @@ type Outgoing struct {
 func (c *Cluster) SendInTurn(h *History, next func() *Outgoing) {
 	w := &Producer{Client: c.NewClient("producer"), history: h}
 	var out *Outgoing
-	answered := func(m proto.Message, e *proto.Error) {
+	onResponse := func(m proto.Message, e *proto.Error) {
 		w.flying = 0
 		if r, ok := m.(*proto.ProduceResponse); ok {
 			out.Acked(r)
@@ -208,7 +208,7 @@ func (c *Cluster) SendInTurn(h *History, next func() *Outgoing) {
 			w.flying = 1
 			out.Batch.SetProducer(w.id.ProducerID, w.id.ProducerEpoch, w.sequence)
 			w.on.Request(&proto.ProduceRequest{TopicID: h.Topic.ID, Partition: h.Number,
-				LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: out.Batch}, answered)
+				LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: out.Batch}, onResponse)
 		}
 		return true
 	})

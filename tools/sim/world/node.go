@@ -122,7 +122,7 @@ func (n *Node) Start() {
 			}
 		},
 		Intercept:    w.Messages.interceptor(n),
-		RequestSlots: p.RequestSlots, AnswerSlots: p.ResponseSlots, MessageSlots: p.MessageSlots,
+		RequestSlots: p.RequestSlots, ResponseSlots: p.ResponseSlots, MessageSlots: p.MessageSlots,
 		JobsMax: p.jobsMax,
 
 		IngestBytes: p.IngestBytes, LocalBytes: p.LocalBytes, HoldBytes: p.HoldBytes,
@@ -523,7 +523,7 @@ func (n *Node) ending() {
 func (n *Node) responsesInFlight(shard int) (bytes int64) {
 	for _, links := range n.Step.Links {
 		link := links[shard]
-		for response, ok := link.Answers.Pop(); ok; response, ok = link.Answers.Pop() {
+		for response, ok := link.Responses.Pop(); ok; response, ok = link.Responses.Pop() {
 			for b := response.Batches; b != nil; b = b.Next {
 				bytes += int64(b.Bytes)
 			}

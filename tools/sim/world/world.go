@@ -215,11 +215,11 @@ func (w *World) stoppedClean(n *Node) {
 	for i, s := range n.Step.Snapshots() {
 		under := n.responsesInFlight(i)
 		making := !w.Plan.NoWorkers &&
-			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.Step.JobsInFlight(i) > 0)
+			((s.MemoryResponses-under)%workerReadBytes == 0 || n.Step.JobsInFlight(i) > 0)
 		if s.MemoryPending != 0 && !mayHoldBatches ||
-			s.MemoryAnswers != under && s.Store.ReadsInFlight == 0 && !making {
+			s.MemoryResponses != under && s.Store.ReadsInFlight == 0 && !making {
 			w.Fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",
-				i, n, s.MemoryPending, s.MemoryAnswers, under)
+				i, n, s.MemoryPending, s.MemoryResponses, under)
 		}
 	}
 }

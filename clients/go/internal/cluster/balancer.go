@@ -52,7 +52,7 @@ func (c *Cluster) triesAt(address string, met map[uint32]bool) int {
 	defer c.mu.Unlock()
 	behind := 0
 	for node, b := range c.brokers {
-		if met[node] || c.answered[node] == address ||
+		if met[node] || c.responded[node] == address ||
 			net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) == address {
 			behind++
 		}

@@ -29,25 +29,25 @@ type Cluster struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
-	hook    func(Event) // the application's callback, or nil
-	telling sync.Mutex
-	ends    sync.WaitGroup // goroutines waiting to report a connection's end
+	hook     func(Event) // the application's callback, or nil
+	reportMu sync.Mutex
+	ends     sync.WaitGroup // goroutines waiting to report a connection's end
 
-	mu       sync.Mutex
-	closed   bool
-	id       string        // the cluster's
-	epoch    uint64        // of the newest metadata seen
-	limits   *proto.Limits // of the most recently connected broker, or nil
-	brokers  map[uint32]proto.MetadataBroker
-	answered map[uint32]string // the address at which each broker last responded
-	links    map[linkKey]*Link
-	conns    map[*conn.Conn]struct{} // open or just closed
-	topics   map[string]*Topic
-	lookups  map[string]*lookup
-	watchers map[int]func(*Topic)
-	watchID  int
-	suspects map[uint32]time.Time // time of each suspect's last failure
-	moved    chan struct{}        // closed and replaced when a leader changes
+	mu        sync.Mutex
+	closed    bool
+	id        string        // the cluster's
+	epoch     uint64        // of the newest metadata seen
+	limits    *proto.Limits // of the most recently connected broker, or nil
+	brokers   map[uint32]proto.MetadataBroker
+	responded map[uint32]string // the address at which each broker last responded
+	links     map[linkKey]*Link
+	conns     map[*conn.Conn]struct{} // open or just closed
+	topics    map[string]*Topic
+	lookups   map[string]*lookup
+	watchers  map[int]func(*Topic)
+	watchID   int
+	suspects  map[uint32]time.Time // time of each suspect's last failure
+	moved     chan struct{}        // closed and replaced when a leader changes
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.
@@ -70,7 +70,7 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 		ctx:         ctx,
 		cancel:      cancel,
 		brokers:     map[uint32]proto.MetadataBroker{},
-		answered:    map[uint32]string{},
+		responded:   map[uint32]string{},
 		links:       map[linkKey]*Link{},
 		conns:       map[*conn.Conn]struct{}{},
 		topics:      map[string]*Topic{},
@@ -129,14 +129,14 @@ func (c *Cluster) link(key linkKey) *Link {
 
 // addresses returns a broker's advertised address and the address at which it last responded, which
 // is empty if it never has.
-func (c *Cluster) addresses(node uint32) (advertised, answered string, err error) {
+func (c *Cluster) addresses(node uint32) (advertised, responded string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b, ok := c.brokers[node]
 	if !ok {
 		return "", "", fmt.Errorf("the address of node %d is unknown", node)
 	}
-	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), c.answered[node], nil
+	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), c.responded[node], nil
 }
 
 // connected registers a new connection, or returns an error to reject it.
@@ -153,7 +153,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 		return conn.ErrClosed
 	}
 	if c.id != "" && c.id != hello.ClusterID {
-		if l.node != 0 && c.answered[l.node] != new.Address {
+		if l.node != 0 && c.responded[l.node] != new.Address {
 			c.mu.Unlock() // another cluster, at an address where this broker never responded
 			return fmt.Errorf("%s, the advertised address of node %d, belongs to cluster %q instead of %q; check the node's network.advertised-host and network.advertised-port",
 				new.Address, l.node, hello.ClusterID, c.id)
@@ -169,7 +169,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 		c.epoch = 0
 		clear(c.topics)
 		clear(c.brokers)
-		clear(c.answered)
+		clear(c.responded)
 	}
 	if l.node != 0 && l.node != hello.NodeID {
 		c.mu.Unlock()
@@ -178,7 +178,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	c.id = hello.ClusterID
 	c.limits = &hello.Limits
 	c.conns[new] = struct{}{}
-	c.answered[hello.NodeID] = new.Address
+	c.responded[hello.NodeID] = new.Address
 	c.mu.Unlock()
 	if l.node == 0 {
 		c.Link(l.role, hello.NodeID).adopt(new)
@@ -198,7 +198,7 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 		if err == nil {
 			return live, nil
 		}
-		if errors.Is(err, conn.ErrClosed) || conn.Refused(err) {
+		if errors.Is(err, conn.ErrClosed) || conn.IsRejected(err) {
 			return nil, err
 		}
 		if ctx.Err() != nil {

@@ -43,13 +43,13 @@ func TestConcurrentLookupsShareOneRequest(t *testing.T) {
 	f.SetFault(func(proto.Message) fakebroker.Fault {
 		return fakebroker.Fault{Delay: 20 * time.Millisecond}
 	})
-	var answers atomic.Int32
+	var responses atomic.Int32
 	done := make(chan error)
 	for range 20 {
 		go func() {
 			topic, err := c.Topic(within(t), "t")
 			if err == nil && len(topic.Partitions) == 3 {
-				answers.Add(1)
+				responses.Add(1)
 			}
 			done <- err
 		}()
@@ -62,8 +62,8 @@ func TestConcurrentLookupsShareOneRequest(t *testing.T) {
 	if _, err := c.Topic(within(t), "t"); err != nil {
 		t.Error(err)
 	}
-	if n := f.Requests(proto.CommandMetadata); answers.Load() != 20 || n != 1 {
-		t.Errorf("%d answers from %d questions", answers.Load(), n)
+	if n := f.Requests(proto.CommandMetadata); responses.Load() != 20 || n != 1 {
+		t.Errorf("%d answers from %d questions", responses.Load(), n)
 	}
 	if n := f.Node(1).Sessions(); n != 1 {
 		t.Errorf("%d connections", n)
@@ -98,7 +98,7 @@ func TestStaleMetadataIsRefreshed(t *testing.T) {
 
 func TestMetadataUpdates(t *testing.T) {
 	c := newCluster(t, dial)
-	answer := func(epoch uint64, id byte, leader uint32, leaderEpoch int32) {
+	respond := func(epoch uint64, id byte, leader uint32, leaderEpoch int32) {
 		c.Learn(&proto.MetadataResponse{MetadataEpoch: epoch,
 			Brokers: []proto.MetadataBroker{{NodeID: 1, Host: "a", Port: 1},
 				{NodeID: 2, Host: "b", Port: 2}},
@@ -114,9 +114,9 @@ func TestMetadataUpdates(t *testing.T) {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}
-	answer(5, 1, 1, 1)
+	respond(5, 1, 1, 1)
 	want("first", 1, 1, 1)
-	answer(4, 1, 2, 1)
+	respond(4, 1, 2, 1)
 	want("an older answer is dropped", 1, 1, 1)
 	if !c.LearnLeader("t", [16]byte{1}, 0,
 		&proto.LeaderHint{NodeID: 2, LeaderEpoch: 3, Address: "[::1]:7"}) {
@@ -126,7 +126,7 @@ func TestMetadataUpdates(t *testing.T) {
 	if address, _, err := c.addresses(2); err != nil || address != "[::1]:7" {
 		t.Error(address, err)
 	}
-	answer(6, 1, 1, 2)
+	respond(6, 1, 1, 2)
 	want("metadata with an older leader than the hint", 1, 2, 3)
 	for what, ok := range map[string]bool{
 		"an old epoch": c.LearnLeader("t", [16]byte{1}, 0,
@@ -144,7 +144,7 @@ func TestMetadataUpdates(t *testing.T) {
 			t.Errorf("a hint about %s was taken", what)
 		}
 	}
-	answer(7, 2, 1, 1)
+	respond(7, 2, 1, 1)
 	want("a namesake begins anew", 2, 1, 1)
 	c.Learn(&proto.MetadataResponse{MetadataEpoch: 8,
 		Topics: []proto.MetadataTopic{{Name: "t",

@@ -21,25 +21,25 @@ type Event struct {
 }
 
 // tell calls the application's hook, with one event at a time.
-func (c *Cluster) tell(e Event) {
+func (c *Cluster) report(e Event) {
 	if c.hook == nil {
 		return
 	}
-	c.telling.Lock()
-	defer c.telling.Unlock()
+	c.reportMu.Lock()
+	defer c.reportMu.Unlock()
 	c.hook(e)
 }
 
 // tellOf reports a new connection to the hook, and later reports its end.
-func (c *Cluster) tellOf(live *conn.Conn) {
+func (c *Cluster) reportConnection(live *conn.Conn) {
 	if c.hook == nil {
 		return
 	}
 	e := Event{Kind: ConnectionMade, Address: live.Address, Node: live.Hello.NodeID}
-	c.tell(e)
+	c.report(e)
 	c.ends.Go(func() {
 		<-live.Closed()
 		e.Kind, e.Err = ConnectionEnded, live.Err()
-		c.tell(e)
+		c.report(e)
 	})
 }

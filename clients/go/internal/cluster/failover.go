@@ -51,9 +51,9 @@ func (c *Cluster) suspectLocked(node uint32) {
 // failed for a while.
 func (c *Cluster) pollAbout(node uint32) {
 	for began := time.Now(); ; {
-		answered := c.poll(node)
+		responded := c.poll(node)
 		c.mu.Lock()
-		deposed := answered && !c.leadsLocked(node)
+		deposed := responded && !c.leadsLocked(node)
 		over := deposed || c.closed || time.Since(c.suspects[node]) > suspectFor
 		if over {
 			delete(c.suspects, node)
@@ -98,24 +98,24 @@ func (c *Cluster) poll(suspect uint32) bool {
 		return false
 	}
 	request := &proto.MetadataRequest{Selection: proto.TopicSelectionIDs}
-	answer, err := conn.Call[proto.MetadataResponse](ctx, live, request)
+	response, err := conn.Call[proto.MetadataResponse](ctx, live, request)
 	if err != nil {
 		return false
 	}
 	request = &proto.MetadataRequest{Selection: proto.TopicSelectionIDs}
 	c.mu.Lock()
 	for _, t := range c.topics {
-		if t.Epoch < answer.MetadataEpoch {
+		if t.Epoch < response.MetadataEpoch {
 			request.IDs = append(request.IDs, t.ID)
 		}
 	}
 	c.mu.Unlock()
 	for more := len(request.IDs) > 0; more; more = len(request.Cursor) > 0 {
-		if answer, err = conn.Call[proto.MetadataResponse](ctx, live, request); err != nil {
+		if response, err = conn.Call[proto.MetadataResponse](ctx, live, request); err != nil {
 			return false
 		}
-		c.Learn(answer)
-		request.Cursor = answer.Cursor
+		c.Learn(response)
+		request.Cursor = response.Cursor
 	}
 	return true
 }

@@ -181,23 +181,23 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 	if l.node == 0 {
 		return l.dialAt(ctx, l.seed)
 	}
-	advertised, answered, err := l.cluster.addresses(l.node)
+	advertised, responded, err := l.cluster.addresses(l.node)
 	if err != nil {
 		return nil, err
 	}
-	if answered == advertised {
+	if responded == advertised {
 		return l.dialAt(ctx, advertised)
 	}
-	if answered == "" {
+	if responded == "" {
 		if balancer := l.cluster.balancer(); balancer != "" {
 			return l.dialEither(ctx, advertised, balancer)
 		}
 		return l.dialAt(ctx, advertised)
 	}
-	c, err := l.dialEither(ctx, advertised, answered)
-	if err == nil && c.Address == answered {
+	c, err := l.dialEither(ctx, advertised, responded)
+	if err == nil && c.Address == responded {
 		l.cluster.options.Logger.Warn("a node is unreachable at its advertised address; check its network.advertised-host and network.advertised-port",
-			"node", l.node, "advertised", advertised, "answers", answered)
+			"node", l.node, "advertised", advertised, "answers", responded)
 	}
 	return c, err
 }
@@ -240,7 +240,7 @@ func (l *Link) dialEither(ctx context.Context, first, second string) (*conn.Conn
 		}
 	}
 	if err != nil {
-		if conn.Refused(err) {
+		if conn.IsRejected(err) {
 			return nil, conn.Reword(err.Error(), failed, err)
 		}
 		return nil, fmt.Errorf("%w; %w", failed, err)
@@ -254,12 +254,12 @@ func (l *Link) dialAt(ctx context.Context, address string) (*conn.Conn, error) {
 	if err != nil {
 		log.Debug("could not connect", "broker", address, "error", err)
 		if ctx.Err() == nil { // otherwise the dial was canceled
-			l.cluster.tell(Event{Kind: ConnectionFailed, Address: address, Node: l.node, Err: err})
+			l.cluster.report(Event{Kind: ConnectionFailed, Address: address, Node: l.node, Err: err})
 		}
 		return nil, err
 	}
 	log.Debug("connected", "broker", address, "node", c.Hello.NodeID)
-	l.cluster.tellOf(c)
+	l.cluster.reportConnection(c)
 	return c, nil
 }
 

@@ -154,18 +154,18 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 		return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got %d topics",
 			name, len(response.Topics))
 	}
-	answer := &response.Topics[0]
-	if answer.Error.Code == proto.CodeNotLeader { // the broker is out of touch with its cluster
+	resp := &response.Topics[0]
+	if resp.Error.Code == proto.CodeNotLeader { // the broker is out of touch with its cluster
 		c.Suspect(live.Hello.NodeID)
 	}
-	if err := answer.Error.Err(); err != nil {
+	if err := resp.Error.Err(); err != nil {
 		return nil, err
 	}
 	if t := c.Cached(name); t != nil {
 		return t, nil
 	}
 	return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got topic %q of cluster %q",
-		name, answer.Name, response.ClusterID)
+		name, resp.Name, response.ClusterID)
 }
 
 // Learn applies a METADATA response, unless it is older than the cached metadata.

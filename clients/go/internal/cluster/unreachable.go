@@ -27,7 +27,7 @@ func (e *unreachableError) Unwrap() []error { return []error{ErrUnreachable, e.c
 
 func (e *unreachableError) Error() string {
 	switch {
-	case conn.Refused(e.cause):
+	case conn.IsRejected(e.cause):
 		return fmt.Sprintf("pulsemq: %v", e.cause)
 	case e.node == 0:
 		return fmt.Sprintf("%v: %v", ErrUnreachable, e.cause)
@@ -51,7 +51,7 @@ func (c *Cluster) misadvertised(node uint32, cause error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b, known := c.brokers[node]
-	if !known || c.answered[node] != "" || errors.As(cause, &x509.UnknownAuthorityError{}) {
+	if !known || c.responded[node] != "" || errors.As(cause, &x509.UnknownAuthorityError{}) {
 		return false
 	}
 	if _, unresolved := errors.AsType[*net.DNSError](cause); unresolved {
@@ -61,7 +61,7 @@ func (c *Cluster) misadvertised(node uint32, cause error) bool {
 		return false // The host is there, and nothing listens on it.
 	}
 	// If another node is reachable at its advertised address, the cluster is configured correctly.
-	for other, address := range c.answered {
+	for other, address := range c.responded {
 		host, port, _ := net.SplitHostPort(address)
 		if b := c.brokers[other]; port == strconv.Itoa(int(b.Port)) &&
 			(host == b.Host || loopback(host) && loopback(b.Host)) {
@@ -81,7 +81,7 @@ func allFailed(errs []error) error {
 	}
 	var causes []string
 	for _, err := range errs {
-		if conn.Refused(err) {
+		if conn.IsRejected(err) {
 			return conn.Reword(err.Error(), errs...)
 		}
 		if u, ok := errors.AsType[*unreachableError](err); ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-var errRefused = &net.OpError{Op: "dial", Net: "tcp",
+var errRejected = &net.OpError{Op: "dial", Net: "tcp",
 	Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 
 func failing(err error) func(context.Context, string, string) (net.Conn, error) {
@@ -27,13 +27,13 @@ func TestUnreachableNodeText(t *testing.T) {
 		cause                 error
 		want                  string
 	}{
-		{"killed", "127.0.0.1", "localhost:9091", errRefused,
+		{"killed", "127.0.0.1", "localhost:9091", errRejected,
 			"node 3 is down (connection refused at 127.0.0.1:9093)"},
-		{"killed on another host", "b.test", "seed.test:9091", errRefused,
+		{"killed on another host", "b.test", "seed.test:9091", errRejected,
 			"node 3 is down (connection refused at b.test:9093)"},
 		{"switched off", "b.test", "b.test:9091", os.ErrDeadlineExceeded,
 			"node 3 is unreachable (connection timed out at b.test:9093)"},
-		{"mapped ports", "127.0.0.1", "127.0.0.1:19091", errRefused,
+		{"mapped ports", "127.0.0.1", "127.0.0.1:19091", errRejected,
 			"node 3 is unreachable (connection refused at 127.0.0.1:9093)" + hint},
 		{"unknown name", "b.test", "b.test:9091", &net.DNSError{Err: "no such host"},
 			"node 3 is unreachable (no such host at b.test:9093)" + hint},
@@ -42,7 +42,7 @@ func TestUnreachableNodeText(t *testing.T) {
 			c := newCluster(t, failing(test.cause))
 			c.Learn(&proto.MetadataResponse{Brokers: []proto.MetadataBroker{
 				{NodeID: 1, Host: test.host, Port: 9091}, {NodeID: 3, Host: test.host, Port: 9093}}})
-			c.answered[1] = test.reachedAt
+			c.responded[1] = test.reachedAt
 			_, err := c.Link(RoleProduce, 3).Get(within(t))
 			if !errors.Is(err, ErrUnreachable) || !errors.Is(err, test.cause) ||
 				err.Error() != "pulsemq: "+test.want {
@@ -53,7 +53,7 @@ func TestUnreachableNodeText(t *testing.T) {
 }
 
 func TestAllSeedsDownText(t *testing.T) {
-	c := newCluster(t, failing(errRefused), "a.test:1", "b.test:1")
+	c := newCluster(t, failing(errRejected), "a.test:1", "b.test:1")
 	_, err := first(within(t), c.candidates())
 	const want = "pulsemq: no broker could be reached: connection refused at a.test:1; connection refused at b.test:1"
 	if !errors.Is(err, ErrUnreachable) || err.Error() != want {
@@ -63,7 +63,7 @@ func TestAllSeedsDownText(t *testing.T) {
 
 func TestRejectedCredentialsAreReportedOnce(t *testing.T) {
 	rejected := conn.Reword("wrong user name or password", proto.CodeUnauthenticated)
-	err := allFailed([]error{&unreachableError{cause: errRefused},
+	err := allFailed([]error{&unreachableError{cause: errRejected},
 		&unreachableError{cause: rejected}, &unreachableError{node: 2, cause: rejected}})
 	if !errors.Is(err, ErrUnreachable) || !errors.Is(err, proto.CodeUnauthenticated) ||
 		strings.TrimPrefix(err.Error(), "pulsemq: ") != rejected.Error() {

@@ -20,11 +20,11 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	type answer struct {
+	type resp struct {
 		response *R
 		err      error
 	}
-	answers := make(chan answer, 1)
+	responses := make(chan resp, 1)
 	r := &Request{Message: request, Keep: true}
 	if deadline, ok := ctx.Deadline(); ok {
 		// The caller's deadline may exceed the connection's request timeout.
@@ -35,14 +35,14 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 		if err == nil {
 			err = P(response).Decode(payload)
 		}
-		answers <- answer{response, err}
+		responses <- resp{response, err}
 		return false
 	}
 	if err := c.Start(r); err != nil {
 		return nil, err
 	}
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		return a.response, a.err
 	case <-ctx.Done():
 		if c.Abandon(r) {

@@ -89,11 +89,11 @@ func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 		return nil, err
 	}
 	if h.Command == proto.CommandError {
-		refusal := new(proto.Error)
-		if err := refusal.Decode(payload); err != nil {
+		rejection := new(proto.Error)
+		if err := rejection.Decode(payload); err != nil {
 			return nil, err
 		}
-		return nil, refusal
+		return nil, rejection
 	}
 	hello := new(proto.HelloResponse)
 	if h.Command != proto.CommandHello || !h.Answer {

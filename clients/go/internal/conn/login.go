@@ -23,13 +23,13 @@ func (c *Conn) logIn(ctx context.Context) error {
 		return proto.CodeUnauthenticated.Errorf(
 			"the broker requires authentication; provide a user name and password, a token or a client certificate")
 	}
-	answer, err := c.auth(ctx)
+	response, err := c.auth(ctx)
 	if err != nil {
 		return err
 	}
-	c.Hello.Principal, c.Hello.BrokerVersion = answer.Principal, answer.BrokerVersion
-	if answer.LifetimeMs > 0 {
-		go c.renew(endOf(answer))
+	c.Hello.Principal, c.Hello.BrokerVersion = response.Principal, response.BrokerVersion
+	if response.LifetimeMs > 0 {
+		go c.renew(endOf(response))
 	}
 	return nil
 }
@@ -55,8 +55,8 @@ func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 	})
 }
 
-func endOf(answer *proto.AuthResponse) time.Time {
-	return time.Now().Add(time.Duration(answer.LifetimeMs) * time.Millisecond)
+func endOf(response *proto.AuthResponse) time.Time {
+	return time.Now().Add(time.Duration(response.LifetimeMs) * time.Millisecond)
 }
 
 // renew reauthenticates before each token expires, while the connection is open. If it does not
@@ -69,13 +69,13 @@ func (c *Conn) renew(end time.Time) {
 		case <-time.After(max(time.Until(end)/5*4, renewPauseMin)):
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), c.options.RequestTimeout)
-		answer, err := c.auth(ctx)
+		response, err := c.auth(ctx)
 		cancel()
 		if err != nil {
 			c.options.Logger.Warn("could not reauthenticate", "broker", c.Address, "error",
 				err)
 			continue
 		}
-		end = endOf(answer)
+		end = endOf(response)
 	}
 }

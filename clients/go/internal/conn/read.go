@@ -71,7 +71,7 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 			receive(payload)
 		}
 	case h.Answer:
-		err = c.answered(h, request, payload)
+		err = c.onResponse(h, request, payload)
 	default:
 		err = c.asked(h, payload)
 	}
@@ -99,14 +99,14 @@ func readFull(c *Conn, in *bufio.Reader, payload []byte) error {
 }
 
 // answered passes a response to its request.
-func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
-	var refusal error
+func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error {
+	var rejection error
 	if h.Command == proto.CommandError {
 		e := new(proto.Error)
 		if err := e.Decode(payload); err != nil {
 			return c.disconnected(err)
 		}
-		refusal = e
+		rejection = e
 		if h.RequestID == 0 {
 			return c.dismissed(e)
 		}
@@ -118,12 +118,12 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 			c.mu.Unlock()
 			return nil
 		}
-		if refusal != nil {
+		if rejection != nil {
 			// The broker rejected a CREDIT, which has no waiter. That is harmless if the
 			// subscription has ended. Any other rejection loses credit and would stall the
 			// subscription forever, so reconnect.
-			if !errors.Is(refusal, proto.CodeUnknownSubscription) {
-				return c.disconnected(refusal)
+			if !errors.Is(rejection, proto.CodeUnknownSubscription) {
+				return c.disconnected(rejection)
 			}
 			return nil
 		}
@@ -131,11 +131,11 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 			h.Command, h.RequestID))
 	}
 	command := r.Message.Command()
-	if refusal == nil && (h.Command != command || h.Version != command.Version()) {
+	if rejection == nil && (h.Command != command || h.Version != command.Version()) {
 		return c.disconnected(fmt.Errorf("request %d was %v version %d, but the response is %v version %d",
 			h.RequestID, command, command.Version(), h.Command, h.Version))
 	}
-	more := r.Done(payload, refusal) && refusal == nil
+	more := r.Done(payload, rejection) && rejection == nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if more {
@@ -143,7 +143,7 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 		return nil
 	}
 	delete(c.pending, h.RequestID)
-	if refusal != nil {
+	if rejection != nil {
 		delete(c.pushes, h.RequestID)
 	}
 	c.window.release(r.payloadBytes)

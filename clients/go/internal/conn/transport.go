@@ -67,7 +67,7 @@ func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, err
 
 // Refused reports whether a connection attempt failed because of its scheme, certificates or
 // credentials, in which case a retry would fail too.
-func Refused(err error) bool {
+func IsRejected(err error) bool {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, _ := errors.AsType[*net.OpError](err)

@@ -12,11 +12,11 @@ type Fault struct {
 	DropBefore bool          // close the connection without executing the request
 	DropAfter  bool          // execute it, then close without responding
 	// execute it, send this many bytes of the response, then close; 0 disables this
-	CutAnswer  int
-	Silent     bool         // execute it, but never respond
-	Refuse     *proto.Error // return this error without executing it
-	Disown     *proto.Error // execute it, but return this error
-	CorruptCRC bool         // FETCH and DELIVER: flip a bit in the records
+	CutResponse int
+	Silent      bool         // execute it, but never respond
+	Reject      *proto.Error // return this error without executing it
+	Disown      *proto.Error // execute it, but return this error
+	CorruptCRC  bool         // FETCH and DELIVER: flip a bit in the records
 }
 
 // SetFault installs f to choose the fault for each request except HELLO, on every node. f is called

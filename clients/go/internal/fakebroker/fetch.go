@@ -16,16 +16,16 @@ func (s *session) fetch(id uint64, r *proto.FetchRequest, fault Fault) {
 	}
 	for expired := false; ; {
 		c.mu.Lock()
-		p, refusal := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
+		p, rejection := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
 		var batches []proto.Batch
-		if refusal == nil {
-			if refusal = p.diverged(r.Offset, r.LastEpoch); refusal == nil {
-				batches, refusal = p.read(r.Offset, bytesMax)
+		if rejection == nil {
+			if rejection = p.diverged(r.Offset, r.LastEpoch); rejection == nil {
+				batches, rejection = p.read(r.Offset, bytesMax)
 			}
 		}
-		if refusal != nil {
+		if rejection != nil {
 			c.mu.Unlock()
-			s.send(id, 0, refusal)
+			s.send(id, 0, rejection)
 			return
 		}
 		bytes := 0
@@ -37,7 +37,7 @@ func (s *session) fetch(id uint64, r *proto.FetchRequest, fault Fault) {
 		changed := p.changed
 		c.mu.Unlock()
 		if bytes >= int(r.MinBytes) && bytes > 0 || expired || r.MaxWaitMs == 0 {
-			s.answerFetch(id, frame, batches, fault)
+			s.respondToFetch(id, frame, batches, fault)
 			return
 		}
 		select {
@@ -50,7 +50,7 @@ func (s *session) fetch(id uint64, r *proto.FetchRequest, fault Fault) {
 	}
 }
 
-func (s *session) answerFetch(id uint64, frame proto.FetchResponse, batches []proto.Batch,
+func (s *session) respondToFetch(id uint64, frame proto.FetchResponse, batches []proto.Batch,
 	fault Fault) {
 	if fault.Silent {
 		return
@@ -75,8 +75,8 @@ func (s *session) answerFetch(id uint64, frame proto.FetchResponse, batches []pr
 			frame.Batches = append([]byte(nil), b...)
 			frame.Batches[len(b)-2] ^= 1 // in the last value, so only the checksum detects it
 		}
-		if fault.CutAnswer > 0 && !frame.More {
-			s.send(id, fault.CutAnswer, &frame)
+		if fault.CutResponse > 0 && !frame.More {
+			s.send(id, fault.CutResponse, &frame)
 			s.close()
 			return
 		}

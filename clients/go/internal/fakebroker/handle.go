@@ -43,15 +43,15 @@ func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.M
 	case *proto.ProduceRequest:
 		return s.produce(r)
 	case *proto.ListOffsetsRequest:
-		answer := &proto.ListOffsetsResponse{}
+		response := &proto.ListOffsetsResponse{}
 		for i := range r.Items {
-			answer.Items = append(answer.Items, s.listOffset(&r.Items[i]))
+			response.Items = append(response.Items, s.listOffset(&r.Items[i]))
 		}
-		return answer, nil
+		return response, nil
 	case *proto.DeleteRecordsRequest:
-		p, refusal := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
-		if refusal != nil {
-			return nil, refusal
+		p, rejection := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
+		if rejection != nil {
+			return nil, rejection
 		}
 		before := r.BeforeOffset
 		if before < 0 {
@@ -111,19 +111,19 @@ func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.M
 		if err != nil {
 			return nil, err
 		}
-		answer := &proto.VerifyTopicResponse{TopicID: t.id, Name: t.name}
+		response := &proto.VerifyTopicResponse{TopicID: t.id, Name: t.name}
 		for i, p := range t.partitions {
 			var v proto.VerifyPartition
-			if _, refusal := c.find(s.node.ID, t.id, uint32(i), -1); refusal != nil {
-				v.Error = *refusal
+			if _, rejection := c.find(s.node.ID, t.id, uint32(i), -1); rejection != nil {
+				v.Error = *rejection
 			} else {
 				for _, b := range p.Batches {
 					v.SealedBytes += uint64(len(b))
 				}
 			}
-			answer.Partitions = append(answer.Partitions, v)
+			response.Partitions = append(response.Partitions, v)
 		}
-		return answer, nil
+		return response, nil
 	}
 	return nil, proto.CodeUnknownCommand.Errorf("%v", request.Command())
 }
@@ -171,8 +171,8 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 		pd := proto.PartitionDescription{Leader: p.leader, LeaderEpoch: p.leaderEpoch,
 			Replicas:       s.cluster.replicasOf(p.leader),
 			LogStartOffset: -1, HighWatermark: -1, LogEndOffset: -1}
-		if _, refusal := s.cluster.find(s.node.ID, t.id, uint32(i), -1); refusal != nil {
-			pd.Error = *refusal
+		if _, rejection := s.cluster.find(s.node.ID, t.id, uint32(i), -1); rejection != nil {
+			pd.Error = *rejection
 		} else {
 			pd.LogStartOffset, pd.HighWatermark, pd.LogEndOffset = p.Start, p.End, p.End
 			pd.ActualHighWatermark = p.ActualEnd
@@ -180,8 +180,8 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 				pd.SizeBytes += uint64(len(b))
 			}
 			pd.Storage = &proto.PartitionStorage{VerifiedMs: -1, SealedBytes: pd.SizeBytes,
-				DamagesTotal: uint32(len(p.Damage))}
-			for _, r := range p.Damage {
+				DamagesTotal: uint32(len(p.Corruption))}
+			for _, r := range p.Corruption {
 				pd.Storage.Damages = append(pd.Storage.Damages,
 					proto.StoredDamage{Range: r, FoundMs: 1_700_000_000_000, File: "a.log",
 						Text: "damaged"})
@@ -245,9 +245,9 @@ func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
 
 func (s *session) produce(r *proto.ProduceRequest) (proto.Message, error) {
 	c := s.cluster
-	p, refusal := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
-	if refusal != nil {
-		return nil, refusal
+	p, rejection := c.find(s.node.ID, r.TopicID, r.Partition, r.LeaderEpoch)
+	if rejection != nil {
+		return nil, rejection
 	}
 	limit := int(c.Limits.BatchBytesMax)
 	if own, err := strconv.Atoi(c.byID(r.TopicID).configs["max.message.bytes"]); err == nil {
@@ -257,18 +257,18 @@ func (s *session) produce(r *proto.ProduceRequest) (proto.Message, error) {
 		return nil, &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(limit),
 			Text: fmt.Sprintf("a batch of %d bytes, %d are allowed", len(r.Batch), limit)}
 	}
-	base, duplicate, refusal := p.append(r.Batch)
-	if refusal != nil {
-		return nil, refusal
+	base, duplicate, rejection := p.append(r.Batch)
+	if rejection != nil {
+		return nil, rejection
 	}
 	return &proto.ProduceResponse{BaseOffset: base, AppendTimeMs: -1, LogStartOffset: p.Start,
 		Durability: c.Durability, Duplicate: duplicate}, nil
 }
 
 func (s *session) listOffset(item *proto.ListOffsetsItem) proto.ListOffsetsResult {
-	p, refusal := s.cluster.find(s.node.ID, item.TopicID, item.Partition, item.LeaderEpoch)
-	if refusal != nil {
-		return proto.ListOffsetsResult{Error: *refusal, Offset: -1, TimestampMs: -1,
+	p, rejection := s.cluster.find(s.node.ID, item.TopicID, item.Partition, item.LeaderEpoch)
+	if rejection != nil {
+		return proto.ListOffsetsResult{Error: *rejection, Offset: -1, TimestampMs: -1,
 			LeaderEpoch: -1}
 	}
 	switch item.Kind {

@@ -13,10 +13,10 @@ const dedupBatches = 5
 
 // Log holds the records of one partition.
 type Log struct {
-	Start   int64
-	End     int64
-	Batches []proto.Batch
-	Damage  []proto.DamagedRange
+	Start      int64
+	End        int64
+	Batches    []proto.Batch
+	Corruption []proto.DamagedRange
 	// ActualEnd is reported as the actual high watermark, as if a transaction were open at End.
 	ActualEnd int64
 
@@ -54,7 +54,7 @@ func (p *partition) wake() {
 }
 
 // append stores a batch unless it is a duplicate.
-func (p *partition) append(b proto.Batch) (base int64, duplicate bool, refusal *proto.Error) {
+func (p *partition) append(b proto.Batch) (base int64, duplicate bool, rejection *proto.Error) {
 	if err := proto.ValidateHeader(b, len(b)); err != nil {
 		return 0, false, proto.AsError(err)
 	}
@@ -145,14 +145,14 @@ func (l *Log) Records() []proto.Record {
 }
 
 // read returns the batches from an offset on, at least one if any exist.
-func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, refusal *proto.Error) {
+func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, rejection *proto.Error) {
 	if offset < l.Start || offset > l.End {
 		return nil, &proto.Error{Code: proto.CodeOffsetOutOfRange,
 			Text:    fmt.Sprintf("offset %d, there are %d to %d", offset, l.Start, l.End),
 			Offsets: &proto.OffsetRange{Earliest: l.Start, Latest: l.End}}
 	}
 	stop := l.End
-	for _, d := range l.Damage {
+	for _, d := range l.Corruption {
 		if offset >= d.BaseOffset && offset < d.NextOffset {
 			return nil, &proto.Error{Code: proto.CodeCorruptRecord, Text: "damaged", Damage: &d}
 		}

@@ -97,19 +97,19 @@ func (s *session) heartbeat(id uint64, r *proto.HeartbeatRequest) {
 	defer cancel()
 	for {
 		s.cluster.mu.Lock()
-		m, refusal := s.cluster.member(r.Group, r.MemberID, r.InstanceID, r.MemberEpoch)
-		var answer proto.HeartbeatResponse
-		if refusal == nil && int64(s.cluster.epoch) != r.Applied {
+		m, rejection := s.cluster.member(r.Group, r.MemberID, r.InstanceID, r.MemberEpoch)
+		var response proto.HeartbeatResponse
+		if rejection == nil && int64(s.cluster.epoch) != r.Applied {
 			a := s.cluster.assignment(m)
-			answer.Assignment = &a
+			response.Assignment = &a
 		}
 		s.cluster.mu.Unlock()
-		if refusal != nil {
-			s.send(id, 0, refusal)
+		if rejection != nil {
+			s.send(id, 0, rejection)
 			return
 		}
-		if answer.Assignment != nil || ctx.Err() != nil {
-			s.send(id, 0, &answer)
+		if response.Assignment != nil || ctx.Err() != nil {
+			s.send(id, 0, &response)
 			return
 		}
 		select {
@@ -215,28 +215,28 @@ func (s *session) lease(id uint64, r *proto.LeaseRequest) (proto.Message, error)
 	if r.Close {
 		c.endLease(l)
 	}
-	answer := &proto.LeaseResponse{Subscription: l.id}
+	response := &proto.LeaseResponse{Subscription: l.id}
 	for _, add := range r.Add {
-		p, refusal := c.find(s.node.ID, add.TopicID, add.Partition, add.LeaderEpoch)
+		p, rejection := c.find(s.node.ID, add.TopicID, add.Partition, add.LeaderEpoch)
 		key := queueKey{l.group, add.TopicID, add.Partition}
-		if refusal == nil && c.queues[key] == nil {
+		if rejection == nil && c.queues[key] == nil {
 			if add.StartOffset < p.Start || add.StartOffset > p.End {
-				refusal = &proto.Error{Code: proto.CodeOffsetOutOfRange,
+				rejection = &proto.Error{Code: proto.CodeOffsetOutOfRange,
 					Text: "the group has not begun", Offsets: &proto.OffsetRange{Earliest: p.Start,
 						Latest: p.End}}
 			} else {
 				c.queues[key] = &queue{high: add.StartOffset, records: map[int64]*queued{}}
 			}
 		}
-		if refusal != nil {
-			answer.Errors = append(answer.Errors,
+		if rejection != nil {
+			response.Errors = append(response.Errors,
 				proto.PartitionError{TopicID: add.TopicID, Partition: add.Partition,
-					Error: *refusal})
+					Error: *rejection})
 			continue
 		}
 		l.parts[proto.TopicPartition{TopicID: add.TopicID, Partition: add.Partition}] = true
 	}
-	return answer, nil
+	return response, nil
 }
 
 type leaseKey struct {
@@ -301,15 +301,15 @@ func (c *Cluster) endSession(s *session) {
 // settle applies the outcomes in a SETTLE request. Called with the lock held.
 func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 	c := s.cluster
-	if _, refusal := c.find(s.node.ID, r.TopicID, r.Partition, -1); refusal != nil {
-		return nil, refusal
+	if _, rejection := c.find(s.node.ID, r.TopicID, r.Partition, -1); rejection != nil {
+		return nil, rejection
 	}
 	key := queueKey{r.Group, r.TopicID, r.Partition}
 	q := c.queues[key]
 	if q == nil {
 		return nil, proto.CodeUnknownGroup.Errorf("%s has not begun", r.Group)
 	}
-	answer := &proto.SettleResponse{}
+	response := &proto.SettleResponse{}
 	next := int64(0)
 	for i := range r.Ranges {
 		in := &r.Ranges[i]
@@ -350,9 +350,9 @@ func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 				record.attempt--
 			}
 		}
-		answer.Ranges = append(answer.Ranges, result)
+		response.Ranges = append(response.Ranges, result)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // Settled returns how many times an outcome has been applied.

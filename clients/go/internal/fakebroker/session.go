@@ -98,8 +98,8 @@ func (s *session) serve(id uint64, request proto.Message) bool {
 	if fault.DropBefore {
 		return false
 	}
-	if fault.Refuse != nil {
-		s.send(id, 0, fault.Refuse)
+	if fault.Reject != nil {
+		s.send(id, 0, fault.Reject)
 		return true
 	}
 	if beat, ok := request.(*proto.HeartbeatRequest); ok {
@@ -110,24 +110,24 @@ func (s *session) serve(id uint64, request proto.Message) bool {
 		s.running.Go(func() { s.fetch(id, fetch, fault) })
 		return true
 	}
-	answer, err := s.handle(id, request, fault)
-	var refusal *proto.Error
-	if errors.As(err, &refusal) {
-		answer = refusal
+	response, err := s.handle(id, request, fault)
+	var rejection *proto.Error
+	if errors.As(err, &rejection) {
+		response = rejection
 	}
 	if fault.Disown != nil {
-		answer = fault.Disown
+		response = fault.Disown
 	}
 	switch {
 	case fault.DropAfter:
 		return false
-	case fault.Silent || answer == nil:
+	case fault.Silent || response == nil:
 		return true
-	case fault.CutAnswer > 0:
-		s.send(id, fault.CutAnswer, answer)
+	case fault.CutResponse > 0:
+		s.send(id, fault.CutResponse, response)
 		return false
 	}
-	s.send(id, 0, answer)
+	s.send(id, 0, response)
 	return true
 }
 

@@ -40,20 +40,20 @@ func (s *session) subscribe(id uint64, r *proto.SubscribeRequest, fault Fault) (
 			delete(sub.parts, part)
 		}
 	}
-	answer := &proto.SubscribeResponse{Subscription: sub.id}
+	response := &proto.SubscribeResponse{Subscription: sub.id}
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
 	for _, add := range r.Add {
-		p, refusal := s.cluster.find(s.node.ID, add.TopicID, add.Partition, add.LeaderEpoch)
-		if refusal == nil {
-			if refusal = p.diverged(add.Offset, add.LastEpoch); refusal == nil {
-				_, refusal = p.read(add.Offset, 1)
+		p, rejection := s.cluster.find(s.node.ID, add.TopicID, add.Partition, add.LeaderEpoch)
+		if rejection == nil {
+			if rejection = p.diverged(add.Offset, add.LastEpoch); rejection == nil {
+				_, rejection = p.read(add.Offset, 1)
 			}
 		}
-		if refusal != nil {
-			answer.Errors = append(answer.Errors,
+		if rejection != nil {
+			response.Errors = append(response.Errors,
 				proto.PartitionError{TopicID: add.TopicID, Partition: add.Partition,
-					Error: *refusal})
+					Error: *rejection})
 			continue
 		}
 		part := proto.TopicPartition{TopicID: add.TopicID, Partition: add.Partition}
@@ -61,7 +61,7 @@ func (s *session) subscribe(id uint64, r *proto.SubscribeRequest, fault Fault) (
 		sub.parts[part] = stop
 		s.running.Go(func() { s.push(sub, add, stop, fault) })
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (sub *subscription) add(bytes int64) {
@@ -89,10 +89,10 @@ func (s *session) push(sub *subscription, add proto.SubscribePartition, stop cha
 	for {
 		c.mu.Lock()
 		d := &proto.DeliverPush{TopicID: add.TopicID, Partition: add.Partition, Cookie: add.Cookie}
-		p, refusal := c.find(s.node.ID, add.TopicID, add.Partition, -1)
+		p, rejection := c.find(s.node.ID, add.TopicID, add.Partition, -1)
 		var batches []proto.Batch
-		if refusal == nil {
-			batches, refusal = p.read(offset, 1)
+		if rejection == nil {
+			batches, rejection = p.read(offset, 1)
 		}
 		var changed chan struct{}
 		if p != nil {
@@ -100,8 +100,8 @@ func (s *session) push(sub *subscription, add proto.SubscribePartition, stop cha
 			d.LeaderEpoch, d.HighWatermark, d.LogStartOffset = p.leaderEpoch, p.End, p.Start
 		}
 		c.mu.Unlock()
-		if refusal != nil {
-			d.Error = refusal
+		if rejection != nil {
+			d.Error = rejection
 			s.send(sub.id, 0, d)
 			return
 		}

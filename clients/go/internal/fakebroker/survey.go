@@ -30,9 +30,9 @@ func (s *session) fetchOffsets(r *proto.FetchOffsetsRequest) *proto.FetchOffsets
 	var led []uint32
 	for _, item := range r.Items {
 		result := proto.FetchOffsetsResult{TopicID: t.id, Partition: item.Partition, Committed: 7}
-		if _, refusal := c.find(s.node.ID, t.id, item.Partition, -1); refusal == nil {
+		if _, rejection := c.find(s.node.ID, t.id, item.Partition, -1); rejection == nil {
 			led = append(led, item.Partition)
-		} else if result.Error = *refusal; r.All {
+		} else if result.Error = *rejection; r.All {
 			continue
 		}
 		response.Items = append(response.Items, result)
@@ -51,7 +51,7 @@ func (s *session) listGroups(r *proto.ListGroupsRequest) *proto.ListGroupsRespon
 		number = uint32(r.Cursor[1])
 	}
 	for ; int(number) < len(t.partitions); number++ {
-		if _, refusal := c.find(s.node.ID, t.id, number, -1); refusal != nil {
+		if _, rejection := c.find(s.node.ID, t.id, number, -1); rejection != nil {
 			continue
 		}
 		page := &proto.ListGroupsResponse{Groups: []proto.ListedGroup{{Group: fmt.Sprint("g", number)}},

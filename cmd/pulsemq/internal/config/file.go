@@ -19,20 +19,20 @@ const fileBytesMax = 1 << 20
 // nodes instead of decoding into values: so a value stays as it was written
 // (0755, 1e3 and yes mean different things to YAML), and its line is known.
 func readFile(path string) ([]core.Setting, core.ConfigErrors) {
-	refuse := func(err error) ([]core.Setting, core.ConfigErrors) {
+	reject := func(err error) ([]core.Setting, core.ConfigErrors) {
 		return nil, core.ConfigErrors{{Key: "--config", Value: path, Problem: err.Error()}}
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(file, fileBytesMax+1))
 	if err != nil {
-		return refuse(err)
+		return reject(err)
 	}
 	if len(text) > fileBytesMax {
-		return refuse(fmt.Errorf("the file is larger than %v", core.Size(fileBytesMax)))
+		return reject(fmt.Errorf("the file is larger than %v", core.Size(fileBytesMax)))
 	}
 	return readYAML(printable(path), string(text))
 }
@@ -66,7 +66,7 @@ func readYAML(name, text string) ([]core.Setting, core.ConfigErrors) {
 	w := walker{name: name, lines: make(map[string]int)}
 	w.walk("", document.Content[0])
 	if err := decoder.Decode(&further); !errors.Is(err, io.EOF) {
-		w.refuse(name, &further, "the file must contain only one YAML document")
+		w.reject(name, &further, "the file must contain only one YAML document")
 	}
 	return w.settings, w.faults
 }
@@ -81,7 +81,7 @@ type walker struct {
 
 func (w *walker) source(node *yaml.Node) string { return fmt.Sprintf("%s:%d", w.name, node.Line) }
 
-func (w *walker) refuse(key string, node *yaml.Node, problem string) {
+func (w *walker) reject(key string, node *yaml.Node, problem string) {
 	w.faults = append(w.faults, core.ConfigError{Key: key, Source: w.source(node), Problem: problem})
 }
 
@@ -91,7 +91,7 @@ func (w *walker) walk(key string, node *yaml.Node) {
 		for i := 0; i+1 < len(node.Content); i += 2 {
 			name, value := node.Content[i], node.Content[i+1]
 			if name.Kind != yaml.ScalarNode || name.Tag == "!!merge" {
-				w.refuse(key, name, "setting names must be plain text")
+				w.reject(key, name, "setting names must be plain text")
 				continue
 			}
 			below := name.Value
@@ -103,19 +103,19 @@ func (w *walker) walk(key string, node *yaml.Node) {
 	case node.Kind == yaml.ScalarNode && node.Tag == "!!null" && key == "":
 		// A document of comments only.
 	case node.Kind == yaml.ScalarNode && node.Tag == "!!null":
-		w.refuse(key, node, "has no value")
+		w.reject(key, node, "has no value")
 	case node.Kind == yaml.ScalarNode && key != "":
 		if line, twice := w.lines[key]; twice {
-			w.refuse(key, node, fmt.Sprintf("is set twice, here and on line %d", line))
+			w.reject(key, node, fmt.Sprintf("is set twice, here and on line %d", line))
 			return
 		}
 		w.lines[key] = node.Line
 		w.settings = append(w.settings, core.Setting{Key: key, Value: foldCase(key, node.Value),
 			Source: w.source(node)})
 	case key == "":
-		w.refuse(w.name, node, "must contain settings and their values, such as network.port: 9090")
+		w.reject(w.name, node, "must contain settings and their values, such as network.port: 9090")
 	default:
 		// Lists mean nothing here, and an alias could stand for millions of nodes.
-		w.refuse(key, node, "must be a single value, not a list or an alias")
+		w.reject(key, node, "must be a single value, not a list or an alias")
 	}
 }

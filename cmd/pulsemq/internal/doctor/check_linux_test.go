@@ -69,7 +69,7 @@ func TestMissingFilesAreNoProblem(t *testing.T) {
 
 func TestAdvice(t *testing.T) {
 	const status, cgroup = "proc/self/status", "sys/fs/cgroup/system.slice/"
-	refused := func(errno syscall.Errno) func(*host) {
+	rejected := func(errno syscall.Errno) func(*host) {
 		return func(h *host) { h.uring = fmt.Errorf("io_uring: %w", errno) }
 	}
 	for _, c := range []struct {
@@ -79,12 +79,12 @@ func TestAdvice(t *testing.T) {
 		want   Status
 		says   string
 	}{
-		{"container", refused(syscall.EPERM), "io_uring", Warning, "seccomp profile"},
-		{"container", refused(syscall.ENOMEM), "io_uring", Warning, "locked-memory"},
-		{"server", refused(syscall.ENOSYS), "io_uring", Warning, "Linux 5.11"},
-		{"server", refused(syscall.ENOSYS), "direct-io", Skipped, "only with io_uring"},
+		{"container", rejected(syscall.EPERM), "io_uring", Warning, "seccomp profile"},
+		{"container", rejected(syscall.ENOMEM), "io_uring", Warning, "locked-memory"},
+		{"server", rejected(syscall.ENOSYS), "io_uring", Warning, "Linux 5.11"},
+		{"server", rejected(syscall.ENOSYS), "direct-io", Skipped, "only with io_uring"},
 		{"container", func(h *host) {
-			refused(syscall.EPERM)(h)
+			rejected(syscall.EPERM)(h)
 			withFile("proc/sys/kernel/io_uring_disabled", "2\n")(h)
 			h.config.Storage.Disk = core.DiskUring
 		}, "io_uring", Failed, "sysctl"},

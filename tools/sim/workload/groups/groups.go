@@ -230,17 +230,17 @@ func (c *consumerGroup) describe(then func(*proto.DescribeGroupResponse)) {
 	c.request(&proto.DescribeGroupRequest{Group: c.name}, func(m proto.Message, e *proto.Error) {
 		response, ok := m.(*proto.DescribeGroupResponse)
 		if ok {
-			type place struct {
+			type position struct {
 				topic     [16]byte
 				partition uint32
 			}
-			has := map[place]string{}
+			has := map[position]string{}
 			for _, member := range response.Members {
 				for _, topics := range [][]proto.AssignedTopic{member.Assignment.Topics,
 					member.Leaving} {
 					for _, t := range topics {
 						for _, p := range t.Partitions {
-							at := place{t.TopicID, p.Partition}
+							at := position{t.TopicID, p.Partition}
 							if other, twice := has[at]; twice {
 								c.fail("partition %d of %s is described as owned by %s and by %s",
 									p.Partition, t.Name, other, member.MemberID)
@@ -258,9 +258,9 @@ func (c *consumerGroup) describe(then func(*proto.DescribeGroupResponse)) {
 }
 
 // list looks for the group among all, page by page.
-func (c *consumerGroup) list(cursor []byte, found bool) {
+func (c *consumerGroup) list(committedOffset []byte, found bool) {
 	sure := len(c.sure()) > 0
-	c.request(&proto.ListGroupsRequest{Cursor: cursor, PageGroupsMax: 1},
+	c.request(&proto.ListGroupsRequest{Cursor: committedOffset, PageGroupsMax: 1},
 		func(m proto.Message, e *proto.Error) {
 			r, ok := m.(*proto.ListGroupsResponse)
 			if !ok {
@@ -272,7 +272,7 @@ func (c *consumerGroup) list(cursor []byte, found bool) {
 			switch {
 			case len(r.Cursor) > 0:
 				c.list(r.Cursor, found)
-			case !found && sure && len(c.sure()) > 0 && len(cursor) > 0:
+			case !found && sure && len(c.sure()) > 0 && len(committedOffset) > 0:
 				c.fail("has members and is not listed")
 			}
 		})

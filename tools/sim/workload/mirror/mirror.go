@@ -144,7 +144,7 @@ func (s *source) copied(b *client.Batch, duplicate bool) {
 	}
 	if b.Data.Count() > 0 {
 		c.Count(eventMirrored)
-		s.Place(b, base)
+		s.Position(b, base)
 		return
 	}
 	c.Count(eventGap)

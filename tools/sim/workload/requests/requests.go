@@ -148,8 +148,8 @@ func (c *Run) newOutbox(h *client.History) *outbox {
 		o.records, o.stored = o.records[n:], o.stored[n:]
 		return &client.Outgoing{Batch: c.BuildBatch(), Acked: func(r *proto.ProduceResponse) {
 			c.Count(client.CountAcks)
-			for i, tell := range stored {
-				tell(r.BaseOffset + int64(i))
+			for i, report := range stored {
+				report(r.BaseOffset + int64(i))
 			}
 		}}
 	})

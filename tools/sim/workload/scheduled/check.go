@@ -49,7 +49,7 @@ func (l *scheduleLedger) newMessage(wait int64) *proto.Record {
 }
 
 // newCancel chooses the messages to cancel. Call answered when the cancel is acknowledged.
-func (l *scheduleLedger) newCancel() (match proto.ScheduledMatch, answered func()) {
+func (l *scheduleLedger) newCancel() (match proto.ScheduledMatch, onResponse func()) {
 	chosen := world.Pick(l.World, l.sent...)
 	if match.ByID, match.Value = l.Chance(2), []byte(chosen.key); match.ByID {
 		match.Value = []byte(chosen.id)

@@ -112,9 +112,9 @@ func (s *Run) send(id *proto.InitProducerResponse, sequence int32) {
 
 func (s *Run) cancel() bool {
 	if len(s.ledger.sent) > 0 && !s.Calm {
-		match, answered := s.ledger.newCancel()
+		match, onResponse := s.ledger.newCancel()
 		s.ask(&proto.CancelScheduledRequest{TopicID: s.waiting.Topic.ID,
-			Matches: []proto.ScheduledMatch{match}}, func(proto.Message) { answered() })
+			Matches: []proto.ScheduledMatch{match}}, func(proto.Message) { onResponse() })
 	}
 	return !s.Calm
 }

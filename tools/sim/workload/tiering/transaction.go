@@ -208,7 +208,7 @@ func (x *transactor) recordCommit(t *openTransaction) {
 	x.Count(eventTransactionCommit)
 	x.committed, x.committedAt = t.number+1, t.began
 	for _, b := range t.order {
-		b.History.Place(b, t.batches[b])
+		b.History.Position(b, t.batches[b])
 		b.History.Skippable -= b.Span
 	}
 	if t.worker != nil {

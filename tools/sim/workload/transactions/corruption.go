@@ -25,7 +25,7 @@ type corruptionTarget struct {
 }
 
 // framePlace is a frame in a segment.
-type framePlace struct {
+type framePosition struct {
 	file  string
 	at    int
 	kind  format.FrameKind
@@ -97,19 +97,19 @@ func (r *Run) chooseCorruptionTarget(inCoordinator bool) corruptionTarget {
 func (r *Run) corruptFrame(t corruptionTarget) {
 	n := t.node
 	r.WithoutDiskFaults(n, func() {
-		places := r.findFrames(t)
-		if len(places) == 0 {
+		positions := r.findFrames(t)
+		if len(positions) == 0 {
 			return
 		}
-		place := world.Pick(r.World, world.Pick(r.World, places...), places[len(places)-1])
-		i := r.Random.IntN(len(place.frame))
-		err := errors.Join(fault.Overwrite(n.Files, place.file, place.at+i, ^place.frame[i]),
-			corruptInJournal(n.Files, place.frame, i))
+		position := world.Pick(r.World, world.Pick(r.World, positions...), positions[len(positions)-1])
+		i := r.Random.IntN(len(position.frame))
+		err := errors.Join(fault.Overwrite(n.Files, position.file, position.at+i, ^position.frame[i]),
+			corruptInJournal(n.Files, position.frame, i))
 		withIndex, withState := r.Chance(2), !r.Chance(3)
 		entries, _ := n.Files.List(t.dir)
 		for _, e := range entries {
 			name := path.Join(t.dir, e.Name)
-			if withIndex && name == strings.TrimSuffix(place.file, format.LogExtension)+format.IndexExtension ||
+			if withIndex && name == strings.TrimSuffix(position.file, format.LogExtension)+format.IndexExtension ||
 				withState && path.Ext(name) == format.StateExtension {
 				err = errors.Join(err, n.Files.Remove(name))
 			}
@@ -118,7 +118,7 @@ func (r *Run) corruptFrame(t corruptionTarget) {
 			r.Fail("corrupt a frame on %v: %v", n, err)
 		}
 		r.notef("corrupt frame of kind %d on %v in %s at %d; index deleted: %v, state deleted: %v", t.kind, n,
-			place.file, place.at+i, withIndex, withState)
+			position.file, position.at+i, withIndex, withState)
 		r.Count(t.event)
 		r.faults.ExpectCorruption()
 		r.lostEntry = !r.Clustered
@@ -145,7 +145,7 @@ func corruptInJournal(files core.FS, frame []byte, i int) error {
 
 // findFrames returns the frames that may be corrupted. It leaves out the log's last two frames,
 // because corruption in the last write to a log looks like a torn write.
-func (r *Run) findFrames(t corruptionTarget) (places []framePlace) {
+func (r *Run) findFrames(t corruptionTarget) (positions []framePosition) {
 	magic := binary.BigEndian.AppendUint32(nil, format.FrameMagic)
 	if t.dir == "" {
 		return nil
@@ -167,11 +167,11 @@ func (r *Run) findFrames(t corruptionTarget) (places []framePlace) {
 			}
 			at += skip
 			if h, _, err := format.ParseFrame(content[at:]); err == nil {
-				places = append(places, framePlace{file, at, h.Kind, content[at:][:format.FrameHeaderBytes+h.Bytes]})
+				positions = append(positions, framePosition{file, at, h.Kind, content[at:][:format.FrameHeaderBytes+h.Bytes]})
 			}
 		}
 	}
-	return slices.DeleteFunc(places[:max(0, len(places)-2)], func(p framePlace) bool { return p.kind != t.kind })
+	return slices.DeleteFunc(positions[:max(0, len(positions)-2)], func(p framePosition) bool { return p.kind != t.kind })
 }
 
 // reportedLoss reports whether a broker has warned that a transaction may be partly applied.
