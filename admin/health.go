@@ -66,7 +66,7 @@ func (h *Health) Serve(partitions func() int) {
 func (h *Health) WatchCluster(stale func() string) { h.stale.Store(&stale) }
 
 // Stop marks the start of shutdown, so that clients are routed to another broker before this one
-// refuses them.
+// rejects them.
 func (h *Health) Stop() { h.stopping.Store(true) }
 
 // Progress returns the latest progress.

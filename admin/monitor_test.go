@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 )
 
-// The alarm looks further back than most series of topics are kept.
+// The alert looks further back than most series of topics are kept.
 func TestDeadLetterRaisesAnAlertForTenMinutes(t *testing.T) {
 	h := history.New(keep)
 	for now := 10 * time.Second; now < 15*time.Minute; now += 10 * time.Second {

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Appointment is the metadata's record of a partition's leader and replicas. Epochs only rise.
+// LeaderAssignment is the metadata's record of a partition's leader and replicas. Epochs only rise.
 type LeaderAssignment struct {
 	// Epoch is -1 for a partition created by a standalone broker. The epoch of such a partition is
 	// stored in its log instead.
@@ -24,19 +24,20 @@ type LeaderAssignment struct {
 	Target []core.NodeID
 }
 
-// transition holds the extra state of an appointment whose epoch is not active or whose voters are
-// planned to change. Most partitions have none.
+// transition holds the extra state of a leader assignment whose epoch is not active or whose voters
+// are planned to change. Most partitions have none.
 type transition struct {
 	base   []core.NodeID // nil: the epoch is active
 	target []core.NodeID
 }
 
-// PartitionsAppoint starts the next epoch of some partitions, such as all that a failed node led.
+// PartitionsAssignLeaders starts the next epoch of some partitions, such as all that a failed node
+// led.
 type PartitionsAssignLeaders struct {
 	Items []LeaderChange
 }
 
-// Appoint is the next epoch of one partition.
+// LeaderChange is the next epoch of one partition.
 type LeaderChange struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
@@ -135,7 +136,7 @@ func (r *reader) nodes() (nodes []core.NodeID) {
 	return nodes
 }
 
-// Appointment returns a partition's leader and replicas, or false if it does not exist.
+// LeaderAssignment returns a partition's leader and replicas, or false if it does not exist.
 func (m *Metadata) LeaderAssignment(id core.PartitionID) (LeaderAssignment, bool) {
 	topic, number, state := m.Partition(id)
 	if state != PartitionLive || topic == nil {
@@ -147,8 +148,8 @@ func (m *Metadata) LeaderAssignment(id core.PartitionID) (LeaderAssignment, bool
 // Stable reports whether all epochs are active and no change of voters is planned.
 func (m *Metadata) Stable() bool { return m.transitions.size == 0 }
 
-// Appointments calls the callback for every partition, and stops when it returns false. The
-// *Appointment is valid only during the callback.
+// LeaderAssignments calls the callback for every partition, and stops when it returns false. The
+// *LeaderAssignment is valid only during the callback.
 func (m *Metadata) LeaderAssignments(each func(*core.Topic, core.PartitionID, *LeaderAssignment) bool) {
 	var a LeaderAssignment
 	m.byName.all(func(_ string, topic *core.Topic) bool {
@@ -208,7 +209,7 @@ func (m *Metadata) addLoad(p *core.TopicPartition, by int) {
 	}
 }
 
-// setTransition stores the parts of an appointment that are not kept in its topic.
+// setTransition stores the parts of a leader assignment that are not kept in its topic.
 func (m *Metadata) setTransition(id core.PartitionID, base, target []core.NodeID) {
 	if base == nil && target == nil {
 		m.transitions = m.transitions.without(id)

@@ -33,8 +33,8 @@
 //   - topic defaults are cluster-wide (DefaultsSet);
 //   - the node that plans a command places new partitions, and stores the placement in the command
 //     (placement.go);
-//   - each partition has an appointment, which names its leader epoch, leader and voting replicas
-//     (appointment.go). An epoch begins with PartitionsAppoint, and becomes active when its leader
+//   - each partition has a leader assignment, which names its leader epoch, leader and voting replicas
+//     (appointment.go). An epoch begins with PartitionsAssignLeaders, and becomes active when its leader
 //     reports that a majority of the voters has its first entry;
 //   - operators declare the desired state (operation.go), and the necessary moves are derived from
 //     it (moves.go, balance.go).

@@ -73,7 +73,7 @@ func (m *Metadata) factorDefault(rules Rules) uint16 {
 	return rules.ReplicasDefault
 }
 
-// factorAllowed refuses more replicas than there are nodes.
+// factorAllowed rejects more replicas than there are nodes.
 func (m *Metadata) factorAllowed(name string, replicas uint16) *proto.Error {
 	most, why := m.RemainingNodes(), "the number of brokers"
 	if most > core.ReplicasMax {

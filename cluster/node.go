@@ -323,9 +323,9 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	return nil
 }
 
-// votes returns two counts. The first is how many partitions list the node in Appointment.Voters or
-// Appointment.Base. Base matters because a new leader must consult a majority of it. The second is
-// how many partitions have the node as their only voter.
+// votes returns two counts. The first is how many partitions list the node in
+// LeaderAssignment.Voters or LeaderAssignment.Base. Base matters because a new leader must consult
+// a majority of it. The second is how many partitions have the node as their only voter.
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {

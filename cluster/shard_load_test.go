@@ -86,7 +86,7 @@ func TestSmallTopicsAreSpreadOverShards(t *testing.T) {
 	}
 }
 
-// appointLeaders gives partitions new leaders.
+// assignLeaders gives partitions new leaders.
 func assignLeaders(t *testing.T, m *Metadata, moves []Move) {
 	leaderChange, active := &PartitionsAssignLeaders{}, &PartitionsActive{}
 	for _, move := range moves {

@@ -151,7 +151,7 @@ func (m *Metadata) nodeAllowed(node core.NodeID, directoryID [16]byte) *proto.Er
 	return m.Retired(node, directoryID)
 }
 
-// checkNameUnused refuses a name that is taken.
+// checkNameUnused rejects a name that is taken.
 func (m *Metadata) checkNameUnused(name string) *proto.Error {
 	if topic, taken := m.byName.get(name); taken {
 		return proto.CodeTopicExists.Errorf("topic %s already exists (%d partitions, ID %v); nothing was changed",

@@ -57,7 +57,7 @@ func drawValue(t *rapid.T, name string, d Domain) string {
 }
 
 // What is printed reads back as the same configuration, and no value of a key's
-// own domain is ever refused: only relations between keys are.
+// own domain is ever rejected: only relations between keys are.
 func TestPrintedConfigurationReadsBack(t *testing.T) {
 	related := make(map[string]bool)
 	for _, r := range relations {

@@ -5,7 +5,7 @@ package core
 type Conn interface {
 	// Write queues p, copying any bytes that the socket does not accept immediately.
 	Write(p []byte) error
-	// Writev queues up to AnswerSlicesMax slices in order as one write, copying any bytes that the
+	// Writev queues up to ResponseSlicesMax slices in order as one write, copying any bytes that the
 	// socket does not accept immediately.
 	Writev(ps [][]byte) error
 	// Buffered returns the number of queued bytes that the socket has not accepted yet.

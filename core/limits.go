@@ -29,10 +29,10 @@ const (
 	// HandshakeFrameBytesMax bounds a frame before HELLO has been answered.
 	HandshakeFrameBytesMax = 4 << 10
 
-	// AnswerChunkBytesMax limits the batches in one response, unless a single batch is larger.
+	// ResponseChunkBytesMax limits the batches in one response, unless a single batch is larger.
 	ResponseChunkBytesMax = 1 << 20
 
-	// AnswerSlicesMax bounds the slices of one socket write; gnet closes the
+	// ResponseSlicesMax bounds the slices of one socket write; gnet closes the
 	// connection above 1024.
 	ResponseSlicesMax = 256
 
@@ -115,7 +115,7 @@ const (
 	// KafkaPatternBytesMax is the limit for Kafka clients, which join all their patterns into one.
 	KafkaPatternBytesMax = 1024
 
-	// CursorMetadataBytesMax limits the metadata of an offset commit.
+	// OffsetMetadataBytesMax limits the metadata of an offset commit.
 	OffsetMetadataBytesMax = 1024
 	// KafkaMetadataBytesMax is the limit for Kafka clients. It matches Kafka's own.
 	KafkaMetadataBytesMax = 4096
@@ -125,7 +125,7 @@ const (
 	SettleRangesMax      = 1024
 	SettleReasonBytesMax = 1024
 
-	// CursorBytesMax limits the size of the group cursors in a partition's state file.
+	// StateFrameBytesMax limits the size of the group cursors in a partition's state file.
 	StateFrameBytesMax = 8 << 20
 
 	// QueuesPerPartitionMax limits the queue groups of a partition, because their usage is summed

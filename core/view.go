@@ -104,7 +104,7 @@ func (t *Topic) Factor(nodes int) int {
 type TopicPartition struct {
 	ID     PartitionID
 	Leader NodeID
-	// LeaderEpoch is the epoch in which the leader was appointed, or -1 for a partition that a
+	// LeaderEpoch is the epoch in which the leader was assigned, or -1 for a partition that a
 	// standalone node created. A leader with no other voters may be in a later epoch, which its
 	// responses report.
 	LeaderEpoch LeaderEpoch

@@ -52,7 +52,7 @@
 //	batches in flight to a shard   arena             OVERLOADED
 //	requests for a shard           ring and backlog  OVERLOADED
 //	output of a connection         send buffer       the session stops fetching, then Conn.Slow
-//	connections, total and per IP  count             refused, with an error if the protocol allows
+//	connections, total and per IP  count             rejected, with an error if the protocol allows
 //
 // Each protocol has further limits of its own.
 package netio

@@ -32,7 +32,7 @@ const (
 //	e  = ingest.More(b)                        the next piece, until there are size bytes
 //
 // Both calls consume the bytes that belong to the batch. After the last byte, the batch is verified
-// and sent, and the shard responds with mail.AnswerProduce. An error from either call rejects the
+// and sent, and the shard responds with mail.ResponseProduce. An error from either call rejects the
 // batch: nothing is kept, no response follows, and the session must skip the remaining bytes. Begin
 // makes all checks that do not need the batch's contents. An Ingest must not be copied while a batch
 // is in progress, because the reactor may drop the batch to free its memory (see Reactor.preempt).

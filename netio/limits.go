@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// refusalsMax limits how many refused connections are being sent an error at once. Any more are
+// rejectionsMax limits how many refused connections are being sent an error at once. Any more are
 // closed silently.
 const rejectionsMax = 64
 
@@ -110,7 +110,7 @@ func tooManyConnections(limit int, why string) *proto.Error {
 	}
 }
 
-// Refused returns the number of connections refused because of a limit.
+// RejectedCount returns the number of connections refused because of a limit.
 func (c *connectionLimits) RejectedCount() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,7 +35,7 @@ type Listener struct {
 	// NewFactory returns a reactor's session factory. It is called once per reactor.
 	NewFactory func(*Reactor) SessionFactory
 
-	// Refuse encodes the error for a client that cannot be served. If nil, nothing is sent.
+	// Reject encodes the error for a client that cannot be served. If nil, nothing is sent.
 	Reject func(*proto.Error) []byte
 
 	bound []*net.TCPListener

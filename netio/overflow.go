@@ -11,7 +11,7 @@ import (
 // The broker learns a connection's principal only after accepting it. So a broker that is at
 // network.max-connections and requires authentication accepts a few more, called overflow
 // connections. Once an overflow connection has authenticated, it either evicts a connection of the
-// principal that has the most, or is refused.
+// principal that has the most, or is rejected.
 
 // administratorConnections is how many connections an administrator can open on a full broker by
 // evicting others, even from principals that have fewer.
@@ -59,7 +59,7 @@ func (h *handshakes) addOverflow(one *handshake, limit int) {
 }
 
 // promoteOverflow turns an overflow connection that has authenticated as p into a regular one, or
-// returns an error if it must be refused. It does nothing for other connections.
+// returns an error if it must be rejected. It does nothing for other connections.
 func (c *Conn) promoteOverflow(p *Principal) *proto.Error {
 	s := c.rawSocket
 	if s == nil || s.regularLimits == nil {

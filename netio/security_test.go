@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// guardedRig is a reactor that requires authentication, with one principal.
+// guardedFixture is a reactor that requires authentication, with one principal.
 type guardedFixture struct {
 	*Reactor
 	clock   *testClock

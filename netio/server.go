@@ -25,7 +25,7 @@ const (
 	// runtime several wake-ups, and an idle broker should use no CPU.
 	idleTickInterval = time.Second
 
-	// refusalTimeout limits the time to send an error to a refused connection, and
+	// rejectionTimeout limits the time to send an error to a refused connection, and
 	// shutdownNoticeTimeout the time to send the shutdown notice to all connections.
 	rejectionTimeout      = time.Second
 	shutdownNoticeTimeout = time.Second
@@ -210,7 +210,7 @@ func (s *Server) forget(c *socket) {
 	c.limits.release(c.address)
 }
 
-// refuse tells a refused connection why, unless it expects TLS.
+// reject tells a refused connection why, unless it expects TLS.
 func (s *Server) reject(conn *net.TCPConn, listener int, rejection *proto.Error) {
 	if encode := s.listeners[listener].Reject; encode != nil && s.handshakes == nil {
 		s.sendLast(conn, encode(rejection))
@@ -389,7 +389,7 @@ func (s *Server) Alive() error {
 	return nil
 }
 
-// ConnectionsRefused returns the number of connections refused because of a limit.
+// ConnectionsRejected returns the number of connections refused because of a limit.
 func (s *Server) ConnectionsRejected() uint64 { return uint64(s.limits.RejectedCount()) }
 
 // AcceptFailures returns the number of failed accepts.

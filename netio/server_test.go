@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Each listener has its own session factory, and its own encoding of a refusal.
+// Each listener has its own session factory, and its own encoding of a rejection.
 func TestListenersCreateTheirOwnSessions(t *testing.T) {
 	_, clock, links := testReactor(1)
 	views := &mail.Views{}

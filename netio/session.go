@@ -12,8 +12,8 @@ type Session interface {
 	// call.
 	Receive(b []byte)
 
-	// Answer handles a shard's response. The session must release its batches with Conn.SendRecords
-	// or Reactor.Return.
+	// HandleResponse handles a shard's response. The session must release its batches with
+	// Conn.SendRecords or Reactor.Return.
 	HandleResponse(shard core.ShardID, a *mail.Response)
 
 	// Tick lets the session check the time (Reactor.Uptime), the shutdown phase (Reactor.Phase),

@@ -81,7 +81,7 @@ func (s *Stats) Fail(code proto.Code) {
 	s.Failures[code]++
 }
 
-// Answered is called when a request has been answered, and records its latency.
+// RecordResponse is called when a request has been answered, and records its latency.
 func (s *Stats) RecordResponse(command proto.Command, nanoseconds int64) {
 	h := s.Other
 	switch command {

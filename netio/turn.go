@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// answersPerTurn limits the responses read from each ring per turn, so that sockets are read
+	// responsesPerTurn limits the responses read from each ring per turn, so that sockets are read
 	// between turns.
 	responsesPerTurn = 1024
 
-	// answersPerBatch is how many responses are read before their ring slots are freed.
+	// responsesPerBatch is how many responses are read before their ring slots are freed.
 	responsesPerBatch = 64
 
 	// blockedPollInterval is the interval, in nanoseconds, for polling a full ring or a blocked

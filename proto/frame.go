@@ -13,7 +13,7 @@ const (
 	// and request ID.
 	frameLengthMin = FrameHeaderBytes - 4
 
-	// answerBit is set in the command byte of a response.
+	// responseBit is set in the command byte of a response.
 	responseBit = 0x80
 
 	// ServerIDBit is the top bit of a request ID. It is set only in requests that the broker

@@ -150,7 +150,7 @@ func BenchmarkWakerKickParked(b *testing.B) {
 	}
 }
 
-// BenchmarkHop is a value's way to a sleeping thread and an answer's way back: two
+// BenchmarkHop is a value's way to a sleeping thread and a response's way back: two
 // rings, two wake-ups.
 func BenchmarkHop(b *testing.B) {
 	there, back := NewSPSC[int](16), NewSPSC[int](16)

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// burstRig returns a rig with two logs. One has durability none and has buffered as much unwritten
-// data as the burst limit allows.
+// burstFixture returns a fixture with two logs. One has durability none and has buffered as much
+// unwritten data as the burst limit allows.
 func burstFixture(t *testing.T, batch int, change func(*storeFixtureOptions)) (r *fixture, ahead, other *storeFixtureOwner) {
 	r = newFixture(t, func(o *storeFixtureOptions) {
 		o.log.Durability = core.DurabilityNone

@@ -23,8 +23,8 @@ func (r *fixture) recycleAll(driver *storeFixtureOwner) {
 	r.settle()
 }
 
-// staleRig returns a log that was rolled back after a failed fsync. Its segment still contains the
-// discarded entries, and their indexes are higher than that of any entry appended since.
+// staleFixture returns a log that was rolled back after a failed fsync. Its segment still contains
+// the discarded entries, and their indexes are higher than that of any entry appended since.
 func staleFixture(t *testing.T) (r *fixture, o, driver *storeFixtureOwner) {
 	r = newFixture(t, nil)
 	owners := r.serve(16, 17)

@@ -302,12 +302,12 @@ func (j *swapJob) Done() {
 // postponeCompaction prevents a pass from starting before a monotonic time.
 func (l *Log) postponeCompaction(until int64) { l.compaction.at = max(l.compaction.at, until) }
 
-// HoldCompaction keeps new compaction passes over a log from starting until ReleaseCompaction. It
+// PauseCompaction keeps new compaction passes over a log from starting until ResumeCompaction. It
 // reports whether no pass is running. From then on, the log's records stay as they are.
 func (s *Store) PauseCompaction(l *Log) (idle bool) {
 	l.compaction.paused = true
 	return s.compactor.target != l
 }
 
-// ReleaseCompaction undoes HoldCompaction.
+// ResumeCompaction undoes PauseCompaction.
 func (l *Log) ResumeCompaction() { l.compaction.paused = false }

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// compactedRig serves one compacted log with small segments.
+// compactedFixture serves one compacted log with small segments.
 func compactedFixture(t *testing.T, options LogOptions) (*fixture, *storeFixtureOwner) {
 	options.Durability, options.SegmentBytes, options.Compact = core.DurabilitySync, 64<<10, true
 	r := newFixture(t, func(o *storeFixtureOptions) {

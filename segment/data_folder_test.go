@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
 )
 
-// dataFolder is a healthy data directory: meta/, one shard whose journal fills two files, and one
+// dataDir is a healthy data directory: meta/, one shard whose journal fills two files, and one
 // partition with two segments, indexes, state files and a tail that exists only in the journal.
 type dataDir struct {
 	files    *formattest.Dir

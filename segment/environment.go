@@ -31,7 +31,7 @@ type environment struct {
 
 	started           bool
 	stopping          bool
-	full              bool  // the disk is full, so appends are refused
+	full              bool  // the disk is full, so appends are rejected
 	segmentBytesLimit int64 // value of Stats.SegmentBytes at which the shard's share of the disk is full
 	saltState         uint64
 	stats             Stats

@@ -84,7 +84,7 @@ func namesSorted(files map[string]int64) (names []string) {
 	return names
 }
 
-// flipPlaces returns the positions to flip in a file: its header, its checksums, and then
+// flipPositions returns the positions to flip in a file: its header, its checksums, and then
 // increasingly distant positions in the written data.
 func flipPositions(fs *mem.FS, t *testing.T, name string) (positions []int64) {
 	raw := (&fixture{t: t, fs: fs}).readAll(name)

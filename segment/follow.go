@@ -38,7 +38,7 @@ func (s *Store) StepDown(l *Log) {
 }
 
 // AppendReplicated appends a copy of a frame from another replica. The caller must have verified
-// its checksums. On error nothing changes. On a full disk only data frames are refused.
+// its checksums. On error nothing changes. On a full disk only data frames are rejected.
 func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.checkFollow(l, h, payload); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// foreignRig has two partitions with three segments each.
+// foreignFixture has two partitions with three segments each.
 func foreignFixture(t *testing.T) *fixture {
 	r := newFixture(t, func(o *storeFixtureOptions) { o.log.SegmentBytes = SegmentBytesMin })
 	for _, o := range r.serve(16, 17) {
@@ -56,7 +56,7 @@ func segmentPath(id core.PartitionID, base core.Offset, number core.SegmentNumbe
 	return path.Join(fixtureIdentity(id).dir(), format.SegmentName(base, number)+format.LogExtension)
 }
 
-// refusesByName checks that partition 16 fails to open with an error that gives the file name and a
+// rejectsByName checks that partition 16 fails to open with an error that gives the file name and a
 // reason, that the rest of the directory is unchanged, and that partition 17 still works.
 func rejectsByName(t *testing.T, r *fixture, what, name, reason string) {
 	t.Helper()
@@ -121,7 +121,7 @@ func TestForeignFilesAreRejectedByName(t *testing.T) {
 	}
 }
 
-// branchAfter kills the store, modifies its disk, and returns a rig restarted on the result.
+// branchAfter kills the store, modifies its disk, and returns a fixture restarted on the result.
 func (r *fixture) branchAfter(do func(*fixture)) *fixture {
 	r.t.Helper()
 	c := *r
@@ -130,7 +130,7 @@ func (r *fixture) branchAfter(do func(*fixture)) *fixture {
 	return r.branch(c.fs)
 }
 
-// Two segments that claim the same frames are refused with both their names,
+// Two segments that claim the same frames are rejected with both their names,
 // whichever way they overlap.
 func TestOverlappingSegmentsAreRejectedByName(t *testing.T) {
 	r := foreignFixture(t)

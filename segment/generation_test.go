@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// gapRig returns a log with a gap on disk. When power was lost, one frame was in flight to the
+// gapFixture returns a log with a gap on disk. When power was lost, one frame was in flight to the
 // segment and a later one was already synced in the journal. Neither was acked.
 func gapFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
 	r := newFixture(t, nil)

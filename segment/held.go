@@ -30,19 +30,19 @@ import (
 
 const (
 
-	// heldWriteBytes is how much is buffered for one write.
+	// quarantinedWriteBytes is how much is buffered for one write.
 	quarantinedWriteBytes = 1 << 20
 )
 
-// heldFile is a file in held/.
+// quarantinedFile is a file in held/.
 type quarantinedFile struct {
 	number uint64
 	path   string
 	read   bool // its contents are part of the replayed data
 }
 
-// listHeld finds the files that earlier startups set aside for the shard's partitions. It is called
-// once, before the first log is opened.
+// listQuarantined finds the files that earlier startups set aside for the shard's partitions. It is
+// called once, before the first log is opened.
 func (s *Store) listQuarantined() error {
 	r, files := s.replay, s.ports.FS
 	entries, err := files.List(format.QuarantinedFramesDir)
@@ -77,8 +77,9 @@ func (s *Store) listQuarantined() error {
 	return nil
 }
 
-// loadHeld reads a partition's files in held/, where earlier startups saved its journal data. It
-// puts their contents before the data in the current journal. It may be retried after a failure.
+// loadQuarantined reads a partition's files in held/, where earlier startups saved its journal
+// data. It puts their contents before the data in the current journal. It may be retried after a
+// failure.
 func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition) error {
 	for _, f := range slices.Backward(s.replay.quarantined[identity.Partition]) {
 		// Newest first, because each file is prepended.
@@ -104,7 +105,7 @@ func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition) erro
 	return nil
 }
 
-// readHeld reads one file, which is rejected entirely if any part is corrupt.
+// readQuarantined reads one file, which is rejected entirely if any part is corrupt.
 func (s *Store) readQuarantined(identity *LogIdentity, f *quarantinedFile, into *replay.Partition) error {
 	onCorrupt := func(text string, args ...any) error {
 		return fmt.Errorf("cannot restore this partition's messages from %s: %w: %s; restore the file from a backup, or move it away to continue without those messages",
@@ -243,7 +244,7 @@ func (s *Store) hold(id *LogIdentity) error {
 	return s.releaseQuarantined(id.Partition)
 }
 
-// writeHeld writes and fsyncs a file under a temporary name, then renames it.
+// writeQuarantined writes and fsyncs a file under a temporary name, then renames it.
 func (s *Store) writeQuarantined(id *LogIdentity, p *replay.Partition, name string) error {
 	files := s.ports.FS
 	if err := files.MakeDir(format.QuarantinedFramesDir); err != nil {
@@ -270,7 +271,7 @@ func (s *Store) writeQuarantined(id *LogIdentity, p *replay.Partition, name stri
 	return files.SyncDir(format.QuarantinedFramesDir)
 }
 
-// encodeHeld writes the content of a file. The frames are taken from the journal and from
+// encodeQuarantined writes the content of a file. The frames are taken from the journal and from
 // the files that this one replaces.
 func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *replay.Partition) error {
 	header := s.quarantinedHeader(id)
@@ -307,9 +308,9 @@ func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *repl
 	return w.finish()
 }
 
-// flushHeld writes the frames that were restored from held/ to the log's segment, because they are
-// no longer in the journal. If the disk is full, the files stay in held/ and the next startup reads
-// them again.
+// flushQuarantined writes the frames that were restored from held/ to the log's segment, because
+// they are no longer in the journal. If the disk is full, the files stay in held/ and the next
+// startup reads them again.
 func (r *recovery) flushQuarantined() error {
 	if len(r.store.replay.quarantined[r.log.id.Partition]) == 0 {
 		return nil
@@ -320,7 +321,8 @@ func (r *recovery) flushQuarantined() error {
 	return nil
 }
 
-// removeRestoredHeld removes an open log's held files if its segment has all of their frames.
+// removeRestoredQuarantined removes an open log's quarantined files if its segment has all of their
+// frames.
 func (s *Store) removeRestoredQuarantined(l *Log) {
 	list := s.replay.quarantined[l.id.Partition]
 	if len(list) == 0 {
@@ -340,7 +342,7 @@ func (s *Store) removeRestoredQuarantined(l *Log) {
 	}
 }
 
-// releaseHeld removes the files whose contents are now stored elsewhere.
+// releaseQuarantined removes the files whose contents are now stored elsewhere.
 func (s *Store) releaseQuarantined(id core.PartitionID) error {
 	list := s.replay.quarantined[id]
 	removed := false
@@ -359,7 +361,7 @@ func (s *Store) releaseQuarantined(id core.PartitionID) error {
 	return s.ports.FS.SyncDir(format.QuarantinedFramesDir)
 }
 
-// heldWriter buffers the contents of a held file.
+// quarantinedWriter buffers the contents of a quarantined file.
 type quarantinedWriter struct {
 	file core.File
 	b    []byte

@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// heldRig returns a store that is no longer running. Its partition 17 has been trimmed, is in its
-// second term, and has acked records that exist only in the journal.
+// quarantinedFixture returns a store that is no longer running. Its partition 17 has been trimmed,
+// is in its second term, and has acked records that exist only in the journal.
 func quarantinedFixture(t *testing.T) (r *fixture, want []fixtureBatch) {
 	r = newFixture(t, nil)
 	for _, o := range r.serve(16, 17) {
@@ -41,7 +41,7 @@ func quarantinedFixture(t *testing.T) (r *fixture, want []fixtureBatch) {
 	return r, o.history
 }
 
-// verifyHeld checks that the offline tools find all the expected data in the directory.
+// verifyQuarantined checks that the offline tools find all the expected data in the directory.
 func (r *fixture) verifyQuarantined(message string) {
 	r.t.Helper()
 	r.fs.ClearFaults()
@@ -64,7 +64,7 @@ func (r *fixture) hold() error {
 	return errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known))
 }
 
-// held returns the files that were set aside.
+// quarantinedFiles returns the files that were set aside.
 func (r *fixture) quarantinedFiles() (names []string) {
 	entries, err := r.fs.List(format.QuarantinedFramesDir)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r *fixture) quarantinedFiles() (names []string) {
 	return names
 }
 
-// checkHeld opens partition 17 and checks that it has every acked record.
+// checkQuarantined opens partition 17 and checks that it has every acked record.
 func (r *fixture) checkQuarantined(want []fixtureBatch) {
 	r.t.Helper()
 	o := r.open(17)
@@ -222,7 +222,7 @@ func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
 	}
 }
 
-// A corrupt held file is not ignored. Its partition fails to open with an error that names the
+// A corrupt quarantined file is not ignored. Its partition fails to open with an error that names the
 // file, the other partitions are served, and the file is kept.
 func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 	long(t)
@@ -259,7 +259,7 @@ func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
 	}
 }
 
-// A partition's held files are deleted with its topic.
+// A partition's quarantined files are deleted with its topic.
 func TestQuarantinedFilesOfDeletedPartitionsAreRemoved(t *testing.T) {
 	r, _ := quarantinedFixture(t)
 	r.fs = r.fs.Kill(1)

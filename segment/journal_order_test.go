@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// batchRig returns a store whose logs are fsynced only when the test requests it.
+// batchFixture returns a store whose logs are fsynced only when the test requests it.
 func batchFixture(t *testing.T, ids ...core.PartitionID) (*fixture, []*storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}

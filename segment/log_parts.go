@@ -84,7 +84,7 @@ type logScrub struct {
 type logCompaction struct {
 	at      int64       // monotonic; no pass starts before then
 	dropped core.Offset // tombstones below this offset were already dropped or checked
-	paused  bool        // see Store.HoldCompaction
+	paused  bool        // see Store.PauseCompaction
 }
 
 // logJournal tracks a log's data in the journal. It belongs to the journal.

@@ -46,7 +46,7 @@ func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, err
 	return q[0].Log, q[0].Err
 }
 
-// OpenLogWithoutFiles is for a log that OpenLog has refused. It moves the log's files into
+// OpenLogWithoutFiles is for a log that OpenLog has rejected. It moves the log's files into
 // quarantine and opens the log from the journal alone. The journal records up to which index the
 // log was durable, so this startup and all later ones report the missing entries as corrupt.
 func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {

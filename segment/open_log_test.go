@@ -32,7 +32,7 @@ func backwards(n int, do func(i int)) {
 // orders are the Options.Parallel implementations under test; nil selects the store's default.
 var orders = map[string]func(n int, do func(i int)){"in order": nil, "backwards": backwards}
 
-// togetherRig returns a rig whose logs have unsynced segments.
+// togetherFixture returns a fixture whose logs have unsynced segments.
 func togetherFixture(t *testing.T, order string, ids ...core.PartitionID) *fixture {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.Parallel = orders[order]

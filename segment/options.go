@@ -131,7 +131,7 @@ func (o Options) withDefaults() Options {
 	if o.FlushBytes <= 0 {
 		o.FlushBytes = flushBytesTailDefault
 	}
-	// A log must start flushing before it reaches the limit at which appends are refused.
+	// A log must start flushing before it reaches the limit at which appends are rejected.
 	o.FlushBytes = min(o.FlushBytes, logDirtyBytesMax/2)
 	if o.RetainNanos <= 0 {
 		o.RetainNanos = retainNanosDefault

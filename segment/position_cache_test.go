@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// positionRig returns a log whose records are only on disk and whose indexes are not in memory.
+// positionFixture returns a log whose records are only on disk and whose indexes are not in memory.
 func positionFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.IdleNanos = 1e9

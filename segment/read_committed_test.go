@@ -50,7 +50,7 @@ func TestReadingCommittedRecordsDoesNotAllocate(t *testing.T) {
 			}
 		}
 		committed := testing.AllocsPerRun(10, read)
-		r.Aborted = nil // the rig's buffers come from the heap, so even a plain read allocates
+		r.Aborted = nil // the fixture's buffers come from the heap, so even a plain read allocates
 		if plain := testing.AllocsPerRun(10, read); committed > plain {
 			t.Errorf("the read at %d allocates %v times, and a plain read %v times", offset, committed, plain)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// tailRig returns a store that was killed and has not reopened its log. The log has one segment.
+// tailFixture returns a store that was killed and has not reopened its log. The log has one segment.
 // Its newer data exists only in the journal, and is more than the next startup can keep in memory.
 func tailFixture(t *testing.T) (r *fixture, want []fixtureBatch) {
 	r = newFixture(t, func(o *storeFixtureOptions) { o.store.FlushBytes = 4 << 20 })

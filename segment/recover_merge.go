@@ -131,7 +131,7 @@ func (r *recovery) journaled(i int) bool {
 	return false
 }
 
-// checkEndReadable refuses a log whose end could not be read. Unreadable data looks like data that
+// checkEndReadable rejects a log whose end could not be read. Unreadable data looks like data that
 // was never written, and would otherwise be truncated.
 func (r *recovery) checkEndReadable(expected core.Index) error {
 	if n := len(r.frames); r.unreadableErr != nil && (expected < r.unreadableTo ||

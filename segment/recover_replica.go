@@ -143,8 +143,8 @@ func (r *recovery) finishReplica() error {
 		s.logs.checkpointFirst(l, nil)
 		return nil
 	}
-	// Remove the log's files from format.HeldDir only after a checkpoint has put the replica's
-	// Promise (its epoch and leader) back in the journal.
+	// Remove the log's files from format.QuarantinedFramesDir only after a checkpoint has put the
+	// replica's Promise (its epoch and leader) back in the journal.
 	remove := &removeFilesJob{environment: s.environment, dir: format.QuarantinedFramesDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)

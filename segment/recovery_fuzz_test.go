@@ -48,7 +48,7 @@ type fixtureLog struct {
 	points     []fixturePoint
 }
 
-// fixturePlace is a log frame or a write mark, and its location.
+// fixturePosition is a log frame or a write mark, and its location.
 type fixturePosition struct {
 	file      string
 	from, to  int64

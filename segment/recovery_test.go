@@ -259,7 +259,7 @@ func TestDurablePointJournalCorruption(t *testing.T) {
 	}
 }
 
-// stateRig makes a log of several segments with states.
+// stateFixture makes a log of several segments with states.
 func stateFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 128 << 10

@@ -15,7 +15,7 @@ const (
 	fillerID  core.PartitionID = 17 // unreplicated; used to force journal recycling
 )
 
-// rigReplica is a store with a replicated log. Its state is a sum over the applied entries.
+// fixtureReplica is a store with a replicated log. Its state is a sum over the applied entries.
 type fixtureReplica struct {
 	*fixture
 	log    *Log

@@ -38,7 +38,7 @@ func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 		r.until("the cut", func() bool { return r.store.Truncate(r.log, next) })
 		for turn := range uint64(10) {
 			if r.log.Term() == 1 {
-				_, _ = r.store.OpenEpoch(r.log, 2, nil) // refused while segments are removed
+				_, _ = r.store.OpenEpoch(r.log, 2, nil) // rejected while segments are removed
 			} else if r.log.LastIndex() == next {
 				_ = r.tryAppend(90 << 10)
 			}

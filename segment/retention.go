@@ -35,7 +35,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		return start
 	}
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
-	size := int64(0) // size of the segments from g on; cursors is the part in state frames
+	size := int64(0) // size of the segments from g on; stateFrames is the part in state frames
 	for _, g := range l.segments {
 		size += g.bytes()
 	}
@@ -75,7 +75,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 	return min(s.startWithinSegment(l, start, first, 0), hold)
 }
 
-// cursorBytes returns how many bytes of the segments are state frames, the entries that store
+// stateFrameBytes returns how many bytes of the segments are state frames, the entries that store
 // offset commits. If a segment's index is not loaded, it starts loading the index and returns known
 // = false.
 func (s *retention) stateFrameBytes(segments []*segment) (bytes int64, known bool) {

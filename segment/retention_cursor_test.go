@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// cursorRig returns a log with a 200 KiB size limit and 60 KiB of records.
+// offsetCommitFixture returns a log with a 200 KiB size limit and 60 KiB of records.
 func offsetCommitFixture(t *testing.T) (*fixture, *storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.SegmentBytes = 64 << 10
@@ -43,7 +43,7 @@ func (o *storeFixtureOwner) commits(bytes int) {
 }
 
 // Groups' offset commits do not count toward the retention size. This also applies after a restart,
-// when only the indexes record how many cursor bytes the sealed segments contain.
+// when only the indexes record how many state frame bytes the sealed segments contain.
 func TestOffsetCommitsDoNotCountTowardRetentionSize(t *testing.T) {
 	r, o := offsetCommitFixture(t)
 	o.commits(180 << 10)
@@ -85,7 +85,7 @@ func TestOffsetCommitsDoNotCountTowardRetentionSize(t *testing.T) {
 	}
 }
 
-// Endless offset commits cannot fill the disk: cursor bytes in excess of the retention size do
+// Endless offset commits cannot fill the disk: state frame bytes in excess of the retention size do
 // count toward it.
 func TestOffsetCommitsCannotFillTheDisk(t *testing.T) {
 	_, o := offsetCommitFixture(t)

@@ -11,7 +11,7 @@ import (
 
 const second = int64(1e9)
 
-// agedRig is a log that keeps records for 5 s.
+// agedFixture is a log that keeps records for 5 s.
 func agedFixture(t *testing.T, change func(*storeFixtureOptions)) (*fixture, *storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log.RetentionNanos = 5 * second

@@ -19,7 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
-// rig is the test fixture: a store on an in-memory disk. The test drives it one turn (event loop
+// fixture is the test fixture: a store on an in-memory disk. The test drives it one turn (event loop
 // iteration) at a time.
 type fixture struct {
 	t       fixtureT
@@ -54,7 +54,7 @@ func (c *fixtureClock) Now() int64       { return c.wall }
 func (c *fixtureClock) Monotonic() int64 { return c.mono }
 func (c *fixtureClock) advance(n int64)  { c.wall += n; c.mono += n }
 
-// rigWorkers runs jobs at the end of the turn in which they were submitted.
+// fixtureWorkers runs jobs at the end of the turn in which they were submitted.
 type fixtureWorkers struct {
 	jobs []core.Job
 	full bool
@@ -85,7 +85,7 @@ func smallDir(shards int) datafolder.Options {
 		JournalBytes: 4 * datafolder.JournalFileBytesMin, Rand: newSeeded(1)}
 }
 
-// rigT is the subset of *testing.T and *rapid.T that the rig uses.
+// fixtureT is the subset of *testing.T and *rapid.T that the fixture uses.
 type fixtureT interface {
 	Helper()
 	Fatal(...any)
@@ -245,7 +245,7 @@ func (r *fixture) tick(nanos int64) {
 	r.settle()
 }
 
-// branch returns an independent copy of the rig that continues from the given file system.
+// branch returns an independent copy of the fixture that continues from the given file system.
 func (r *fixture) branch(fs *mem.FS) *fixture {
 	r.t.Helper()
 	c := *r
@@ -277,7 +277,7 @@ func (r *fixture) stop() {
 	r.settle()
 }
 
-// rigOwner is a partition: its state is a sum over its batches, in order.
+// storeFixtureOwner is a partition: its state is a sum over its batches, in order.
 type storeFixtureOwner struct {
 	flags   uint16 // of its entries
 	fixture *fixture
@@ -433,7 +433,7 @@ func (o *storeFixtureOwner) append(count, size int) {
 	}
 }
 
-// ReadDone implements ReadOwner. It does nothing, because the rig polls the read.
+// ReadDone implements ReadOwner. It does nothing, because the fixture polls the read.
 func (o *storeFixtureOwner) ReadDone(*Read) {}
 
 type fixtureRead struct {
@@ -551,7 +551,7 @@ func valueBatch(value []byte) proto.Batch {
 	return slices.Clone(batch)
 }
 
-// rigReplicas stands in for the replication layer. It acts as if each partition had one replica.
+// fixtureReplicas stands in for the replication layer. It acts as if each partition had one replica.
 type fixtureReplicas struct{}
 
 func (fixtureReplicas) Reopened(s *Store, l *Log) {

@@ -16,7 +16,7 @@ func (r *fixture) useDisk(disk core.Disk) {
 	r.store.bulk = bulk.NewQueue(r.store.ports.Device, disk, r.clock)
 }
 
-// slowRig returns a store on a disk that moves 200 MB per second.
+// slowFixture returns a store on a disk that moves 200 MB per second.
 func slowFixture(t *testing.T, delayMax time.Duration, journalFileBytes int64) (*fixture, *mem.Device) {
 	device := &mem.Device{Bandwidth: 200e6, Latency: 30e3, SyncLatency: 50e3}
 	r := newFixture(t, func(o *storeFixtureOptions) {
@@ -123,7 +123,7 @@ func TestBulkWriterAloneIsNotLimited(t *testing.T) {
 	}
 }
 
-// journalView lets the rig's only file system serve as an empty journal directory too.
+// journalView lets the fixture's only file system serve as an empty journal directory too.
 type journalView struct{ core.FS }
 
 func (journalView) List(string) ([]core.DirEntry, error) { return nil, nil }

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// scrubRig returns two logs with several segments and states each. It scrubs only on request.
+// scrubFixture returns two logs with several segments and states each. It scrubs only on request.
 func scrubFixture(t *testing.T, change func(*storeFixtureOptions)) (*fixture, []*storeFixtureOwner, *bytes.Buffer) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}

@@ -42,8 +42,9 @@ type segment struct {
 	indexDoubted int64 // monotonic
 	appendFirst  int64 // wall clock of its oldest frame; 0 unknown
 	appendLast   int64 // wall clock of its newest frame; 0 if unknown
-	// maxTimestamp is the greatest record timestamp, and cursorBytes the size of the state frames.
-	// If statsKnown is set, both came from a complete index and stay valid after it is dropped.
+	// maxTimestamp is the greatest record timestamp, and stateFrameBytes the size of the state
+	// frames. If statsKnown is set, both came from a complete index and stay valid after it is
+	// dropped.
 	maxTimestamp    int64
 	stateFrameBytes int64
 	statsKnown      bool

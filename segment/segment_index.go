@@ -68,7 +68,7 @@ func (g *segment) maxTime() int64 {
 // bytes returns the segment's size without its header.
 func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
 
-// cursorSize returns the size of the segment's state frames, if known.
+// stateFrameSize returns the size of the segment's state frames, if known.
 func (g *segment) stateFrameSize() int64 {
 	if g.indexComplete() {
 		return g.index.StateFrameBytes

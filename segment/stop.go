@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Stop starts a clean shutdown: appends are refused, everything is flushed and fsynced, and the
+// Stop starts a clean shutdown: appends are rejected, everything is flushed and fsynced, and the
 // last journal group gets the clean mark. Keep driving the store until Stopped returns true.
 func (s *Store) Stop() {
 	s.stopping = true

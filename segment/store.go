@@ -91,7 +91,7 @@ func (s *Store) SteadyClock() *core.SteadyClock { return &s.steady }
 // shown without the change, so that the data's age can always be computed.
 func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
 
-// Full reports whether appends are refused because the disk is full.
+// Full reports whether appends are rejected because the disk is full.
 func (s *Store) Full() bool { return s.full }
 
 // EvictCache evicts cached entries, oldest first, and flushes some others so that they can be

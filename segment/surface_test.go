@@ -28,7 +28,7 @@ func (s *surface) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// answered records an error that was returned to a caller.
+// recordError records an error that was returned to a caller.
 func (s *surface) recordError(err error) {
 	if err != nil {
 		fmt.Fprintln(&s.text, "answered", err)

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// wideRig returns a store with n active logs, each with one durable batch.
+// wideFixture returns a store with n active logs, each with one durable batch.
 func wideFixture(t fixtureT, n int, change func(*storeFixtureOptions)) (*fixture, []*storeFixtureOwner) {
 	r := newFixture(t, func(o *storeFixtureOptions) {
 		o.store.RetainNanos = retainNanosDefault

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
-// rigTiering makes the rig's owners TieredOwners. The manifest's objects don't exist: the store never
-// reads them.
+// fixtureTiering makes the fixture's owners TieredOwners. The manifest's objects don't exist: the
+// store never reads them.
 type fixtureTiering struct {
 	manifest     *object.Manifest
 	bucketHidden bool

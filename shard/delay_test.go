@@ -117,7 +117,7 @@ func TestThrottleSlowsDown(t *testing.T) {
 	}
 }
 
-// answersBefore sends a request after a flood of batches, and counts those answered before it.
+// responsesBefore sends a request after a flood of batches, and counts those answered before it.
 func responsesBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r mail.Request) int {
 	t.Helper()
 	for range floodBatches {

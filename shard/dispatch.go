@@ -26,7 +26,7 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	return p.receive(r)
 }
 
-// refuse fails a partition request and frees its batch.
+// reject fails a partition request and frees its batch.
 func (m *Machine) reject(r *mail.Request, err *proto.Error) {
 	if r.Kind == mail.RequestProduce {
 		r.Slab.Release()

@@ -15,7 +15,7 @@ import (
 // coordinator returns the partition's group coordinator, or nil unless it is of kindGroups.
 func (s *partitionState) coordinator() *group.Coordinator { return existing[*group.Coordinator](s) }
 
-// cursors returns the progress log of a data partition, and creates it on first use.
+// committedOffsets returns the progress log of a data partition, and creates it on first use.
 func (s *partitionState) committedOffsets() *progress.Log {
 	return s.partBySection(sectionCommittedOffsets).(*progress.Log)
 }

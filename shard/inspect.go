@@ -48,7 +48,7 @@ type inspector struct {
 }
 
 // produce accepts one batch. A connection's requests for a partition take effect in the order they
-// were sent, so later ones are held while an earlier one is being checked. After an error, the
+// were sent, so later ones are parked while an earlier one is being checked. After an error, the
 // caller still owns the slab.
 func (p *inspector) produce(r *mail.Request) *proto.Error {
 	if p.inspect != nil {
@@ -236,7 +236,7 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// runHeld processes held produces until one needs a worker. If the pool is full, the partition
+// runParked processes parked produces until one needs a worker. If the pool is full, the partition
 // retries in the next turn.
 func (p *inspector) runParked() {
 	in := p.inspect
@@ -262,7 +262,7 @@ func (p *inspector) runParked() {
 	}
 }
 
-// failHeld rejects the held produces. The one at the worker is rejected when it comes back.
+// failParked rejects the parked produces. The one at the worker is rejected when it comes back.
 func (p *inspector) failParked(err *proto.Error) {
 	p.delayer.failDelayed(err)
 	if p.inspect == nil {

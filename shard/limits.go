@@ -7,7 +7,7 @@ import (
 
 // Bounds of a machine's queues. Payload memory is bounded by Options.MemoryBytes.
 const (
-	// heldPerPartitionMax limits a partition's produces that are queued while an earlier one's
+	// parkedPerPartitionMax limits a partition's produces that are queued while an earlier one's
 	// compressed records are being checked.
 	parkedPerPartitionMax = 4096
 

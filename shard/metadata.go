@@ -62,7 +62,7 @@ func (m *Machine) metadataService() port.Service {
 	}
 }
 
-// applyOrder applies a metadata change on this shard. A change is sent only after every shard has
+// applyCommand applies a metadata change on this shard. A change is sent only after every shard has
 // applied the previous one, so an order from an older epoch is a duplicate.
 func (m *Machine) applyCommand(r *mail.Message) {
 	if r.Epoch < m.metadataEpoch {

@@ -25,8 +25,8 @@ type localReplica struct {
 	log              *replica.Replicated // nil while it recovers, and when it could not be opened
 	followerReads    *partition          // serves follower reads; nil while the replica leads
 	assignment       replica.LeaderAssignment
-	resigned         bool // resigned from the current appointment
-	epochEstablished bool // a majority has the first entry of the appointment's epoch
+	resigned         bool // resigned from the current leader assignment
+	epochEstablished bool // a majority has the first entry of the leader assignment's epoch
 
 	transferee         core.NodeID // the target of a leadership transfer, or 0
 	transfereeCaughtUp bool        // the transferee has all entries
@@ -55,7 +55,7 @@ type localReplica struct {
 
 func (r *localReplica) machine() *Machine { return r.replicas.machine }
 
-// appointed reports whether the metadata names this node as the leader.
+// isAssignedLeader reports whether the metadata names this node as the leader.
 func (r *localReplica) isAssignedLeader() bool {
 	return r.assignment.Leader == r.machine().Options.Rules.Node
 }

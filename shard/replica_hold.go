@@ -21,8 +21,8 @@ const (
 	// stallMin is the shortest gap between two ticks that counts as a stall of the shard.
 	stallMin = int64(400 * time.Millisecond)
 
-	// heldMax limits the held requests on a shard. Their batches are bounded by their connections'
-	// flow-control windows.
+	// parkedMax limits the parked requests on a shard. Their batches are bounded by their
+	// connections' flow-control windows.
 	parkedMax = 16_384
 )
 
@@ -38,12 +38,13 @@ type parkedRequest struct {
 	// err is set if the request has already been processed and has failed; its batch is then freed.
 	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
-	// query is set instead of Request if what is held is another shard's query (see answerConfirmed).
+	// query is set instead of Request if what is parked is another shard's query (see
+	// respondConfirmed).
 	query   *mail.Message
 	respond func(*partition, *mail.Message)
 }
 
-// paused reports whether requests should be held, because the replica is about to serve or to learn
+// paused reports whether requests should be parked, because the replica is about to serve or to learn
 // the new leader.
 func (r *localReplica) paused() bool {
 	if r.log == nil || r.machine().Stopping {
@@ -130,7 +131,7 @@ func (r *localReplica) hold(in *core.Queue[parkedRequest], q *mail.Request,
 	return nil
 }
 
-// answerConfirmed calls answer for another shard's query once a majority has confirmed the leader. A
+// respondConfirmed calls answer for another shard's query once a majority has confirmed the leader. A
 // deposed leader would not know the changes that its successor has made.
 func (p *partition) respondConfirmed(msg *mail.Message, respond func(*partition, *mail.Message)) {
 	r := p.local

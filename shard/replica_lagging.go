@@ -51,7 +51,7 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 	}
 }
 
-// Answered adds one shard's response.
+// OnResponse adds one shard's response.
 func (c *laggingCall) OnResponse(response *mail.Message) {
 	for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
 		id := core.PartitionID(binary.BigEndian.Uint64(b))

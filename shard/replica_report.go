@@ -14,7 +14,7 @@ import (
 // controller change.
 
 // transferTimeout is how long a leader pauses new requests while waiting for the transferee to be
-// appointed.
+// assigned.
 const transferTimeout = int64(700 * time.Millisecond)
 
 // tick runs the replica's timeouts and reports whether it is still waiting for anything.
@@ -82,7 +82,7 @@ func (r *localReplica) canTransferTo(node core.NodeID) bool {
 		r.assignment.Voters.Has(node) && r.log.InSync(node) && !r.log.IsCopying(node)
 }
 
-// transferLeadership pauses new requests until another voter has all entries and is appointed
+// transferLeadership pauses new requests until another voter has all entries and is assigned
 // leader.
 func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID) {
 	if r.transferee != 0 || core.Term(epoch) != r.assignment.Epoch || !r.canTransferTo(to) {
@@ -108,7 +108,7 @@ func (s *replicas) sendReport() {
 	s.reports = nil // the message now owns the buffer
 }
 
-// handleOrders carries out the controller's orders.
+// handleCommands carries out the controller's orders.
 func (s *replicas) handleCommands(message *mail.Message) {
 	for _, n := range s.machine.parseReports(message) {
 		r := s.byID[n.Partition]

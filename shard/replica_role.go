@@ -7,7 +7,7 @@ import (
 
 // This file covers how a replica becomes leader, steps down and is removed.
 
-// appoint applies the leader and voters that the metadata names.
+// assignLeader applies the leader and voters that the metadata names.
 func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
 	if a.Epoch != r.assignment.Epoch {
 		r.resigned, r.epochEstablished = false, false

@@ -29,7 +29,7 @@ type followerScrub struct {
 	result *proto.FollowerScrub
 }
 
-// Answered records what the follower has found.
+// OnResponse records what the follower has found.
 func (s *followerScrub) OnResponse(response *mail.Message) {
 	if s.done = true; len(response.Body) == 0 {
 		return

@@ -135,7 +135,7 @@ func (s *replicas) LeadershipChanged(slot replica.Slot, leads bool) {
 	}
 }
 
-// Resigned asks the controller to appoint a new leader.
+// Resigned asks the controller to assign a new leader.
 func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.assignment.Epoch && !r.resigned {
 		r.resigned = true

@@ -27,7 +27,7 @@ import (
 //	list NAME/N earliest|latest|max|time=    trim NAME/N before=    describe NAME/N    producer
 //	hold     disk operations do not end     release  they end again
 //	settle   turns until nothing moves      advance DURATION
-//	return   gives all answers back         crash    cuts the power     stop    ends cleanly and starts again
+//	return   gives all responses back         crash    cuts the power     stop    ends cleanly and starts again
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenario", func(t *testing.T, path string) {
 		if strings.HasSuffix(path, "/restart") {

@@ -43,7 +43,7 @@ const ReplayGroupPrefix = "dlq-replay."
 // Others is the name under which topics or groups without series of their own are added up.
 const Others = "(others)"
 
-// Alarm defines one alert.
+// Alert defines one alert.
 type Alert struct {
 	Name     string
 	Severity Severity

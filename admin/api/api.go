@@ -301,7 +301,7 @@ func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	})
 }
 
-// alsoAnswers documents another status with a body of type T.
+// alsoReturns documents another status with a body of type T.
 func alsoReturns[T any](a *API, op huma.Operation, status int, mediaType string) huma.Operation {
 	describe := func(text, mediaType string, t reflect.Type) *huma.Response {
 		return &huma.Response{Description: text, Content: map[string]*huma.MediaType{

@@ -215,7 +215,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	return &response[Replay]{http.StatusAccepted, r.describe()}, nil
 }
 
-// add refuses a replay that is already running, because both would have the same ID.
+// add rejects a replay that is already running, because both would have the same ID.
 func (l *replays) add(r *replay, administrator bool) error {
 	running, own := 0, 0
 	for _, other := range l.list {

@@ -194,7 +194,7 @@ func (a *API) enterReader(ctx context.Context, c *caller, l *limit) error {
 }
 
 // reserveResponse limits how many changes are in progress before their responses have been counted.
-// Such a response can list every partition of a topic, and can't be refused once the change has
+// Such a response can list every partition of a topic, and can't be rejected once the change has
 // taken effect. The caller must call leave when the handler has returned.
 func (a *API) reserveResponse(ctx context.Context, c *caller, op *huma.Operation) (leave func(), err error) {
 	switch {

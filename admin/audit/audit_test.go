@@ -44,7 +44,7 @@ func TestOldAuditFilesAreDeleted(t *testing.T) {
 	if numbers, _ := f.numbers(); !slices.Equal(numbers, []int{4, 5}) {
 		t.Error(numbers)
 	}
-	f.audit.Dir = f.path(5) // no folder
+	f.audit.Dir = f.path(5) // no directory
 	if l := record(f.audit, core.AuditEvent{}); l.Dropped() != 1 {
 		t.Error("a line that was not written is not counted")
 	}

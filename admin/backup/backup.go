@@ -24,7 +24,7 @@ type Job struct {
 	Topics  []string      // empty means all topics
 	Timeout time.Duration // per step
 
-	// SkipDamaged makes a backup continue past records that are corrupt on the broker's disk.
+	// SkipCorrupt makes a backup continue past records that are corrupt on the broker's disk.
 	SkipCorrupt bool
 
 	// Copied counts the records so far; any goroutine may read it.

@@ -20,5 +20,5 @@ func lock(dir string) (*os.File, error) {
 	return f, err
 }
 
-// syncFolder does nothing: Windows has no call for it.
+// syncDir does nothing: Windows has no call for it.
 func syncDir(string) error { return nil }

@@ -151,7 +151,7 @@ func (t *Topic) loadingSettings() map[string]string {
 	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
 		"retention.ms": "unlimited", "retention.bytes": "unlimited",
 		"max.message.bytes": strconv.Itoa(largest)}
-	// Brokers below feature level 3 refuse the next two.
+	// Brokers below feature level 3 reject the next two.
 	if t.hasAttributes() {
 		settings["dedup.window.ms"] = "0"
 	}

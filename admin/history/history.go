@@ -22,7 +22,7 @@ type Resolution struct {
 var (
 	Day     = []Resolution{{2 * time.Second, 300}, {10 * time.Second, 360}, {time.Minute, 1440}}
 	Hour    = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 360}}
-	Minutes = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 31}} // enough for alarms
+	Minutes = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 31}} // enough for alerts
 )
 
 // TenMinutes is for counters whose current rate is not displayed.

@@ -13,7 +13,7 @@ import (
 // Options configures a Mirror.
 type Options struct {
 	Topics, Groups Selection
-	// ClusterID is the destination's ID. A source with the same ID is refused.
+	// ClusterID is the destination's ID. A source with the same ID is rejected.
 	ClusterID string
 
 	// Config has settings for the destination's topics, which replace those of the source.

@@ -19,7 +19,7 @@ import (
 // stragglerWait is how long to wait for the remaining brokers after the first response.
 const stragglerWait = 3 * time.Second
 
-// answer is one broker's report or error.
+// response is one broker's report or error.
 type response[T any] struct {
 	pulsemq.Broker
 	document T

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// reasonLettersMax limits how many of the newest dead-lettered messages are read to count
+	// reasonDeadLettersMax limits how many of the newest dead-lettered messages are read to count
 	// reasons.
 	reasonDeadLettersMax = 20_000
 	reasonsMax           = 50

@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// Letter is a record in a dead-letter topic. A record without provenance was not written by a queue
-// group.
+// DeadLetter is a record in a dead-letter topic. A record without provenance was not written by a
+// queue group.
 type DeadLetter struct {
 	*pulsemq.Record
 	Provenance deadletter.Provenance
@@ -20,7 +20,7 @@ type DeadLetter struct {
 	State      pulsemq.DeadLetterState
 }
 
-// NewLetter parses a record's provenance.
+// NewDeadLetter parses a record's provenance.
 func NewDeadLetter(r *pulsemq.Record) DeadLetter {
 	headers := make([]proto.Header, len(r.Headers))
 	for i, h := range r.Headers {
@@ -41,10 +41,10 @@ func (l *DeadLetter) own() (headers []pulsemq.Header) {
 	return headers
 }
 
-// LetterFilter matches dead-lettered messages in which a field equals a value.
+// DeadLetterFilter matches dead-lettered messages in which a field equals a value.
 type DeadLetterFilter struct{ name, value string }
 
-// letterFields lists the fields that a filter can use, in addition to header.NAME.
+// deadLetterFields lists the fields that a filter can use, in addition to header.NAME.
 var deadLetterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
 	"id", "text", "shape", "state", messageFilter}
 
@@ -61,7 +61,7 @@ func (f *DeadLetterFilter) position() (partition uint32, offset int64, ok bool) 
 	return partition, offset, err == nil && offset >= 0 && *f == positionFilter(partition, offset)
 }
 
-// NewLetterFilter validates the field name and returns a filter.
+// NewDeadLetterFilter validates the field name and returns a filter.
 func NewDeadLetterFilter(name, value string) (DeadLetterFilter, error) {
 	if header, is := strings.CutPrefix(name, "header."); (!is || header == "") &&
 		!slices.Contains(deadLetterFields, name) {

@@ -8,7 +8,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// listedLetterBytes is how much of each message a list shows.
+// listedDeadLetterBytes is how much of each message a list shows.
 const listedDeadLetterBytes = 4 << 10
 
 // ListedLetter is a message in a dead-letter topic. The fields about its failure are absent if it has no valid
@@ -26,8 +26,8 @@ type ListedLetter struct {
 	Message  Message `json:"message" doc:"The message, truncated to 4 KiB."`
 }
 
-// ListLetters returns up to limit matching messages by partition and offset, from the position after. If the
-// list may continue, it also returns the position of the last message that it has read.
+// ListDeadLetters returns up to limit matching messages by partition and offset, from the position
+// after. If the list may continue, it also returns the position of the last message that it has read.
 func ListDeadLetters(ctx context.Context, c *pulsemq.Client, topic string, filters []DeadLetterFilter, after string,
 	limit int) (list []ListedLetter, next string, _ error) {
 	partition, offset, ok := (&DeadLetterFilter{messageFilter, after}).position()

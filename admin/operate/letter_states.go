@@ -14,7 +14,7 @@ import (
 // ReplayCountTime is how long a list of dead-letter topics waits for their states.
 const ReplayCountTime = 10 * time.Second
 
-// LetterStates are the states of the messages in one partition of a dead-letter topic.
+// DeadLetterStates are the states of the messages in one partition of a dead-letter topic.
 type DeadLetterStates struct {
 	topic      string
 	partition  uint32
@@ -24,7 +24,7 @@ type DeadLetterStates struct {
 	canMark    bool
 }
 
-// ReadLetterStates returns the states of one partition, or of AllPartitions in order.
+// ReadDeadLetterStates returns the states of one partition, or of AllPartitions in order.
 func ReadDeadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, partition int64) ([]*DeadLetterStates, error) {
 	partitions, err := partitionsOf(ctx, a, topic, partition)
 	if err != nil {
@@ -47,7 +47,7 @@ func ReadDeadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, p
 	return all, addReplaysToTopics(ctx, a, topic, all)
 }
 
-// Letter parses a record of the partition, and adds its state.
+// CountDeadLetter parses a record of the partition, and adds its state.
 func (s *DeadLetterStates) CountDeadLetter(r *pulsemq.Record) DeadLetter {
 	l := NewDeadLetter(r)
 	if l.State = s.marks.State(r.Offset); l.State == pulsemq.DeadLetterWaiting && s.sentByFilteredReplay(&l) {
@@ -124,7 +124,7 @@ func countState(states []*DeadLetterStates, state pulsemq.DeadLetterState) (n in
 	return n
 }
 
-// groupCountLettersMax limits the waiting messages that are read to find their queue groups.
+// groupCountDeadLettersMax limits the waiting messages that are read to find their queue groups.
 const groupCountDeadLettersMax = 50_000
 
 // countWaitingByGroup reads the waiting messages, and counts them by the queue group in which they failed. It

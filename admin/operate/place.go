@@ -8,7 +8,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Place is a position in a log, as specified by a user.
+// Position is a position in a log, as specified by a user.
 type Position struct {
 	kind   positionKind
 	offset int64
@@ -27,7 +27,7 @@ const (
 // End is the position after the last record.
 var End = Position{kind: positionEnd}
 
-// ParsePlace parses start, end, OFFSET or @TIME. The @ is optional unless TIME is a plain number.
+// ParsePosition parses start, end, OFFSET or @TIME. The @ is optional unless TIME is a plain number.
 func ParsePosition(flag, text string, now time.Time) (Position, error) {
 	switch text {
 	case "start":

@@ -98,7 +98,7 @@ func (r *Replay) consumes(ctx context.Context, group, topic string) (bool, error
 }
 
 // destination looks a topic up when the first message needs it. Anyone who may write to the
-// dead-letter topic can make a message name any topic, so without To, a topic is refused unless it
+// dead-letter topic can make a message name any topic, so without To, a topic is rejected unless it
 // uses this dead-letter topic.
 func (r *Replay) destination(ctx context.Context, topic string) (*destination, error) {
 	if to := r.destinations[topic]; to != nil {
@@ -131,7 +131,7 @@ func hasSafeguards(d *pulsemq.TopicDescription) bool {
 	return false
 }
 
-// summarize lists the topics that got messages and those that were refused. In a dry run, it also
+// summarize lists the topics that got messages and those that were rejected. In a dry run, it also
 // lists the groups that would receive them.
 func (r *Replay) summarize(ctx context.Context) {
 	var readers []reader

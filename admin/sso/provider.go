@@ -130,7 +130,7 @@ func (p *Provider) withClient(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.client)
 }
 
-// explain returns a *refusal or ErrUnavailable. It omits the response body, which the library's
+// explain returns a *rejection or ErrUnavailable. It omits the response body, which the library's
 // error would quote.
 func (p *Provider) explain(err error) error {
 	e, responded := errors.AsType[*oauth2.RetrieveError](err)
@@ -145,7 +145,7 @@ func (p *Provider) explain(err error) error {
 	return &rejection{e.ErrorCode, e.ErrorDescription}
 }
 
-// refusal is an OAuth error response. Never log its description, which can quote a token.
+// rejection is an OAuth error response. Never log its description, which can quote a token.
 type rejection struct{ code, description string }
 
 func (r *rejection) Error() string {

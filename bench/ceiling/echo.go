@@ -202,7 +202,7 @@ func (c *echoConn) take(b []byte) error {
 	return nil
 }
 
-// answerFrame responds to a complete request.
+// responseFrame responds to a complete request.
 func (c *echoConn) responseFrame() error {
 	id := c.header.RequestID
 	if c.header.Command == proto.CommandProduce {

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// answers decodes what the echo has sent.
+// responses decodes what the echo has sent.
 func responses(t *testing.T, b []byte) (ids []uint64) {
 	t.Helper()
 	for len(b) > 0 {

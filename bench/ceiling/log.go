@@ -32,7 +32,7 @@ func newShownLog(records int64) (*shownLog, error) {
 		records: (records + logBatchRecords - 1) / logBatchRecords * logBatchRecords}, nil
 }
 
-// answer returns a complete frame in parts, which are valid until heads is reused.
+// respond returns a complete frame in parts, which are valid until heads is reused.
 func (l *shownLog) respond(id uint64, request *proto.FetchRequest, heads []byte,
 	parts [][]byte) ([]byte, [][]byte) {
 	from := max(request.Offset, 0) / logBatchRecords

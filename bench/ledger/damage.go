@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// damageListMax limits the number of locations that are remembered.
+// corruptionListMax limits the number of locations that are remembered.
 const corruptionListMax = 16
 
-// damage records where a log differs from what was sent, to help with debugging.
+// corruption records where a log differs from what was sent, to help with debugging.
 type corruption struct {
 	mu        sync.Mutex
 	corrupt   uint64 // batches

@@ -56,7 +56,7 @@ func (l *Ledger) Find(mark payload.Mark, at Position) bool {
 	return true
 }
 
-// Damage records a batch of this run that differs from what was sent.
+// RecordCorruption records a batch of this run that differs from what was sent.
 func (l *Ledger) RecordCorruption(at Position, problem string) { l.corruption.add(at, problem) }
 
 // Hole records offsets that are missing before a batch.
@@ -65,7 +65,7 @@ func (l *Ledger) Hole(at Position, offsets int64) { l.corruption.hole(at, offset
 // Again records a range of offsets that were read again.
 func (l *Ledger) Again(at Position, offsets int64) { l.corruption.repeat(at, offsets) }
 
-// Damages returns the first locations of corrupt or missing data.
+// Corruptions returns the first locations of corrupt or missing data.
 func (l *Ledger) Corruptions() []string { return l.corruption.list() }
 
 // Found is the number of marks read so far.

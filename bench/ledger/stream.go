@@ -2,7 +2,7 @@ package ledger
 
 import "sync"
 
-// Place is the position of a mark's first record.
+// Position is the position of a mark's first record.
 type Position struct {
 	Partition  uint32
 	BaseOffset int64
@@ -70,7 +70,7 @@ func (s *Stream) expect(counter uint64) {
 	}
 }
 
-// Refuse undoes an Expect.
+// Reject undoes an Expect.
 func (s *Stream) Reject(counter uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *Stream) misplaced() bool {
 	return comparable && s.ackedPositions != s.seenPositions
 }
 
-// placeHash hashes a mark and its position. Collisions are very unlikely, even between sums of
+// positionHash hashes a mark and its position. Collisions are very unlikely, even between sums of
 // hashes.
 func positionHash(counter uint64, at Position) uint64 {
 	h := counter*0x9e3779b97f4a7c15 ^ uint64(at.Partition)*0xc2b2ae3d27d4eb4f ^ uint64(at.BaseOffset)*0x165667b19e3779f9

@@ -62,7 +62,7 @@ func (v *Survey) Find(mark payload.Mark, at Position) bool {
 	return true
 }
 
-// Damage records a corrupt batch.
+// RecordCorruption records a corrupt batch.
 func (v *Survey) RecordCorruption(at Position, problem string) { v.corruption.add(at, problem) }
 
 // Hole records offsets that are missing before a batch.
@@ -71,7 +71,7 @@ func (v *Survey) Hole(at Position, offsets int64) { v.corruption.hole(at, offset
 // Again records a range of offsets that were read again.
 func (v *Survey) Again(at Position, offsets int64) { v.corruption.repeat(at, offsets) }
 
-// Damages returns the first locations of corrupt or missing data.
+// Corruptions returns the first locations of corrupt or missing data.
 func (v *Survey) Corruptions() []string { return v.corruption.list() }
 
 // Verdict returns the result. An offset without a record counts as a lost record.

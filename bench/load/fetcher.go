@@ -227,7 +227,7 @@ func (f *Fetcher) onResponse(index int) {
 	f.spec.Link.Release(f.payload)
 }
 
-// refused handles an error response. Corrupt records are counted and skipped.
+// onRejected handles an error response. Corrupt records are counted and skipped.
 func (f *Fetcher) onRejected(ctx context.Context, err error, index int) error {
 	var rejection *proto.Error
 	if !errors.As(err, &rejection) {

@@ -182,7 +182,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 	return count, nil
 }
 
-// answered handles a response frame. last is false if more frames follow.
+// onResponse handles a response frame. last is false if more frames follow.
 func (p *probed) onResponse(f *link.Frame) (last bool, err error) {
 	switch {
 	case f.Command == proto.CommandError:

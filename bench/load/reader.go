@@ -18,7 +18,7 @@ const decompressedBytesMax = 256 << 20
 type Account interface {
 	// Find records a mark, and returns false if it is from an unrelated run.
 	Find(mark payload.Mark, at ledger.Position) bool
-	// Damage records a batch that differs from what was sent.
+	// RecordCorruption records a batch that differs from what was sent.
 	RecordCorruption(at ledger.Position, problem string)
 	// Hole records offsets that are missing before a position.
 	Hole(at ledger.Position, offsets int64)

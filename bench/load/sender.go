@@ -84,7 +84,7 @@ type Sender struct {
 	inFlight int
 	turn     int // selects the next partition
 	paused   int64
-	// refusals holds the original due times of rejected batches. Retries are sent before new
+	// rejections holds the original due times of rejected batches. Retries are sent before new
 	// requests.
 	rejections core.Queue[int64]
 	exhausted  bool // the budget is used up
@@ -374,7 +374,7 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	return nil
 }
 
-// refused handles an error response. A retriable error is counted, and a new batch with the same
+// onRejected handles an error response. A retriable error is counted, and a new batch with the same
 // due time replaces the rejected one. Any other error ends the run.
 func (s *Sender) onRejected(f *link.Frame, due, now int64) error {
 	err := link.DecodeError(f.Payload)

@@ -84,7 +84,7 @@ func (b *bench) sendDue(t testing.TB) {
 	}
 }
 
-// answerAll responds to every request in flight, at the current time.
+// respondToAll responds to every request in flight, at the current time.
 func (b *bench) respondToAll(t testing.TB) (responded int) {
 	t.Helper()
 	for i := range b.slots {

@@ -33,7 +33,7 @@ func NewTally() *Tally {
 		Durability: proto.DurabilitySync}
 }
 
-// Refuse counts a rejected request.
+// Reject counts a rejected request.
 func (t *Tally) Reject(code proto.Code) {
 	t.Errors.Add(1)
 	t.ByCode[code]++

@@ -21,7 +21,7 @@ type Consumers struct {
 	read      atomic.Int64
 }
 
-// place is a partition's read position. Group members share it when the partition moves.
+// position is a partition's read position. Group members share it when the partition moves.
 type position struct {
 	mu   sync.Mutex
 	next int64

@@ -20,7 +20,7 @@ const (
 	restartActiveBytes = 72 << 20
 	restartLargeShare  = 0.9
 
-	// restartAnswerMax bounds the wait for every partition.
+	// restartResponseMax bounds the wait for every partition.
 	restartResponseMax = 10 * time.Minute
 )
 

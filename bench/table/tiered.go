@@ -56,21 +56,21 @@ func tieredRows() []Row {
 	return rows
 }
 
-// site is a broker or a cluster, with a client for administration.
+// deployment is a broker or a cluster, with a client for administration.
 type deployment struct {
 	*Table
 	server *host.Server
 	admin  *pulsemq.Admin
 }
 
-// onSite runs a function against a new broker.
+// onDeployment runs a function against a new broker.
 func (t *Table) onDeployment(ctx context.Context, arguments []string, do func(*deployment) error) error {
 	return t.withClient(ctx, with(offloadPromptly, arguments...), func(broker *host.Server, client *pulsemq.Client) error {
 		return do(&deployment{t, broker, client.Admin()})
 	})
 }
 
-// onFakeS3 is like onSite, for a broker whose bucket is in this process.
+// onFakeS3 is like onDeployment, for a broker whose bucket is in this process.
 func (t *Table) onFakeS3(ctx context.Context, speed fakes3.Speed, do func(*deployment, *fakes3.Server) error) error {
 	dir, err := os.MkdirTemp(t.Dir, "pulsebench-s3-")
 	if err != nil {

@@ -26,7 +26,7 @@ func (r *Run) result(command string) *report.Result {
 	return result
 }
 
-// refusals adds the rejected and unsent requests.
+// rejections adds the rejected and unsent requests.
 func rejections(result *report.Result, t *load.Tally) {
 	result.Errors += t.Errors.Load()
 	result.Unsent += t.Unsent

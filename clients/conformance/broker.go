@@ -54,7 +54,7 @@ func (k *kit) close() {
 	os.RemoveAll(k.dir)
 }
 
-// broker is a broker on a folder of its own. Each start gives it another port.
+// broker is a broker on a directory of its own. Each start gives it another port.
 type broker struct {
 	kit      *kit
 	dir      string

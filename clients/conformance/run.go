@@ -41,7 +41,7 @@ type object struct {
 	adapter   adapter
 	proxy     *proxy.Proxy // of a client
 	connected bool
-	pending   chan line.Fields // the answer to a request that was begun
+	pending   chan line.Fields // the response to a request that was begun
 }
 
 func newRun(k *kit, tested adapter, number int) *run {

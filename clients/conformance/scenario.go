@@ -55,7 +55,7 @@ func parseStep(text string) (s step) {
 	return s
 }
 
-// check holds an answer to what is wanted. An error that is not wanted fails.
+// check holds a response to what is wanted. An error that is not wanted fails.
 func check(got, want line.Fields) error {
 	if got.Has("error") && !want.Has("error") {
 		return fmt.Errorf("unexpected error %s", got["error"])

@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// damagedRetriesMax is the number of times a batch is resent after being corrupted in transit.
+// corruptRetriesMax is the number of times a batch is resent after being corrupted in transit.
 const corruptRetriesMax = 3
 
-// answered handles the response to an in-flight batch. It runs on the connection's reader
+// onResponse handles the response to an in-flight batch. It runs on the connection's reader
 // goroutine.
 func (q *queue) onResponse(b *batch, payload []byte, err error) {
 	var response proto.ProduceResponse
@@ -77,7 +77,7 @@ func (q *queue) afterLoss(err error) {
 	}
 }
 
-// refused decides what happens to a rejected batch and to the batches after it.
+// onRejected decides what happens to a rejected batch and to the batches after it.
 func (q *queue) onRejected(b *batch, err error) {
 	code, known := proto.CodeOf(err)
 	if !known {

@@ -17,7 +17,7 @@ import (
 // These tests hold the client to docs/protocol/behaviour.md, which all clients follow: each code of
 // its tables is met once.
 
-// behaviourPage reads the page's tables: rows of cells by what the first column is called.
+// behaviorPage reads the page's tables: rows of cells by what the first column is called.
 func behaviorPage(t *testing.T) map[string][][][]string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/protocol/behaviour.md")
@@ -45,7 +45,7 @@ func behaviorPage(t *testing.T) map[string][][][]string {
 	return tables
 }
 
-// refusals are the codes of one of the page's tables, by what a client does with them.
+// rejections are the codes of one of the page's tables, by what a client does with them.
 func rejections(t *testing.T, position int, actions ...string) map[string][]proto.Code {
 	t.Helper()
 	tables := behaviorPage(t)["action"]
@@ -80,7 +80,7 @@ func codeNamed(name string) (proto.Code, bool) {
 	return 0, false
 }
 
-// refuse has the first requests of a command refused, one with each code.
+// reject has the first requests of a command refused, one with each code.
 func reject(c *fakebroker.Cluster, command proto.Command, rejections ...*proto.Error) {
 	var met atomic.Int32
 	c.SetFault(func(r proto.Message) fakebroker.Fault {

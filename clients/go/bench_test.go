@@ -41,7 +41,7 @@ func sink(b *testing.B, c *fakebroker.Cluster) ClientOption {
 	})
 }
 
-// answer answers PRODUCE frames and passes the others on.
+// respond answers PRODUCE frames and passes the others on.
 func respond(nc, back net.Conn) {
 	buf := make([]byte, 4<<20)
 	have := 0

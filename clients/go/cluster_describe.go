@@ -16,7 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// nodeAnswerMax is how long a node may take to answer before it counts as down.
+// nodeResponseMax is how long a node may take to answer before it counts as down.
 const nodeResponseMax = 3 * time.Second
 
 // NodeState is a node's administrative state, such as active or draining.
@@ -188,7 +188,7 @@ func partitionReplicas(key partKey, factor int, node uint32,
 	return r
 }
 
-// nodeAnswer is one node's response or error.
+// nodeResponse is one node's response or error.
 type nodeResponse[R any] struct {
 	proto.MetadataBroker
 	version  string

@@ -33,7 +33,7 @@ func (d decompressor) open(it *proto.RecordIterator, b proto.Batch, bytesMax int
 	return len(records), err
 }
 
-// refused reports whether err means that d would not decompress a batch that may be intact.
+// isRejected reports whether err means that d would not decompress a batch that may be intact.
 func (d decompressor) isRejected(err error) bool {
 	code, _ := proto.CodeOf(err)
 	return d != nil && (code == ErrBatchTooLarge || code == ErrOverloaded)

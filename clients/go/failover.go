@@ -86,7 +86,7 @@ func retried[R any](ctx context.Context, c *Client, call func() (R, error), topi
 	}
 }
 
-// answeredBy returns a broker's error. A broker that is no longer the leader may be partitioned and
+// respondedBy returns a broker's error. A broker that is no longer the leader may be partitioned and
 // unaware of its successor, so the other brokers are asked.
 func (c *Client) respondedBy(node uint32, err error) error {
 	if leaderless(err) {

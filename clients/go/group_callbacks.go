@@ -70,8 +70,8 @@ type rebalance struct {
 	hook  func(context.Context, *GroupConsumer, []GroupPartition)
 }
 
-// tell runs the application's callback in the background. The returned channel is closed when it
-// has finished.
+// runCallback runs the application's callback in the background. The returned channel is closed
+// when it has finished.
 func (g *GroupConsumer) runCallback(ctx context.Context, about rebalance,
 	positions []GroupPartition) <-chan struct{} {
 	if about.plain == nil && about.hook == nil || len(positions) == 0 {

@@ -179,7 +179,7 @@ func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error
 	return errors.Join(failed...)
 }
 
-// refused handles a rejected commit.
+// onRejected handles a rejected commit.
 func (g *GroupConsumer) onRejected(c committed) {
 	if staleMetadata(c.err) {
 		g.client.cluster.RefreshLater(c.key.topic)

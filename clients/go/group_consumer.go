@@ -78,7 +78,7 @@ type groupPart struct {
 	revoked  bool // GroupOnRevoked was called
 }
 
-// place returns the member's position in the partition, for status reports and callbacks.
+// groupPlace returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) groupPlace(key partKey) GroupPartition {
 	at := p.processed
 	if at < 0 {

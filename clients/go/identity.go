@@ -20,7 +20,7 @@ type identity struct {
 	used  map[partitionName]bool // guarded by the producer's mu
 }
 
-// place identifies a partition by topic name, regardless of the topic's ID.
+// partitionName identifies a partition by topic name, regardless of the topic's ID.
 type partitionName struct {
 	topic     string
 	partition uint32

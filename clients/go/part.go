@@ -255,7 +255,7 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 	}
 }
 
-// damaged handles data that is corrupt on arrival. The data is refetched, and an error is reported
+// onCorrupt handles data that is corrupt on arrival. The data is refetched, and an error is reported
 // if that doesn't help. base and next give its offset range, and are equal if the range is unknown.
 func (p *part) onCorrupt(base, next int64, err error) {
 	rejected := p.consumer.decompress.isRejected(err)
@@ -295,7 +295,7 @@ func (p *part) report(e *PartitionError) {
 	p.list()
 }
 
-// refused handles a failed request for the partition.
+// onRejected handles a failed request for the partition.
 func (p *part) onRejected(err error) {
 	k := p.consumer
 	if p.leaveFollower() {

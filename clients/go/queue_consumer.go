@@ -374,7 +374,7 @@ func (q *QueueConsumer) report(m *QueueMessage, err error) {
 	}
 }
 
-// tell calls QueueOnError.
+// notify calls QueueOnError.
 func (q *QueueConsumer) notify() {
 	for over := false; !over; {
 		select {

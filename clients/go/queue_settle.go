@@ -124,7 +124,7 @@ func (s *QueueOutcome) follows(r *proto.SettledRange) bool {
 		s.delay == r.DelayMs && s.reason == r.Reason
 }
 
-// answered handles a SETTLE response and reports each outcome's result.
+// onResponse handles a SETTLE response and reports each outcome's result.
 func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err error) {
 	apart := len(request.Ranges) > 1 &&
 		(errors.Is(err, ErrInvalidTimeout) || errors.Is(err, ErrInvalidRequest))

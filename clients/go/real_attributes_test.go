@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// attributeSite is a broker with the topics t and other.
+// attributeFixture is a broker with the topics t and other.
 type attributeFixture struct {
 	*testing.T
 	broker   *processtest.Node

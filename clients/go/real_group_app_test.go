@@ -139,7 +139,7 @@ func (a *groupApp) sees(want string) {
 	})
 }
 
-// tells waits for the application to be told the first time.
+// awaitReport waits for the application to be told the first time.
 func (a *groupApp) awaitReport() *pulsemq.PartitionError {
 	a.t.Helper()
 	processtest.Eventually(a.t, func() error {

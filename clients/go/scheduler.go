@@ -26,7 +26,7 @@ type task interface {
 	pos() *taskState
 }
 
-// taskPlace is a task's scheduling state.
+// taskState is a task's scheduling state.
 type taskState struct {
 	dirty bool // in the list; guarded by the scheduler's lock
 	// Heap index plus 1, or 0 if not in the heap. Scheduler goroutine only.

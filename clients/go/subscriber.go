@@ -36,7 +36,7 @@ type readPartition interface {
 	task
 	base() *partitionBase
 
-	// refused handles a broker's refusal to serve the partition.
+	// onRejected handles a broker's refusal to serve the partition.
 	onRejected(err error)
 
 	// unknown is called when the cached metadata does not include the partition.

@@ -152,7 +152,7 @@ func (s *subscription) change() {
 	}
 }
 
-// answered handles the response to a change request.
+// onResponse handles the response to a change request.
 func (s *subscription) onResponse(payload []byte, err error, added []asked) {
 	var id uint64
 	var list []proto.PartitionError
@@ -198,7 +198,7 @@ func (s *subscription) fail(err error, added []asked) {
 	s.closeAs(err)
 }
 
-// refuse removes a partition that the broker declined to push.
+// reject removes a partition that the broker declined to push.
 func (s *subscription) reject(a asked, err error) {
 	if b := a.part.base(); b.subscription == s && b.serial == a.serial {
 		b.subscription = nil

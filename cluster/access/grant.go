@@ -11,7 +11,7 @@ import (
 // Grant is a permission on a name or a name prefix.
 type Grant = proto.AccessGrant
 
-// Rights is a set of permissions.
+// PermissionSet is a set of permissions.
 type PermissionSet uint8
 
 // Has reports whether a permission is in the set. proto.RightNone never is.

@@ -12,13 +12,13 @@ const (
 	nodeTimeout = 1500 * time.Millisecond
 
 	// positionsTimeout is how long the voters of a leaderless partition have to report where their
-	// logs end. If the voter with the longest log misses it, another voter can still be appointed,
+	// logs end. If the voter with the longest log misses it, another voter can still be assigned,
 	// but must then copy the entries that it lacks.
 	positionsTimeout = 300 * time.Millisecond
 
 	// activationTimeout is how long an epoch may take to become active before the controller checks
 	// on its leader. Heartbeats are not enough: a node with a stuck disk is alive, but never learns
-	// that it was appointed.
+	// that it was assigned.
 	activationTimeout = 2 * time.Second
 
 	// maintenanceInterval is the interval between runs of the non-urgent tasks.
@@ -70,7 +70,7 @@ type Actions struct {
 	// PositionRequests are sent to nodes, which respond with Positions.
 	PositionRequests []PositionRequest
 	// Transfers are sent to partition leaders. Each leader stops accepting writes, waits for its
-	// successor to catch up, and reports NoteTransferReady. A leader that is shutting down does the
+	// successor to catch up, and reports ReportTransferReady. A leader that is shutting down does the
 	// same without a request.
 	Transfers []Transfer
 	// Lost lists the nodes whose downtime has just reached RebuildAfter.
@@ -135,7 +135,7 @@ func (c *Controller) TransfersReady(list []Transfer) {
 	c.transfersReady = append(c.transfersReady, list...)
 }
 
-// Resigned records a node's report that it does not lead epochs it was appointed to, because it
+// Resigned records a node's report that it does not lead epochs it was assigned to, because it
 // restarted, lost the tail of its log or cannot reach a majority.
 func (c *Controller) Resigned(epochs []Epoch) {
 	for _, e := range epochs {
@@ -175,8 +175,8 @@ func (c *Controller) maintenanceDue(now int64) bool {
 	return now-c.maintenanceAt >= int64(maintenanceInterval)
 }
 
-// appointments collects the items of one PartitionsAppoint command. It allows at most one new epoch
-// per partition.
+// leaderAssignments collects the items of one PartitionsAssignLeaders command. It allows at most
+// one new epoch per partition.
 type leaderAssignments struct {
 	items   []cluster.LeaderChange
 	decided map[core.PartitionID]bool

@@ -116,7 +116,7 @@ func TestLeadersOfAStoppedNodeMoveImmediately(t *testing.T) {
 }
 
 // A new leader with an older log must copy the entries that it lacks. If those have been trimmed,
-// it resigns without ever leading, and the replica with the newest log must be appointed instead.
+// it resigns without ever leading, and the replica with the newest log must be assigned instead.
 func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	id := w.topic("orders", 1, 3).Partitions[0].ID

@@ -3,14 +3,14 @@
 // earlier terms. The next leader starts a new one, which needs no state from the old one.
 //
 //	Heartbeat, NodeExited           node liveness
-//	HandleNotes                     reports from shards about their replicas: note.go
+//	HandleReports                     reports from shards about their replicas: note.go
 //	            │
 //	           Step(now, metadata) ──> Actions: commands to propose, messages to nodes
 //
 // A Controller is a state machine without goroutines, sockets or a clock, and changes nothing
 // directly. Its decisions go through the metadata log as commands, which are rejected or skipped if
 // they are stale. The owner calls Step every 100 ms, and immediately after NodeExited and
-// HandleNotes, but not while the last Step's commands are in flight. Nodes repeat their reports
+// HandleReports, but not while the last Step's commands are in flight. Nodes repeat their reports
 // until the metadata reflects them, so losing a message or a leader loses nothing.
 //
 // Members chooses the voters and learners of the metadata group itself. The owner calls it on every

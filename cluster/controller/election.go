@@ -10,7 +10,7 @@ import (
 )
 
 // election finds leaders for partitions that have none. It asks each partition's voters where their
-// logs end, and appoints the voter with the newest log, so that the new leader has no entries to
+// logs end, and assigns the voter with the newest log, so that the new leader has no entries to
 // copy. One election runs at a time. It covers all partitions that lack a leader when it starts.
 type election struct {
 	startedAt  int64
@@ -27,8 +27,8 @@ type candidate struct {
 	Position
 }
 
-// answer records the log position that a node reported for a partition. p is nil if the node has no
-// replica that could lead.
+// handleResponse records the log position that a node reported for a partition. p is nil if the
+// node has no replica that could lead.
 func (e *election) handleResponse(from core.NodeID, id core.PartitionID, p *Position) {
 	if e == nil || !e.awaiting[from][id] {
 		return
@@ -146,7 +146,7 @@ func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment, now 
 		c.reachesMajority(node, a.Base, now)
 }
 
-// finishElection appoints the best of the voters that responded.
+// finishElection assigns the best of the voters that responded.
 func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 	leaderChange *leaderAssignments) {
 	leads := map[core.NodeID]int{}
@@ -202,7 +202,7 @@ func compareLogs(a, b *candidate) int {
 }
 
 // compare returns a positive number if a is a better leader than b. If newest is set, the candidate
-// with the newer log wins even if it is unfit or suspect. The caller sets newest after a leader
+// with the newer log wins even if it is ineligible or suspect. The caller sets newest after a leader
 // with an older log has failed to start its epoch. Such a leader can never start if the entries
 // that it lacks are trimmed, compacted or corrupt.
 func (c *Controller) compare(now int64, a, b *candidate, newest bool,

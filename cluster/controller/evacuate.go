@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// unfitTTL is how long a node counts as unfit after one of its shards reports it.
+	// ineligibleTTL is how long a node counts as ineligible after one of its shards reports it.
 	ineligibleTTL = int64(time.Second)
 
-	// evacuateInterval is the time between two requests to the leaders on unfit nodes.
+	// evacuateInterval is the time between two requests to the leaders on ineligible nodes.
 	evacuateInterval = int64(300 * time.Millisecond)
 )
 
@@ -35,9 +35,9 @@ func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil
 }
 
-// evacuate asks all leaders on unfit nodes to transfer leadership at once. The controller doesn't
-// know which followers are in sync, and a leader ignores a transfer to one that isn't. Each round
-// of requests therefore proposes the next candidate.
+// evacuate asks all leaders on ineligible nodes to transfer leadership at once. The controller
+// doesn't know which followers are in sync, and a leader ignores a transfer to one that isn't. Each
+// round of requests therefore proposes the next candidate.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 	ineligible := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {

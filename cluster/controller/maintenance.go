@@ -21,7 +21,7 @@ const (
 	transferTimeout = int64(2e9)
 )
 
-// appointTransferees appoints the targets of leadership transfers that are ready.
+// assignTransferees assigns the targets of leadership transfers that are ready.
 func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderChange *leaderAssignments) {
 	for _, y := range c.transfersReady {
 		delete(c.transferring, y.Partition)

@@ -11,8 +11,8 @@ type NodeStatus struct {
 	Node core.NodeID
 	// Heard lists the nodes that it hears from.
 	Heard []core.NodeID
-	// Unfit is set if its disk is full or failing, or it is shutting down. An unfit node leads only
-	// partitions that no other node can, and gets no new replicas.
+	// Ineligible is set if its disk is full or failing, or it is shutting down. An ineligible node
+	// leads only partitions that no other node can, and gets no new replicas.
 	Ineligible bool
 }
 
@@ -22,9 +22,9 @@ type node struct {
 	lastContact int64 // when it and this node last heard each other
 	fitSince    int64 // since when it has been continuously up and fit
 	exited      bool
-	// unfitUntil is when the last NoteUnfit expires.
+	// ineligibleUntil is when the last ReportIneligible expires.
 	ineligibleUntil int64
-	// clockSkewedUntil is the same for the last NoteClockSkewed.
+	// clockSkewedUntil is the same for the last ReportClockSkewed.
 	clockSkewedUntil int64
 }
 

@@ -7,42 +7,43 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// NoteKind is the type of a note. The numbers are on the wire and never reused. Unknown kinds are
+// ReportKind is the type of a report. The numbers are on the wire and never reused. Unknown kinds are
 // ignored.
 type ReportKind uint8
 
 // Notes from shards to the controller, repeated until the metadata shows the outcome.
 const (
-	// NoteResigned: this node was appointed to Epoch and does not lead it.
+	// ReportResigned: this node was assigned to Epoch and does not lead it.
 	ReportResigned ReportKind = 1 + iota
-	// NoteActive: a majority of the voters holds the first entry of Epoch.
+	// ReportActive: a majority of the voters holds the first entry of Epoch.
 	ReportActive
-	// NoteCaughtUp: the planned voters are in sync.
+	// ReportCaughtUp: the planned voters are in sync.
 	ReportCaughtUp
-	// NoteTransferReady: the leader of Epoch accepts no more writes, and Node has its whole log.
+	// ReportTransferReady: the leader of Epoch accepts no more writes, and Node has its whole log.
 	ReportTransferReady
-	// NoteUnfit: this node is shutting down, or its disk is full or stalled. The note is not about
-	// a particular partition.
+	// ReportIneligible: this node is shutting down, or its disk is full or stalled. The report is
+	// not about a particular partition.
 	ReportIneligible
-	// NotePosition is the response to NotePositionRequest. Its Epoch is the newest epoch that the
+	// ReportPosition is the response to ReportPositionRequest. Its Epoch is the newest epoch that the
 	// replica knows of.
 	ReportPosition
-	// NoteAbsent is the response to NotePositionRequest if the node has no replica that could lead.
+	// ReportAbsent is the response to ReportPositionRequest if the node has no replica that could
+	// lead.
 	ReportAbsent
-	// NoteClockSkewed: this node's clock is far from the others'. It names no partition.
+	// ReportClockSkewed: this node's clock is far from the others'. It names no partition.
 	ReportClockSkewed
 )
 
 // Notes from the controller to shards.
 const (
-	// NotePositionRequest asks where a replica's log ends.
+	// ReportPositionRequest asks where a replica's log ends.
 	ReportPositionRequest ReportKind = 64 + iota
-	// NoteTransfer asks the leader of Epoch to transfer leadership to Node.
+	// ReportTransfer asks the leader of Epoch to transfer leadership to Node.
 	ReportTransfer
 )
 
-// Note is an item about one partition, sent between the controller and a shard. A message is a list
-// of notes. Integers are big-endian.
+// Report is an item about one partition, sent between the controller and a shard. A message is a list
+// of reports. Integers are big-endian.
 //
 //	kind u8 | flags u8 (1 suspect, 2 leads or opens) | partition u64 | epoch u32 | node u32
 //	| term u32 | index u64
@@ -52,7 +53,7 @@ type Report struct {
 	Epoch     core.LeaderEpoch
 	Node      core.NodeID
 
-	// Set for NotePosition, with the same meaning as in Position.
+	// Set for ReportPosition, with the same meaning as in Position.
 	Term                  core.Term
 	Index                 core.Index
 	Suspect, LeadsOrOpens bool
@@ -65,7 +66,7 @@ const (
 	reportLeadsOrOpens = 2
 )
 
-// Append appends the note to a message.
+// Append appends the report to a message.
 func (n Report) Append(b []byte) []byte {
 	flags := byte(0)
 	if n.Suspect {
@@ -81,7 +82,7 @@ func (n Report) Append(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(n.Index))
 }
 
-// ParseNotes reads a message.
+// ParseReports reads a message.
 func ParseReports(b []byte) ([]Report, error) {
 	if len(b)%reportBytes != 0 {
 		return nil, fmt.Errorf("malformed controller message: its length (%d bytes) must be a multiple of %d", len(b), reportBytes)
@@ -100,7 +101,7 @@ func ParseReports(b []byte) ([]Report, error) {
 	return reports, nil
 }
 
-// HandleNotes handles the notes from a node's shard.
+// HandleReports handles the reports from a node's shard.
 func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64) {
 	for _, n := range reports {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}

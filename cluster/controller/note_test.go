@@ -58,7 +58,7 @@ func TestNodeWithAWrongClockKeepsReplicasButDoesNotLead(t *testing.T) {
 	}
 }
 
-// If an epoch does not become active in time, another leader is appointed, unless the current one
+// If an epoch does not become active in time, another leader is assigned, unless the current one
 // reports that it is waiting for the other replicas.
 func TestOverdueEpoch(t *testing.T) {
 	for _, inOffice := range []bool{false, true} {

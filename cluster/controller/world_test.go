@@ -27,7 +27,7 @@ type world struct {
 
 	late      []func() // delivered to the controller in the next step
 	commands  []cluster.Command
-	needless  int // appointments that replaced a healthy leader
+	needless  int // leader assignments that replaced a healthy leader
 	copiesTop int
 	replaces  int // commands that register a new data directory
 	voters    []core.NodeID
@@ -102,7 +102,7 @@ func (w *world) majority(id core.NodeID, others []core.NodeID) bool {
 	return 2*n > len(others)
 }
 
-// serves reports whether a partition's appointed leader is up and has started leading in its epoch.
+// serves reports whether a partition's assigned leader is up and has started leading in its epoch.
 func (w *world) serves(id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	n := w.nodes[a.Leader]
 	return n.up && n.leads[id] == a.Epoch
@@ -192,7 +192,7 @@ func (w *world) live(id core.PartitionID, a cluster.LeaderAssignment) {
 	}
 }
 
-// judge counts the appointments that replace a healthy leader.
+// judge counts the leader assignments that replace a healthy leader.
 func (w *world) judge(c *cluster.PartitionsAssignLeaders) {
 	for _, i := range c.Items {
 		a, _ := w.m.LeaderAssignment(i.Partition)

@@ -15,7 +15,7 @@ type Kind uint8
 const (
 	// KindHello is each side's first frame, and identifies the node.
 	KindHello Kind = iota + 1
-	// KindRefuse is the last frame, and gives the reason for closing.
+	// KindRejection is the last frame, and gives the reason for closing.
 	KindRejection
 	// KindPing is a heartbeat with the node's status and the nodes that it hears.
 	KindPing

@@ -125,7 +125,7 @@ func AppendHello(b []byte, h *Hello) []byte {
 	return finish(b, start, KindHello, 0)
 }
 
-// ReadHello reads the first frame of a connection. If that is a REFUSE, the error is a *Refusal.
+// ReadHello reads the first frame of a connection. If that is a REFUSE, the error is a *Rejection.
 func ReadHello(r io.Reader) (Hello, error) {
 	frame := make([]byte, HeaderBytes)
 	if _, err := io.ReadFull(r, frame); err != nil {
@@ -185,14 +185,14 @@ type Registration struct {
 	Epoch       uint64 // epoch of the metadata that has this record
 }
 
-// refuse returns the reason to reject the peer, or nil. A node that is not in the metadata is
+// reject returns the reason to reject the peer, or nil. A node that is not in the metadata is
 // accepted, because it needs a connection to register.
 func (own *Hello) reject(peer *Hello, registered func(core.NodeID) (Registration, bool)) *Rejection {
 	no := func(reason Reason, format string, args ...any) *Rejection {
 		return &Rejection{Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
 	joining := peer.Cluster == ClusterID{} || own.Cluster == ClusterID{}
-	// Check the cluster first, so that a node never acts on another kind of refusal from a foreign
+	// Check the cluster first, so that a node never acts on another kind of rejection from a foreign
 	// cluster.
 	switch {
 	case !joining && peer.Cluster != own.Cluster:

@@ -223,7 +223,7 @@ func TestTrackedNodesAreBounded(t *testing.T) {
 	p.Tick(1e9+int64(PingInterval), nil) // a ping that lists them all stays within its size limit
 }
 
-// A broken connection is redialed immediately. If that is refused, the node's exit is reported
+// A broken connection is redialed immediately. If that is rejected, the node's exit is reported
 // once. When the node connects again, this one dials back without waiting for its backoff.
 func TestNodeLossAndReturnAreNoticedBetweenTicks(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
@@ -254,7 +254,7 @@ func TestNodeLossAndReturnAreNoticedBetweenTicks(t *testing.T) {
 
 // Node 1's data directory was replaced, but node 2's metadata is stale and still has the old
 // directory ID. Node 2 must accept the new ID if node 1's metadata is newer than its own, and
-// refuse it otherwise.
+// reject it otherwise.
 func TestNewerMetadataDecidesAboutAReplacedNode(t *testing.T) {
 	self := testSelf(2)
 	self.Registered = func(core.NodeID) (Registration, bool) {

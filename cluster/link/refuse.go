@@ -24,21 +24,21 @@ const (
 const (
 	rejectionBytesMin = 1
 
-	// RefuseTextBytesMax limits the text of a refusal.
+	// RejectionTextBytesMax limits the text of a rejection.
 	RejectionTextBytesMax = 1000
 )
 
-// Refusal explains to the operators of both nodes why a connection was closed.
+// Rejection explains to the operators of both nodes why a connection was closed.
 type Rejection struct {
 	Reason Reason
 	Text   string
-	// Remote means that the refusal came from the other node.
+	// Remote means that the rejection came from the other node.
 	Remote bool
 }
 
 func (r *Rejection) Error() string { return r.Text }
 
-// AppendRefuse appends a REFUSE. Text over the limit is truncated.
+// AppendRejection appends a REFUSE. Text over the limit is truncated.
 func AppendRejection(b []byte, r *Rejection) []byte {
 	b, start := begin(b)
 	b = append(b, byte(r.Reason))
@@ -46,7 +46,7 @@ func AppendRejection(b []byte, r *Rejection) []byte {
 	return finish(b, start, KindRejection, 0)
 }
 
-// decodeRefuse reads the head of a REFUSE.
+// decodeRejection reads the head of a REFUSE.
 func decodeRejection(head []byte) *Rejection {
 	return &Rejection{Reason: Reason(head[0]), Text: strings.ToValidUTF8(string(head[1:]), ""),
 		Remote: true}

@@ -34,7 +34,7 @@ type Self struct {
 	Ping  Ping  // contents of the next pings
 	// Registered returns a node's record in the metadata, or false if there is none.
 	Registered func(core.NodeID) (Registration, bool)
-	// Refuse lets the owner reject a peer that passes the HELLO checks. May be nil.
+	// Reject lets the owner reject a peer that passes the HELLO checks. May be nil.
 	Reject func(peer *Hello) *Rejection
 	// Clocks exchanges the time with peers. May be nil.
 	Clocks Clocks
@@ -69,7 +69,7 @@ type Owner interface {
 	Message(s *Session, m *Message)
 	// Acked reports acknowledged batches and the credit returned to a shard.
 	Acked(s *Session, a *Ack)
-	// Closed is called once, with ErrLost or the *Refusal of the node that closed the connection.
+	// Closed is called once, with ErrLost or the *Rejection of the node that closed the connection.
 	Closed(s *Session, err error)
 }
 

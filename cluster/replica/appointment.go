@@ -2,8 +2,8 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Appointment is the metadata's record of a partition's leader. Epochs only increase, and any set
-// of voters may follow any other.
+// LeaderAssignment is the metadata's record of a partition's leader. Epochs only increase, and any
+// set of voters may follow any other.
 type LeaderAssignment struct {
 	Epoch  core.Term
 	Leader core.NodeID
@@ -37,13 +37,13 @@ func (a *LeaderAssignment) IsOnlyReplica(node core.NodeID) bool {
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
 
-// Appoint accepts an appointment of this node as leader. On success, the node has made the same
-// promise that it will ask of the other replicas: to reject leaders of earlier epochs. Its own
-// promise must be durable before it asks them.
+// AssignLeader accepts a leader assignment of this node as leader. On success, the node has made
+// the same promise that it will ask of the other replicas: to reject leaders of earlier epochs. Its
+// own promise must be durable before it asks them.
 //
-// Appoint returns false if the appointment is stale, or if this node has already promised that
-// epoch or a later one. A log entry from such an epoch counts as a promise, because a crash may
-// have lost the promise itself.
+// AssignLeader returns false if the leader assignment is stale, or if this node has already
+// promised that epoch or a later one. A log entry from such an epoch counts as a promise, because a
+// crash may have lost the promise itself.
 func (s *State) AssignLeader(a LeaderAssignment, log LogView) bool {
 	if a.Leader != s.Node || a.Epoch <= s.Promise.Epoch || a.Epoch <= log.Last().Term ||
 		a.Epoch < s.latestEpoch {
@@ -84,7 +84,7 @@ func (s *State) Activate(a LeaderAssignment) {
 	}
 }
 
-// HasResigned reports whether this replica was appointed to an epoch that it will never lead again.
+// HasResigned reports whether this replica was assigned to an epoch that it will never lead again.
 func (s *State) HasResigned(a LeaderAssignment) bool {
 	return a.Leader == s.Node && (s.role == roleFollower || s.Promise.Epoch != a.Epoch)
 }

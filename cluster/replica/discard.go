@@ -115,7 +115,7 @@ func (p *partition) unreadable(index core.Index) bool {
 // mayDiscardByResponses reports whether the followers' responses allow discarding an entry.
 //
 // The responses prove nothing if a node that is being replaced was left out of the base (see
-// Appointment.BaseReduced), because that node may have helped commit the entry. In that case the
+// LeaderAssignment.BaseReduced), because that node may have helped commit the entry. In that case the
 // entry is discarded only if it is lost anyway: this leader cannot read it, and no other replica in
 // the base has it.
 func (p *partition) mayDiscardByResponses(index core.Index, now int64) bool {

@@ -11,8 +11,8 @@
 //
 // # The replication protocol
 //
-// The protocol is Raft without elections. The cluster metadata, itself one Raft group, appoints
-// each partition's leader. An appointment has four parts:
+// The protocol is Raft without elections. The cluster metadata, itself one Raft group, assigns
+// each partition's leader. A leader assignment has four parts:
 //
 //   - The epoch is Kafka's leader epoch. It is the Raft term of the entries that the leader writes.
 //   - The leader is the node that accepts writes in that epoch.
@@ -23,7 +23,7 @@
 // A new leader first collects promises. A promise is a replica's durable commitment to reject
 // earlier leaders. The leader then opens its epoch by appending the epoch's first entry.
 //
-//	metadata ──appoint──> leader ──request──> base and voters   they fence earlier leaders
+//	metadata ──assign──> leader ──request──> base and voters   they fence earlier leaders
 //	                      leader <─response── {promise, log end, start of each term}
 //	                      leader copies the newest log in a majority of the base, opens the epoch
 //	                      leader ──entries──> followers         in parallel with its own write

@@ -62,7 +62,7 @@ func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 	r.markDirty(s, p)
 }
 
-// handleAnswer handles a replica's response with its promise and log end.
+// handleResponse handles a replica's response with its promise and log end.
 func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 	s, known := r.slots[a.partition]
 	if !known {
@@ -98,7 +98,7 @@ func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 	}
 }
 
-// resign stops leading or opening an epoch. The metadata must then appoint a leader, which may be
+// resign stops leading or opening an epoch. The metadata must then assign a leader, which may be
 // this node again.
 func (r *Replicator) resign(s Slot, p *partition) {
 	p.Resign()

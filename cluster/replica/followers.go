@@ -38,8 +38,9 @@ func (f *progress) updateGoal(end core.Index, now int64) {
 	}
 }
 
-// setFollowers makes a leader replicate to the nodes of its appointment. Requests in flight refer
-// to a follower by its index in p.followers, so a follower whose index changes starts a new stream.
+// setFollowers makes a leader replicate to the nodes of its leader assignment. Requests in flight
+// refer to a follower by its index in p.followers, so a follower whose index changes starts a new
+// stream.
 func (r *Replicator) setFollowers(p *partition, a *LeaderAssignment) {
 	gone := func(f follower) bool { return !a.Includes(f.node) }
 	changed := slices.IndexFunc(p.followers, gone)

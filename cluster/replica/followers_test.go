@@ -58,7 +58,7 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 	}
 }
 
-// A leader steps down as soon as the metadata appoints another, even if its successor cannot reach
+// A leader steps down as soon as the metadata assigns another, even if its successor cannot reach
 // it. Its shard is notified before the turn ends.
 func TestNewerLeaderAssignmentDeposesImmediately(t *testing.T) {
 	d, a := withLearner()

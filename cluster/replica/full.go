@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A follower with a full disk refuses records. Because the log is ordered, it then cannot accept
+// A follower with a full disk rejects records. Because the log is ordered, it then cannot accept
 // the control entries that follow them either. Three things keep consumers, trims and retention
 // working:
 //
@@ -133,7 +133,7 @@ func (r *Replicator) recreate(l *Replicated, m logStart) {
 }
 
 // resignIfFull runs in each periodic check of a leader. A leader with a full disk cannot copy the
-// records that it needs to open its epoch. It resigns, and the controller then appoints the replica
+// records that it needs to open its epoch. It resigns, and the controller then assigns the replica
 // that has them.
 func (r *Replicator) resignIfFull(s Slot, p *partition) {
 	newer := func(f follower) bool { return f.responded && p.log.Last().olderThan(f.response.Last) }

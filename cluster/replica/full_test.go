@@ -131,7 +131,7 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 	}
 }
 
-// reappoint appoints node 1 again if it has resigned, advancing the epoch by step.
+// reappoint assigns node 1 again if it has resigned, advancing the epoch by step.
 func (s *stored) reappoint(voters Voters, step core.Term) {
 	if leader := s.nodes[0]; !leader.LeadsOrOpens() {
 		leader.Resign()

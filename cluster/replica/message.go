@@ -16,7 +16,7 @@ import (
 const (
 	// messagePromiseRequest asks for a promise: partition u64, epoch u32.
 	messagePromiseRequest link.MessageKind = 0x10 + iota
-	// messageAnswer carries the promise and log end: partition u64, epoch u32, last term u32, last
+	// messageResponse carries the promise and log end: partition u64, epoch u32, last term u32, last
 	// index u64, flags u8, count u8, and count term starts, newest first: term u32, index u64.
 	messageResponse
 	// messageTailRequest requests the entries after a position: partition u64, epoch u32, term u32,
@@ -96,22 +96,22 @@ func parsePromiseRequest(b []byte) (promiseRequest, []byte, error) {
 }
 
 const (
-	// answerSuspect: the log may lack entries that the replica has acknowledged.
+	// responseSuspect: the log may lack entries that the replica has acknowledged.
 	responseSuspect uint8 = 1 << iota
-	// answerFenced: the epoch is not promised to the requester.
+	// responseFenced: the epoch is not promised to the requester.
 	responseFenced
-	// answerRetry: the leader must retry later, for example because the responding node does not
+	// responseRetry: the leader must retry later, for example because the responding node does not
 	// have the replica or has no room for the entry.
 	responseRetry
-	// answerPromised: the epoch is durably promised to the requester.
+	// responsePromised: the epoch is durably promised to the requester.
 	responsePromised
-	// answerRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
+	// responseRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
 	responseRestarted
 
 	responseFlags = responseSuspect | responseFenced | responseRetry | responsePromised | responseRestarted
 )
 
-// answer is an item of messageAnswer.
+// response is an item of messageResponse.
 type response struct {
 	partition core.PartitionID
 	epoch     core.Term // the last epoch promised to any leader
@@ -142,7 +142,7 @@ func appendResponse(b []byte, a *response) []byte {
 	return b
 }
 
-// parseAnswer parses one item into a. Its term starts must decrease in both term and index.
+// parseResponse parses one item into a. Its term starts must decrease in both term and index.
 func parseResponse(a *response, b []byte) ([]byte, error) {
 	if len(b) < responseBytes || b[25] > startsMax || len(b) < responseBytes+int(b[25])*startBytes {
 		return nil, fmt.Errorf("%w: a response has an invalid length (%d bytes)", errMessage, len(b))

@@ -61,7 +61,7 @@ type partition struct {
 	// restartChecks counts the periodic checks at which this new leader had a majority, but waited
 	// for the remaining replicas because some had just restarted. See restart.go.
 	restartChecks uint8
-	// baseReduced is a copy of Appointment.BaseReduced for the epoch that this replica leads.
+	// baseReduced is a copy of LeaderAssignment.BaseReduced for the epoch that this replica leads.
 	baseReduced bool
 	// The uncommitted field is set when this leader resigns in order to discard entries. It is the
 	// position of the first entry that the leader could not commit.
@@ -119,7 +119,7 @@ type follower struct {
 	throttledRequest pieceRequest // a request held by the rate limit; none if partition is 0
 	corruptUntil     int64        // monotonic; it reported corruption recently
 
-	// noRoomAt is the entry that the follower refused for lack of disk space. The refusal expires
+	// noRoomAt is the entry that the follower rejected for lack of disk space. The rejection expires
 	// at the monotonic time noRoomUntil.
 	noRoomAt    core.Index
 	noRoomUntil int64

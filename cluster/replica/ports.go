@@ -38,7 +38,7 @@ type Links interface {
 	SendBatch(to link.Address, entries []link.Entry, frames []byte, slab *core.Slab) bool
 	// Send sends a message on this shard's own link. It returns false if there is no credit.
 	Send(to link.Address, kind link.MessageKind, body []byte) bool
-	// Answer sends a message on the link that the other shard dialed. It returns false if there is
+	// Respond sends a message on the link that the other shard dialed. It returns false if there is
 	// no credit. A message for a closed link counts as sent.
 	Respond(to link.Address, kind link.MessageKind, body []byte) bool
 	// Ack acknowledges a batch, unless its connection is gone.
@@ -59,9 +59,9 @@ type Delivery struct {
 type Owner interface {
 	// LeadershipChanged reports that a replica has opened its epoch or has stopped leading.
 	LeadershipChanged(s Slot, leads bool)
-	// Resigned reports that this node has given up leading an epoch, so the metadata must appoint a
-	// leader for a new one. Resigned is called again each time that Replicator.Appointed is called
-	// for the old epoch.
+	// Resigned reports that this node has given up leading an epoch, so the metadata must assign a
+	// leader for a new one. Resigned is called again each time that
+	// Replicator.ApplyLeaderAssignment is called for the old epoch.
 	Resigned(s Slot, epoch core.Term)
 	// Committed reports that CommittedIndex has moved.
 	Committed(s Slot)

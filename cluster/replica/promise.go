@@ -9,7 +9,7 @@ type Promise struct {
 	Leader core.NodeID
 }
 
-// Answer is a replica's response to a leader that asked for its promise. It includes the position
+// Response is a replica's response to a leader that asked for its promise. It includes the position
 // of the replica's last appended entry, durable or not.
 type Response struct {
 	Epoch   core.Term

@@ -30,10 +30,10 @@ func (r *Replica) BytesFrom(offset core.Offset) int64 { return r.log.BytesFrom(o
 // Sync requests an fsync of all entries, so that they are applied soon at any durability.
 func (r *Replica) Sync() { r.store.Sync(r.log) }
 
-// HoldCompaction keeps compaction from starting, and reports whether none is running.
+// PauseCompaction keeps compaction from starting, and reports whether none is running.
 func (r *Replica) PauseCompaction() bool { return r.store.PauseCompaction(r.log) }
 
-// ReleaseCompaction undoes HoldCompaction.
+// ResumeCompaction undoes PauseCompaction.
 func (r *Replica) ResumeCompaction() { r.log.ResumeCompaction() }
 
 // CompactionID returns a number that changes whenever compaction rewrites a part of the log.

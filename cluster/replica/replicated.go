@@ -87,7 +87,7 @@ func (l *Replicated) SetDurability(level core.Durability) {
 }
 
 // LeadsOrOpens reports whether this node leads the epoch that it has durably promised, or has been
-// appointed to lead it and is only waiting for the other replicas.
+// assigned to lead it and is only waiting for the other replicas.
 func (l *Replicated) LeadsOrOpens() bool {
 	p := l.partition()
 	return p.role != roleFollower && p.savedPromise == p.Promise

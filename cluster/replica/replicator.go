@@ -116,7 +116,8 @@ func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
 // IsLeader reports whether a replica may append.
 func (r *Replicator) IsLeader(s Slot) bool { return r.partitions[s].leading() }
 
-// Appointed applies a partition's appointment. Call it whenever the appointment changes.
+// ApplyLeaderAssignment applies a partition's leader assignment. Call it whenever the leader
+// assignment changes.
 func (r *Replicator) ApplyLeaderAssignment(s Slot, a LeaderAssignment) {
 	p := &r.partitions[s]
 	before := p.Promise

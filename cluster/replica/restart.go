@@ -60,7 +60,7 @@ func (p *partition) awaitsWholeBase(newer bool) bool {
 }
 
 // awaitWholeBase runs in each periodic check of a leader. A leader that could not copy a newer log
-// in time resigns, and the controller then appoints the replica that has that log.
+// in time resigns, and the controller then assigns the replica that has that log.
 func (r *Replicator) awaitWholeBase(s Slot, p *partition) {
 	if !p.MayOpen() || !p.needsRestarted() {
 		return

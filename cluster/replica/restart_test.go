@@ -14,7 +14,7 @@ func (d *direct) restart(node core.NodeID) {
 	r.Add(17, d.logs[node-1][0], Options{SavedPromise: saved, Synced: true})
 }
 
-// electWithoutNode1 appoints node 2. Node 1 cannot respond until it is given credit again.
+// electWithoutNode1 assigns node 2. Node 1 cannot respond until it is given credit again.
 func (d *direct) electWithoutNode1() {
 	all := Voters{1, 2, 3}
 	d.links[0].noCredit = true

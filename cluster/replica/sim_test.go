@@ -115,7 +115,7 @@ func (n *simNode) add(i int, l *simLog, suspect bool) {
 	n.slot[i] = n.Add(l.partition, l, Options{SavedPromise: l.kept, Suspect: suspect, Synced: l.synced})
 }
 
-// hear delivers a partition's latest appointment to the node.
+// hear delivers a partition's latest leader assignment to the node.
 func (n *simNode) hear(i int) {
 	p := n.sim.partitions[i]
 	if n.logs[i] == nil {
@@ -233,7 +233,7 @@ func (o simOwner) LeadershipChanged(s Slot, leads bool) {
 	}
 }
 
-// Resigned schedules a new appointment.
+// Resigned schedules a new leader assignment.
 func (o simOwner) Resigned(s Slot, epoch core.Term) {
 	if p := o.sim.partitions[o.find(s)]; epoch == p.word.Epoch && !p.resigned {
 		p.resigned, p.since = true, min(p.since, o.sim.now-2900)
@@ -296,7 +296,7 @@ func (o simOwner) Left(s Slot) {
 	o.Remove(s)
 }
 
-// appoint starts a new epoch with a random leader, and sometimes changes the voters.
+// assignLeader starts a new epoch with a random leader, and sometimes changes the voters.
 func (s *sim) assignLeader(i int) {
 	p := s.partitions[i]
 	a := LeaderAssignment{Epoch: p.word.Epoch + 1, Voters: p.word.Voters, Base: p.word.Base}
@@ -375,7 +375,7 @@ func (s *sim) step() {
 	}
 }
 
-// led reports whether the node appointed for the latest epoch is acting as leader.
+// led reports whether the node assigned for the latest epoch is acting as leader.
 func (s *sim) led(i int) bool {
 	n := s.nodes[s.partitions[i].word.Leader-1]
 	return n.logs[i] != nil && n.IsLeader(n.slot[i])

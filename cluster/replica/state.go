@@ -34,7 +34,7 @@ type role uint8
 
 const (
 	roleFollower role = iota
-	roleOpening       // appointed, and collecting promises
+	roleOpening       // assigned, and collecting promises
 	roleLeader
 )
 
@@ -66,7 +66,7 @@ func NewState(node core.NodeID, saved Promise, suspect bool) State {
 // IsLeader reports whether this replica has opened its epoch and may append.
 func (s *State) IsLeader() bool { return s.role == roleLeader }
 
-// IsOpening reports whether this replica is appointed and waiting for promises.
+// IsOpening reports whether this replica is assigned and waiting for promises.
 func (s *State) IsOpening() bool { return s.role == roleOpening }
 
 // CommittedIndex returns the commit index.

@@ -61,7 +61,8 @@ func (b *bounds) steps(w *world, visit func(step, *world)) {
 
 type tryStep = func(step, func(*world) bool)
 
-// appoint tries every appointment. The metadata group may switch to any voter set at any time.
+// assignLeader tries every leader assignment. The metadata group may switch to any voter set at any
+// time.
 func (b *bounds) assignLeader(w *world, try tryStep) {
 	newest := w.epoch
 	if newest >= b.epochs {

@@ -77,7 +77,7 @@ type worldEpoch struct {
 
 type world struct {
 	nodes [nodesMax]worldNode
-	epoch core.Term // the latest appointed epoch
+	epoch core.Term // the latest assigned epoch
 	meta  [epochsMax]worldEpoch
 	base  Voters
 	sent  [epochsMax]smallLog // the log of each epoch's leader
@@ -122,7 +122,7 @@ type bounds struct {
 	length  uint8
 	crashes uint8
 	wipes   uint8
-	sets    [][]core.NodeID // the voter sets that may be appointed
+	sets    [][]core.NodeID // the voter sets that may be assigned
 	leaders []core.NodeID   // the nodes that may lead; nil means any voter
 	solo    bool            // begins with a sole voter
 	slow    bool            // followers write first and sync later

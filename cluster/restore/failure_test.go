@@ -41,7 +41,7 @@ func uploadedNode(t *testing.T, policy string) (*node, core.PartitionID) {
 	return n, id
 }
 
-// wantUnfinished checks that a broker refuses a directory, unless the restore has left it empty.
+// wantUnfinished checks that a broker rejects a directory, unless the restore has left it empty.
 func wantUnfinished(t *testing.T, files *mem.FS) {
 	t.Helper()
 	if entries, _ := files.List("."); len(entries) == 0 {

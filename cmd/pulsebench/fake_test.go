@@ -28,7 +28,7 @@ type fakeBroker struct {
 	reject    int  // refuse so many PRODUCE requests with OVERLOADED
 	// hide the last batch from this many FETCH requests, as if it were not written yet
 	late      int
-	broken    bool // refuse every PRODUCE for good
+	broken    bool // reject every PRODUCE for good
 	stopAfter int  // hang up at the PRODUCE that follows so many batches
 	produced  int
 	producers int64

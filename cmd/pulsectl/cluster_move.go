@@ -88,7 +88,7 @@ func balanceCommand(change pulsemq.ClusterChange) *clusterCommand {
 	}}
 }
 
-// replicasOrder returns an order that sets a topic's replication factor.
+// replicasCommand returns an order that sets a topic's replication factor.
 func replicasCommand(topic string, replicas uint16) *clusterCommand {
 	return &clusterCommand{
 		change:   pulsemq.SetReplicas(topic, replicas),

@@ -13,7 +13,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// orderHelp is help text for commands that move data.
+// clusterCommandHelp is help text for commands that move data.
 const clusterCommandHelp = `By default, this command only shows what would move. With --execute, it starts the change
 and shows progress until it is done. If you interrupt the command, the change continues in
 the background.`
@@ -21,11 +21,11 @@ the background.`
 // progressLineEvery is how often progress is printed when the line cannot be updated in place.
 const progressLineEvery = 5 * time.Second
 
-// failureConfirmTime is how long an order must look failed before that is reported. Nodes apply a
+// failureConfirmTime is how long a command must look failed before that is reported. Nodes apply a
 // change at different times, and after a pause, a healthy node can briefly appear to be down.
 const failureConfirmTime = 5 * time.Second
 
-// clusterOrder is a change that the cluster applies asynchronously, with a check for completion.
+// clusterCommand is a change that the cluster applies asynchronously, with a check for completion.
 type clusterCommand struct {
 	change pulsemq.ClusterChange
 	// concerns reports whether a move belongs to this order. If it is nil, all moves do.
@@ -69,7 +69,7 @@ func (s *session) ordering(cmd *cobra.Command,
 	return cmd
 }
 
-// orderResult is an order in JSON output.
+// clusterCommandResult is a command in JSON output.
 type clusterCommandResult struct {
 	Executed bool                  `json:"executed"`
 	Done     bool                  `json:"done"`
@@ -79,7 +79,7 @@ type clusterCommandResult struct {
 	Moves    []operate.PlannedMove `json:"moves"`
 }
 
-// give submits an order, shows the moves unless the output is JSON, and waits for the outcome.
+// give submits a command, shows the moves unless the output is JSON, and waits for the outcome.
 func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand) (*clusterCommandResult,
 	error) {
 	s.outage.mute()
@@ -136,7 +136,7 @@ func (s *session) printMoves(r *clusterCommandResult) error {
 	return err
 }
 
-// await polls the cluster until an order completes, even across failovers.
+// await polls the cluster until a command completes, even across failovers.
 func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand) (string, error) {
 	defer s.err.hide()
 	began, reported, most := time.Now(), time.Now(), uint64(0)

@@ -25,7 +25,7 @@ const (
 	corruptionBatch      = 100
 )
 
-// damageRoundsEnv says how often each kind of file is hurt; each round has a seed of its own.
+// corruptionRoundsEnv says how often each kind of file is hurt; each round has a seed of its own.
 const corruptionRoundsEnv = "DAMAGE_ROUNDS"
 
 // TestBitsFlipOnDisk flips bits in the files of a real broker, stopped and running,
@@ -49,7 +49,7 @@ func TestBitsFlipOnDisk(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name    string
-		pattern string // of files below the data folder
+		pattern string // of files below the data directory
 		hurt    func(r *rand.Rand, name string) int
 		running bool
 		lossy   bool
@@ -89,7 +89,7 @@ func TestBitsFlipOnDisk(t *testing.T) {
 	}
 }
 
-// damageBroker is a real broker with known records.
+// corruptionBroker is a real broker with known records.
 type corruptionBroker struct {
 	*processtest.Node
 	t      *testing.T
@@ -113,7 +113,7 @@ func (d *corruptionBroker) end() {
 	d.Stop()
 }
 
-// damageValue is the value of a record: no other has it, and every bit is told by its place.
+// corruptionValue is the value of a record: no other has it, and every bit is told by its place.
 func corruptionValue(partition uint32, offset int64) []byte {
 	b := binary.BigEndian.AppendUint64([]byte("damage test value"),
 		uint64(offset)<<8|uint64(partition))
@@ -162,7 +162,7 @@ func (d *corruptionBroker) produce(from, to int64) {
 }
 
 // consume reads everything up to an end, and returns the ranges that were said to be
-// damaged. What is neither read nor among them is a loss that nobody told of.
+// corrupt. What is neither read nor among them is a loss that nobody told of.
 func (d *corruptionBroker) consume(t *testing.T, end int64) (lost []offsetRange) {
 	t.Helper()
 	k, err := d.client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true))
@@ -224,7 +224,7 @@ func joined(ranges []offsetRange) (out []offsetRange) {
 	return out
 }
 
-// damages are the ranges that the broker lists, after it has read everything again
+// corruptions are the ranges that the broker lists, after it has read everything again
 // when verify is set.
 func (d *corruptionBroker) corruptions(t *testing.T, verify bool) (listed []offsetRange) {
 	t.Helper()

@@ -111,7 +111,7 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 		"DISCARDED"}, rows)
 }
 
-// oldestLetters reads the first record of each partition that has one.
+// oldestDeadLetters reads the first record of each partition that has one.
 func (s *session) oldestDeadLetters(ctx context.Context, all []*deadLetterTopic) error {
 	client, err := s.connect(ctx)
 	if err != nil {

@@ -32,7 +32,7 @@ type peekFlags struct {
 	partitionGiven bool
 }
 
-// peekedLetter is a dead-lettered message's metadata in JSON output of peek.
+// peekedDeadLetter is a dead-lettered message's metadata in JSON output of peek.
 type peekedDeadLetter struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
@@ -145,7 +145,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	return show.finish()
 }
 
-// letterStates returns the states of the partitions to peek at, by partition.
+// deadLetterStates returns the states of the partitions to peek at, by partition.
 func (s *session) deadLetterStates(ctx context.Context, a *pulsemq.Admin, f *peekFlags) (map[uint32]*operate.DeadLetterStates, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()

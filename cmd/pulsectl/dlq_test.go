@@ -18,7 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// scriptLetter is a line of a script's file of dead letters.
+// scriptDeadLetter is a line of a script's file of dead letters.
 type scriptDeadLetter struct {
 	Partition  uint32
 	Provenance *deadletter.Provenance
@@ -27,7 +27,7 @@ type scriptDeadLetter struct {
 	Headers    map[string]string
 }
 
-// cmdLetters writes dead letters as a broker does, one to each line of a file: clients refuse the
+// cmdDeadLetters writes dead letters as a broker does, one to each line of a file: clients reject the
 // broker's headers.
 func cmdDeadLetters(ts *testscript.TestScript, _ bool, args []string) {
 	if len(args) != 2 {
@@ -79,7 +79,7 @@ func cmdDeadLetters(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// answered reads frames up to the answer to a request.
+// awaitResponse reads frames up to the response to a request.
 func awaitResponse(c net.Conn, id uint64, m interface{ Decode([]byte) error }) error {
 	for {
 		head := make([]byte, proto.FrameHeaderBytes)

@@ -21,8 +21,8 @@ func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// tell formats an error for the command line. It removes the client library's references to itself
-// and its API, which mean nothing to a CLI user.
+// formatError formats an error for the command line. It removes the client library's references to
+// itself and its API, which mean nothing to a CLI user.
 func (s *session) formatError(err error) string {
 	var p *pulsemq.PartitionError
 	if errors.As(err, &p) {

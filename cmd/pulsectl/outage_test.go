@@ -36,7 +36,7 @@ func TestConsumeReportsAnUnreachableBroker(t *testing.T) {
 		problems := bufio.NewReader(said)
 		line, err := problems.ReadString('\n')
 		// The kernel closes a killed process's sockets one by one. A client that reconnects before
-		// the listener has been closed is reset, and one that reconnects later is refused.
+		// the listener has been closed is reset, and one that reconnects later is rejected.
 		prefix := "pulsectl: cannot connect to " + address
 		rejected, reset := prefix+" (connection refused); retrying\n",
 			prefix+" (connection reset by peer); retrying\n"

@@ -57,7 +57,7 @@ type queuePartition struct {
 	Hold          string         `json:"hold,omitempty"`
 }
 
-// queuePlace is an offset range [base, next) with dead records that the group has moved past.
+// deadRange is an offset range [base, next) with dead records that the group has moved past.
 type deadRange struct {
 	Base    int64  `json:"base"`
 	Next    int64  `json:"next"`

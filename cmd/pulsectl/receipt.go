@@ -82,7 +82,7 @@ func (r *receipt) done(result pulsemq.Result, err error) {
 	close(r.ready)
 }
 
-// refuse records the failure of a message that was never sent.
+// reject records the failure of a message that was never sent.
 func (r *receipt) reject(err error) {
 	r.sure = true
 	r.done(pulsemq.Result{}, err)
@@ -174,7 +174,7 @@ func (p *receipts) summary() string {
 	return text
 }
 
-// refusal extracts the broker's error for an abandoned message, without the client's wrapping. It
+// rejection extracts the broker's error for an abandoned message, without the client's wrapping. It
 // returns false if there is none, in which case the message may have been stored.
 func rejection(err error) (error, bool) {
 	var rejected *pulsemq.Error
@@ -216,7 +216,7 @@ func (p *receipts) missing() string {
 // stallMax is how long messages may wait without any result before a warning is printed.
 const stallMax = 5 * time.Second
 
-// tellStalls warns once when messages are pending and none completes. The client library retries
+// reportStalls warns once when messages are pending and none completes. The client library retries
 // silently, and reveals the cause only when it gives up.
 func (s *session) reportStalls(producer *pulsemq.Producer, results *receipts) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())

@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// When a line is refused, what was stored and what the error names make the whole input.
+// When a line is rejected, what was stored and what the error names make the whole input.
 func TestUnstoredLinesAreNamed(t *testing.T) {
 	const lines, rejected = 30_000, 500
 	b := processtest.Start(t)

@@ -19,12 +19,12 @@ import (
 // What scripts have for a cluster of real processes:
 //
 //	nodes found COUNT         start so many, which are each other's seeds; the first has the data
-//	                          folder of the script's broker. Sets PULSECTL_BROKERS to all
-//	nodes found COUNT but-last  the last answers as a seed, and joins only at its next start
+//	                          directory of the script's broker. Sets PULSECTL_BROKERS to all
+//	nodes found COUNT but-last  the last responses as a seed, and joins only at its next start
 //	nodes found COUNT KEY=VALUE...  all nodes have these settings
 //	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
 //	                          is its log
-//	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
+//	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data directory
 //	nodes force ID            start it with cluster.force-controller at the epoch that it logs
 //	nodes producer ID         take a producer id there, which has to be above the last one taken
 //	nodes late ID             send it a drain with an old metadata epoch, which it has to reject

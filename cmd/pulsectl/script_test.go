@@ -25,7 +25,7 @@ import (
 )
 
 // The scripts in testdata run pulsectl against a real broker: a process of its
-// own with a data folder in the script's directory.
+// own with a data directory in the script's directory.
 //
 //	broker start [FLAG...]  start it on free ports and wait until it is ready;
 //	                        sets PULSECTL_BROKERS and ADMIN

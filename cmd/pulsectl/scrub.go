@@ -225,7 +225,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 		fmt.Errorf("found corruption in %s", counted(len(found), "range")))
 }
 
-// followerDamagesOf lists the corruption that the latest scrub found on followers.
+// followerCorruptionsOf lists the corruption that the latest scrub found on followers.
 func followerCorruptionsOf(d *pulsemq.TopicDescription) (found []corruption) {
 	for _, p := range d.Partitions {
 		if p.Storage == nil {

@@ -125,7 +125,7 @@ func TestOneMessageIsBounded(t *testing.T) {
 	}
 }
 
-// letters is an input of one letter without an end, nearly.
+// repeatedByte is an input of one letter without an end, nearly.
 type repeatedByte struct{ left int64 }
 
 func (l *repeatedByte) Read(p []byte) (int, error) {

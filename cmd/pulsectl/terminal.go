@@ -19,14 +19,14 @@ func isTerminal(stream any) bool {
 	return is && term.IsTerminal(int(file.Fd()))
 }
 
-// ask prompts on standard error and reports whether the answer starts with y.
+// ask prompts on standard error and reports whether the response starts with y.
 func (s *session) ask(ctx context.Context, question string) (bool, error) {
 	fmt.Fprintf(s.err, "%s [y/N] ", question)
 	response, err := bufio.NewReader(newInterruptible(ctx, s.in)).ReadString('\n')
 	if err != nil {
 		fmt.Fprintln(s.err)
 	}
-	if err == io.EOF { // no answer
+	if err == io.EOF { // no response
 		err = nil
 	}
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(response)), "y"), err

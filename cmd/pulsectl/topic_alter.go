@@ -51,7 +51,7 @@ unfinished jobs each queue group would lose.
 				result := alteredTopic{Topic: args[0], Replicas: replicas}
 				command := replicasCommand(args[0], replicas)
 				command.dryRun, command.noWait = change.ValidateOnly, !wait
-				if replicas > 0 { // checked first, so that a refusal of either part changes nothing
+				if replicas > 0 { // checked first, so that a rejection of either part changes nothing
 					_, err = a.PlanCluster(ctx, command.change)
 				}
 				if err == nil {

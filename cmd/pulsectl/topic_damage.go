@@ -13,7 +13,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// damage is a corrupt range in JSON output.
+// corruption is a corrupt range in JSON output.
 type corruption struct {
 	Topic      string `json:"topic"`
 	Partition  uint32 `json:"partition"`

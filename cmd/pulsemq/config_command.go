@@ -47,7 +47,7 @@ comment. The output is YAML that you can pass to --config.`,
 	}
 }
 
-// loadOrTell is like load, but prints errors as plain lines.
+// loadOrReport is like load, but prints errors as plain lines.
 func loadOrReport(stderr io.Writer, sources config.Sources) (*config.Loaded, error) {
 	loaded, code, err := load(sources)
 	var faults core.ConfigErrors
@@ -70,7 +70,7 @@ func printConfig(w io.Writer, values []core.ConfigValue) error {
 		// A path may need quotes to be read back; numbers and words never get any.
 		node := yaml.Node{Kind: yaml.ScalarNode, Value: v.Value}
 		if node.ShortTag() == "!!null" {
-			node.Style = yaml.SingleQuotedStyle // a folder may be named ~ or null
+			node.Style = yaml.SingleQuotedStyle // a directory may be named ~ or null
 		}
 		text, err := yaml.Marshal(&node)
 		if err != nil {

@@ -93,7 +93,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	return connectOnce(ctx, here(addressOf(b.server.Addresses())), options)
 }
 
-// connectOnce is like pulsemq.Connect, but returns the broker's first refusal instead of retrying.
+// connectOnce is like pulsemq.Connect, but returns the broker's first rejection instead of retrying.
 // Other sign-ins from the same address are waiting, and the HTTP caller can retry by itself.
 func connectOnce(ctx context.Context, address string,
 	options []pulsemq.ClientOption) (*pulsemq.Client, error) {

@@ -15,7 +15,7 @@ const (
 		1<<kmsg.ACLOperationAlterConfigs
 )
 
-// operationsOfRights maps each permission to a bit set of Kafka operations.
+// operationsOfPermissions maps each permission to a bit set of Kafka operations.
 var operationsOfPermissions = map[proto.Resource]map[proto.Right]int32{
 	proto.ResourceTopic: {
 		proto.RightSee:     operationsDescribe,

@@ -145,7 +145,8 @@ func targetOf(a *acl) (t aclTarget, e *proto.Error) {
 	return t, nil
 }
 
-// rightsOf returns the permissions that a Kafka operation stands for. The result for ALL omits the
+// permissionsOf returns the permissions that a Kafka operation stands for. The result for ALL omits
+// the
 // "see" permission, because the other permissions imply it.
 func permissionsOf(resource proto.Resource, operation kmsg.ACLOperation) (permissions []proto.Right) {
 	for _, r := range aclPermissions[resource] {
@@ -156,8 +157,8 @@ func permissionsOf(resource proto.Resource, operation kmsg.ACLOperation) (permis
 	return permissions
 }
 
-// rightsFor returns the permissions to grant for an operation. The requested argument holds every
-// operation that the same request asks for on the same target.
+// permissionsFor returns the permissions to grant for an operation. The requested argument holds
+// every operation that the same request asks for on the same target.
 func permissionsFor(resource proto.Resource, operation kmsg.ACLOperation,
 	requested operationSet) ([]proto.Right, *proto.Error) {
 	permissions := permissionsOf(resource, operation)

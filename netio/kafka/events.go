@@ -10,7 +10,7 @@ import (
 
 // This file handles the reactor's calls to a session.
 
-// Answer handles a shard's response for this connection.
+// HandleResponse handles a shard's response for this connection.
 func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	switch {
 	case s.ended:

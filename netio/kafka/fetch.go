@@ -211,7 +211,7 @@ func (f *fetch) request(kind mail.RequestKind, part int) mail.Request {
 		Uncommitted: f.uncommitted}
 }
 
-// setAlarm has a shard end the wait on time, because records are waiting for it. The reactor's own
+// setTimer has a shard end the wait on time, because records are waiting for it. The reactor's own
 // tick can be 100 ms late.
 func (f *fetch) setTimer() {
 	s := f.session
@@ -220,7 +220,7 @@ func (f *fetch) setTimer() {
 	f.timerSet = s.conn.TrySubmit(s.reactor.Shard(f.parts[0].partition.ID), &q)
 }
 
-// answer handles a shard's response.
+// handleResponse handles a shard's response.
 func (f *fetch) handleResponse(shard core.ShardID, part int, a *mail.Response) {
 	switch p := &f.parts[part]; {
 	case a.Kind == mail.ResponseTimer:

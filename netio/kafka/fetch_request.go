@@ -46,7 +46,7 @@ func (f *fetch) parse(x *exchange) bool {
 	return !r.short && !r.bad
 }
 
-// answerBytes returns the maximum size of the records in a response.
+// responseBytes returns the maximum size of the records in a response.
 func (s *session) responseBytes(requested int32) int {
 	limit := min(max(int(requested), 1), s.reactor.settings.FetchBytesMax)
 	if rate := s.conn.FetchQuota(); rate != 0 {

@@ -75,7 +75,7 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 
 func TestAFullReactorClosesThePrincipalThatHoldsTheMost(t *testing.T) {
 	large, _ := largeRequests()
-	// The greedy principal uses a few large requests, or many that are too small to be refused.
+	// The greedy principal uses a few large requests, or many that are too small to be rejected.
 	for _, greedyBytes := range []int{len(large) - 1, heldBytesFree} {
 		b := newBench(t)
 		b.reactor.settings.Input.Max = heldCopies * 10 * len(large)

@@ -12,7 +12,7 @@ import (
 
 // Requests from group members are forwarded unchanged to the coordinator, in package shard/group.
 
-// forward sends a request to the group's coordinator. If that fails, it calls the refused function
+// forward sends a request to the group's coordinator. If that fails, it calls the rejected function
 // to build the error response.
 func (s *session) forward(command *mail.KafkaCommand, rejected func(*proto.Error) kmsg.Response) {
 	var response kmsg.Response

@@ -215,7 +215,7 @@ func (s *session) chargeResponse(bytes int) {
 	}
 }
 
-// answerBytes estimates the memory of a shard's response. It returns 0 for responses that the
+// responseBytes estimates the memory of a shard's response. It returns 0 for responses that the
 // request's own cost already covers.
 func responseBytes(body any) (bytes int) {
 	const memberBytes, offsetBytes, groupBytes = 512, 256, 128
@@ -257,7 +257,7 @@ func (s *session) responseTooLarge() bool {
 	return !s.ended && (*s.exchanges.Front()).memory.Bytes() > s.reactor.ReservationMax()
 }
 
-// hasLargeAnswer reports whether a shard may respond to q with thousands of items.
+// hasLargeResponse reports whether a shard may respond to q with thousands of items.
 func hasLargeResponse(q *mail.Request) bool {
 	return q.Kind == mail.RequestProducers || q.Kind == mail.RequestTransaction
 }

@@ -58,7 +58,7 @@ func (t *autoCreateParts) finish() kmsg.Response {
 	return t.session.metadataResponse(t.request)
 }
 
-// metadataAnswer builds the response to a Metadata request.
+// metadataResponse builds the response to a Metadata request.
 func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	response := kmsg.NewPtrMetadataResponse()
 	response.ClusterID = new(s.reactor.View().ClusterID())

@@ -74,9 +74,9 @@ func (s *session) allowOperator() *proto.Error {
 	return nil
 }
 
-// memberRights returns the permissions that the client needs on a group and on the group's topics.
-// It is for operations that both group members and administrators may perform. A client with the
-// manage permission on the group is checked as an administrator, and any other as a member.
+// memberPermissions returns the permissions that the client needs on a group and on the group's
+// topics. It is for operations that both group members and administrators may perform. A client
+// with the manage permission on the group is checked as an administrator, and any other as a member.
 func (s *session) memberPermissions(group string) (onGroup, onTopics proto.Right) {
 	if s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
 		return proto.RightManage, proto.RightSee

@@ -58,7 +58,7 @@ func (s *session) advance() {
 	}
 }
 
-// answered removes the oldest exchange after its response has been sent.
+// finishExchange removes the oldest exchange after its response has been sent.
 func (s *session) finishExchange() {
 	if s.ended {
 		return
@@ -74,7 +74,7 @@ func (s *session) finishExchange() {
 	s.reactor.putExchange(x)
 }
 
-// answer responds to the oldest exchange. It uses SendRecords even without records, because
+// respond responds to the oldest exchange. It uses SendRecords even without records, because
 // Conn.Send would overtake earlier responses.
 func (s *session) respond(m kmsg.Response) {
 	x := *s.exchanges.Front()

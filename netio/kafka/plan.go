@@ -42,7 +42,7 @@ func (p *plan) admin(body any, done resultFunc) {
 		Partition: core.MetadataPartition, LeaderEpoch: -1, Body: body}, done})
 }
 
-// answer sends the plan's requests to the shards. Their callbacks fill in the given response, which
+// respond sends the plan's requests to the shards. Their callbacks fill in the given response, which
 // is then sent to the client.
 func (p *plan) respond(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
 

@@ -211,7 +211,7 @@ func (s *session) parseBatch(b []byte) []byte {
 	return b[n:]
 }
 
-// refuseBatch fails a batch before it reaches a shard, and skips its remaining bytes.
+// rejectBatch fails a batch before it reaches a shard, and skips its remaining bytes.
 func (s *session) rejectBatch(e *proto.Error) {
 	in := &s.in
 	in.skipping = true

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// answerProduce responds to a Produce request once every batch has a result.
+// respondToProduce responds to a Produce request once every batch has a result.
 func (s *session) respondToProduce(x *exchange) {
 	b := s.conn.Head()
 	start := len(b)

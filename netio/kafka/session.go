@@ -59,7 +59,7 @@ type session struct {
 
 // call is a request in progress that is waiting for shards.
 type call interface {
-	// answer handles a shard's response for one part, and takes ownership of its batches.
+	// handleResponse handles a shard's response for one part, and takes ownership of its batches.
 	handleResponse(shard core.ShardID, part int, a *mail.Response)
 	// resume continues after a backlog has drained or time has passed.
 	resume()

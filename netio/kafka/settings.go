@@ -61,7 +61,7 @@ const (
 	// adminBytesMax limits AdminBytesMax on a broker with plenty of memory.
 	adminBytesMax = 8 << 20
 
-	// answerBytesMax limits the size of the records in one response.
+	// responseBytesMax limits the size of the records in one response.
 	responseBytesMax = 8 << 20
 
 	// Each shard has a memory budget for fetched batches. One connection may hold 1/connectionShare

@@ -136,7 +136,7 @@ func (h *shareSession) submit(shard core.ShardID, q mail.Request) {
 	h.session.conn.Submit(shard, &q)
 }
 
-// shareAnswer handles a shard's response to a lease subscription.
+// shareResponse handles a shard's response to a lease subscription.
 func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	h := s.share
 	if h == nil || h.id != a.ID {

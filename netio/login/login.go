@@ -93,7 +93,7 @@ func (a *Authenticator) Begin(mechanism string) *Exchange {
 }
 
 // BeginBasic starts a PLAIN exchange for HTTP Basic credentials. Unlike Begin, it works without
-// TLS: HTTP sends the password unasked, so refusing it would protect nothing.
+// TLS: HTTP sends the password unasked, so rejecting it would protect nothing.
 func (a *Authenticator) BeginBasic() *Exchange {
 	return &Exchange{authenticator: a, mechanism: proto.MechanismPlain, supported: true}
 }

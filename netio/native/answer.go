@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Answer handles a shard's response for this connection.
+// HandleResponse handles a shard's response for this connection.
 func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	if s.state != stateOpen {
 		s.reactor.Return(shard, a.Batches)

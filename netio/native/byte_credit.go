@@ -29,7 +29,7 @@ type byteCredit struct {
 	parked core.Queue[parkedPush]
 }
 
-// heldPush waits for credit.
+// parkedPush waits for credit.
 type parkedPush struct {
 	response mail.Response
 	shard    core.ShardID
@@ -79,7 +79,7 @@ func (c *byteCredit) lendTo(shard core.ShardID) {
 	c.sub.submit(shard, mail.Request{Kind: mail.RequestCredit, Bytes: uint32(more)})
 }
 
-// answer handles a push from a shard.
+// handleResponse handles a push from a shard.
 func (c *byteCredit) handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	bytes := int64(0)
 	if a.Batches != nil {

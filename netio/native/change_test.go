@@ -58,7 +58,7 @@ func TestChangesAreLogged(t *testing.T) {
 		{&proto.DeleteTopicRequest{Name: "beta"},
 			map[string]any{"msg": "a topic was deleted", "topic": "beta"}},
 		{&proto.CreateTopicRequest{Name: "new", ValidateOnly: true}, nil},
-		{&proto.CreateTopicRequest{}, nil}, // refused
+		{&proto.CreateTopicRequest{}, nil}, // rejected
 	} {
 		b.ask(s, c, uint64(10+i), x.request)
 		got := log()

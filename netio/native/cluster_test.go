@@ -189,7 +189,7 @@ func newCluster(t testing.TB, config *core.Config, reactors, shards int) *cluste
 				case <-c.stop:
 					return
 				case <-wakers[i]:
-				case <-time.After(time.Millisecond): // an answer ring was full
+				case <-time.After(time.Millisecond): // a response ring was full
 				}
 			}
 		}()

@@ -90,7 +90,7 @@ func negativeOffset(offset int64) *proto.Error {
 		offset)
 }
 
-// answerFetch sends one chunk of a FETCH response.
+// respondToFetch sends one chunk of a FETCH response.
 func (s *session) respondToFetch(shard core.ShardID, a *mail.Response) {
 	if a.Err != nil {
 		s.reactor.Return(shard, a.Batches)

@@ -14,7 +14,7 @@ func fetchUnderWay(t *testing.T) (*bench, *session, *testConn) {
 	s, c := b.connect()
 	b.receive(s, proto.AppendFrame(nil, 10, fetch(0, 0)))
 	c.room = 0
-	b.receive(s, proto.AppendFrame(nil, 11, &proto.PingRequest{})) // its answer blocks the socket
+	b.receive(s, proto.AppendFrame(nil, 11, &proto.PingRequest{})) // its response blocks the socket
 	batch := testBatch(t, 1, 10)
 	batches := &mail.Batches{Slices: [][]byte{batch}, Bytes: len(batch)}
 	b.links[0].Responses.Push(mail.Response{Kind: mail.ResponseFetch, Conn: s.conn.Ref(), ID: 10,

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// findJobCursorBytesMax is more than any cursor that a shard returns.
+// findJobOffsetBytesMax is more than any cursor that a shard returns.
 const findJobOffsetBytesMax = 1024
 
 // findJob passes FIND_JOB to the owner of the partition.

@@ -235,7 +235,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	return true
 }
 
-// beginAnswer handles a client's response to a request from the broker. PING is the only such
+// beginResponse handles a client's response to a request from the broker. PING is the only such
 // request that gets a response.
 func (s *session) beginResponse(h *proto.FrameHeader) {
 	if h.Command != proto.CommandPing || h.RequestID&proto.ServerIDBit == 0 {

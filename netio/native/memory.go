@@ -13,7 +13,7 @@ const (
 	// smallPayloadBytesMax is the size up to which a request is small.
 	smallPayloadBytesMax = 4 << 10
 	// freeItemsMax is how many items (list elements) a connection's small requests can have in
-	// flight without reserving memory. Heartbeats and most fetches are therefore never refused for
+	// flight without reserving memory. Heartbeats and most fetches are therefore never rejected for
 	// memory.
 	freeItemsMax = 32
 	// frequentItemBytes is the minimum encoded size of an item in a frequent request, such as FETCH
@@ -28,7 +28,7 @@ const (
 	itemBytes = 512
 )
 
-// reservePayload reserves memory for a large request's payload. If there is none, it refuses the
+// reservePayload reserves memory for a large request's payload. If there is none, it rejects the
 // request and returns false.
 func (s *session) reservePayload(h *proto.FrameHeader) bool {
 	size := h.PayloadBytes()
@@ -44,7 +44,7 @@ func (s *session) reservePayload(h *proto.FrameHeader) bool {
 	return true
 }
 
-// reserve adds to the reservation of the request that is being read, or refuses the request.
+// reserve adds to the reservation of the request that is being read, or rejects the request.
 func (s *session) reserve(bytes int) bool {
 	if !s.conn.CanReserve(bytes) {
 		s.rejectUnread(netio.ErrOverloaded)
@@ -97,7 +97,7 @@ func (s *session) serve(p []byte) {
 	s.reserved[h.RequestID], in.memory = new(in.memory), netio.Reservation{}
 }
 
-// reserveSmall reserves memory for a small request's items. If there is none, it refuses the
+// reserveSmall reserves memory for a small request's items. If there is none, it rejects the
 // request and returns false.
 func (s *session) reserveSmall(p []byte) bool {
 	h := &s.in.header

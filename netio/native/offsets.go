@@ -35,7 +35,7 @@ func (s *session) commitOffset(id uint64, p []byte) {
 	}
 }
 
-// cursorScope makes the checks that are common to all commands on a group's offsets.
+// offsetScope makes the checks that are common to all commands on a group's offsets.
 func (s *session) offsetScope(as proto.Command, group string, items int) (scope, *proto.Error) {
 	if problem := core.GroupNameProblem(group); problem != "" {
 		return scope{}, proto.CodeInvalidName.Errorf("%s", problem)
@@ -78,7 +78,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	})
 }
 
-// cursorRequest fills the request for one partition.
+// offsetRequest fills the request for one partition.
 func (r scope) offsetRequest(q *mail.Request, topic [16]byte, number uint32,
 	body *mail.CommittedOffset) (core.ShardID, *proto.Error) {
 	_, partition, e := r.Partition(topic, number)

@@ -41,7 +41,7 @@ func (c *recordCredit) add(records uint64) {
 	c.records = min(c.records+int64(records), math.MaxInt32)
 }
 
-// answer handles leased records, returned credit, or a request for credit.
+// handleResponse handles leased records, returned credit, or a request for credit.
 func (c *recordCredit) handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition) {
 	loan := &c.shards[shard]
 	loan.wants = loan.wants || a.More

@@ -123,8 +123,8 @@ func (r *remoteParts) selectTopics(name, after string, permission proto.Right) *
 	return nil
 }
 
-// remoteRight returns the permission that a topic's tiered storage needs. Every client may see the
-// coordinators' topics, but only operators may see their keys and the bucket's errors.
+// remotePermission returns the permission that a topic's tiered storage needs. Every client may see
+// the coordinators' topics, but only operators may see their keys and the bucket's errors.
 func remotePermission(topic string, permission proto.Right) (proto.Resource, string, proto.Right) {
 	if core.IsCoordinatorTopic(topic) && permission == proto.RightSee {
 		return proto.ResourceCluster, "", proto.RightOperate

@@ -133,13 +133,13 @@ func (sc *scatter) PartDone(i int, a *mail.Response, e *proto.Error) {
 	}
 }
 
-// answered handles a shard's response for one part.
+// onResponse handles a shard's response for one part.
 func (sc *scatter) onResponse(i int, a *mail.Response) {
 	sc.Receive(i, a)
 	sc.advance()
 }
 
-// answerScatter routes a shard's response to its scattered request.
+// respondToScatter routes a shard's response to its scattered request.
 func (s *session) respondToScatter(a *mail.Response) {
 	if sc := s.scatters[uint32(a.ID>>32)&(1<<31-1)]; sc != nil {
 		sc.onResponse(int(uint32(a.ID)), a)

@@ -100,7 +100,7 @@ func TestServerLimitsConnections(t *testing.T) {
 		if f := cl.ask(&proto.HelloRequest{Magic: proto.Magic}); f.header.Command == proto.CommandHello {
 			break
 		}
-		cl.conn.Close() // the server explains only a limited number of refusals at a time
+		cl.conn.Close() // the server explains only a limited number of rejections at a time
 		if time.Now().After(deadline) {
 			t.Fatal("no room after a connection has left")
 		}

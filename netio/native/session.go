@@ -66,7 +66,7 @@ type session struct {
 	subscriptions []*subscription // in creation order
 	lastKey       uint64          // last subscription.key assigned
 	delayed       core.Queue[delayedFetch]
-	// refused is the set of long polls that were rejected at shutdown before their shard responded.
+	// rejected is the set of long polls that were rejected at shutdown before their shard responded.
 	rejected map[uint64]struct{}
 
 	serverID uint64 // last request ID that the broker used on this connection
@@ -148,7 +148,7 @@ func (s *session) OnClose() {
 	r.Release(&s.small)
 }
 
-// refuse ends a pending request with an error.
+// reject ends a pending request with an error.
 func (s *session) reject(id uint64, e *proto.Error) {
 	s.endPending(id)
 	s.fail(id, e)
@@ -161,7 +161,7 @@ func (s *session) fail(id uint64, e *proto.Error) {
 	s.push(id, e)
 }
 
-// failAnswer sends an error and drops the unsent chunks of the request's response. Errors are sent
+// failResponse sends an error and drops the unsent chunks of the request's response. Errors are sent
 // ahead of queued records, so those chunks would otherwise arrive after the client considers the
 // request finished.
 func (s *session) failResponse(id uint64, e *proto.Error) {

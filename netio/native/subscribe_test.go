@@ -31,7 +31,7 @@ func pushes(t tb, list []frame) []proto.DeliverPush {
 	return out
 }
 
-// answered returns the only response that is not a push.
+// onlyResponse returns the only response that is not a push.
 func onlyResponse(t tb, list []frame) []frame {
 	t.Helper()
 	var out []frame

@@ -43,7 +43,7 @@ type credit interface {
 	add(n uint64)
 	// lend gives credit to the shards that need it, unless the client is not reading.
 	lend()
-	// answer handles a push or a credit message from a shard. The at argument is nil if the
+	// handleResponse handles a push or a credit message from a shard. The at argument is nil if the
 	// partition is not in the subscription, or is still being added.
 	handleResponse(shard core.ShardID, a *mail.Response, at *subscribedPartition)
 	// removed is called when the client removes a partition.
@@ -151,7 +151,7 @@ func (s *session) canPush() bool {
 	return s.state == stateOpen && s.reactor.Phase() == netio.Serving && !s.conn.Full()
 }
 
-// answerSubscription handles a shard's response for a subscription.
+// respondToSubscription handles a shard's response for a subscription.
 func (s *session) respondToSubscription(shard core.ShardID, a *mail.Response) {
 	var sub *subscription
 	for _, other := range s.subscriptions {

@@ -64,7 +64,7 @@ func (r *endpoint) loadView() bool {
 	return true
 }
 
-// closeRefused closes the connections that the metadata no longer allows.
+// closeRejected closes the connections that the metadata no longer allows.
 func (r *endpoint) closeRejected() {
 	for _, s := range slices.Clone(r.open) {
 		if rejection := r.Peers.Self.Check(s.Peer()); rejection != nil {

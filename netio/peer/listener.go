@@ -123,7 +123,7 @@ func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) bool {
 	defer cancel()
 	keepOpen := context.AfterFunc(ctx, func() { socket.Close() })
 	// The buffer also takes what follows an invalid header. Closing a socket with unread data would
-	// reset the connection, and the sender might never see the refusal.
+	// reset the connection, and the sender might never see the rejection.
 	var read bytes.Buffer
 	hello, err := link.ReadHello(bufio.NewReader(io.TeeReader(stream, &read)))
 	c.greeting.data = read.Bytes()

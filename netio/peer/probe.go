@@ -14,7 +14,7 @@ import (
 const probeCredit = 1 << 20
 
 // Probe asks the node at an address whether it belongs to a cluster, without joining it. It uses
-// only Node, ClusterName and TLS of the options. If the node refuses, the error is a *link.Refusal.
+// only Node, ClusterName and TLS of the options. If the node refuses, the error is a *link.Rejection.
 func Probe(ctx context.Context, address string, o NodesOptions) (inCluster bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()

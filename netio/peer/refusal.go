@@ -10,16 +10,16 @@ import (
 
 const (
 	// admissionTicks is how long this node waits for another member to admit it after a peer first
-	// refuses its data directory. See mayBeReplacement.
+	// rejects its data directory. See mayBeReplacement.
 	admissionTicks = 30
 
-	// warnTicks is how often the same refusal is logged. The peers redial every second.
+	// warnTicks is how often the same rejection is logged. The peers redial every second.
 	warnTicks = 600
 )
 
-// handleRefusal handles the refusal that ended a control connection. A refusal shuts down a cluster
-// member only if it comes from the same cluster, because any other process at that address knows
-// nothing about this node's data.
+// handleRejection handles the rejection that ended a control connection. A rejection shuts down a
+// cluster member only if it comes from the same cluster, because any other process at that address
+// knows nothing about this node's data.
 func (r *Router) handleRejection(rejection *link.Rejection) {
 	var verdict mail.MessageKind
 	switch rejection.Reason {
@@ -51,10 +51,10 @@ func (r *Router) handleRejection(rejection *link.Rejection) {
 	}
 }
 
-// mayBeReplacement reports whether a refusal of this node's data directory may be out of date. If
-// this directory replaces an earlier one, the refusing node may not have heard of the replacement
+// mayBeReplacement reports whether a rejection of this node's data directory may be out of date. If
+// this directory replaces an earlier one, the rejecting node may not have heard of the replacement
 // yet. That is possible if another member has admitted this node, or if admissionTicks have not
-// passed since the first refusal.
+// passed since the first rejection.
 func (r *Router) mayBeReplacement() bool {
 	r.admissionDeadline = cmp.Or(r.admissionDeadline, r.ticks+admissionTicks)
 	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *link.Session) bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 )
 
-// answerQuery answers one DNS query on a stream (RFC 1035, section 4): every name is 127.0.0.host.
+// respondToQuery answers one DNS query on a stream (RFC 1035, section 4): every name is 127.0.0.host.
 func respondToQuery(c net.Conn, host byte) {
 	defer c.Close()
 	var length uint16

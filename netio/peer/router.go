@@ -23,9 +23,9 @@ type Router struct {
 	seeds   []*seed
 
 	connectedAt int             // the last tick at which every member was connected
-	warned      map[string]bool // refusals that were logged recently
+	warned      map[string]bool // rejections that were logged recently
 
-	admissionDeadline int // tick at which a refusal of this data directory becomes final; 0 if none
+	admissionDeadline int // tick at which a rejection of this data directory becomes final; 0 if none
 
 	deliveries []core.Queue[delivery] // by shard
 }

@@ -17,7 +17,7 @@ import (
 type Options struct {
 	CertFile, KeyFile string
 	CAFile, CRLFile   string // verify the peer's certificates; optional
-	// Mutual refuses a client without a certificate.
+	// Mutual rejects a client without a certificate.
 	Mutual     bool
 	MinVersion core.TLSVersion
 	Name       core.CertificateName

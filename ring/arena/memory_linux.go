@@ -9,7 +9,7 @@ func reserve(bytes int) ([]byte, error) {
 }
 
 // preferHuge asks for huge pages. A kernel without them works too, only slower,
-// so its refusal is no error.
+// so its rejection is no error.
 func preferHuge(bytes []byte) { _ = unix.Madvise(bytes, unix.MADV_HUGEPAGE) }
 
 // release gives the memory back to the kernel; it reads as zeros afterwards.

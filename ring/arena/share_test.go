@@ -176,7 +176,7 @@ func TestShareAllocatesNothing(t *testing.T) {
 	}
 }
 
-// Appends wait when a share is scarce. That slows the producers down before a batch is refused.
+// Appends wait when a share is scarce. That slows the producers down before a batch is rejected.
 func TestSharesThatGrowTogetherAreScarceBeforeOneIsRejected(t *testing.T) {
 	const each, slab = 16 << 20, 256 << 10
 	for _, count := range []int{2, 4, 8, 15} {

@@ -5,61 +5,62 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// AnswerKind is the type of an Answer.
+// ResponseKind is the type of a Response.
 type ResponseKind uint8
 
 const (
-	// AnswerError fails the request with Err.
+	// ResponseError fails the request with Err.
 	ResponseError ResponseKind = iota + 1
 	ResponseProduce
 	ResponseFetch
-	// AnswerSubscribe confirms that a partition was added, or has the reason for failure in Err.
+	// ResponseSubscribe confirms that a partition was added, or has the reason for failure in Err.
 	ResponseSubscribe
-	// AnswerDeliver pushes batches, or an error that ends this partition's subscription.
+	// ResponseDeliver pushes batches, or an error that ends this partition's subscription.
 	ResponseDeliver
 	ResponseListOffset
-	// AnswerDescribe answers RequestDescribe and RequestVerify; Body is a *proto.PartitionStorage.
+	// ResponseDescribe answers RequestDescribe and RequestVerify; Body is a *proto.PartitionStorage.
 	ResponseDescribe
 	ResponseTrim
-	// AnswerAdmin carries a *proto.XxxResponse in Body.
+	// ResponseAdmin carries a *proto.XxxResponse in Body.
 	ResponseAdmin
-	// AnswerCursor carries a *CursorState in Body; AnswerCursors a []CursorState.
+	// ResponseGroupOffset carries a *CommittedOffsetState in Body; ResponseGroupOffsets a []CommittedOffsetState.
 	ResponseGroupOffset
 	ResponseGroupOffsets
-	// AnswerLease confirms that a partition was added to a lease subscription, or has the reason
+	// ResponseLease confirms that a partition was added to a lease subscription, or has the reason
 	// for failure in Err.
 	ResponseLease
-	// AnswerLeased pushes leased records: Body is a *Leased, and Batches holds their batches. If
+	// ResponseLeased pushes leased records: Body is a *Leased, and Batches holds their batches. If
 	// Err is set, it instead removes the partition from the lease subscription, and has no Batches
 	// or Body. More means that the credit is used up and more records are available.
 	ResponseLeased
-	// AnswerLeaseCredit returns Records of credit in response to a recall, and has the recall's ID.
+	// ResponseLeaseCredit returns Records of credit in response to a recall, and has the recall's ID.
 	// More means that the shard has records but no credit. The shard also sends that unprompted,
 	// once until it gets credit.
 	ResponseLeaseCredit
-	// AnswerSettle carries a *proto.SettleResponse in Body. It is sent once the outcomes are
+	// ResponseSettle carries a *proto.SettleResponse in Body. It is sent once the outcomes are
 	// durable.
 	ResponseSettle
-	// AnswerQueue carries a *proto.QueuePartition in Body; AnswerQueues a []proto.QueuePartition.
+	// ResponseQueue carries a *proto.QueuePartition in Body; ResponseQueues a []proto.QueuePartition.
 	ResponseQueue
 	ResponseQueues
-	// AnswerFetchSet returns a FetchSet with its results. Batches links the batches of all its parts.
+	// ResponseFetchSet returns a FetchSet with its results. Batches links the batches of all its
+	// parts.
 	ResponseFetchSet
-	// AnswerWatch reports that a watched Partition has SizeBytes available. See FetchPart.
+	// ResponseWatch reports that a watched Partition has SizeBytes available. See FetchPart.
 	ResponseWatch
 	ResponseTimer
 )
 
-// Answer is one message from a shard to a reactor, copied by value into the ring.
+// Response is one message from a shard to a reactor, copied by value into the ring.
 type Response struct {
 	Kind       ResponseKind
-	Durability core.Durability // AnswerProduce: the level reached
-	Duplicate  bool            // AnswerProduce: the batch was stored before
-	// More means for AnswerFetch that another response to this request follows. See also
-	// AnswerLeased and AnswerLeaseCredit.
+	Durability core.Durability // ResponseProduce: the level reached
+	Duplicate  bool            // ResponseProduce: the batch was stored before
+	// More means for ResponseFetch that another response to this request follows. See also
+	// ResponseLeased and ResponseLeaseCredit.
 	More     bool
-	Recalled bool   // AnswerLeaseCredit: it answers a recall
-	Records  uint32 // AnswerLeaseCredit: the credit returned
+	Recalled bool   // ResponseLeaseCredit: it answers a recall
+	Records  uint32 // ResponseLeaseCredit: the credit returned
 
 	Conn ConnRef
 	ID   uint64
@@ -80,11 +81,12 @@ type Response struct {
 	// Received is copied from the request, to measure end-to-end latency.
 	Received int64
 
-	// Err is set for AnswerError and for per-partition failures.
+	// Err is set for ResponseError and for per-partition failures.
 	Err *proto.Error
-	// Batches holds the batches of AnswerFetch and AnswerDeliver; nil when there are none.
+	// Batches holds the batches of ResponseFetch and ResponseDeliver; nil when there are none.
 	Batches *Batches
-	// Body is a *proto.XxxResponse. For AnswerProduce, it is a *proto.DroppedRecords, Mirrored or nil.
+	// Body is a *proto.XxxResponse. For ResponseProduce, it is a *proto.DroppedRecords, Mirrored or
+	// nil.
 	Body any
 }
 

@@ -25,23 +25,23 @@ type GroupCommand struct {
 // CreateGroupsTopic asks the metadata shard to create core.GroupsTopic.
 type CreateGroupsTopic struct{}
 
-// CursorOp is the operation that a Cursor requests.
+// OffsetOp is the operation that a CommittedOffset requests.
 type OffsetOp uint8
 
 const (
-	// CursorRead reads the committed offset.
+	// OffsetRead reads the committed offset.
 	OffsetRead OffsetOp = iota
-	// CursorOwn takes ownership of the partition with the given owner epoch.
+	// OffsetOwn takes ownership of the partition with the given owner epoch.
 	OffsetOwn
-	// CursorCommit commits an offset, CursorSeek sets it.
+	// OffsetCommit commits an offset, OffsetSeek sets it.
 	OffsetCommit
 	OffsetSeek
-	// CursorDeadLetters carries DESCRIBE_DEAD_LETTERS or MARK_DEAD_LETTERS in Message. It is answered by
-	// AnswerAdmin.
+	// OffsetDeadLetters carries DESCRIBE_DEAD_LETTERS or MARK_DEAD_LETTERS in Message. It is answered by
+	// ResponseAdmin.
 	OffsetDeadLetters
 )
 
-// Cursor is one item of COMMIT_OFFSET or FETCH_OFFSETS.
+// CommittedOffset is one item of COMMIT_OFFSET or FETCH_OFFSETS.
 type CommittedOffset struct {
 	Op        OffsetOp
 	Group     string
@@ -49,12 +49,12 @@ type CommittedOffset struct {
 	Offset    int64
 	LastEpoch int32
 	Metadata  string
-	// Transaction is set for a CursorCommit or CursorDeadLetters that is part of a transaction.
+	// Transaction is set for an OffsetCommit or OffsetDeadLetters that is part of a transaction.
 	Transaction *Transaction
 	Message     proto.Message
 }
 
-// CursorState is the response to a Cursor: the group's state in the partition.
+// CommittedOffsetState is the response to a CommittedOffset: the group's state in the partition.
 type CommittedOffsetState struct {
 	Topic     core.TopicID
 	Number    core.PartitionNumber

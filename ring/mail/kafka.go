@@ -8,7 +8,7 @@ import (
 // KafkaCommand is a Kafka client's request about one group.
 type KafkaCommand struct {
 	Group string
-	// Request is a *GroupOffsets or a kmsg request. The Answer's Body is the same *GroupOffsets, or
+	// Request is a *GroupOffsets or a kmsg request. The Response's Body is the same *GroupOffsets, or
 	// the kmsg response. If the request covers several groups, Body has only the part for Group.
 	Request any
 	// Client is the client ID.

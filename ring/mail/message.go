@@ -16,7 +16,7 @@ type Address struct {
 type MessageKind uint16
 
 const (
-	// MessageAnswer is the response to any request. Code has the reason if the request failed.
+	// MessageResponse is the response to any request. Code has the reason if the request failed.
 	MessageResponse MessageKind = 1
 	// MessageFindOffsets asks a shard about Group's commits to its partitions. In the response,
 	// Time is the time of the latest commit, and Owner the highest owner epoch. For a queue group,
@@ -42,8 +42,8 @@ const (
 	// node. It has no response: the sender sees the result in the metadata.
 	MessageNodeStart MessageKind = 8
 	// MessageReplicaReport carries a shard's report on its replicas to the controller, and
-	// MessageReplicaOrder the controller's commands. Body is a list of controller.Note. Neither has
-	// a response.
+	// MessageReplicaCommand the controller's commands. Body is a list of controller.Report. Neither
+	// has a response.
 	MessageReplicaReport  MessageKind = 9
 	MessageReplicaCommand MessageKind = 10
 )
@@ -55,13 +55,13 @@ const (
 	// MessageSetOffset asks a partition to durably store the offset in Body for Group, unless its
 	// owner epoch is higher than Owner.
 	MessageSetOffset MessageKind = 13
-	// MessageGetOffset asks a partition for the offset of Group; the answer has it in Body.
+	// MessageGetOffset asks a partition for the offset of Group; the response has it in Body.
 	MessageGetOffset MessageKind = 14
-	// MessageListOffsets asks a shard in which partitions Group has an offset; the answer has their
+	// MessageListOffsets asks a shard in which partitions Group has an offset; the response has their
 	// ids in Body, each u64.
 	MessageListOffsets MessageKind = 15
 	// MessageListLagging asks a shard which voters of the partitions that it leads are not in sync;
-	// the answer has them in Body, each partition u64 | node u32.
+	// the response has them in Body, each partition u64 | node u32.
 	MessageListLagging MessageKind = 0x50
 )
 
@@ -110,7 +110,7 @@ const (
 	// MessageAlive reports that From.Node is alive. Body lists the nodes that it hears from, each a
 	// u32.
 	MessageAlive
-	// MessageRefused reports that another node has rejected this one. Body has the reason.
+	// MessageRejected reports that another node has rejected this one. Body has the reason.
 	MessageRejected
 	// MessageNodeExited reports that the process of From.Node has exited: its connections are
 	// closed, and nothing is listening at its address. It is sent once per exit.

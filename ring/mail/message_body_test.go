@@ -124,7 +124,7 @@ func TestMessagesFitLinks(t *testing.T) {
 	}
 }
 
-// Whatever another node sends is refused, or says the same when it is written again.
+// Whatever another node sends is rejected, or says the same when it is written again.
 func FuzzParseMessage(f *testing.F) {
 	for _, v := range vectors(f) {
 		f.Add(uint16(v.message.Kind), v.message.AppendBody(nil))

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Mirrored is the Body of the AnswerProduce for a mirrored batch.
+// Mirrored is the Body of the ResponseProduce for a mirrored batch.
 type Mirrored struct{}
 
 // NotMirror returns the error for a mirrored batch that is sent to an ordinary topic. The reactor and

@@ -12,9 +12,9 @@ import (
 //	shard                                      reactor
 //	has records and no credit: More -------->  notes that the shard needs credit
 //	leases, at most that many   <------------  RequestLeaseCredit: equal share of unlent credit
-//	AnswerLeased: spent         ------------>
+//	ResponseLeased: spent         ------------>
 //	                            <------------  RequestLeaseRecall: another shard needs credit
-//	AnswerLeaseCredit: the rest ------------>
+//	ResponseLeaseCredit: the rest ------------>
 //
 // A shard keeps unused credit until it is recalled, so that a new record can be leased immediately.
 
@@ -28,7 +28,7 @@ type Lease struct {
 	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 is the default
 }
 
-// Leased is the body of AnswerLeased. It belongs to the reactor until the answer's batches are
+// Leased is the body of ResponseLeased. It belongs to the reactor until the response's batches are
 // given back.
 type Leased struct {
 	Topic         core.TopicID

@@ -14,10 +14,10 @@ const (
 	// RequestFetch reads from Offset, waiting up to Wait for BytesMin.
 	RequestFetch
 	// RequestSubscribe adds Partition to subscription (Conn, ID) from Offset on.
-	// It is answered by AnswerSubscribe once, then by AnswerDeliver as credit allows.
+	// It is answered by ResponseSubscribe once, then by ResponseDeliver as credit allows.
 	RequestSubscribe
 	// RequestUnsubscribe takes Partition off subscription (Conn, ID). Partition 0 ends
-	// the subscription on this shard, with the credit that it has left. It has no answer.
+	// the subscription on this shard, with the credit that it has left. It has no response.
 	RequestUnsubscribe
 	// RequestCredit lends Bytes of credit to subscription (Conn, ID) on this shard.
 	RequestCredit
@@ -33,9 +33,9 @@ const (
 	// RequestTrim deletes records before Offset (-1: all that the client can read).
 	RequestTrim
 	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
-	// of a schedule topic. It is answered by AnswerAdmin.
+	// of a schedule topic. It is answered by ResponseAdmin.
 	RequestSchedule
-	// RequestFindJob carries a *proto.FindJobRequest in Body. It is answered by AnswerAdmin.
+	// RequestFindJob carries a *proto.FindJobRequest in Body. It is answered by ResponseAdmin.
 	RequestFindJob
 	// RequestAdmin carries a decoded proto command for the metadata shard: to create, delete or
 	// alter a topic, or to allocate a producer ID. A *proto.MetadataRequest in Body creates the
@@ -43,15 +43,15 @@ const (
 	// is in the newest View.
 	RequestAdmin
 	// RequestGroup carries a command about a consumer group, a *GroupCommand in Body, for the
-	// partition of core.GroupsTopic that keeps the group. It is answered by AnswerAdmin.
+	// partition of core.GroupsTopic that keeps the group. It is answered by ResponseAdmin.
 	RequestGroup
-	// RequestCursor carries a *Cursor in Body for Partition.
+	// RequestGroupOffset carries a *CommittedOffset in Body for Partition.
 	RequestGroupOffset
-	// RequestCursors asks a shard for a group's commits to all of the shard's partitions. Body is
-	// a *Survey.
+	// RequestGroupOffsets asks a shard for a group's commits to all of the shard's partitions. Body
+	// is a *Survey.
 	RequestGroupOffsets
 	// RequestLease adds Partition to lease subscription (Conn, ID). Body is a *Lease. The shard
-	// sends AnswerLease once the group's start is durable, and then AnswerLeased as records and
+	// sends ResponseLease once the group's start is durable, and then ResponseLeased as records and
 	// credit allow.
 	RequestLease
 	// RequestUnlease removes Partition from lease subscription (Conn, ID). Outstanding leases stay
@@ -65,9 +65,9 @@ const (
 	// RequestLeaseRecall recalls the unused credit of lease subscription (Conn, ID) from this
 	// shard. The shard first leases all that it can, including with credit from the same turn.
 	// Otherwise two shards could take one record's credit from each other forever. The response is
-	// AnswerLeaseCredit, even if there is no credit or the subscription is unknown.
+	// ResponseLeaseCredit, even if there is no credit or the subscription is unknown.
 	RequestLeaseRecall
-	// RequestSettle carries a *Settle in Body for Partition. It is answered by AnswerSettle.
+	// RequestSettle carries a *Settle in Body for Partition. It is answered by ResponseSettle.
 	RequestSettle
 	// RequestQueue asks for a queue group's state in Partition. Body is the group name, a string.
 	// The response lists up to RecordsMax retrying jobs, starting at Offset.
@@ -76,26 +76,26 @@ const (
 	// the group has started. Body is a *Survey.
 	RequestQueues
 	// RequestLagging makes a shard collect the lagging voters from the shards of all nodes. The
-	// response is an AnswerAdmin with a Lagging in Body.
+	// response is a ResponseAdmin with a Lagging in Body.
 	RequestLagging
 	// RequestShareGroup has a shard pass the *ShareGroup in Body to the coordinator of Partition,
-	// which may be on another node. It is answered by AnswerAdmin.
+	// which may be on another node. It is answered by ResponseAdmin.
 	RequestShareGroup
 	// RequestFetchSet reads and watches the partitions of the *FetchSet in Body, without waiting for
-	// records. BytesMax applies to the whole set. It is answered by AnswerFetchSet.
+	// records. BytesMax applies to the whole set. It is answered by ResponseFetchSet.
 	RequestFetchSet
-	// RequestAlarm asks for an AnswerAlarm after Wait, and replaces Conn's earlier alarm.
+	// RequestTimer asks for a ResponseTimer after Wait, and replaces Conn's earlier timer.
 	RequestTimer
-	// RequestUnwatch ends Conn's watches and its alarm. There is no response.
+	// RequestUnwatch ends Conn's watches and its timer. There is no response.
 	RequestUnwatch
 	// RequestTransaction carries a *TransactionCommand in Body, for a partition of
-	// core.TransactionsTopic. It is answered by AnswerAdmin with a *TransactionResult.
+	// core.TransactionsTopic. It is answered by ResponseAdmin with a *TransactionResult.
 	RequestTransaction
-	// RequestProducers asks for a partition's producers. It is answered by AnswerAdmin with a
+	// RequestProducers asks for a partition's producers. It is answered by ResponseAdmin with a
 	// []ProducerState.
 	RequestProducers
 	// RequestRemote asks for a partition's tiered storage. If Body is a proto.RemoteAction, the
-	// leader first starts that operation. It is answered by AnswerAdmin with a *proto.RemotePartition.
+	// leader first starts that operation. It is answered by ResponseAdmin with a *proto.RemotePartition.
 	RequestRemote
 	// RequestReturn gives batches back.
 	RequestReturn

@@ -12,7 +12,8 @@ import (
 type CreateTransactionsTopic struct{}
 
 // Transaction names the transaction that a write belongs to. It is the Body of a transactional
-// RequestProduce, and a field of Cursor and Settle. It is read-only, so requests may share one.
+// RequestProduce, and a field of CommittedOffset and Settle. It is read-only, so requests may share
+// one.
 type Transaction struct {
 	ID       string // the transactional ID, which the client is allowed to use
 	Producer core.Producer
@@ -82,8 +83,8 @@ type ChallengeToken struct {
 	Bindings    uint32 // never 0 in a challenge
 }
 
-// TransactionResult is the Body of the AnswerAdmin for a RequestTransaction. A request that did not
-// reach its coordinator, or whose coordinator stopped, gets an AnswerError instead.
+// TransactionResult is the Body of the ResponseAdmin for a RequestTransaction. A request that did not
+// reach its coordinator, or whose coordinator stopped, gets a ResponseError instead.
 type TransactionResult struct {
 	// Err is INVALID_PRODUCER_EPOCH for a fenced Kafka producer, TRANSACTION_BUSY for a challenge,
 	// or another error of the command.

@@ -68,7 +68,7 @@ func (d *Dir) checkJournalDir(o *Options, path string) (core.FS, format.JournalI
 }
 
 // claimJournalDir prepares the configured location for a new journal, and makes it d's journal
-// directory. It refuses a directory with a journal that was ever used.
+// directory. It rejects a directory with a journal that was ever used.
 func (d *Dir) claimJournalDir(o *Options) error {
 	d.journalFS, d.journalDir = d.fs, format.JournalDir{Path: o.JournalDir}
 	if o.JournalDir == "" {
@@ -158,8 +158,8 @@ func (d *Dir) releaseJournalDir() {
 }
 
 // RenewJournalToken gives the data directory and the journal directory a new shared token, so that
-// earlier copies of either one are refused. It blocks. The stopped argument records a clean shutdown.
-// A full disk must not keep the broker from starting, so the old token stays in that case.
+// earlier copies of either one are rejected. It blocks. The stopped argument records a clean
+// shutdown. A full disk must not keep the broker from starting, so the old token stays in that case.
 func (d *Dir) RenewJournalToken(stopped bool) error {
 	if d.journalDir.Path == "" {
 		return nil

@@ -137,7 +137,7 @@ func TestInterruptedJournalMoves(t *testing.T) {
 					break
 				}
 				m.copy(0, mem.FateDrop).expectFrame(t, move[1], 1)
-				// Going back is refused if the old directory could not be emptied after the switch.
+				// Going back is rejected if the old directory could not be emptied after the switch.
 				back := m.copy(uint64(skip), mem.FateRandom)
 				if _, err := back.open(move[0], 1); err != nil && move[0] != "" && move[0] != move[1] &&
 					strings.Contains(err.Error(), "empty this one") {

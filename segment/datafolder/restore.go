@@ -17,7 +17,7 @@ var (
 	// ErrRestoreUnfinished keeps a broker from serving a directory that lacks some of its partitions.
 	ErrRestoreUnfinished = errors.New("a restore into this directory did not finish: run pulsemq remote restore again")
 
-	// ErrNotEmpty refuses a restore into a directory that may hold a broker's data.
+	// ErrNotEmpty rejects a restore into a directory that may hold a broker's data.
 	ErrNotEmpty = errors.New("the data directory is not empty")
 )
 

@@ -6,7 +6,7 @@ import "github.com/pulsemq/pulsemq/core"
 type Choice struct {
 	// Driver is core.DiskUring or core.DiskPosix.
 	Driver core.DiskChoice
-	// Refused is the reason core.DiskAuto did not select io_uring, or nil. The caller logs it as a
-	// single warning.
+	// Unavailable is the reason core.DiskAuto did not select io_uring, or nil. The caller logs it
+	// as a single warning.
 	Unavailable error
 }

@@ -61,7 +61,7 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 	panic("assertion failed: a disk driver is auto, uring or posix")
 }
 
-// Choice returns the driver that shards get. If the kernel refuses a shard's ring, that shard gets
+// Choice returns the driver that shards get. If the kernel rejects a shard's ring, that shard gets
 // a different driver, which Driver reports.
 func (f *Dir) Choice() Choice { return f.choice }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// refusedEnv tells the test binary that it is the process without io_uring.
+// unavailableEnv tells the test binary that it is the process without io_uring.
 const unavailableEnv = "PULSEMQ_TEST_IOURING_REFUSED"
 
 // When a seccomp filter blocks io_uring, as in containers, "auto" falls back to working worker
@@ -80,7 +80,7 @@ type ignore struct{}
 
 func (ignore) Complete(*core.DiskOp) {}
 
-// refuseUring permanently makes io_uring_setup fail with EPERM in the whole process.
+// blockUring permanently makes io_uring_setup fail with EPERM in the whole process.
 func blockUring(t *testing.T) {
 	const setup = 425
 	filter := []unix.SockFilter{

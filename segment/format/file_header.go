@@ -24,7 +24,7 @@ const (
 	FileState FileKind = 4
 	// FileMeta is a file of meta/.
 	FileMeta FileKind = 5
-	// FileHeld is the journal data of a partition that could not be opened.
+	// FileQuarantinedFrames is the journal data of a partition that could not be opened.
 	FileQuarantinedFrames FileKind = 6
 )
 

@@ -12,19 +12,19 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// HeldDir holds the data of partitions that could not be opened.
+// QuarantinedFramesDir holds the data of partitions that could not be opened.
 const QuarantinedFramesDir = "held"
 
-// HeldPath returns the path of one of a partition's held files.
+// QuarantinedFramesPath returns the path of one of a partition's quarantined files.
 func QuarantinedFramesPath(id core.PartitionID, number uint64) string {
 	return path.Join(QuarantinedFramesDir, fmt.Sprintf("partition-%d-%d%s", id, number, QuarantinedExtension))
 }
 
-// HeldWholeBytesMax is the size of the largest file in HeldDir that the offline tools inspect. They
-// read the whole file into memory.
+// QuarantinedWholeBytesMax is the size of the largest file in QuarantinedFramesDir that the offline
+// tools inspect. They read the whole file into memory.
 const QuarantinedWholeBytesMax = 1 << 30
 
-// HeldFrames verifies a complete held file and returns its frames.
+// QuarantinedFrames verifies a complete quarantined file and returns its frames.
 func QuarantinedFrames(b []byte) ([]byte, error) {
 	end := len(b) - QuarantinedEndBytes
 	if end < FileHeaderBytes || binary.BigEndian.Uint64(b[end:]) != uint64(end) ||
@@ -34,10 +34,10 @@ func QuarantinedFrames(b []byte) ([]byte, error) {
 	return b[FileHeaderBytes:end], nil
 }
 
-// ErrHeld reports a corrupt file in held/.
+// ErrQuarantinedFile reports a corrupt file in held/.
 var ErrQuarantinedFile = errors.New("the partition's saved journal data is corrupt")
 
-// ParseHeldName parses a file name produced by HeldPath.
+// ParseQuarantinedName parses a file name produced by QuarantinedFramesPath.
 func ParseQuarantinedName(name string) (id core.PartitionID, number uint64, ok bool) {
 	stem, found := strings.CutSuffix(name, QuarantinedExtension)
 	stem, prefixed := strings.CutPrefix(stem, "partition-")

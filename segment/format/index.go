@@ -46,7 +46,7 @@ type Index struct {
 	// AppendTimeLast is the newest frame's wall clock time, for retention by age. 0 means unknown.
 	AppendTimeLast int64
 
-	// CursorBytes is the space used by transaction markers and by state frames, such as consumer
+	// StateFrameBytes is the space used by transaction markers and by state frames, such as consumer
 	// progress. Retention by size counts only records, so it excludes this space. The padding before
 	// each such frame is included, because every write is padded to the disk block size.
 	StateFrameBytes int64
@@ -190,7 +190,7 @@ func (x *Index) FindTime(t int64) (IndexEntry, bool) {
 // there.
 //
 // MaxTimestamp is kept and may now be too high. A search by time may then scan this segment
-// needlessly before it moves on to the next, but it misses nothing. CursorBytes is also kept,
+// needlessly before it moves on to the next, but it misses nothing. StateFrameBytes is also kept,
 // capped at the segment's size, so retention may keep slightly more data.
 func (x *Index) Cut(p SealedPoint) {
 	i := sort.Search(len(x.Entries), func(i int) bool {

@@ -14,7 +14,7 @@ import (
 
 // An index file is a file header with the segment's IDs and salt, followed by
 //
-//	0 entries u32 | 4 cursor bytes u32 | 8 end i64 | 16 next offset i64 | 24 last index u64 |
+//	0 entries u32 | 4 state frame bytes u32 | 8 end i64 | 16 next offset i64 | 24 last index u64 |
 //	32 max timestamp i64 | 40 max timestamp offset i64 | 48 last append time i64 |
 //	56 entries... | markers, if any (see the package comment) | crc u32 over the file header and all of this
 //
@@ -22,8 +22,8 @@ import (
 //
 //	0 offset i64 | 8 index u64 | 16 position i64 | 24 max timestamp i64 | 32 term u32
 //
-// Cursor bytes (the size of the state frames) saturate at the maximum u32. Builds that did not
-// count cursor bytes wrote zero, and retention treats those bytes as record data.
+// State frame bytes (the size of the state frames) saturate at the maximum u32. Builds that did not
+// count state frame bytes wrote zero, and retention treats those bytes as record data.
 //
 // The salt ties the index to one segment file, so an index left over from another file with the
 // same name does not match.

@@ -106,7 +106,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 			t.Fatalf("max timestamp %d at %d, want %d at %d", x.MaxTimestamp, x.MaxTimestampOffset,
 				most, where)
 		}
-		// CursorBytes counts each state frame and the padding between it and the previous frame.
+		// StateFrameBytes counts each state frame and the padding between it and the previous frame.
 		// The segment's first frame has no previous frame, so it counts without padding.
 		stateFrames := int64(0)
 		for i, f := range frames {
@@ -185,7 +185,7 @@ func TestIndexAddAllocatesNothing(t *testing.T) {
 	}
 }
 
-// indexedFolder is a partition directory with one sealed segment and its index.
+// indexedDir is a partition directory with one sealed segment and its index.
 func indexedDir(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWriter,
 	stem string,
 	sealed format.SealedPoint) {

@@ -50,7 +50,7 @@ type State struct {
 	NextOffset core.Offset
 	LogStart   core.Offset
 	Epochs     EpochTable
-	Owner      []byte // the result of LogOwner.Snapshot: producers, cursors, queues and so on
+	Owner      []byte // the result of LogOwner.Snapshot: producers, committed offsets, queues and so on
 }
 
 // Sealed returns the point in the log at which the state was taken. A scan can start there.

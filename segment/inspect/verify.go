@@ -180,7 +180,7 @@ func (v *verifier) run() error {
 	return nil
 }
 
-// checkHeld reads the data set aside for partitions that could not be opened, treating it as
+// checkQuarantined reads the data set aside for partitions that could not be opened, treating it as
 // journal data.
 func (v *verifier) checkQuarantined() error {
 	entries, err := v.files.List(format.QuarantinedFramesDir)

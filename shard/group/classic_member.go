@@ -151,7 +151,7 @@ func (e *groupState) sendClassicReplies() {
 	e.classic.replies = nil
 }
 
-// failClassicRequests refuses the requests that wait for a rebalance.
+// failClassicRequests rejects the requests that wait for a rebalance.
 func (e *groupState) failClassicRequests(err *proto.Error) {
 	if e.classic == nil {
 		return

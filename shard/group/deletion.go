@@ -105,7 +105,7 @@ func (d *deletion) cancelRPCs() {
 	}
 }
 
-// Answered handles a shard's response, and starts the next step after the last one.
+// OnResponse handles a shard's response, and starts the next step after the last one.
 func (d *deletion) OnResponse(response *mail.Message) {
 	c := d.coordinator
 	e := c.ByName[d.name]

@@ -110,7 +110,7 @@ func (e *groupState) commitEpoch() int64 {
 	return e.LastEpoch - e.reserved.left
 }
 
-// checkCommit refuses the offsets that their sender may not commit.
+// checkCommit rejects the offsets that their sender may not commit.
 func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	var m *Member
 	var epoch int64 // the epoch that a member sent, under the consumer protocol
@@ -142,7 +142,7 @@ func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 		switch {
 		case code != kafkaNone:
 		case p.Holder != nil && p.Holder != m && p.Holder.consumer == nil:
-			// Kafka lets a member commit offsets for another member's partition. Refuse that if the
+			// Kafka lets a member commit offsets for another member's partition. Reject that if the
 			// holder is a native client, because the commit's new epoch would fence it.
 			o.RejectCode = stale
 		case b.Transaction != nil && epoch != 0 && p.movedSince(m, epoch):
@@ -293,7 +293,7 @@ func (c *offsetsCall) advance() {
 	m.Reply(&c.request, b)
 }
 
-// Answered handles the response of a partition or shard.
+// OnResponse handles the response of a partition or shard.
 func (q *offsetRPC) OnResponse(response *mail.Message) {
 	c, o := q.call, q.offset
 	switch {

@@ -59,7 +59,7 @@ func (m *Shard) ForwardShareGroup(r *mail.Request) {
 		Group: b.Group, Body: append(appendShareSettings(nil, b.Settings), b.Member...)})
 }
 
-// Answered forwards the coordinator's response.
+// OnResponse forwards the coordinator's response.
 func (q *shareGroupRPC) OnResponse(response *mail.Message) {
 	q.shard.Wheel.Disarm(&q.timer)
 	b := q.request.Body.(*mail.ShareGroup)

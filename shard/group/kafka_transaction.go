@@ -52,7 +52,7 @@ func (t *transactionalCommit) begin() {
 		Partition: t.coordinator, Body: query.Append(nil)})
 }
 
-// Answered stages the offsets, unless the transaction's coordinator has refused the request.
+// OnResponse stages the offsets, unless the transaction's coordinator has rejected the request.
 func (t *transactionalCommit) OnResponse(response *mail.Message) {
 	m, b, code := t.call.shard, t.call.body, response.Code
 	switch code {

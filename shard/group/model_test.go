@@ -44,8 +44,8 @@ func (c *catalog) clone() catalog {
 	return catalog{epoch: c.epoch, topics: maps.Clone(c.topics), order: c.order}
 }
 
-// place identifies a partition. It includes the topic's ID, so the partitions of a recreated topic
-// are distinct from the old ones.
+// partitionKey identifies a partition. It includes the topic's ID, so the partitions of a recreated
+// topic are distinct from the old ones.
 type partitionKey struct {
 	topic     string
 	id        core.TopicID

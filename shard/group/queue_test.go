@@ -132,7 +132,7 @@ func (w *queueWorld) join(t *rapid.T) {
 	w.deliver(m)
 }
 
-// tell delivers the response to a heartbeat or join.
+// deliver delivers the response to a heartbeat or join.
 func (w *queueWorld) deliver(m *Member) {
 	w.known[m.ID], w.version[m.ID] = shares(w.group)[m], m.Version
 }

@@ -85,7 +85,7 @@ func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
 	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
-// Answered adds one coordinator's count to the total. After the last response, it accepts or
+// OnResponse adds one coordinator's count to the total. After the last response, it accepts or
 // rejects the waiting request.
 func (q *groupCountRPC) OnResponse(response *mail.Message) {
 	c, m := q.count, q.count.shard

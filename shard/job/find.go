@@ -40,8 +40,8 @@ const (
 	stepDeadLetters
 )
 
-// cursor is the progress of a lookup. On the wire, it is followed by the name of the job's topic.
-// Nodes of different releases exchange it, so its layout must not change.
+// committedOffset is the progress of a lookup. On the wire, it is followed by the name of the job's
+// topic. Nodes of different releases exchange it, so its layout must not change.
 type committedOffset struct {
 	Step     step
 	Searched uint32         // partitions that this step has finished

@@ -40,7 +40,8 @@ func (n *Node) openDirs(random io.Reader) (*datafolder.Dir, error) {
 }
 
 // journalTokenInterval is how often a running node replaces the token that ties its journal
-// directory to its data directory. After a crash, a copy of either that is older than this is refused.
+// directory to its data directory. After a crash, a copy of either that is older than this is
+// rejected.
 const journalTokenInterval = time.Minute
 
 // renewJournalToken runs until the shards have ended.

@@ -71,7 +71,7 @@ func TestTokenTimerMakesOldCopiesStale(t *testing.T) {
 }
 
 // One operation of a renewal fails, on either drive. A power loss after that renewal, or after the
-// next one, must not make the node refuse its own journal.
+// next one, must not make the node reject its own journal.
 func TestFailedTokenRenewalKeepsTheDirectoriesMatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for failing := range 2 {

@@ -91,7 +91,7 @@ func (l *peerLinks) Send(to link.Address, kind link.MessageKind, body []byte) bo
 	return c != nil && l.send(c, to, kind, body)
 }
 
-// Answer queues a message on the link that the other shard opened.
+// Respond queues a message on the link that the other shard opened.
 func (l *peerLinks) Respond(to link.Address, kind link.MessageKind, body []byte) bool {
 	c := l.accepted[to]
 	return c == nil || l.send(c, to, kind, body)

@@ -33,7 +33,7 @@ func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers [
 		posted: make([]bool, len(messages)), views: views}
 }
 
-// Answer stages a response for a reactor.
+// Respond stages a response for a reactor.
 func (o *outlet) Respond(reactor int, a *mail.Response) bool {
 	if !o.links[reactor].Responses.Stage(*a) {
 		o.flushResponses() // publish the staged responses, or the ring never drains

@@ -122,7 +122,7 @@ func (r *testReactor) send(partition core.PartitionID, q mail.Request) uint64 {
 	return r.id
 }
 
-// answer waits for the response to a request.
+// respond waits for the response to a request.
 func (r *testReactor) respond(id uint64) mail.Response {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)

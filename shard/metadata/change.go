@@ -15,7 +15,7 @@ const (
 	// changesMax limits the changes in flight, and the requests that wait to be admitted.
 	changesMax = 64
 
-	// ordersPerTurnMax limits the orders that are sent in one turn. An order asks a shard to apply
+	// commandsPerTurnMax limits the orders that are sent in one turn. A command asks a shard to apply
 	// a change to one partition.
 	commandsPerTurnMax = 256
 )
@@ -49,7 +49,7 @@ type change struct {
 	pending   int            // orders that are not applied yet
 }
 
-// orderRange is a compact list of orders, one for each index in [next, end). The indexes refer to
+// commandRange is a compact list of orders, one for each index in [next, end). The indexes refer to
 // the topic's partitions or, for MessageAssignPartition, to outcome.Partitions.
 type commandRange struct {
 	kind      mail.MessageKind
@@ -57,7 +57,7 @@ type commandRange struct {
 	next, end int
 }
 
-// order asks another shard to apply a change to one partition.
+// partitionCommand asks another shard to apply a change to one partition.
 type partitionCommand struct {
 	port.RPC
 	change *change
@@ -65,7 +65,7 @@ type partitionCommand struct {
 
 var commands = port.NewPool[partitionCommand]()
 
-// Answered records that the shard has applied the order.
+// OnResponse records that the shard has applied the order.
 func (o *partitionCommand) OnResponse(*mail.Message) {
 	c := o.change
 	c.pending--
@@ -95,7 +95,7 @@ func (c *change) apply() {
 	}
 }
 
-// orderDeletion lists the orders that delete a topic's partitions and its schedule topic.
+// sendDeletion lists the orders that delete a topic's partitions and its schedule topic.
 func (c *change) sendDeletion() {
 	topic := c.outcome.Topic
 	c.unsent = append(c.unsent,
@@ -145,7 +145,7 @@ func (c *change) succeed() {
 	}
 }
 
-// sendOrder orders the shard that owns a partition to apply the change.
+// sendCommand orders the shard that owns a partition to apply the change.
 func (c *change) sendCommand(kind mail.MessageKind, topic *core.Topic, number int) {
 	s := c.service
 	at := Placement{Topic: topic, Number: core.PartitionNumber(number)}

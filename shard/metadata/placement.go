@@ -12,8 +12,8 @@ import (
 type Placement struct {
 	Topic  *core.Topic
 	Number core.PartitionNumber
-	// Base and Target come from the partition's cluster.Appointment. Base lists the voters of the
-	// last active leader epoch, and is nil once the current epoch is active. Target lists the
+	// Base and Target come from the partition's cluster.LeaderAssignment. Base lists the voters of
+	// the last active leader epoch, and is nil once the current epoch is active. Target lists the
 	// planned voters.
 	Base, Target []core.NodeID
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // The controller runs on the metadata group's leader. Every member tracks which nodes are alive, so
-// that a new controller can appoint partition leaders immediately.
+// that a new controller can assign partition leaders immediately.
 
 // membershipInterval is the interval between checks of the group's membership. It is short,
 // because a new cluster depends on the node that bootstrapped it until the others become voters.

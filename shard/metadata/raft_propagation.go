@@ -45,7 +45,7 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 	rn.shard.Wheel.Arm(&p.timer, p, rn.shard.Now+int64(peerTimeout))
 }
 
-// Answered counts one node's response.
+// OnResponse counts one node's response.
 func (q *propagationQuestion) OnResponse(*mail.Message) {
 	p := q.propagation
 	if p.remaining--; p.remaining == 0 {

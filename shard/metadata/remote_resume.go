@@ -55,7 +55,7 @@ func (d *round) resume() {
 	})
 }
 
-// answerResume responds to the operator's request, if there is one.
+// respondToResume responds to the operator's request, if there is one.
 func (r *remoteControl) respondToResume(err *proto.Error) {
 	waiting := r.resume
 	switch r.resume = nil; {

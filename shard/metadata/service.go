@@ -14,7 +14,7 @@ import (
 
 // Host is what the service needs from its shard, in addition to port.Shard.
 type Host interface {
-	// ApplyOrder creates, configures, assigns or deletes one of the shard's own partitions.
+	// ApplyCommand creates, configures, assigns or deletes one of the shard's own partitions.
 	ApplyCommand(command mail.Message)
 	// GatherLagging asks all partition leaders for their lagging followers. It calls done after at
 	// most wait, with complete set to false if a leader has not responded.

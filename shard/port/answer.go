@@ -33,7 +33,7 @@ func (s *Shard) SendPending() {
 	s.sendMessages()
 }
 
-// HasPendingAnswers reports whether any responses are waiting for room in a ring.
+// HasPendingResponses reports whether any responses are waiting for room in a ring.
 func (s *Shard) HasPendingResponses() bool {
 	for i := range s.outboxes {
 		if s.outboxes[i].responses.Len() > 0 {
@@ -43,8 +43,8 @@ func (s *Shard) HasPendingResponses() bool {
 	return false
 }
 
-// NewAnswer starts Shard.Answer as a response with the partition's leader epoch and offsets. The caller adds
-// its own fields, and then calls Send.
+// NewResponse starts Shard.Response as a response with the partition's leader epoch and offsets.
+// The caller adds its own fields, and then calls Send.
 func (p *Partition) NewResponse(kind mail.ResponseKind, conn mail.ConnRef, id uint64, received int64) *mail.Response {
 	a := &p.Shard.Response // already zero; filled in place
 	a.Kind, a.Conn, a.ID, a.Received, a.Offset, a.Timestamp = kind, conn, id, received, -1, -1
@@ -61,14 +61,14 @@ func (s *Shard) Reply(r *mail.Request, body any) {
 	s.Send(r.Reactor)
 }
 
-// Refuse responds to a request with an error.
+// Reject responds to a request with an error.
 func (s *Shard) Reject(r *mail.Request, err *proto.Error) {
 	if s.DeferError == nil || !s.DeferError(*r, err) {
 		s.RejectNow(r, err)
 	}
 }
 
-// RefuseNow is like Refuse, but bypasses DeferError.
+// RejectNow is like Reject, but bypasses DeferError.
 func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
 	kind := mail.ResponseError
 	switch r.Kind { // these errors concern one partition, not the whole subscription
@@ -80,14 +80,14 @@ func (s *Shard) RejectNow(r *mail.Request, err *proto.Error) {
 	s.reject(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
 }
 
-// RefuseWith responds to a request with an error and a body with details.
+// RejectWith responds to a request with an error and a body with details.
 func (s *Shard) RejectWith(r *mail.Request, err *proto.Error, body any) {
 	s.Response = mail.Response{Kind: mail.ResponseError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		Received: r.Received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
 	s.Send(r.Reactor)
 }
 
-// RefuseByID is like RefuseNow for a caller that has kept only the request's identifying fields.
+// RejectByID is like RejectNow for a caller that has kept only the request's identifying fields.
 func (s *Shard) RejectByID(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {
 	s.reject(mail.ResponseError, reactor, conn, id, partition, received, err)

@@ -52,7 +52,7 @@ type RPC struct {
 
 // RPCHandler receives the response to an RPC.
 type RPCHandler interface {
-	// Answered handles the response. The RPC has finished and can be reused immediately.
+	// OnResponse handles the response. The RPC has finished and can be reused immediately.
 	OnResponse(response *mail.Message)
 }
 
@@ -149,7 +149,7 @@ func (q *RPC) Cancel() {
 	}
 }
 
-// Answered passes a response to its handler. A response to a finished or canceled RPC is dropped.
+// OnResponse passes a response to its handler. A response to a finished or canceled RPC is dropped.
 // NOT_LEADER and SHUTTING_DOWN leave the RPC pending, so it is resent to the partition's leader at
 // that time.
 func (s *Shard) OnResponse(response *mail.Message) {
@@ -162,7 +162,7 @@ func (s *Shard) OnResponse(response *mail.Message) {
 	handler.OnResponse(response)
 }
 
-// AnswerRPC responds to a shard's RPC.
+// RespondToRPC responds to a shard's RPC.
 func (s *Shard) RespondToRPC(to mail.Address, requestID uint64, response mail.Message) {
 	s.messages.out = response
 	m := &s.messages.out

@@ -170,7 +170,7 @@ type Ports struct {
 // Out receives a shard's output. A false result means that the ring is full: the machine keeps the
 // item and retries in its next turn.
 type Out interface {
-	// Answer copies *a into the ring of a reactor.
+	// Respond copies *a into the ring of a reactor.
 	Respond(reactor int, a *mail.Response) bool
 	// Message copies *m into the destination shard's ring.
 	Message(m *mail.Message) bool

@@ -27,7 +27,7 @@ type Shard struct {
 	wallBase int64
 
 	Wheel    Wheel
-	Response mail.Response // passed by reference; an Answer on the stack would escape
+	Response mail.Response // passed by reference; a Response on the stack would escape
 	outboxes []outbox      // per reactor
 	messages messages
 	Memory   Memory
@@ -42,7 +42,7 @@ type Shard struct {
 	SawUnreadable bool
 	// transactionLossUntil is the monotonic time until which RecentTransactionLoss is true.
 	transactionLossUntil int64
-	// DeferError may take over an error response, to send it later with RefuseNow. It is nil on a
+	// DeferError may take over an error response, to send it later with RejectNow. It is nil on a
 	// standalone broker. It takes a copy, because otherwise every request would escape to the heap.
 	DeferError func(mail.Request, *proto.Error) bool
 	freeLists  []any // free lists, indexed by Pool

@@ -71,7 +71,7 @@ func (m *Shard) CheckClaims() {
 	}
 }
 
-// Answered handles the coordinator's response. If the group does not exist, it deletes the group's
+// OnResponse handles the coordinator's response. If the group does not exist, it deletes the group's
 // state from this shard's partitions.
 func (c *claimCheck) OnResponse(response *mail.Message) {
 	m, of := c.shard, c.claim

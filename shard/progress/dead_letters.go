@@ -20,7 +20,8 @@ const (
 	describeRangesMax = 10_000 // in a response
 	replayGroupsMax   = 1000   // in a response
 
-	// MarksMax limits a partition's ranges, so that they take less than half of core.CursorBytesMax.
+	// MarksMax limits a partition's ranges, so that they take less than half of
+	// core.StateFrameBytesMax.
 	MarksMax = 200_000
 
 	// noGroup is the group of Mark entries, and of the requests that wait for them.

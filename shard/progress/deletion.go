@@ -42,7 +42,7 @@ func (cs *Log) needsProgress(group string, committed int64) bool {
 		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished()
 }
 
-// cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
+// offsetDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
 type offsetDeletion struct {
 	shard       *Shard
 	outstanding int
@@ -64,7 +64,7 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 	m.deleteOffsets(r.Group, r.Owner, d)
 }
 
-// deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
+// deleteOffsets writes the deletion entries, skipping partitions owned at a higher epoch.
 func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	d.outstanding = 1
 	for _, cs := range m.logs {

@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
-// This file writes intents, which are staged offsets and held jobs, and applies the markers that end
-// them. Markers and cursor frames wait in the same commit queue, so they take effect in log order,
-// as they do in a replay.
+// This file writes intents, which are staged offsets and reserved jobs, and applies the markers
+// that end them. Markers and offset frames wait in the same commit queue, so they take effect in
+// log order, as they do in a replay.
 
 var _ port.IntentHolder = (*Log)(nil)
 
@@ -215,7 +215,7 @@ func removeFrom[T comparable](lists map[string][]T, group string, item T) {
 	}
 }
 
-// EndIntent applies a committed marker to a staged offset or to held jobs.
+// EndIntent applies a committed marker to a staged offset or to reserved jobs.
 func (cs *Log) EndIntent(id core.IntentID, commit bool) {
 	in, applied := cs.Table.EndIntent(id, commit)
 	if in == nil || !cs.serving {

@@ -53,7 +53,7 @@ func (m *Shard) NewLog(of *port.Partition, intents func() port.Intents) *Log {
 	return &Log{Partition: of, shard: m, staging: staging{intents: intents}}
 }
 
-// cursorFrame is a frame in the commit queue.
+// offsetFrame is a frame in the commit queue.
 type offsetFrame struct {
 	log    *Log
 	index  core.Index

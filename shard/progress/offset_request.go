@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress/cursor"
 )
 
-// cursorRequest is a Write for a client request.
+// offsetRequest is a Write for a client request.
 type offsetRequest struct {
 	Write
 	port.RequestTimeout
@@ -127,7 +127,7 @@ func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
 	}
 }
 
-// answerOwned responds to a takeover, with an error if the committed offset is out of range.
+// respondOwned responds to a takeover, with an error if the committed offset is out of range.
 func (cs *Log) respondOwned(r *mail.Request, group string) {
 	s, _ := cs.Table.Get(group)
 	var err *proto.Error

@@ -146,7 +146,7 @@ func (cs *Log) delayGetOffset(r mail.Message) {
 
 // AppendStageOffset encodes the body of mail.MessageStageOffset:
 //
-//	transactional ID: length uvarint, bytes | the payload of a cursor frame with one staged seek
+//	transactional ID: length uvarint, bytes | the payload of an offset frame with one staged seek
 func AppendStageOffset(transactionalID string, e *cursor.Entry) []byte {
 	b := append(binary.AppendUvarint(nil, uint64(len(transactionalID))), transactionalID...)
 	return e.Append(cursor.AppendHeader(b))

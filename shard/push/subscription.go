@@ -121,14 +121,14 @@ func (s *Subscription[S]) ReadLater() {
 	s.kind.Resume()
 }
 
-// Answer starts a response to the connection, which Send then sends.
+// NewResponse starts a response to the connection, which Send then sends.
 func (s *Subscription[S]) NewResponse(kind mail.ResponseKind) *mail.Response {
 	a := &s.Shard.Response
 	a.Kind, a.Conn, a.ID, a.LeaderEpoch, a.Offset, a.Timestamp = kind, s.conn, s.id, -1, -1, -1
 	return a
 }
 
-// AnswerOf starts a response that carries a partition's records.
+// ResponseOf starts a response that carries a partition's records.
 func (s *Subscription[S]) ResponseOf(kind mail.ResponseKind, p *port.Partition, offset core.Offset,
 	batches *mail.Batches) *mail.Response {
 	a := s.NewResponse(kind)
@@ -138,7 +138,7 @@ func (s *Subscription[S]) ResponseOf(kind mail.ResponseKind, p *port.Partition, 
 	return a
 }
 
-// Refuse sends the client the error that ends delivery from a partition.
+// Reject sends the client the error that ends delivery from a partition.
 func (s *Subscription[S]) Reject(kind mail.ResponseKind, id core.PartitionID, err *proto.Error) {
 	a := s.NewResponse(kind)
 	a.Partition, a.Err = id, err

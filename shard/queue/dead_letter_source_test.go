@@ -38,7 +38,7 @@ func (d *fakeSource) apply() {
 	d.b.Schedule()
 }
 
-// dyingWindow attaches a window to a partition of the node.
+// deadLetteringWindow attaches a window to a partition of the node.
 func deadLetteringWindow(n *shardtest.Node, id core.PartitionID, w *window.Window) *fakeSource {
 	d := &fakeSource{w: w, id: queue.DeadLetterProducer(id, "g", w.Identity())}
 	if n.Owner(id).Parts(id).Queue == nil { // asking for a queue group is enough
@@ -84,7 +84,7 @@ func fill(n *shardtest.Node, id core.PartitionID, batches, records int, codec pr
 	}
 }
 
-// letters returns the original offsets of a partition's dead-lettered records, and checks them
+// deadLetters returns the original offsets of a partition's dead-lettered records, and checks them
 // against the output of fill.
 func deadLetters(n *shardtest.Node, id, source core.PartitionID) (offsets []int64) {
 	n.T.Helper()
@@ -117,7 +117,7 @@ func ascending(from, to int64) (list []int64) {
 	return list
 }
 
-// wait lets time pass until no record of a window is dying.
+// wait lets time pass until no record of a window is being dead-lettered.
 func wait(n *shardtest.Node, d *fakeSource, records int) {
 	n.T.Helper()
 	for range 100 {

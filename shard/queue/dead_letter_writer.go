@@ -40,7 +40,7 @@ const (
 
 // deadLetterSource is a window with records to dead-letter.
 type deadLetterSource interface {
-	// Pending appends the records that await dead-lettering, like window.Window.AppendDying.
+	// Pending appends the records that await dead-lettering, like window.Window.AppendDeadLettering.
 	Pending(list []window.DeadLetteringRecord, number uint64, most int) []window.DeadLetteringRecord
 	// ProducerID is the ID under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
@@ -61,7 +61,7 @@ const (
 	deadLetterWaiting                   // waiting for its timer or a download
 )
 
-// deadLetterWriter moves the dying records of one window to the dead-letter topic.
+// deadLetterWriter moves the records being dead-lettered of one window to the dead-letter topic.
 //
 // Invariant: it is counted in deadLetterWriters.active from the read until the response.
 type deadLetterWriter struct {
@@ -73,8 +73,8 @@ type deadLetterWriter struct {
 	ended bool   // the window is gone, so results in flight are dropped
 	next  uint64 // records with lower numbers are resolved, or about to be
 	// Records with a sequence number below skippedBelow may have been skipped instead of
-	// dead-lettered. The writer reads no more records while any of them is still in the Dying
-	// state, because that means the decision to skip it is not durable yet.
+	// dead-lettered. The writer reads no more records while any of them is still in the
+	// Dead-lettering state, because that means the decision to skip it is not durable yet.
 	skippedBelow uint64
 	exact        bool // read from the first record's offset instead of the lowest
 	failures     int
@@ -114,7 +114,8 @@ func deadLetterProducer(partition core.PartitionID, group string, identity uint6
 	return core.DeadLetterProducerMin | core.ProducerID(h.Sum64()>>2)
 }
 
-// schedule queues the writer, because there are dying records or their state has changed.
+// schedule queues the writer, because there are records being dead-lettered or their state has
+// changed.
 func (b *deadLetterWriter) schedule() {
 	if b.state == deadLetterIdle && !b.ended {
 		b.state = deadLetterQueued
@@ -385,7 +386,7 @@ func (b *deadLetterWriter) send(batch proto.Batch) {
 		Partition: b.job.target, Batch: batch})
 }
 
-// Answered settles the records that the dead-letter topic has stored.
+// OnResponse settles the records that the dead-letter topic has stored.
 func (b *deadLetterWriter) OnResponse(response *mail.Message) {
 	n := int(response.Records)
 	switch {

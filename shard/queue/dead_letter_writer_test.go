@@ -449,8 +449,8 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 	}
 }
 
-// Dying records that are no longer in the log are settled in bulk, because retention may delete a
-// whole window.
+// Records being dead-lettered that are no longer in the log are settled in bulk, because retention
+// may delete a whole window.
 func TestTrimmedRecordsAreSettledInBulk(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("dead", 1)

@@ -196,7 +196,7 @@ func (q *queueGroup) discardOps() {
 	}
 }
 
-// Changed is called when a stored change to a group's offsets (a cursor entry) starts the group,
+// Changed is called when a stored change to a group's offsets (an offset entry) starts the group,
 // resets its offsets or deletes it.
 func (p *Partition) Changed(e *cursor.Entry) {
 	w := p.Offsets.Table.Window(e.Group)

@@ -12,10 +12,11 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// An ack in a transaction holds the job until the transaction ends. A held job is still in flight:
-// it keeps its key locked and counts toward the group's concurrency limit, because its effects are
-// not visible yet. A commit acknowledges the job. An abort has the effect of a lost lease, so the
-// attempt counts, and the worker can still report an outcome until the job is leased again.
+// An ack in a transaction reserves the job until the transaction ends. A reserved job is still in
+// flight: it keeps its key locked and counts toward the group's concurrency limit, because its
+// effects are not visible yet. A commit acknowledges the job. An abort has the effect of a lost
+// lease, so the attempt counts, and the worker can still report an outcome until the job is leased
+// again.
 
 // holdRunsMax bounds the runs of adjacent jobs that one request holds, so that its entry fits in a
 // frame. Only a range that mixes priorities has more than one run.
@@ -104,7 +105,7 @@ func (q *queueGroup) planHold(b *mail.Settle) (retried []*cursor.Entry, ops []wi
 	return retried, ops, nil
 }
 
-// findHeld returns the transaction's intents that hold some of the request's jobs. It subtracts
+// findReserved returns the transaction's intents that hold some of the request's jobs. It subtracts
 // those jobs from missing, which has a count for each range.
 func (q *queueGroup) findReserved(b *mail.Settle, missing []int64) (intents []*cursor.Entry) {
 	for in := range q.partition.Offsets.Intents(q.name) {
@@ -159,7 +160,7 @@ func (v *level) backOffAborted(op *window.Op) {
 	v.shortenBackoffs(op.Base, op.Next)
 }
 
-// givesUpHeldJobs reports whether a request nacks, rejects or releases a held job.
+// givesUpReservedJobs reports whether a request nacks, rejects or releases a reserved job.
 func (q *queueGroup) givesUpReservedJobs(b *mail.Settle) bool {
 	for _, v := range q.levels {
 		for i := 0; v.window.Reserved() > 0 && i < len(b.Ranges); i++ {

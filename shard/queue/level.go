@@ -24,7 +24,7 @@ const (
 type level struct {
 	queue   *queueGroup
 	number  uint8
-	window  *window.Window // owned by the cursor table
+	window  *window.Window // owned by the offset table
 	removed bool           // the table no longer has the window
 
 	scanner     *scanner          // nil while keys and priorities do not matter
@@ -37,7 +37,7 @@ type level struct {
 	expiries jobExpiries
 }
 
-// loadLevels syncs the levels with the group's windows in the cursor table.
+// loadLevels syncs the levels with the group's windows in the offset table.
 func (q *queueGroup) loadLevels() {
 	windows := q.partition.Offsets.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A new group is refused if the partition has no room left for its state.
+// A new group is rejected if the partition has no room left for its state.
 func TestTooManyQueues(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)

@@ -29,14 +29,14 @@ type Partition struct {
 	registered bool          // in Shard.partitions
 }
 
-// NewPartition creates the queue state of the partition that the cursors belong to.
+// NewPartition creates the queue state of the partition that the committed offsets belong to.
 func (m *Shard) NewPartition(offsets *progress.Log) *Partition {
 	p := &Partition{Partition: offsets.Partition, shard: m, Offsets: offsets}
 	offsets.Queues = p
 	return p
 }
 
-// Replay does nothing, because p.Cursors applies the whole log entry, including the queue ops.
+// Replay does nothing, because p.Offsets applies the whole log entry, including the queue ops.
 func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
 
 // AppendState appends the windows.
@@ -47,7 +47,7 @@ func (p *Partition) AppendState(b []byte) []byte {
 	return p.Offsets.Table.AppendQueues(b)
 }
 
-// Restore loads the windows, after the cursors have been restored.
+// Restore loads the windows, after the committed offsets have been restored.
 func (p *Partition) Restore(state []byte) error { return p.Offsets.Table.RestoreQueues(state) }
 
 // Restored is called when the log may have lost committed entries. It gives each window a new

@@ -128,7 +128,7 @@ func (t *permits) report() {
 	m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.PermitLifetime))
 }
 
-// Answered accepts the permits granted in response to a report.
+// OnResponse accepts the permits granted in response to a report.
 func (t *permits) OnResponse(response *mail.Message) {
 	m := t.queue.shard()
 	if t.reporting, t.hold = false, proto.QueueHold(response.Owner); response.Code != proto.CodeNone {

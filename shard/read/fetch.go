@@ -276,7 +276,7 @@ func (f *fetch) skipGap(r *segment.Read) bool {
 	return true
 }
 
-// answer sends one chunk.
+// respond sends one chunk.
 func (f *fetch) respond(r *segment.Read) {
 	p := f.partition
 	m := p.Shard

@@ -54,7 +54,7 @@ func (m *Shard) watcher(r *mail.Request) *watcher {
 // ID implements port.Subscription. A connection has only one watcher on a shard.
 func (w *watcher) ID() uint64 { return 0 }
 
-// End cancels the watches and the alarm. A set in progress is dropped when its reads have ended.
+// End cancels the watches and the timer. A set in progress is dropped when its reads have ended.
 func (w *watcher) End() {
 	for _, each := range w.watches {
 		each.stop()
@@ -68,14 +68,14 @@ func (w *watcher) End() {
 // Unwatch handles RequestUnwatch.
 func (m *Shard) Unwatch(r *mail.Request) { m.watcher(r).End() }
 
-// SetAlarm handles RequestAlarm.
+// SetTimer handles RequestTimer.
 func (m *Shard) SetTimer(r *mail.Request) {
 	w := m.watcher(r)
 	w.timerID = r.ID
 	w.shard.Wheel.Arm(&w.timer, w, r.Received+r.Wait)
 }
 
-// Expire sends the alarm.
+// Expire sends the timer.
 func (w *watcher) Expire() {
 	w.shard.Response = mail.Response{Kind: mail.ResponseTimer, Conn: w.conn, ID: w.timerID}
 	w.shard.Send(w.reactor)

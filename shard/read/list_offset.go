@@ -88,7 +88,7 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 	}
 }
 
-// answerLookup responds with an offset and its record's timestamp and leader epoch. If the record
+// respondToLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
 func respondToLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
 	a := p.NewResponse(mail.ResponseListOffset, r.Conn, r.ID, r.Received)
@@ -98,8 +98,8 @@ func respondToLookup(p *Partition, r *mail.Request, offset core.Offset, timestam
 	p.Shard.Send(r.Reactor)
 }
 
-// answerEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start for
-// an epoch that is older than the log.
+// respondWithEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start
+// for an epoch that is older than the log.
 func respondWithEpochEnd(p *Partition, r *mail.Request) {
 	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
 	if epoch < 0 || epoch > p.LeaderEpoch() {

@@ -21,11 +21,11 @@ type budget struct {
 	forBuffers, forState, forSweep waitQueue
 }
 
-// line is a first-come, first-served queue of sessions. A session asks again in each of its steps,
-// and loses its place if it doesn't.
+// waitQueue is a first-come, first-served queue of sessions. A session asks again in each of its
+// steps, and loses its position if it doesn't.
 type waitQueue struct{ waiting list.List }
 
-// place is a session's place in a line.
+// waitPosition is a session's position in a wait queue.
 type waitPosition struct {
 	element *list.Element
 	asked   bool // in the current step

@@ -47,7 +47,7 @@ type broker struct {
 
 	// fail, if set, decides the outcome of the requests for the partition's keys.
 	fail func(*core.BucketOp) error
-	// damaged turns the checks off, because the test itself has removed something.
+	// corrupted turns the checks off, because the test itself has removed something.
 	corrupted bool
 	written   map[string][]byte
 	requests  []string // for the partition's keys, as "kind key"

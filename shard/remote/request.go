@@ -22,7 +22,7 @@ const (
 type requests struct {
 	queued    list.List // of *request, oldest first
 	inFlight  int
-	rejected  bool // the bucket has refused the first one; another turn follows when a request finishes
+	rejected  bool // the bucket has rejected the first one; another turn follows when a request finishes
 	warned    bool
 	warnAfter int64 // monotonic
 }

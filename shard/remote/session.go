@@ -91,7 +91,7 @@ func (s *session) due(at int64) bool {
 	return at <= s.Shard.Now
 }
 
-// leaveLines gives up the places that the session has not asked for in this step.
+// leaveWaitQueues gives up the places that the session has not asked for in this step.
 func (s *session) leaveWaitQueues() {
 	b := &s.shared.budget
 	b.forBuffers.endStep(&s.forBuffers)

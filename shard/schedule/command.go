@@ -55,7 +55,7 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 	return submit(w, r, ops, &proto.CancelScheduledResponse{})
 }
 
-// requireSafeguards refuses a feature that release 0.2 could not read, until the upgrade is final.
+// requireSafeguards rejects a feature that release 0.2 could not read, until the upgrade is final.
 func requireSafeguards(w *writer, feature string) *proto.Error {
 	if view := w.Shard.Ports.View(); view != nil && view.Level() >= core.LevelSafeguards {
 		return nil

@@ -59,7 +59,7 @@ func (l *lister) push(r *mail.Request, p *page) *proto.Error {
 	return nil
 }
 
-// run works on the first pending page. While the log is refusing writes, some messages may not be
+// run works on the first pending page. While the log is rejecting writes, some messages may not be
 // in the memtable yet. A request for counts leaves those messages out. A request for a listing
 // waits for them, because a backup must not miss any.
 func (l *lister) run(stalled bool) {

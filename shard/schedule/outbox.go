@@ -133,7 +133,7 @@ func (o *outbox) send(d *delivery, target *core.Topic) {
 	}
 }
 
-// Answered handles the partition's response. The batch is retried after any error.
+// OnResponse handles the partition's response. The batch is retried after any error.
 func (d *delivery) OnResponse(response *mail.Message) {
 	w := d.reader.writer
 	d.inFlight, d.done, d.retryAt = false, response.Code == 0, w.Shard.Now+deliveryRetryWait

@@ -61,7 +61,7 @@ func (n *Node) Heartbeat(group, member string, epoch, applied int64) (*proto.Hea
 	return a.Body.(*proto.HeartbeatResponse), nil
 }
 
-// Cursor asks a partition about the offset of a group.
+// CommittedOffset asks a partition about the offset of a group.
 func (n *Node) CommittedOffset(id core.PartitionID, c mail.CommittedOffset) (*mail.CommittedOffsetState, *proto.Error) {
 	n.T.Helper()
 	a := n.One(mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1, Body: &c})
@@ -71,7 +71,7 @@ func (n *Node) CommittedOffset(id core.PartitionID, c mail.CommittedOffset) (*ma
 	return a.Body.(*mail.CommittedOffsetState), nil
 }
 
-// MustCursor is like Cursor, but fails the test on an error.
+// MustCommittedOffset is like CommittedOffset, but fails the test on an error.
 func (n *Node) MustCommittedOffset(id core.PartitionID, c mail.CommittedOffset) *mail.CommittedOffsetState {
 	n.T.Helper()
 	s, err := n.CommittedOffset(id, c)

@@ -232,7 +232,7 @@ func (n *Node) RunUntilIdle() {
 	}
 }
 
-// Answers returns the responses sent since the last call, shard by shard.
+// Responses returns the responses sent since the last call, shard by shard.
 func (n *Node) Responses() (all []mail.Response) {
 	for _, o := range n.Outs {
 		all = append(all, o.Responses...)
@@ -248,7 +248,7 @@ func (n *Node) Ask(r mail.Request) []mail.Response {
 	return n.Responses()
 }
 
-// One is Ask for a request with exactly one answer.
+// One is Ask for a request with exactly one response.
 func (n *Node) One(r mail.Request) mail.Response {
 	n.T.Helper()
 	responses := n.Ask(r)
@@ -293,8 +293,8 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 	return topic
 }
 
-// order sends a metadata change to a shard as the metadata shard would, but immediately, without
-// waiting for the disks.
+// sendCommand sends a metadata change to a shard as the metadata shard would, but immediately,
+// without waiting for the disks.
 func (n *Node) sendCommand(m mail.Message) {
 	m.From, m.RequestID, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)

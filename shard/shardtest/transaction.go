@@ -63,7 +63,7 @@ func (p *TransactionalProducer) CommandRequest(c mail.TransactionCommand) mail.R
 }
 
 // Command sends a command to the coordinator, and takes over any new epoch in the response. The
-// responses to other requests remain for Node.Answers.
+// responses to other requests remain for Node.Responses.
 func (p *TransactionalProducer) Command(c mail.TransactionCommand) *proto.Error {
 	p.node.T.Helper()
 	return p.TakeResult(p.node.await(p.CommandRequest(c)))

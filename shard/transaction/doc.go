@@ -12,7 +12,7 @@
 // partition number, so a data partition can find the coordinator from a batch alone.
 //
 // An intent is a transaction's work in one partition (package intent). It is a run of batches, a
-// staged offset, or a set of held jobs. It is identified by its producer ID and epoch, and by the
+// staged offset, or a set of reserved jobs. It is identified by its producer ID and epoch, and by the
 // place in the log where it starts.
 //
 // A log entry is committed once it is fsynced, by a quorum in a cluster.

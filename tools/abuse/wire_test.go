@@ -53,7 +53,7 @@ func write(t *testing.T, c net.Conn, b []byte) {
 	}
 }
 
-// answer is the next frame that is no request of the broker.
+// nextResponse is the next frame that is no request of the broker.
 func nextResponse(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
 	t.Helper()
 	h, p, err := readResponse(c)
@@ -63,13 +63,13 @@ func nextResponse(t *testing.T, c net.Conn) (proto.FrameHeader, []byte) {
 	return h, p
 }
 
-// answered is a frame that came.
+// responseFrame is a frame that came.
 type responseFrame struct {
 	header  proto.FrameHeader
 	payload []byte
 }
 
-// answers are those to the requests [first, next), in whatever order they come.
+// responses are those to the requests [first, next), in whatever order they come.
 func responses(t *testing.T, c net.Conn, first, next uint64) map[uint64]responseFrame {
 	t.Helper()
 	got := map[uint64]responseFrame{}
@@ -81,7 +81,7 @@ func responses(t *testing.T, c net.Conn, first, next uint64) map[uint64]response
 	return got
 }
 
-// answerTo is the answer to one request; others are passed over.
+// responseTo is the response to one request; others are passed over.
 func responseTo(t *testing.T, c net.Conn, id uint64) (proto.FrameHeader, []byte) {
 	t.Helper()
 	for {
@@ -125,7 +125,7 @@ func readFrame(c net.Conn) (proto.FrameHeader, []byte, error) {
 	return h, payload, err
 }
 
-// refusal is the ERROR of a payload.
+// rejection is the ERROR of a payload.
 func rejection(p []byte) *proto.Error {
 	e := new(proto.Error)
 	if err := e.Decode(p); err != nil {

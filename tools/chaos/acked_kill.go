@@ -130,7 +130,7 @@ func ackedKillOnce(ctx context.Context, s *env, b *broker, ledgers []*ledger, si
 	if err := b.Kill(); err != nil {
 		return err
 	}
-	client.Close() // what has no answer now gets none
+	client.Close() // what has no response now gets none
 	var acked []result
 	for r, n := first, 1; ; n++ { // the others may have been acknowledged before it died
 		if r.err == nil {

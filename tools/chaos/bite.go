@@ -13,15 +13,15 @@ import (
 	"github.com/pulsemq/pulsemq/tools/overlay"
 )
 
-// biteRounds bounds how many rounds may pass before the loss shows.
+// mutantRounds bounds how many rounds may pass before the loss shows.
 const mutantRounds = 10
 
-// bite is a broker that forgets to make something durable: a text of the source is taken out. What
+// mutant is a broker that forgets to make something durable: a text of the source is taken out. What
 // loses power under it has to find acknowledged records lost, or the tests that never do prove
 // nothing.
 type mutant struct {
 	name   string
-	strict bool // on a disk where only the sync of a folder makes names durable
+	strict bool // on a disk where only the sync of a directory makes names durable
 	edits  []overlay.Edit
 }
 
@@ -47,7 +47,7 @@ var mutantScenario = scenario{name: "bite",
 	what: "the loss of power finds what a broker loses that does not sync", lack: lackMutant,
 	run: runMutant}
 
-// lackBite says why such brokers cannot be built and tried here.
+// lackMutant says why such brokers cannot be built and tried here.
 func lackMutant(s *env) error {
 	if err := lackSource(s); err != nil {
 		return err
@@ -74,7 +74,7 @@ func runMutant(ctx context.Context, s *env) error {
 
 // lost matches what an audit says of records that were acknowledged and are gone, what a client is
 // told of topics that were created and are gone, and what a broker says at its start that finds its
-// data damaged.
+// data corrupt.
 var lost = regexp.MustCompile(`acknowledged there was|is missing|are missing|and the log ends at|is gone|is not there|CORRUPT_RECORD|UNKNOWN_TOPIC|PARTITION_UNAVAILABLE|OFFSET_OUT_OF_RANGE|did not start`)
 
 // run requires that the loss of power is noticed, and that it is the missing sync which it

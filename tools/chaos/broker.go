@@ -20,7 +20,7 @@ const (
 	metricWait = 30 * time.Second
 )
 
-// broker is the broker of a scenario through all its lives: one folder, one port.
+// broker is the broker of a scenario through all its lives: one directory, one port.
 type broker struct {
 	*process.Process // of its present life
 

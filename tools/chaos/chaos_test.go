@@ -98,21 +98,21 @@ func TestTerminatedUnderLoad(t *testing.T) { runShort(t, "terminate") }
 // A broker that stood still acknowledges nothing stale, and its clients go on.
 func TestPausedUnderLoad(t *testing.T) { runShort(t, "pause") }
 
-// On a disk without one free block producers are refused and everything else works, also after a
+// On a disk without one free block producers are rejected and everything else works, also after a
 // kill and after an exit.
 func TestFullDiskUnderLoad(t *testing.T) { runShort(t, "full-disk") }
 
-// Where io_uring is refused, worker threads take over, say so, and keep the same promises.
+// Where io_uring is rejected, worker threads take over, say so, and keep the same promises.
 func TestUringIsBlocked(t *testing.T) { runShort(t, "refused-uring") }
 
 // Without file descriptors and above the limit of connections, who is there is served and who comes
-// is refused.
+// is rejected.
 func TestFewDescriptors(t *testing.T) { runShort(t, "descriptors") }
 
 // A limit on the size of files makes segments smaller, and costs nothing that was acknowledged.
 func TestFileSizeLimit(t *testing.T) { runShort(t, "file-size") }
 
-// With little memory, heavy load is refused; the broker stays within its limit and serves again
+// With little memory, heavy load is rejected; the broker stays within its limit and serves again
 // when the load ends.
 func TestLittleMemory(t *testing.T) { runShort(t, "memory") }
 

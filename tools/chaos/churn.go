@@ -29,7 +29,7 @@ type churned struct {
 	id     pulsemq.TopicID
 	offset int64 // of an acknowledged message, -1 for none
 	value  string
-	doubt  int64 // how often the broker had crashed when its call had no answer
+	doubt  int64 // how often the broker had crashed when its call had no response
 }
 
 type churnState uint8
@@ -37,7 +37,7 @@ type churnState uint8
 const (
 	churnAbsent  churnState = iota
 	churnPresent            // its creation was acknowledged
-	// A call about it had no answer. The broker may still come to do it, as long as the process
+	// A call about it had no response. The broker may still come to do it, as long as the process
 	// that was asked lives, also after it was asked something else: a topic whose creation had no
 	// answer is not there when it is deleted, and there later. So a name in doubt rests until that
 	// process is gone.

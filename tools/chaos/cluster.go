@@ -191,7 +191,7 @@ func (r *clusterRun) rebalance(ctx context.Context) error {
 	return cmp.Or(r.sendCommand(ctx, pulsemq.Balance()), r.settled(ctx))
 }
 
-// order sends a cluster command once.
+// sendCommand sends a cluster command once.
 func (r *clusterRun) sendCommand(ctx context.Context, change pulsemq.ClusterChange) error {
 	_, err := r.admin().AlterCluster(ctx, change)
 	return err

@@ -85,7 +85,7 @@ func (r *clusterRun) cutOneWay(_ context.Context, n *process.Node) (err error) {
 	return err
 }
 
-// minorityWait is how long a node that is cut off has to give an answer that it must not give.
+// minorityWait is how long a node that is cut off has to give a response that it must not give.
 const minorityWait = 2 * time.Second
 
 // cutFromNodes leaves a node its clients. One that reaches no other node must get no

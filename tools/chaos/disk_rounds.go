@@ -20,7 +20,7 @@ func diskScenarios() []scenario {
 	return all
 }
 
-// diskPlan is a plan on the disk that forgets. Whether only the sync of a folder makes names
+// diskPlan is a plan on the disk that forgets. Whether only the sync of a directory makes names
 // durable follows from the seed.
 func (s *env) diskPlan(faults ...string) *plan {
 	return &plan{program: s.program, dir: s.dir, forgetful: s.forgetful,

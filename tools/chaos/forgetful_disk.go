@@ -23,7 +23,7 @@ type forgetfulDisk struct {
 	counted   map[string]int // of each kind of fault, at the last disarm
 }
 
-// mountForgetful mounts the disk. With strict, only the sync of a folder makes names durable;
+// mountForgetful mounts the disk. With strict, only the sync of a directory makes names durable;
 // without, the sync of a file makes its own name durable too, as ext4 does.
 func mountForgetful(program, dir string, strict bool) (*forgetfulDisk, error) {
 	d := &forgetfulDisk{mount: filepath.Join(dir, "mount")}
@@ -62,7 +62,7 @@ func mountForgetful(program, dir string, strict bool) (*forgetfulDisk, error) {
 	return d, nil
 }
 
-// askLine sends a command and returns the line that answers it.
+// askRawConn sends a command and returns the line that answers it.
 func (d *forgetfulDisk) askRawConn(command string) (string, error) {
 	d.control.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := fmt.Fprintln(d.control, command); err != nil {
@@ -71,7 +71,7 @@ func (d *forgetfulDisk) askRawConn(command string) (string, error) {
 	return d.responses.ReadString('\n')
 }
 
-// tell sends a command that has to succeed and returns what it answers behind ok.
+// sendOneWay sends a command that has to succeed and returns what it answers behind ok.
 func (d *forgetfulDisk) sendOneWay(command string) (string, error) {
 	response, err := d.askRawConn(command)
 	if err != nil {

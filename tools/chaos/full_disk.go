@@ -92,7 +92,7 @@ type fullness struct {
 // spare is the name of the topic that is deleted in this turn.
 func (f *fullness) spare() string { return fmt.Sprintf("spare-%d", f.turn) }
 
-// fillUnderLoad takes all space away while messages are being sent, until producers are refused.
+// fillUnderLoad takes all space away while messages are being sent, until producers are rejected.
 func (f *fullness) fillUnderLoad(ctx context.Context) error {
 	f.turn++
 	if _, err := f.workload.client.Admin().CreateTopic(ctx,
@@ -134,7 +134,7 @@ func (f *fullness) full(want float64) error {
 	return cmp.Or(err, process.Want(got == want, "pulsemq_storage_full is %v", got))
 }
 
-// refused holds a message of each kind to being refused as it should be.
+// expectRejection holds a message of each kind to being rejected as it should be.
 func (f *fullness) expectRejection(ctx context.Context) error {
 	for i := range f.workload.roles {
 		r := &f.workload.roles[i]
@@ -195,7 +195,7 @@ func (f *fullness) work(ctx context.Context) error {
 	admin := f.workload.client.Admin()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	// A new topic needs space, so it is refused like a message. Retention may free space between
+	// A new topic needs space, so it is rejected like a message. Retention may free space between
 	// the refill and the request, but not three times in a row.
 	for attempt := 1; ; attempt++ {
 		if err := process.Poll(ctx, fullDiskNotice, refill); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // interruptions is what a kernel may answer without anything being wrong: less than was asked for,
-// and that it be asked again. Nobody notices: no message is refused, nothing is logged as an error,
+// and that it be asked again. Nobody notices: no message is rejected, nothing is logged as an error,
 // the broker goes on.
 var interruptions = diskFault{"interruptions",
 	"short writes and reads, EINTR and EAGAIN, by chance", func(_ context.Context, p *plan) error {

@@ -68,7 +68,7 @@ func restrict(name, value string) error {
 	return errors.New("there is no such limit")
 }
 
-// refuseUring makes io_uring_setup answer an error in this process and what it becomes, for good,
+// blockUring makes io_uring_setup answer an error in this process and what it becomes, for good,
 // as container profiles do (EPERM) and kernels built without it (ENOSYS).
 func blockUring(errno syscall.Errno) error {
 	filter := []unix.SockFilter{

@@ -24,7 +24,7 @@ type ledger struct {
 	faults  []string          // what was noticed while sending
 	hurt    bool              // bytes at rest were changed: what lies in gaps may be gone
 	rotted  int               // how many bits of its segments were changed
-	gaps    []gap             // what the broker called damaged, at the last read
+	gaps    []gap             // what the broker called corrupt, at the last read
 }
 
 func newLedger(topic string, partition uint32) *ledger {
@@ -85,7 +85,7 @@ type found struct {
 	err    error // the value is not what was sent
 }
 
-// gap is a range of offsets that the broker called damaged: [base, next).
+// gap is a range of offsets that the broker called corrupt: [base, next).
 type gap struct{ base, next int64 }
 
 // inGaps says whether all offsets of [base, next) may be gone, because bytes at rest were changed
@@ -109,7 +109,7 @@ func (l *ledger) inGaps(base, next int64) bool {
 //   - a message is there at most once, and a writer's messages are in their order
 //   - offsets are dense from the log's start to its end, but for compaction
 //   - an acknowledged message is at its offset; with durability below sync each crash may have taken one stretch of them
-//   - what was trimmed is gone, nothing else is, but for what the broker calls damaged after its bytes were changed
+//   - what was trimmed is gone, nothing else is, but for what the broker calls corrupt after its bytes were changed
 func (l *ledger) audit(records []found, start, end int64) (faults []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// lineWait bounds every read and write of a line.
+// rawConnTimeout bounds every read and write of a line.
 const rawConnTimeout = time.Minute
 
-// line is a bare connection to the broker: it repeats nothing and hides nothing, so that each
+// rawConn is a bare connection to the broker: it repeats nothing and hides nothing, so that each
 // answer can be judged.
 type rawConn struct {
 	conn net.Conn
@@ -70,7 +70,7 @@ func (l *rawConn) next() (proto.FrameHeader, []byte, error) {
 	}
 }
 
-// refusalOf is the error that a frame carries.
+// rejectionOf is the error that a frame carries.
 func rejectionOf(h proto.FrameHeader, payload []byte) error {
 	if h.Command != proto.CommandError {
 		return fmt.Errorf("answered with %v", h.Command)
@@ -118,7 +118,7 @@ type pipeline struct {
 	farewell error // what the broker said about the connection, if it did
 }
 
-// newPipeline begins to listen for answers.
+// newPipeline begins to listen for responses.
 func newPipeline(address string, topic pulsemq.TopicID, l *ledger, writer uint64, window,
 	size int) (*pipeline, error) {
 	dialled, err := dialRawConn(address)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// loopDisk is a small ext4 of its own, in a file of the folder.
+// loopDisk is a small ext4 of its own, in a file of the directory.
 type loopDisk struct {
 	mount string
 	taker *os.File // takes the space that is left

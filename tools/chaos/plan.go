@@ -33,7 +33,7 @@ type plan struct {
 	program   string // the broker
 	dir       string
 	forgetful string   // the disk that forgets; empty for the real one
-	strict    bool     // there, only the sync of a folder makes names durable
+	strict    bool     // there, only the sync of a directory makes names durable
 	brief     bool     // stalls are short
 	faults    []string // to choose from
 	always    string   // with which each round begins; empty: with any of them
@@ -149,7 +149,7 @@ func (p *plan) renewWorkload(ctx context.Context, round int) error {
 	return p.workload.create(ctx)
 }
 
-// start starts the broker with what may differ between two runs on one folder.
+// start starts the broker with what may differ between two runs on one directory.
 func (p *plan) start() error { return p.startWith(1 + p.random.IntN(2)) }
 
 func (p *plan) startWith(shards int) error {

@@ -38,7 +38,7 @@ var queueRoles = []role{
 		sizes: []int{100, 100, 3000}, windows: 30},
 }
 
-// place is where a message lies.
+// position is where a message lies.
 type position struct {
 	partition uint32
 	offset    int64

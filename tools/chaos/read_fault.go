@@ -130,7 +130,7 @@ func (p *plan) failReads(ctx context.Context, rule string, every bool) error {
 		}
 	}
 	if len(gaps) > 0 && !every {
-		// Bytes that were wrong twice are called damaged from then on, also when the fault was of
+		// Bytes that were wrong twice are called corrupt from then on, also when the fault was of
 		// the reading.
 		s.ledger.mu.Lock()
 		s.ledger.hurt = true
@@ -177,7 +177,7 @@ func (s *oldSegment) hold(records []found, gaps []gap, must bool) error {
 	return nil
 }
 
-// readThrough reads a partition to its end, on behind what is called damaged. The load rests
+// readThrough reads a partition to its end, on behind what is called corrupt. The load rests
 // meanwhile: while it takes whatever memory comes free, a reader of old records is told OVERLOADED
 // again and again.
 func (p *plan) readThrough(ctx context.Context, l *ledger) (records []found, gaps []gap,

@@ -9,7 +9,7 @@ import (
 )
 
 // rotFault changes bits of stored bytes while the broker is down. The start succeeds; a record of
-// what was changed is called damaged with its range, or it is right; everything else is served. The
+// what was changed is called corrupt with its range, or it is right; everything else is served. The
 // ledgers hold the broker to that, and the topics are made anew afterwards.
 var rotFault = diskFault{"rot",
 	"bits of stored segments, indexes and states change while the broker is down",

@@ -73,8 +73,8 @@ func choose(names []string) (chosen []scenario, err error) {
 	return chosen, nil
 }
 
-// runAll plays scenarios one after the other, each in a folder of its own, says of each what
-// became of it, and fails with those that failed. The folder of one that failed stays.
+// runAll plays scenarios one after the other, each in a directory of its own, says of each what
+// became of it, and fails with those that failed. The directory of one that failed stays.
 func runAll(ctx context.Context, chosen []scenario, on env) error {
 	var failed []error
 	var skipped, passed int
@@ -103,7 +103,7 @@ func runAll(ctx context.Context, chosen []scenario, on env) error {
 	return errors.Join(failed...)
 }
 
-// runOne plays a scenario and removes its folder when it passed.
+// runOne plays a scenario and removes its directory when it passed.
 func runOne(ctx context.Context, one scenario, on env) error {
 	on.dir = filepath.Join(on.dir, one.name)
 	on.random = rand.New(rand.NewPCG(on.seed, 0))

@@ -14,7 +14,7 @@ import (
 // any more.
 const spaceWait = 30 * time.Second
 
-// spaceFault fills the disk under the broker: what would need new space is refused, in every file
+// spaceFault fills the disk under the broker: what would need new space is rejected, in every file
 // that grows. The journal is reserved as a whole, and goes on. Producers are told STORAGE_FULL;
 // reads work, and a start; when there is space again, producers go on by themselves.
 var spaceFault = diskFault{"no-space", "ENOSPC wherever a file grows, also during a start",
@@ -26,7 +26,7 @@ var spaceFault = diskFault{"no-space", "ENOSPC wherever a file grows, also durin
 				return err
 			}
 		}
-		p.workload.crashed() // a write that was refused takes what was not promised along
+		p.workload.crashed() // a write that was rejected takes what was not promised along
 		err := p.spaceIsOut(ctx)
 		counts, disarm := p.disk.disarm()
 		if err = errors.Join(err, disarm); err != nil {

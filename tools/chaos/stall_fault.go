@@ -13,7 +13,7 @@ import (
 const (
 	stallLong  = 10 * time.Second
 	stallBrief = 2 * time.Second
-	// stallTold is how late a client may hear that its message was not stored in time.
+	// stallReportMax is how late a client may hear that its message was not stored in time.
 	stallReportMax = 2 * time.Second
 	// stallOthers is what a message to a shard whose disk works may take meanwhile, unless one
 	// takes longer before: the machine may do other things too.
@@ -26,8 +26,8 @@ const (
 // came of their messages; the other shard is as fast as ever; memory stays within its limit;
 // everything goes on afterwards.
 //
-// Meanwhile no sync reaches the disk below: the forgetful disk does those of folders one after the
-// other, and every other operation waits for them. What the machine's own disk does then would be
+// Meanwhile no sync reaches the disk below: the forgetful disk does those of directories one after
+// the other, and every other operation waits for them. What the machine's own disk does then would be
 // taken for what one shard does to the other.
 var stallFault = diskFault{"stall", "the disk of one shard's journal stands still",
 	func(ctx context.Context, p *plan) (err error) {

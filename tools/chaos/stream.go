@@ -103,7 +103,7 @@ func (l *streamLedger) askLatest(ctx context.Context, admin *pulsemq.Admin) {
 		l.mu.Lock()
 		committed := slices.Clone(l.committed)
 		l.mu.Unlock()
-		// no answer is not stale
+		// no response is not stale
 		latest, _ := admin.ListOffsets(ctx, streamTopic, pulsemq.OffsetLatest())
 		for _, o := range latest {
 			if o.Err == nil && o.Offset < int64(acked[o.Partition]) {

@@ -66,7 +66,7 @@ type workload struct {
 	throttle time.Duration  // of a writer, for each message and each throttleBytes of it
 	resting  atomic.Bool    // nothing is sent for the moment
 	rejected map[string]int // messages without an acknowledgement, by topic and error
-	mu       sync.Mutex     // of refused
+	mu       sync.Mutex     // of rejected
 }
 
 // newWorkload connects a workload to a broker. Close it when it is through.
@@ -222,7 +222,7 @@ func (c *workload) write(ctx context.Context, r *role, l *ledger, writer uint64,
 	}
 }
 
-// refuse counts a message that was not acknowledged.
+// reject counts a message that was not acknowledged.
 func (c *workload) reject(r *role, err error) {
 	why := err.Error()
 	if code, ok := proto.CodeOf(err); ok {
@@ -236,7 +236,7 @@ func (c *workload) reject(r *role, err error) {
 	c.rejected[r.name+" "+why]++
 }
 
-// refusals is how many messages were not acknowledged.
+// rejections is how many messages were not acknowledged.
 func (c *workload) rejections() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -359,7 +359,7 @@ func (c *workload) awaitCommitted(ctx context.Context, l *ledger,
 }
 
 // readOnce reads a partition from its start to its end. When its bytes were changed it reads on
-// behind what the broker calls damaged, and leaves that in the ledger's gaps.
+// behind what the broker calls corrupt, and leaves that in the ledger's gaps.
 func (c *workload) readOnce(ctx context.Context, l *ledger,
 	p pulsemq.PartitionDescription) (records []found, start, end int64, err error) {
 	l.gaps = nil

@@ -34,7 +34,7 @@ echo '{"records":%d,"read_back":{"records":%d}}' > "$2"
 `
 )
 
-// testEnv makes a folder of programs, and one for temporary files, which is watched.
+// testEnv makes a directory of programs, and one for temporary files, which is watched.
 func testEnv(t *testing.T, broker, bench string) (bin, temporary string) {
 	t.Helper()
 	bin, temporary = t.TempDir(), t.TempDir()
@@ -47,7 +47,7 @@ func testEnv(t *testing.T, broker, bench string) (bin, temporary string) {
 	return bin, temporary
 }
 
-// nothingLeft checks that the folder is gone and the broker has ended.
+// nothingLeft checks that the directory is gone and the broker has ended.
 func nothingLeft(t *testing.T, bin, temporary string) {
 	t.Helper()
 	if entries, err := os.ReadDir(temporary); err != nil || len(entries) > 0 {

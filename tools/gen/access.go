@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// accessRow says which rights a command needs; access.yaml explains the fields.
+// accessRow says which permissions a command needs; access.yaml explains the fields.
 type accessRow struct {
 	Command  string `yaml:"command"`
 	Open     bool   `yaml:"open"`

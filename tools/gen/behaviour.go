@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// behaviour is what every client does alike: proto/schema/behaviour.yaml.
+// behavior is what every client does alike: proto/schema/behaviour.yaml.
 type behavior struct {
 	AnyRequest []string        `yaml:"any_request"` // codes that any request may get
 	Connection []string        `yaml:"connection"`  // codes with which a broker ends a connection
@@ -21,7 +21,7 @@ type receiver struct {
 	Commands []string `yaml:"commands"`
 }
 
-// refusal says what a client does with each code that some commands are refused with.
+// rejection says what a client does with each code that some commands are rejected with.
 type rejection struct {
 	Name      string   `yaml:"name"`
 	Commands  []string `yaml:"commands"`
@@ -43,7 +43,7 @@ type defaultValue struct {
 	Doc   string `yaml:"doc"`
 }
 
-// resolveBehaviour gives each code that a command may be refused with to exactly one rule.
+// resolveBehavior gives each code that a command may be rejected with to exactly one rule.
 func (s *schema) resolveBehavior() error {
 	for _, name := range slices.Concat(s.behavior.AnyRequest, s.behavior.Connection) {
 		if s.errorNamed(name) == nil {
@@ -143,7 +143,7 @@ func (d *docs) brokerTable() {
 	}
 }
 
-// refusalTable shows the rules of one kind of refusal.
+// rejectionTable shows the rules of one kind of rejection.
 func (d *docs) rejectionTable(name string) (string, error) {
 	for _, r := range d.s.behavior.Rejections {
 		if r.Name != name {

@@ -15,7 +15,7 @@ func TestGeneratedFilesAreFresh(t *testing.T) {
 	}
 }
 
-// copySources puts what the generator reads into a folder of its own.
+// copySources puts what the generator reads into a directory of its own.
 func copySources(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()

@@ -57,7 +57,7 @@ type command struct {
 type message struct {
 	structure  `yaml:",inline"`
 	Struct     string `yaml:"struct"` // the shared structure that is the payload
-	IsResponse bool   `yaml:"answer"` // a push that carries the answer bit
+	IsResponse bool   `yaml:"answer"` // a push that carries the response bit
 	Bulk       *bulk  `yaml:"bulk"`
 
 	role string // request, response or push
@@ -160,7 +160,7 @@ func (t *fieldType) bytesMin() int {
 	}
 }
 
-// loadSchema reads the definition files of a folder and checks that they fit together.
+// loadSchema reads the definition files of a directory and checks that they fit together.
 func loadSchema(dir string) (*schema, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// mapEntry is a row of a map of folders: | `core` | ... |
+// mapEntry is a row of a map of directories: | `core` | ... |
 var mapEntry = regexp.MustCompile("(?m)^\\| `([a-z]+)` \\|")
 
 func TestDocumentsListEveryDirectory(t *testing.T) {

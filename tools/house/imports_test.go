@@ -13,11 +13,11 @@ import (
 
 const module = "github.com/pulsemq/pulsemq"
 
-// folderRule says what the packages of a folder may import beside the standard
-// library and packages of the same rule. The longest matching folder decides.
+// dirRule says what the packages of a directory may import beside the standard
+// library and packages of the same rule. The longest matching directory decides.
 type dirRule struct {
 	dir    string
-	ours   []string // folders of this repository; a trailing /... takes those below too
+	ours   []string // directories of this repository; a trailing /... takes those below too
 	theirs []string // module paths, or prefixes of packages
 }
 
@@ -170,7 +170,7 @@ var registered = []string{"shard/transaction/", "shard/remote"}
 
 const registryFile = "shard/parts.go"
 
-// ruleOf returns the rule of a folder, or nil.
+// ruleOf returns the rule of a directory, or nil.
 func ruleOf(dir string) *dirRule {
 	var best *dirRule
 	for i := range dirRules {
@@ -183,7 +183,7 @@ func ruleOf(dir string) *dirRule {
 	return best
 }
 
-// allows reports whether the rule lets its folder import the package.
+// allows reports whether the rule lets its directory import the package.
 func (r *dirRule) allows(imported string) bool {
 	if dir, ours := strings.CutPrefix(imported, module+"/"); ours {
 		if ruleOf(dir) == r {
@@ -202,7 +202,7 @@ func (r *dirRule) allows(imported string) bool {
 	})
 }
 
-// The folders a package may import are what keeps the machines pure and the
+// The directories a package may import are what keeps the machines pure and the
 // client small. Tests may import what they like.
 func TestImports(t *testing.T) {
 	for _, name := range files(t, ".go") {
@@ -277,7 +277,7 @@ func TestDirectoryRulesRejectForbiddenImports(t *testing.T) {
 	}
 }
 
-// vague are names that say nothing about what a file or folder holds.
+// vague are names that say nothing about what a file or directory holds.
 var vague = []string{"util", "utils", "common", "helper", "helpers", "misc", "types", "manager",
 	"base", "shared", "lib"}
 

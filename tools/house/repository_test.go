@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// root is the repository's folder as seen from this package.
+// root is the repository's directory as seen from this package.
 const root = "../.."
 
-// skipped are folders that hold nothing of ours.
+// skipped are directories that hold nothing of ours.
 var skipped = map[string]bool{".git": true, "bin": true, "data": true, "node_modules": true,
 	"testdata": true, "target": true, "obj": true, "build": true, ".venv": true, ".sdk": true}
 
@@ -49,7 +49,7 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// exists reports whether the repository has a file or folder of that name.
+// exists reports whether the repository has a file or directory of that name.
 func exists(name string) bool {
 	_, err := os.Stat(filepath.Join(root, filepath.FromSlash(path.Clean(name))))
 	return err == nil

@@ -50,5 +50,5 @@ func (b *broker) pulsectl(input string, arguments ...string) string {
 	return r.Output + r.Stderr
 }
 
-// answerWait is far more than anything takes that works.
+// responseWait is far more than anything takes that works.
 const responseWait = processtest.Patience

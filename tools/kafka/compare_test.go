@@ -91,7 +91,7 @@ func awaitTransactions(c conn) {
 	})
 }
 
-// answers says for each "step field=value" in which versions it was answered.
+// responses says for each "step field=value" in which versions it was answered.
 type responses map[string][]string
 
 // rounds is the most versions that a request has. Round n uses the nth, or the last.
@@ -110,7 +110,7 @@ func converse(c conn, offered []kmsg.ApiVersionsResponseApiKey, pause time.Durat
 		for round, known := range known {
 			m, api := parseRequest(c.t, offered, words[1], words[2], known)
 			if api.ApiKey == int16(kmsg.Produce) {
-				api.MinVersion = 3 // earlier ones are offered and refused
+				api.MinVersion = 3 // earlier ones are offered and rejected
 			}
 			m.SetVersion(min(api.MinVersion+int16(round), api.MaxVersion))
 			version := strconv.Itoa(int(m.GetVersion()))
@@ -147,7 +147,7 @@ func parseRequest(t *testing.T, offered []kmsg.ApiVersionsResponseApiKey, name, 
 var chosen = []string{"TopicID", "MemberID", "LeaderID", "MemberEpoch", "ProducerID", "ClusterID",
 	"Port", "Dir", "Size", "HeartbeatIntervalMillis", "Epoch", "AssignmentEpoch", "StartTimestamp"}
 
-// flatten visits the fields of an answer that are not zero, without the texts of errors.
+// flatten visits the fields of a response that are not zero, without the texts of errors.
 func flatten(path string, v reflect.Value, known map[string]string, visit func(string)) {
 	name := path[strings.LastIndexAny(path, ". ")+1:]
 	switch {

@@ -3,6 +3,6 @@
 //
 //	make test           franz-go; our answers beside those recorded from Kafka (testdata)
 //	make kafka-check    some of franz-go's own tests, and a migration from a real Kafka
-//	make kafka          every client of the folder smoke, Kafka's tools, Streams, Connect and Flink
-//	make kafka-suites   the clients' own tests; the folder suites has the results
+//	make kafka          every client of the directory smoke, Kafka's tools, Streams, Connect and Flink
+//	make kafka-suites   the clients' own tests; the directory suites has the results
 package kafka

@@ -27,7 +27,7 @@ func TestPause(t *testing.T) {
 	for i := range int32(requests) {
 		all = append(all, format.AppendRequest(nil, &kmsg.ListGroupsRequest{}, i+1)...)
 	}
-	go func() { _, _ = c.Write(all) }() // a failure shows in the answers
+	go func() { _, _ = c.Write(all) }() // a failure shows in the responses
 	responses := bufio.NewReader(c)
 	for i := range uint32(requests + 1) {
 		var head [2]uint32 // size and correlation

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// installed is the folder that ./install has filled. Tests that need it are skipped without.
+// installed is the directory that ./install has filled. Tests that need it are skipped without.
 func installed(t *testing.T) string {
 	dir := os.Getenv("KAFKA_CLIENTS")
 	if dir == "" {

@@ -64,7 +64,7 @@ func (f filler) fill(name string, v reflect.Value) {
 	odd := f.IntN(8) == 0
 	switch kind := v.Kind(); {
 	case name == "UnknownTags":
-	case name == "Acks", name == "RebalanceTimeoutMillis": // so that an answer comes, and soon
+	case name == "Acks", name == "RebalanceTimeoutMillis": // so that a response comes, and soon
 		v.SetInt(1)
 	case name == "SessionTimeoutMillis" && !odd:
 		v.SetInt(60_000)

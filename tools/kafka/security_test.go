@@ -93,7 +93,7 @@ func TestLogins(t *testing.T) {
 		spread(t, producer, "orders", "a")...)
 }
 
-// Every request that is offered stands in testdata/rights.txt, and is refused until the right that
+// Every request that is offered stands in testdata/rights.txt, and is rejected until the right that
 // it needs is granted.
 func TestPermissions(t *testing.T) {
 	t.Parallel()

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// smokeClient is a program of the folder smoke. Each knows two verbs, for topic and group "smoke":
+// smokeClient is a program of the directory smoke. Each knows two verbs, for topic and group "smoke":
 //
 //	produce ADDRESS   with each codec, CODEC-0 to CODEC-99 to the four partitions in turn
 //	consume ADDRESS   prints values and commits; at the first "rewind" it seeks to offset 0

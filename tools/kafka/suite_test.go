@@ -19,7 +19,7 @@ var (
 		"with -suites: run the other tests, and note those that pass")
 )
 
-// row is a line of a table in the folder suites: a test, and "passed" or why not.
+// row is a line of a table in the directory suites: a test, and "passed" or why not.
 var row = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*) \\|$")
 
 // runSuite runs the tests that a table names. passed is what the output of one says then.
@@ -56,7 +56,7 @@ func runSuite(t *testing.T, table string, passed func(name string) *regexp.Regex
 	}
 }
 
-// asKafka are the settings in which the suites expect Kafka's behaviour.
+// asKafka are the settings in which the suites expect Kafka's behavior.
 var asKafka = []string{"memory.limit=2GiB", "partitions.default-count=4"}
 
 const adminSecret = "a-secret-of-this-test-alone"

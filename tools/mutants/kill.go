@@ -98,7 +98,7 @@ func (k *killer) killOne(ctx context.Context, m *mutant) error {
 	return nil
 }
 
-// testPackages are the folders that have a test of each name.
+// testPackages are the directories that have a test of each name.
 func testPackages(root string) (map[string][]string, error) {
 	found := map[string][]string{}
 	return found, filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {

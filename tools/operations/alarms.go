@@ -53,7 +53,7 @@ restarts.
 |---|---|---|
 `
 
-// alarmPage is an index of the alerts, followed by a runbook for each.
+// alertPage is an index of the alerts, followed by a runbook for each.
 func alertPage() []byte {
 	index := fmt.Appendf(nil, "<!-- %s -->\n\n%s", notice, alertIntroduction)
 	var runbooks []byte

@@ -1,4 +1,4 @@
-// Command operations writes the files that follow from the admin API's types, the table of alarms
+// Command operations writes the files that follow from the admin API's types, the table of alerts
 // and the table of the dashboard's panels.
 package main
 

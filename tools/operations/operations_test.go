@@ -61,7 +61,7 @@ func group(name string, members, seconds, growth float64) []series {
 		{1, "group_backlog_records", label, 5000, growth, samples}}
 }
 
-// scenarios are named by the one alarm that fires, or say why none does.
+// scenarios are named by the one alert that fires, or say why none does.
 var scenarios = map[string][]series{
 	"DiskFull":             {steady("storage_full", "", 1)},
 	"DiskFailing":          {{1, "storage_failures_total", "", 0, 1, 100}},

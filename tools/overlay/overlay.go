@@ -1,6 +1,6 @@
 // Package overlay takes rules out of the broker for one build, without touching the source. A rule
 // is known by its text alone, which stands once in the source: it may move to another file or
-// folder, and is missed when it is gone.
+// directory, and is missed when it is gone.
 package overlay
 
 import (
@@ -46,7 +46,7 @@ func (e *Edit) mayBeIn(text []byte) bool {
 // space cuts a text into words, each with the white space behind it.
 var space = regexp.MustCompile(`(\S*)(\s*)`)
 
-// Root is the folder of the broker's module, wherever this runs in it.
+// Root is the directory of the broker's module, wherever this runs in it.
 func Root(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}",
 		"github.com/pulsemq/pulsemq").Output()
@@ -113,7 +113,7 @@ func (source Source) Apply(edits []Edit) (Source, error) {
 	return changed, nil
 }
 
-// Write writes the changed files into a folder, and what -overlay of the go command takes; it
+// Write writes the changed files into a directory, and what -overlay of the go command takes; it
 // returns the latter's name.
 func Write(root, dir string, edits []Edit) (string, error) {
 	source, err := Read(root)

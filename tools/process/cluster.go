@@ -56,7 +56,7 @@ type Cluster struct {
 	founders     int
 }
 
-// NewCluster lays out nodes on free ports of the loopback, with data and logs in a folder. None is
+// NewCluster lays out nodes on free ports of the loopback, with data and logs in a directory. None is
 // started yet.
 func NewCluster(program, dir string, nodes int, arguments ...string) (*Cluster, error) {
 	c := &Cluster{program: program, dir: dir, arguments: arguments, founders: nodes}

@@ -106,7 +106,7 @@ func (p *Process) wait(reached <-chan struct{}, what string, limit time.Duration
 // saidBytesMax is how much of a log is shown when something fails.
 const saidBytesMax = 8 << 10
 
-// Said is the end of the log. A test's folder is gone when somebody reads what it says.
+// Said is the end of the log. A test's directory is gone when somebody reads what it says.
 func (p *Process) Said() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
@@ -237,7 +237,7 @@ func (p *Process) Signal(s syscall.Signal) { p.command.Process.Signal(s) }
 func (p *Process) Resume() error { return p.command.Process.Signal(syscall.SIGCONT) }
 
 // Environment is the one of this process without the variables that are settings of a broker, or
-// look like it: it refuses those that it does not know, and a test's own are among them.
+// look like it: it rejects those that it does not know, and a test's own are among them.
 func Environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "PULSEMQ_")

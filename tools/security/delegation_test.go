@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// apiAs returns a caller that keeps its connection, and says status and body of each answer.
+// apiAs returns a caller that keeps its connection, and says status and body of each response.
 func (s *fixture) apiAs(config *tls.Config) func(method, path, body string) string {
 	transport := &http.Transport{TLSClientConfig: config}
 	s.Cleanup(transport.CloseIdleConnections)

@@ -54,7 +54,7 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	must(producer.Send(s.ctx, zeros))
 
 	// load sends a request from n clients, once the load begins. It first checks that the request is
-	// served, because under the load the broker may refuse it every time.
+	// served, because under the load the broker may reject it every time.
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	var clients []func(context.Context) bool

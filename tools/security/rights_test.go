@@ -70,7 +70,7 @@ func join(group, pattern string, topics ...string) *proto.JoinGroupRequest {
 		SessionTimeoutMs: 600_000, RebalanceTimeoutMs: 60_000}
 }
 
-// ask returns the answer as a text, and the error of the request or of its first item.
+// ask returns the response as a text, and the error of the request or of its first item.
 func (s *fixture) ask(l *link.Link, m proto.Message) (string, proto.Code) {
 	response := proto.NewResponse(m.Command())
 	err := l.Call(s.ctx, m, response)
@@ -126,8 +126,9 @@ func allBut(lacking, name string, need proto.Need) (grants []string) {
 	return grants
 }
 
-// Every command of the table is refused without a login and with all rights but one that it needs,
-// and served with exactly those. Who has none is told the same whether its topic exists or not.
+// Every command of the table is rejected without a login and with all permissions but one that it
+// needs, and served with exactly those. Who has none is told the same whether its topic exists or
+// not.
 func TestEveryCommandNeedsItsPermissions(t *testing.T) {
 	t.Parallel()
 	s := prepare(t).start()

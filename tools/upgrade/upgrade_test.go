@@ -113,7 +113,7 @@ func (s *fixture) produce() (stop func() int) {
 	return func() int { stopped.Store(true); sending.Wait(); return sent }
 }
 
-// wantAttributes wants attributes and their keys of topics taken, or refused.
+// wantAttributes wants attributes and their keys of topics taken, or rejected.
 func (s *fixture) wantAttributes(taken bool) {
 	client := s.Connect()
 	_, err := client.Admin().AlterTopic(s.Context(), "ids",

@@ -27,7 +27,7 @@ var makers = map[string]func(context.Context, *pulsemq.Client, line.Fields) (obj
 	"queue": newQueue,
 }
 
-// Call carries out a request and returns its answer.
+// Call carries out a request and returns its response.
 func (a *Adapter) Call(name, verb string, f line.Fields) line.Fields {
 	response, err := a.call(name, verb, f)
 	if err == nil {

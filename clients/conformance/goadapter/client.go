@@ -116,7 +116,7 @@ func (c client) groups(ctx context.Context, verb string, f line.Fields) (line.Fi
 	return c.queues(ctx, verb, f)
 }
 
-// list is an answer with one field, which has something of each item.
+// list is a response with one field, which has something of each item.
 func list[T any](name string, items []T, of func(T) any) line.Fields {
 	texts := make([]string, len(items))
 	for i, item := range items {

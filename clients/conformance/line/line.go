@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Fields are the NAME=VALUE pairs of a request or an answer.
+// Fields are the NAME=VALUE pairs of a request or a response.
 type Fields map[string]string
 
 // Parse reads fields. The one called text takes the rest of the line.

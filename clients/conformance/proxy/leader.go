@@ -11,7 +11,7 @@ import (
 type leader struct {
 	node  uint32 // 0: nobody
 	epoch int32  // 0 until the first Move: nothing is pretended
-	hint  bool   // only refusals name it; else only METADATA does
+	hint  bool   // only rejections name it; else only METADATA does
 }
 
 // Move makes node 1, node 2 or nobody (0) the leader for PRODUCE and FETCH.
@@ -21,7 +21,7 @@ func (p *Proxy) Move(node uint32, hint bool) {
 	p.leader = leader{node, p.leader.epoch + 100, hint} // above the broker's own epochs
 }
 
-// lead refuses a request that has come to the wrong node.
+// lead rejects a request that has come to the wrong node.
 func (l *link) lead(f *frame) bool {
 	if l.leader.epoch == 0 || f.Command != proto.CommandProduce && f.Command != proto.CommandFetch {
 		return true

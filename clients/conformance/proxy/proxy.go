@@ -93,7 +93,7 @@ func (p *Proxy) FaultsPending() bool {
 	return slices.ContainsFunc(p.faults, (*fault).pending)
 }
 
-// Heal ends the state and the faults, and lets go the answers that were held. It fails when a fault
+// Heal ends the state and the faults, and lets go the responses that were held. It fails when a fault
 // has not happened: the scenario has not tested what it says.
 func (p *Proxy) Heal() (err error) {
 	p.mu.Lock()

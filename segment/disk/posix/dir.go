@@ -102,7 +102,7 @@ func (f *Dir) Close() error {
 // errNotRegular reports a directory, pipe or device where a regular file was expected.
 var errNotRegular = errors.New("not a regular file")
 
-// open opens a file. direct requests direct I/O. If the file system refuses it, the file uses the
+// open opens a file. direct requests direct I/O. If the file system rejects it, the file uses the
 // page cache.
 func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 	path, err := contract.FilePath(path)

@@ -1,6 +1,6 @@
 // Package posix accesses a data directory with plain system calls. It provides the blocking view of
 // a directory (FS), and a core.DiskDriver on a few worker threads (Driver) for systems where
-// io_uring is unavailable or refused.
+// io_uring is unavailable or rejected.
 //
 //	shard thread                      workers
 //	Submit(chain) ──> queue ────────> one worker runs the chain in its order,

@@ -28,7 +28,7 @@ const pathBufferBytes = 256
 var errEscapes = errors.New("the path is outside the data directory")
 
 // newResolver tries openat2 on the directory itself, and falls back to os.Root if the kernel is
-// older than Linux 5.6 or a sandbox refuses the call.
+// older than Linux 5.6 or a sandbox rejects the call.
 func newResolver(root *os.Root) (resolver, error) {
 	dir, err := root.Open(".")
 	if err != nil {

@@ -63,7 +63,7 @@ func TestAnyLegalKernelResult(t *testing.T) {
 				}
 			}
 		}
-		// The answer action makes the kernel model execute the first of a sequence of linked
+		// The response action makes the kernel model execute the first of a sequence of linked
 		// operations.
 		chooseResult := func(t *rapid.T) {
 			if len(running) == 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // Probe returns nil if io_uring is usable, or an error that identifies what blocks it. It creates a
-// small ring and runs one operation, because some sandboxes refuse only at that point.
+// small ring and runs one operation, because some sandboxes reject only at that point.
 func Probe() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -40,7 +40,7 @@ func Probe() error {
 	}
 }
 
-// explainUnavailable explains why io_uring was refused. disabled is the sysctl's value, or empty if
+// explainUnavailable explains why io_uring was rejected. disabled is the sysctl's value, or empty if
 // absent.
 func explainUnavailable(err error, disabled string) error {
 	switch {

@@ -27,7 +27,7 @@ func (t *Table) Intents(group string) []*Entry {
 	return nil
 }
 
-// HeldJobs returns the Hold ops of an intent, or nil for a staged offset.
+// ReservedJobs returns the Hold ops of an intent, or nil for a staged offset.
 func (e *Entry) ReservedJobs() []window.Op {
 	if e.Kind != Queue {
 		return nil

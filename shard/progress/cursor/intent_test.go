@@ -28,7 +28,7 @@ var (
 	reservedJobs = inTransaction(queueOp(window.Op{Kind: window.Reserve, Base: 0, Next: 2, Attempts: 1}), 11)
 )
 
-// tableWithIntents has a staged offset for group g, and two held jobs for group q.
+// tableWithIntents has a staged offset for group g, and two reserved jobs for group q.
 func tableWithIntents(t testing.TB) *Table {
 	table := new(Table)
 	for _, e := range []*Entry{new(queueOp(window.Op{Kind: window.Begin})), stagedSeek, reservedJobs} {

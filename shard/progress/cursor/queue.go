@@ -81,7 +81,8 @@ func (p *groupEntry) makeSparse() {
 // Queues is how many groups have a window.
 func (t *Table) Queues() int { return len(t.windows) }
 
-// cursorBytesSpare is how much the cursors can still grow when the windows have taken all they may.
+// offsetBytesSpare is how much the committed offsets can still grow when the windows have taken all
+// they may.
 const offsetBytesSpare = 1 << 20
 
 // queueBytesReserved returns the most that the windows can take without getting more records.
@@ -94,7 +95,7 @@ func (t *Table) queueBytesReserved() int {
 }
 
 // QueueRoom returns how many more bytes of records the windows may hold. Growth is what entries that
-// are being written may add to the cursors.
+// are being written may add to the committed offsets.
 func (t *Table) QueueRoom(growth int) int {
 	limit := core.QueueBytesMax
 	if slices.ContainsFunc(t.windows, func(p *groupEntry) bool { return p.levels[0].Sparse }) {

@@ -48,7 +48,7 @@ func deaths(offsets ...int64) (list []Failure) {
 	return list
 }
 
-// letters returns a result's records, and checks the invariants of a dead-letter batch.
+// deadLetters returns a result's records, and checks the invariants of a dead-letter batch.
 func deadLetters(t testing.TB, c *Result) (list []proto.Record) {
 	t.Helper()
 	if c.Obstacle != NoObstacle || c.Err != nil {

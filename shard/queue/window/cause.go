@@ -1,6 +1,6 @@
 package window
 
-// cause is a failure reason shared by dying or dead records.
+// cause is a failure reason shared by dead-lettering or dead records.
 type cause struct {
 	reason  Reason
 	text    string
@@ -46,7 +46,7 @@ func (c *causes) same(a, b uint32) bool {
 	return a == b || c.list[a].reason == c.list[b].reason && c.list[a].text == c.list[b].text
 }
 
-// of returns a dying or dead record's failure reason.
+// of returns a dead-lettering or dead record's failure reason.
 func (c *causes) of(r *record) (Reason, string) {
 	if r.state != DeadLettering && r.state != Dead {
 		return NoReason, ""

@@ -15,7 +15,7 @@
 // that an op for it is being written. Only the code that set a mark may touch a marked record. A
 // record therefore has at most one op in flight, and the ops of a frame can be sorted and merged.
 //
-// Ops are stored in the bodies of cursor entries of kind 5:
+// Ops are stored in the bodies of offset entries of kind 5:
 //
 //	body  owner epoch varint | time varint | ops to the end
 //	op    level u4, kind u4 | base offset minus the previous op's end: varint | records uvarint | fields
@@ -25,7 +25,7 @@
 //	2 lease      attempts uvarint                             sets the attempt count, including this delivery
 //	3 settle                                                  finished
 //	4 retry      attempts uvarint, until varint               available, or delayed until then
-//	5 mark dying reason u8, text: length uvarint, bytes       waiting to be dead-lettered
+//	5 mark dead-lettering reason u8, text: length uvarint, bytes       waiting to be dead-lettered
 //	6 mark dead  reason u8, text                              failed permanently, kept until discarded
 //	7 add level  identity u64                                 the level's window begins at base
 //	8 compact                                                 merges each settled run into one slot (slot.go)

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// A job that is acknowledged in a transaction is held until the transaction ends. A held record has
-// no mark and is never ready, so leases, timeouts and operators cannot touch it. It has not ended
-// either, so it keeps its key locked and keeps low from advancing. Only EndHold, a Reset, or the
-// Settle op for a trimmed log changes it.
+// A job that is acknowledged in a transaction is reserved until the transaction ends. A reserved
+// record has no mark and is never ready, so leases, timeouts and operators cannot touch it. It has
+// not ended either, so it keeps its key locked and keeps low from advancing. Only EndReservation, a
+// Reset, or the Settle op for a trimmed log changes it.
 
-// Held returns the number of held records.
+// Reserved returns the number of reserved records.
 func (w *Window) Reserved() int { return w.byState[Reserved] }
 
 // LeasedTo iterates over the offsets in [from, next) that Take would find for any of the holders.
@@ -36,7 +36,7 @@ func (w *Window) TakeForHold(base, next int64) {
 	}
 }
 
-// AnyHeld reports whether a record in [from, next) is held in the given attempt.
+// AnyReserved reports whether a record in [from, next) is reserved in the given attempt.
 func (w *Window) AnyReserved(attempts uint32, from, next int64) bool {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if r := w.at(i); r.state == Reserved && uint32(r.attempts) == attempts {
@@ -46,8 +46,8 @@ func (w *Window) AnyReserved(attempts uint32, from, next int64) bool {
 	return false
 }
 
-// EndHold ends the hold on the records in [base, next). A commit settles them. An abort makes them
-// available, with the attempt counted.
+// EndReservation ends the hold on the records in [base, next). A commit settles them. An abort
+// makes them available, with the attempt counted.
 func (w *Window) EndReservation(base, next int64, commit bool) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		switch r := w.at(i); {

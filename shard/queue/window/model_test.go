@@ -146,7 +146,7 @@ type flight struct {
 	holder uint32
 }
 
-// rig is a group in one partition: its window, its log and its leases.
+// fixture is a group in one partition: its window, its log and its leases.
 type fixture struct {
 	w        *Window
 	plain    plain

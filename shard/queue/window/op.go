@@ -21,7 +21,7 @@ const (
 	Settle OpKind = 3
 	// Retry makes records available again, now or later.
 	Retry OpKind = 4
-	// MarkDying queues records for the dead-letter topic.
+	// MarkDeadLettering queues records for the dead-letter topic.
 	MarkDeadLettering OpKind = 5
 	// MarkDead keeps permanently failed records in place when they can't be dead-lettered.
 	MarkDead OpKind = 6
@@ -36,7 +36,7 @@ const (
 	CloseBreaker OpKind = 10
 	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
 	Fail OpKind = 11
-	// Hold acknowledges records in a transaction. It needs core.LevelTransactions.
+	// Reserve acknowledges records in a transaction. It needs core.LevelTransactions.
 	Reserve OpKind = 12
 	// MakeSparse applies to all of a group's windows, present and future. It needs core.LevelJobs.
 	MakeSparse OpKind = 13
@@ -83,11 +83,11 @@ func (r Reason) String() string { return reasonTexts[r] }
 type Op struct {
 	Kind       OpKind
 	Level      uint8  // priority level, which selects the group's window
-	Reason     Reason // for MarkDying and MarkDead
-	Attempts   uint16 // for Lease, Retry, Fail and Hold: the new attempt count
+	Reason     Reason // for MarkDeadLettering and MarkDead
+	Attempts   uint16 // for Lease, Retry, Fail and Reserve: the new attempt count
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds; 0 for none
-	Text       string // for MarkDying, MarkDead and Fail: the worker's error text
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text
 	Identity   uint64 // for Begin and AddLevel
 }
 

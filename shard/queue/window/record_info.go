@@ -1,15 +1,15 @@
 package window
 
-// DyingRecord is a record on its way to the dead-letter topic.
+// DeadLetteringRecord is a record on its way to the dead-letter topic.
 type DeadLetteringRecord struct {
 	Offset   int64
-	Sequence uint64 // sequence number among the window's dying records; gapless even across crashes
+	Sequence uint64 // sequence number among the window's records being dead-lettered; gapless even across crashes
 	Attempts uint16
 	Reason   Reason
 	Text     string
 }
 
-// AppendDying appends to list the records that are being dead-lettered, in the order of their
+// AppendDeadLettering appends to list the records that are being dead-lettered, in the order of their
 // sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
 func (w *Window) AppendDeadLettering(list []DeadLetteringRecord, number uint64, limit int) []DeadLetteringRecord {
 	for rest, passed := w.deadLettering, true; !rest.empty() && len(list) < limit; {

@@ -16,8 +16,8 @@ import (
 //
 //	low varint | identity u64 | next sequence uvarint | records uvarint | runs that cover them
 //	run  records uvarint | state u8 | attempts uvarint | if delayed: time varint
-//	     | if dying: the first record's sequence uvarint (the others are consecutive)
-//	     | if dying or dead: reason u8, text: length uvarint, bytes
+//	     | if dead-lettering: the first record's sequence uvarint (the others are consecutive)
+//	     | if dead-lettering or dead: reason u8, text: length uvarint, bytes
 //
 // If there are dead records below low, the runs are followed by a count (uvarint) and that many
 // ranges:
@@ -32,7 +32,7 @@ import (
 //
 //	error  offset minus the previous error's offset: uvarint | reason u8, text
 //
-// From core.LevelTransactions on, a run may have the state Held.
+// From core.LevelTransactions on, a run may have the state Reserved.
 //
 // A sparse window stores the complement of low, and entries instead of runs (sparse_snapshot.go).
 
@@ -244,7 +244,7 @@ func (w *Window) readRuns(r *reader) {
 	}
 }
 
-// queueDying queues the restored dying records by sequence number.
+// queueDeadLettering queues the restored records being dead-lettered by sequence number.
 func (w *Window) queueDeadLettering() {
 	deadLettering := make([]slot, 0, w.DeadLettering())
 	for i := w.low; len(deadLettering) < cap(deadLettering); i++ {

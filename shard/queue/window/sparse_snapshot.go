@@ -14,11 +14,11 @@ import (
 //	entry  settled records before it * 2: uvarint | word u64 | text
 //	       or: settled records before it * 2 + 1: uvarint | repeats uvarint
 //	word   state u3 | attempts u16 | if delayed: time u45
-//	       | if dying or dead: next sequence minus its own u30, reason u4, length of the text u11
+//	       | if dead-lettering or dead: next sequence minus its own u30, reason u4, length of the text u11
 //
 // The second form stands for adjacent records that repeat the state of the previous one, with the next
-// sequence numbers if they are dying. A word has a fixed size, so a record that is in the window always
-// fits in the snapshot, whatever happens to it later.
+// sequence numbers if they are being dead-lettered. A word has a fixed size, so a record that is in
+// the window always fits in the snapshot, whatever happens to it later.
 
 const (
 	// EntryBytes is the maximum size of an entry, excluding its text. A large gap before it takes

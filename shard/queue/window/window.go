@@ -17,11 +17,11 @@ const (
 	Delayed
 	// Settled records are finished.
 	Settled
-	// Dying records are being dead-lettered.
+	// DeadLettering records are being dead-lettered.
 	DeadLettering
 	// Dead records are never delivered again.
 	Dead
-	// Held records were acknowledged in a transaction that has not ended (held.go).
+	// Reserved records were acknowledged in a transaction that has not ended (held.go).
 	Reserved
 
 	states
@@ -50,8 +50,8 @@ func (m mark) hasHolder() bool { return m == leased || m == settling }
 type record struct {
 	offset int64
 	// at is the deadline of a leased, settling or backingOff record, in monotonic nanoseconds.
-	// Otherwise it is the end of a Delayed record's delay in milliseconds, or a Dying record's
-	// sequence number.
+	// Otherwise it is the end of a Delayed record's delay in milliseconds, or a DeadLettering
+	// record's sequence number.
 	at       int64
 	tag      uint32 // a claim, a holder, or an index in causes
 	attempts uint16
@@ -91,7 +91,7 @@ type Window struct {
 	waiting    int // delayed records that are not due yet
 
 	identity      uint64
-	nextSequence  uint64      // sequence numbers assigned to dying records so far
+	nextSequence  uint64      // sequence numbers assigned to records being dead-lettered so far
 	deadLettering offsetQueue // in the order of their sequence numbers
 	causes        causes
 	errors        lastErrors
@@ -161,7 +161,7 @@ func (w *Window) Delayed() int { return w.waiting + w.byMark[backingOff] }
 // Dead returns the number of dead records, including those below low.
 func (w *Window) Dead() int { return w.byState[Dead] + w.deadBelowLow }
 
-// Dying returns the number of records being dead-lettered.
+// DeadLettering returns the number of records being dead-lettered.
 func (w *Window) DeadLettering() int { return w.byState[DeadLettering] }
 
 // Identity returns a number that distinguishes the window from earlier, deleted ones.
@@ -431,8 +431,8 @@ func (w *Window) settleAll(next int64) {
 	w.deadLettering = offsetQueue{} // after a Reset the same offsets may fail again
 }
 
-// Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying
-// records keep rising, because earlier dead letters may still be in flight.
+// Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of
+// dead-lettering records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
 	w.Ungate()
 	w.settleAll(w.next)

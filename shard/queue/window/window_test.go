@@ -93,8 +93,8 @@ func TestBounds(t *testing.T) {
 	w.check(t)
 }
 
-// A seek restarts the window, but sequence numbers keep rising, because earlier dying records may
-// be in flight.
+// A seek restarts the window, but sequence numbers keep rising, because earlier records being
+// dead-lettered may be in flight.
 func TestReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 10, End: 10, WindowMax: 100}, 1)
@@ -241,8 +241,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Records that fail again after a seek get new sequence numbers. AppendDying returns them in the
-// new order, not in the order of their first failure.
+// Records that fail again after a seek get new sequence numbers. AppendDeadLettering returns them
+// in the new order, not in the order of their first failure.
 func TestDeadLetteringAgainAfterAReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 1)

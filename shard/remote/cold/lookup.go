@@ -30,7 +30,7 @@ type search struct {
 	job  lookup.Job
 }
 
-// place is a block of an object, or with the number whole, an entire object or page.
+// blockRef is a block of an object, or with the number whole, an entire object or page.
 type blockRef struct {
 	name   object.Name
 	number int

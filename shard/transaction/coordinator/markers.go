@@ -137,7 +137,7 @@ func (m *Shard) send(to *target) {
 	m.SendRPC(&r.rpc, r, &mail.Message{Kind: mail.MessageEndIntents, Partition: to.partition, Body: body})
 }
 
-// Answered finishes the markers, or retries them. A node that does not know the partition may just
+// OnResponse finishes the markers, or retries them. A node that does not know the partition may just
 // have older metadata, so only this node's own metadata can show that the partition is gone.
 func (r *markerRequest) OnResponse(response *mail.Message) {
 	m, partition := r.shard, r.target.partition

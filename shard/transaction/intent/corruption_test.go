@@ -50,8 +50,8 @@ func TestAnIntentInDoubtDoesNotWaitForeverForADeadNode(t *testing.T) {
 	f.expectStable(3)
 }
 
-// writeEveryKindOfEntry commits a transaction that has a batch, a staged offset and a held job. It returns
-// the indexes of its log entries.
+// writeEveryKindOfEntry commits a transaction that has a batch, a staged offset and a reserved job.
+// It returns the indexes of its log entries.
 func (f *fixture) writeEveryKindOfEntry() map[string]core.Index {
 	f.Intercept = nil
 	p := f.NewTransactionalProducer("billing")

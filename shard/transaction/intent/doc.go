@@ -1,8 +1,8 @@
 // Package intent keeps a data partition's transaction state.
 //
 // An intent is one transaction's work in the partition: a run (the batches of one producer ID and
-// epoch), a staged offset, or held jobs. It is identified by where it starts in the log, and it is
-// open until a marker names it. Readers stop at the first offset of the oldest open run.
+// epoch), a staged offset, or reserved jobs. It is identified by where it starts in the log, and it
+// is open until a marker names it. Readers stop at the first offset of the oldest open run.
 //
 // # Joins
 //
@@ -16,7 +16,7 @@
 //
 // A marker is written even if it ends no intents. Committing it proves that this node was still the
 // leader, and that no other leader has the intent. An intent accepts no more batches once its
-// marker is appended. Readers, staged offsets and held jobs see the outcome once the marker is
+// marker is appended. Readers, staged offsets and reserved jobs see the outcome once the marker is
 // committed.
 //
 // Every replica fsyncs a marker before it acknowledges it. On a replicated topic that does not use

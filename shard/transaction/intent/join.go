@@ -49,7 +49,7 @@ func (w *waiter) Committed() {
 // Failed fails all of the intent's writes, because the partition has stopped serving.
 func (w *waiter) Failed(err *proto.Error) { w.intent.failWaiters(err) }
 
-// Join notifies w once the coordinator has registered a staged offset or a set of held jobs.
+// Join notifies w once the coordinator has registered a staged offset or a set of reserved jobs.
 func (s *State) Join(id core.IntentID, transactionalID string, w port.CommitWaiter) {
 	switch in := s.byID[id]; {
 	case in == nil:
@@ -91,7 +91,7 @@ func (s *State) timedOut(producer core.Producer) {
 	}
 }
 
-// dropAnswered removes the oldest writes while they are committed and have timed out. An uncommitted
+// dropResponded removes the oldest writes while they are committed and have timed out. An uncommitted
 // write keeps its slot, because the commit queue still refers to it.
 func (in *intent) dropResponded() {
 	for in.waiters.Len() > 0 {

@@ -98,7 +98,7 @@ func (f *fixture) writeRuns() (runs []*writtenRun, first, next core.Index) {
 	return runs, first, log.LastIndex() + 1
 }
 
-// answerJoinsFor answers like a coordinator that has finished all runs but the open ones.
+// respondToJoinsFor answers like a coordinator that has finished all runs but the open ones.
 func (f *fixture) respondToJoinsFor(runs []*writtenRun) {
 	pending := f.pending
 	f.pending = nil

@@ -65,7 +65,7 @@ func (f *fixture) intercept(m *mail.Message) bool {
 	return m.Kind == mail.MessageJoinTransaction
 }
 
-// answerJoins gives all pending joins the same result.
+// respondToJoins gives all pending joins the same result.
 func (f *fixture) respondToJoins(result mail.JoinResult) {
 	pending := f.pending
 	f.pending = nil

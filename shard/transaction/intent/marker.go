@@ -20,7 +20,7 @@ type marker struct {
 	request requestKey // the request that it completes, or zero
 
 	endsRun  bool
-	reserved []core.IntentID // the staged offsets and held jobs that it ends
+	reserved []core.IntentID // the staged offsets and reserved jobs that it ends
 }
 
 // requestKey identifies a coordinator's request.

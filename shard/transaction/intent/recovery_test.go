@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// damage removes the state files, and corrupts every stored copy of lost unless it is nil.
+// corruptFiles removes the state files, and corrupts every stored copy of lost unless it is nil.
 func (f *fixture) corruptFiles(dir string, lost []byte) {
 	must := func(err error) {
 		if err != nil {

@@ -136,7 +136,7 @@ func (m *Shard) send(c *coordinator, partition core.PartitionID) {
 		Body: body})
 }
 
-// Answered passes each result to its intent. After an error, the joins are sent again.
+// OnResponse passes each result to its intent. After an error, the joins are sent again.
 func (r *joinRequest) OnResponse(response *mail.Message) {
 	valid := response.Code == proto.CodeNone && len(response.Body) == len(r.intents)
 	for i, in := range r.intents {

@@ -14,7 +14,7 @@ import (
 
 // Host connects a State to the partition's other parts.
 type Host interface {
-	// IntentHolder returns the part that stores staged offsets and held jobs, or nil.
+	// IntentHolder returns the part that stores staged offsets and reserved jobs, or nil.
 	IntentHolder() port.IntentHolder
 	// MayLackEntries reports whether the state may lack the effect of entries that this replica has lost.
 	MayLackEntries() bool
@@ -146,7 +146,7 @@ func (s *State) Admit(n int) *proto.Error {
 	return nil
 }
 
-// Open records a staged offset or a set of held jobs. It ignores an intent that is already open.
+// Open records a staged offset or a set of reserved jobs. It ignores an intent that is already open.
 func (s *State) Open(i port.Intent) {
 	if s.byID[i.ID] == nil {
 		s.add(&intent{Intent: i, first: -1})
@@ -237,8 +237,8 @@ func (s *State) OldestTransaction() string {
 	return ""
 }
 
-// apply makes a committed marker visible. The held argument lists the staged offsets and held jobs
-// that it ends.
+// apply makes a committed marker visible. The held argument lists the staged offsets and reserved
+// jobs that it ends.
 func (s *State) apply(m *format.Marker, reserved []core.IntentID) {
 	for _, r := range m.Aborted {
 		s.aborted.Add(r)

@@ -2,7 +2,8 @@
 
 package main
 
-// A commit makes the operations of a folder durable, in their order, with whatever these depend on.
+// A commit makes the operations of a directory durable, in their order, with whatever these depend
+// on.
 
 import (
 	"log"

@@ -2,7 +2,7 @@
 
 package main
 
-// The control socket: one command a line, one answer a line.
+// The control socket: one command a line, one response a line.
 
 import (
 	"bufio"

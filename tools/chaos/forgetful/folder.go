@@ -2,7 +2,7 @@
 
 package main
 
-// Folders and paths: where an inode is visible, and where its durable body lies.
+// Directories and paths: where an inode is visible, and where its durable body lies.
 
 import (
 	"os"

@@ -2,7 +2,7 @@
 
 package main
 
-// The requests of the kernel about open folders.
+// The requests of the kernel about open directories.
 
 import (
 	"sort"

@@ -2,7 +2,7 @@
 
 package main
 
-// A handle is an open file or folder; a cut kills it for good.
+// A handle is an open file or directory; a cut kills it for good.
 
 import (
 	"sync"

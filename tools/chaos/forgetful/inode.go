@@ -2,7 +2,7 @@
 
 package main
 
-// An inode is a file or a folder, as the mount shows it and as the backing folder holds it.
+// An inode is a file or a directory, as the mount shows it and as the backing directory holds it.
 
 import (
 	"os"

@@ -2,7 +2,7 @@
 
 package main
 
-// Operations on names wait in the queues of their folders until one of these is synced.
+// Operations on names wait in the queues of their directories until one of these is synced.
 
 import (
 	"fmt"

@@ -146,7 +146,7 @@ func (f *FS) wait(stall time.Duration) {
 	}
 }
 
-// meetName is meet for an operation on a name in a folder.
+// meetName is meet for an operation on a name in a directory.
 func (f *FS) meetName(op string, dir uint64, name string) action {
 	if f.armed.Load() == 0 {
 		return action{}

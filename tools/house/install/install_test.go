@@ -24,7 +24,7 @@ var brought = []string{"example.com/shop", module + "/clients/go", module + "/pr
 	"github.com/klauspost/compress", "github.com/pierrec/lz4/v4"}
 
 // outside is a user's machine: a home of its own, on which the repository's name leads to what lies
-// in this folder.
+// in this directory.
 type outside struct {
 	home        string
 	environment []string
@@ -131,7 +131,7 @@ func newOutside(t *testing.T) *outside {
 	return o
 }
 
-// run runs a program in a folder and returns what it writes to its output.
+// run runs a program in a directory and returns what it writes to its output.
 func (o *outside) run(t *testing.T, dir, program string, arguments ...string) string {
 	t.Helper()
 	command := exec.Command(program, arguments...)

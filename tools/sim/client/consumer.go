@@ -33,7 +33,7 @@ func (k *Client) newConsumerOn(h *History) *Consumer {
 	return r
 }
 
-// Follow tails the partition with FETCH or SUBSCRIBE until the finale. It must reach the end.
+// Follow tails the partition with FETCH or SUBSCRIBE until the final check. It must reach the end.
 func (r *Consumer) Follow() {
 	r.Consumers, r.tailing = append(r.Consumers, r), true
 	r.AnyReplica = r.History.Ledger == nil && r.Chance(3)

@@ -64,7 +64,7 @@ func (h *History) Strict() bool {
 		(c.Losses == 0 || c.Losses == 1 && t.Factor >= 3 && !t.unclean)
 }
 
-// Place records that a batch is committed at an offset.
+// Position records that a batch is committed at an offset.
 func (h *History) Position(b *Batch, base int64) {
 	if b.Rejected {
 		h.Fail("aborted read: %v was refused as not stored, and is at %d", b, base)

@@ -33,7 +33,7 @@ func TestLedgerOfRecordsLostInACrash(t *testing.T) {
 			func(w *world.World, p *LedgerLog) {
 				p.acks(1, 0, proto.DurabilityNone)
 				w.Exited(world.ExitCrash)
-				p.acks(3, 1, proto.DurabilitySync) // the answer to what is at 0 comes later
+				p.acks(3, 1, proto.DurabilitySync) // the response to what is at 0 comes later
 				p.acks(2, 0, proto.DurabilitySync)
 			}, true},
 		"durable before the kill": {proto.DurabilityNone, func(w *world.World, p *LedgerLog) {
@@ -80,7 +80,7 @@ func TestLedgerOfTruncationSeenByAReader(t *testing.T) {
 		e.epoch = 2
 	}
 	w.Exited(world.ExitPowerLoss)
-	p.acks(4, 2, proto.DurabilitySync) // the answer to what is at 1 comes later
+	p.acks(4, 2, proto.DurabilitySync) // the response to what is at 1 comes later
 	if kept := p.keptOf(2, p.firmEnd); kept != 1 {
 		t.Errorf("what epoch 2 has read is kept up to %d, not 1", kept)
 	}

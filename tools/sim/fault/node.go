@@ -67,7 +67,7 @@ func (c *Injector) cutWays(n *world.Node) {
 	}
 }
 
-// reject simulates a firewall that resets and refuses a node's connections, so its peers
+// reject simulates a firewall that resets and rejects a node's connections, so its peers
 // immediately consider it down. The node itself may not notice.
 func (c *Injector) reject(n *world.Node) {
 	lasts, unaware := c.outage(), c.Chance(2)

@@ -49,7 +49,7 @@ func (c *Injector) restoreBackup(n *world.Node) {
 	})
 }
 
-// startOn runs a node on an old copy for a while, however often it is refused and restarted. The
+// startOn runs a node on an old copy for a while, however often it is rejected and restarted. The
 // node must never become ready on it.
 func (c *Injector) startOn(old *oldCopy) {
 	n := old.of

@@ -30,7 +30,7 @@ type membership struct {
 	Leaves       bool  // it is decommissioned, and may end by itself
 	Replaced     bool  // its data directory was replaced with an empty one
 	Restored     bool  // it runs on an old copy of its data directory
-	Dark         bool  // powered off, so connections hang instead of being refused
+	Dark         bool  // powered off, so connections hang instead of being rejected
 
 	MovedTo     string  // its address, if it is not the first one
 	Seeds       []*Node // a stranger's seeds; nil for a member

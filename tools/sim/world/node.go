@@ -54,7 +54,7 @@ type Node struct {
 	jobDue     bool
 
 	failures   int          // starts that failed in a row
-	RejectedIn int          // the life whose start last refused a partition
+	RejectedIn int          // the life whose start last rejected a partition
 	Rules      []*mem.Fault // disk fault rules
 
 	Device         *mem.Device // the speed of its disk in a load run; otherwise nil

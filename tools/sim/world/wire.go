@@ -48,7 +48,7 @@ type endpoint interface {
 	Lost()
 }
 
-// Dial opens a wire to a node. It connects later, or is refused.
+// Dial opens a wire to a node. It connects later, or is rejected.
 func (w *World) Dial(n *Node, e endpoint, kafka bool) *Wire {
 	w.wires++
 	c := &Wire{world: w, node: n, Life: n.Life, Number: w.wires, End: e, Owner: e, path: w.randomPath(),

@@ -20,7 +20,7 @@ type Event struct {
 	Err     error
 }
 
-// tell calls the application's hook, with one event at a time.
+// report calls the application's hook, with one event at a time.
 func (c *Cluster) report(e Event) {
 	if c.hook == nil {
 		return
@@ -30,7 +30,7 @@ func (c *Cluster) report(e Event) {
 	c.hook(e)
 }
 
-// tellOf reports a new connection to the hook, and later reports its end.
+// reportConnection reports a new connection to the hook, and later reports its end.
 func (c *Cluster) reportConnection(live *conn.Conn) {
 	if c.hook == nil {
 		return

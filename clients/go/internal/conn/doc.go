@@ -4,7 +4,7 @@
 //
 // Three goroutines live as long as a connection:
 //
-//	reader  reads frames, hands each answer to its request, and outlives the two others
+//	reader  reads frames, hands each response to its request, and outlives the two others
 //	writer  admits waiting requests into the window, in order, and writes them with one system call
 //	watch   looks for silence and for late answers
 //

@@ -98,7 +98,7 @@ func readFull(c *Conn, in *bufio.Reader, payload []byte) error {
 	return nil
 }
 
-// answered passes a response to its request.
+// onResponse passes a response to its request.
 func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error {
 	var rejection error
 	if h.Command == proto.CommandError {

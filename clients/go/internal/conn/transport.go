@@ -65,7 +65,7 @@ func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, err
 	return o.Dial(ctx, "unix", path)
 }
 
-// Refused reports whether a connection attempt failed because of its scheme, certificates or
+// IsRejected reports whether a connection attempt failed because of its scheme, certificates or
 // credentials, in which case a retry would fail too.
 func IsRejected(err error) bool {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)

@@ -40,7 +40,7 @@ type disk struct {
 	exists bool
 	free   core.Size
 	err    error      // why the directory is unusable
-	direct error      // why O_DIRECT was refused
+	direct error      // why O_DIRECT was rejected
 	speed  *DiskSpeed // nil after an error, or if there is too little free space
 }
 
@@ -130,7 +130,7 @@ func unnamedFile(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// enableDirectIO turns on O_DIRECT and tries a write, because some file systems refuse only that.
+// enableDirectIO turns on O_DIRECT and tries a write, because some file systems reject only that.
 // After an error, the file uses the page cache.
 func enableDirectIO(file *os.File, sector []byte) error {
 	_, err := unix.FcntlInt(file.Fd(), unix.F_SETFL, unix.O_DIRECT)

@@ -91,7 +91,7 @@ func (h *assignment) own() {
 	m, p := h.member, h.progress
 	h.owning = true
 	then := p.guaranteed()
-	p.highest = max(p.highest, h.epoch) // it may take effect without an answer
+	p.highest = max(p.highest, h.epoch) // it may take effect without a response
 	m.conn.Request(&proto.FetchOffsetsRequest{Group: m.group.name,
 		Items: []proto.FetchOffsetsItem{{TopicID: h.topic, Partition: h.number,
 			OwnerEpoch: h.epoch}}},

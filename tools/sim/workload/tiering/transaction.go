@@ -138,7 +138,7 @@ func (x *transactor) begin() {
 	x.write(t)
 }
 
-// write adds batches to the transaction. They count as refused until its commit is requested.
+// write adds batches to the transaction. They count as rejected until its commit is requested.
 func (x *transactor) write(t *openTransaction) {
 	p := world.Pick(x.World, x.partitions...)
 	if p.Topic.DeadLetters || p.tiered.doomed || p.tiered.plain {

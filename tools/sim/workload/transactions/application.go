@@ -359,7 +359,7 @@ func (i *instance) ended(t *transaction, committed bool) {
 
 // mustRejoin reports whether an aborted transaction ends the instance. After healing, an abort means
 // that the instance has lost its partitions or has the wrong sequences, and only a restart helps.
-// Before that, an instance may ignore a refused offset and continue as a zombie.
+// Before that, an instance may ignore a rejected offset and continue as a zombie.
 func (i *instance) mustRejoin() bool {
 	return i.app.kind != nativeQueue && (i.Healed || i.offsetRejected && i.Chance(2))
 }

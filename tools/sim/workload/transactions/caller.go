@@ -43,7 +43,7 @@ type exchange struct {
 	to        client.Destination
 	mayGiveUp bool
 	send      func(*connection, func(verdict))
-	done      func(verdict) // succeeded, refused or gaveUp
+	done      func(verdict) // succeeded, rejected or gaveUp
 	attempts  int
 }
 
@@ -209,7 +209,7 @@ func (k *caller) nativeExchange(to client.Destination, request proto.Message,
 	}}
 }
 
-// callNative repeats a request until it succeeds or is refused.
+// callNative repeats a request until it succeeds or is rejected.
 func (k *caller) callNative(to client.Destination, request proto.Message, done func(proto.Message, *proto.Error)) {
 	var response proto.Message
 	var failure *proto.Error
@@ -271,7 +271,7 @@ func (k *caller) kafkaExchange(to client.Destination, request kmsg.Request,
 	}}
 }
 
-// callKafka repeats a request until it succeeds or is refused. With mayGiveUp, it may also end with
+// callKafka repeats a request until it succeeds or is rejected. With mayGiveUp, it may also end with
 // an unknown outcome.
 func (k *caller) callKafka(to client.Destination, request kmsg.Request, mayGiveUp bool,
 	done func(kmsg.Response, verdict)) {

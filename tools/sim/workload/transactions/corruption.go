@@ -24,7 +24,7 @@ type corruptionTarget struct {
 	event world.Counter
 }
 
-// framePlace is a frame in a segment.
+// framePosition is a frame in a segment.
 type framePosition struct {
 	file  string
 	at    int
