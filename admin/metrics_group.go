@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/progress"
@@ -13,7 +13,7 @@ const (
 	// groupSeriesMax limits the groups that get their own series. The first groups by name are
 	// chosen, so the set is stable. The rest are summed under groupOthers.
 	groupSeriesMax = 1_000
-	groupOthers    = alarm.Others
+	groupOthers    = alert.Others
 )
 
 // groupSums sums each group's metrics across shards. There are no per-partition series, because

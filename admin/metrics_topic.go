@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/shard"
 )
 
@@ -14,7 +14,7 @@ const (
 	// topicSeriesMax bounds the topics with series of their own; the others are
 	// added up under topicOthers.
 	topicSeriesMax = 1_000
-	topicOthers    = alarm.Others
+	topicOthers    = alert.Others
 
 	// partitionSeriesMax bounds the partitions with series of their own.
 	partitionSeriesMax = 10_000

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -122,7 +122,7 @@ func keep(key history.Key) []history.Resolution {
 		return history.CoarseHour
 	}
 	switch {
-	case !alarm.NeedsHistory(key):
+	case !alert.NeedsHistory(key):
 		return nil
 	case strings.HasPrefix(key.Metric, "pulsemq_group_"),
 		strings.HasPrefix(key.Metric, "pulsemq_topic_"):

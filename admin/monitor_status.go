@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
@@ -21,14 +21,14 @@ const (
 	rateWindow        = 10 * time.Second
 	trendWindow       = time.Minute
 	forecastWindow    = 30 * time.Minute
-	forecastWindowMin = alarm.ForecastHistoryMin
+	forecastWindowMin = alert.ForecastHistoryMin
 )
 
 // stages lists the latency stages in display order.
 var stages = []string{"produce", "ring", "write", "sync", "shard", "fetch", "other"}
 
 func (m *Monitor) status() report.Status {
-	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alarm.Measure(m.history),
+	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alert.Measure(m.history),
 		Remote: m.remote(), Blockers: m.page.blockers}
 	for _, name := range m.history.Subjects("pulsemq_topic_partitions") {
 		s.Topics = append(s.Topics, report.TopicActivity{Name: name,

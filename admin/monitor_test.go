@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 )
@@ -16,7 +16,7 @@ func TestDeadLetterRaisesAnAlertForTenMinutes(t *testing.T) {
 	h := history.New(keep)
 	for now := 10 * time.Second; now < 15*time.Minute; now += 10 * time.Second {
 		h.Add(now, map[history.Key]float64{seriesKey("topic_dead_letters_total", "t"): 1})
-		found := alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}})
+		found := alert.Judge([]report.Status{{Signals: alert.Measure(h)}})
 		if now <= 10*time.Minute && len(found) != 1 || now > 11*time.Minute && len(found) != 0 {
 			t.Fatalf("after %v: %+v", now, found)
 		}
@@ -27,7 +27,7 @@ func TestDeadLetterAlertWithoutTopicSeriesPointsToTheList(t *testing.T) {
 	h := history.New(keep)
 	h.Add(time.Second, map[history.Key]float64{
 		seriesKey("topic_dead_letters_total", topicOthers): 1})
-	found := alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}})
+	found := alert.Judge([]report.Status{{Signals: alert.Measure(h)}})
 	if len(found) != 1 || !strings.Contains(found[0].Next, "pulsectl dlq list") ||
 		strings.Contains(found[0].Next, topicOthers) {
 		t.Errorf("%+v", found)
@@ -61,7 +61,7 @@ func TestDiskForecastIsShownOrItsAbsenceExplained(t *testing.T) {
 
 // firing returns the names and details of the alerts that a history raises.
 func firing(h *history.Store) (text string) {
-	for _, f := range alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}}) {
+	for _, f := range alert.Judge([]report.Status{{Signals: alert.Measure(h)}}) {
 		text += f.Alert + ": " + f.Detail
 	}
 	return text

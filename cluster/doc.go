@@ -34,7 +34,7 @@
 //   - the node that plans a command places new partitions, and stores the placement in the command
 //     (placement.go);
 //   - each partition has a leader assignment, which names its leader epoch, leader and voting replicas
-//     (appointment.go). An epoch begins with PartitionsAssignLeaders, and becomes active when its leader
+//     (leader_assignment.go). An epoch begins with PartitionsAssignLeaders, and becomes active when its leader
 //     reports that a majority of the voters has its first entry;
 //   - operators declare the desired state (operation.go), and the necessary moves are derived from
 //     it (moves.go, balance.go).

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
@@ -38,7 +38,7 @@ func newDiskBench(t *testing.T, o LogOptions, stateBytes int64) *diskBench {
 	b := &diskBench{bench: bench{slabs: &poolSlabs{}}, driver: driver,
 		out: make([]*core.DiskOp, 64)}
 	b.r = &fixture{t: t, clock: &fixtureClock{wall: 1_700_000_000e9, mono: 1e9}}
-	data, err := datafolder.Open(dir.FS(), smallDir(1))
+	data, err := datadir.Open(dir.FS(), smallDir(1))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -65,7 +65,7 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	data, err := datafolder.Open(dir.FS(), datafolder.Options{Shards: 1})
+	data, err := datadir.Open(dir.FS(), datadir.Options{Shards: 1})
 	if err != nil {
 		b.Fatal(err)
 	}

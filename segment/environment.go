@@ -5,7 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bulk"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 // writerRetryNanos is how long a log waits before retrying after a segment failure.
@@ -14,7 +14,7 @@ const writerRetryNanos = 1e9
 // environment is the state shared by all components of a store. Each component is a struct with its
 // own state and methods, and has pointers only to the lower components that it calls.
 type environment struct {
-	dataDir *datafolder.Dir
+	dataDir *datadir.Dir
 	shard   core.ShardID
 	ports   Ports
 	options Options

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 // A journal file that has lost both its header and its first group is not mistaken for a new file:
@@ -55,7 +55,7 @@ func TestFreeJournalFileOfOddLength(t *testing.T) {
 		o.append(1, 100)
 		r.settle()
 	}
-	if n := len(r.readAll(name)); n != datafolder.JournalFileBytesMin {
-		t.Fatalf("%s has %d bytes, want %d", name, n, datafolder.JournalFileBytesMin)
+	if n := len(r.readAll(name)); n != datadir.JournalFileBytesMin {
+		t.Fatalf("%s has %d bytes, want %d", name, n, datadir.JournalFileBytesMin)
 	}
 }

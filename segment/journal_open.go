@@ -6,7 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bulk"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -144,7 +144,7 @@ func (j *journal) startFile() error {
 		return err
 	}
 	if f.zeroed < f.bytes {
-		if err := datafolder.ZeroFile(open, f.zeroed, f.bytes); err != nil {
+		if err := datadir.ZeroFile(open, f.zeroed, f.bytes); err != nil {
 			return err
 		}
 		f.zeroed = f.bytes
@@ -166,7 +166,7 @@ func (j *journal) writeRestart(last uint64) error {
 	}
 	defer open.Close()
 	if f.zeroed < f.bytes {
-		if err := datafolder.ZeroFile(open, f.zeroed, f.bytes); err != nil {
+		if err := datadir.ZeroFile(open, f.zeroed, f.bytes); err != nil {
 			return err
 		}
 		f.zeroed = f.bytes
@@ -281,9 +281,9 @@ func (p *filePreparer) step() {
 	}
 	if f.zeroed < f.bytes {
 		if p.zeros == nil {
-			p.zeros = core.HeapSlabs{}.Get(datafolder.ZeroBytes)
+			p.zeros = core.HeapSlabs{}.Get(datadir.ZeroBytes)
 		}
-		length := min(datafolder.ZeroBytes, f.bytes-f.zeroed)
+		length := min(datadir.ZeroBytes, f.bytes-f.zeroed)
 		p.to = f.zeroed + length
 		add(core.DiskOp{Kind: core.DiskAllocate, Offset: f.zeroed, Length: length})
 		add(core.DiskOp{Kind: core.DiskWrite, Buf: p.zeros.Bytes[:length], Offset: f.zeroed})

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -22,7 +22,7 @@ func TestMetaFileCopyIsNeverStale(t *testing.T) {
 	before := r.readAll(format.LayoutPath)
 	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
 		Path: format.LayoutPath + format.TempSuffix})
-	if _, err := r.dataDir.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
+	if _, err := r.dataDir.AddJournal(0, datadir.JournalFileBytesMin); err == nil ||
 		fault.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)
 	}
@@ -37,7 +37,7 @@ func TestMetaFileCopyIsNeverStale(t *testing.T) {
 	}
 	fs := r.fs.Kill(0)
 	(&fixture{t: t, fs: fs}).patch(format.LayoutPath, 100, []byte("damage"))
-	dir, err := datafolder.Open(fs.Kill(0), r.options.dataDir)
+	dir, err := datadir.Open(fs.Kill(0), r.options.dataDir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestMetaFileCopyNeedsNoFreeSpace(t *testing.T) {
 	}
 	cut := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
 		Path: format.LayoutPath + format.TempSuffix})
-	if _, err := r.dataDir.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
+	if _, err := r.dataDir.AddJournal(0, datadir.JournalFileBytesMin); err == nil ||
 		cut.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)
 	}

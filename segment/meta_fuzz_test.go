@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/inspect"
@@ -15,9 +15,9 @@ import (
 // FuzzMetaFile replaces the identity or layout file with an arbitrary body that has a valid
 // checksum, and opens the directory.
 func FuzzMetaFile(f *testing.F) {
-	made := func(t fixtureT) (*mem.FS, *datafolder.Dir) {
+	made := func(t fixtureT) (*mem.FS, *datadir.Dir) {
 		files := mem.New()
-		d, err := datafolder.Open(files, smallDir(1))
+		d, err := datadir.Open(files, smallDir(1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func FuzzMetaFile(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, shards := range []int{1, 2} {
-			dir, err := datafolder.Open(files, smallDir(shards))
+			dir, err := datadir.Open(files, smallDir(shards))
 			if err != nil {
 				continue
 			}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
@@ -48,7 +48,7 @@ func (f *fleet) start(shards int) {
 	f.t.Helper()
 	f.options.dataDir.Shards = shards
 	f.lost = false
-	dir, err := datafolder.Open(f.fs, f.options.dataDir)
+	dir, err := datadir.Open(f.fs, f.options.dataDir)
 	if err != nil {
 		f.t.Fatal(err)
 	}

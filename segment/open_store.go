@@ -5,12 +5,12 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bulk"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
 // OpenStore replays a shard's journal. It blocks; shards may be opened in parallel.
-func OpenStore(dir *datafolder.Dir, shard core.ShardID, ports Ports, options Options) (*Store,
+func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Options) (*Store,
 	error) {
 	core.Assert(ports.Replicas != nil, "the Replicas port must be set")
 	core.Assert(int(shard) < dir.Shards(), "a store's shard must exist in the data directory's layout")

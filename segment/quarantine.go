@@ -4,7 +4,7 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -37,14 +37,14 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 			}
 			b = append(b, raw...)
 		}
-		if err := s.ports.FS.MakeDir(datafolder.QuarantineDir); err != nil {
+		if err := s.ports.FS.MakeDir(datadir.QuarantineDir); err != nil {
 			return err
 		}
-		name := datafolder.QuarantinePath(id, s.journal.sequence)
+		name := datadir.QuarantinePath(id, s.journal.sequence)
 		if err := format.WriteFile(s.ports.FS, name, b, true); err != nil {
 			return err
 		}
-		if err := s.ports.FS.SyncDir(datafolder.QuarantineDir); err != nil {
+		if err := s.ports.FS.SyncDir(datadir.QuarantineDir); err != nil {
 			return err
 		}
 		if err := s.ports.FS.SyncDir("."); err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 // A directory whose name parses as a known partition's but is not in canonical form would never be
@@ -31,7 +31,7 @@ func TestNonCanonicalDirectoryNamesAreQuarantined(t *testing.T) {
 		return true
 	})
 	if err != nil || len(moved) != 2 ||
-		slices.Contains(moved, path.Join(datafolder.QuarantineDir, path.Base(topic),
+		slices.Contains(moved, path.Join(datadir.QuarantineDir, path.Base(topic),
 			path.Base(dir))) {
 		t.Fatalf("moved %v, %v", moved, err)
 	}

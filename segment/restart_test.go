@@ -6,7 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
@@ -43,7 +43,7 @@ func putGroup(t *testing.T, fs *mem.FS, file uint32, at int64, head format.Group
 // startup, they are still ignored, because newer entries have reused their indexes.
 func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 	fs := mem.New()
-	if _, err := datafolder.Open(fs, smallDir(1)); err != nil {
+	if _, err := datadir.Open(fs, smallDir(1)); err != nil {
 		t.Fatal(err)
 	}
 	at := putGroup(t, fs, 1, format.FileHeaderBytes, format.GroupHeader{Sequence: 1},
@@ -59,7 +59,7 @@ func TestRestartDiscardsTruncatedJournalWrites(t *testing.T) {
 		format.GroupHeader{Flags: format.GroupRestart, Sequence: 20, Synced: 2})
 	putGroup(t, fs, 3, at, format.GroupHeader{Sequence: 21, Synced: 20},
 		format.FrameHeader{Index: 3, Term: 2, Generation: 2})
-	dir, err := datafolder.Open(fs, smallDir(1))
+	dir, err := datadir.Open(fs, smallDir(1))
 	if err != nil {
 		t.Fatal(err)
 	}

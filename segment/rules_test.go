@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
@@ -519,7 +519,7 @@ func TestLostMetaFileIsNotTreatedAsANewDirectory(t *testing.T) {
 		if err := fs.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := datafolder.Open(fs, r.options.dataDir); err == nil {
+		if _, err := datadir.Open(fs, r.options.dataDir); err == nil {
 			t.Fatalf("started without %s", name)
 		}
 	}
@@ -531,14 +531,14 @@ func TestDirectoryCreationCrashes(t *testing.T) {
 	for step := 0; ; step++ {
 		fs := mem.New()
 		f := fs.Inject(&mem.Fault{Skip: step, Count: -1})
-		_, err := datafolder.Open(fs, smallDir(2))
+		_, err := datadir.Open(fs, smallDir(2))
 		done := f.Hits() == 0
 		if done != (err == nil) {
 			t.Fatalf("step %d: %d hits, %v", step, f.Hits(), err)
 		}
 		for seed := range uint64(3) {
 			c := fs.Crash(seed, mem.CrashOptions{})
-			d, err := datafolder.Open(c, smallDir(2))
+			d, err := datadir.Open(c, smallDir(2))
 			if err != nil {
 				t.Fatalf("step %d, seed %d: %v", step, seed, err)
 			}
@@ -578,7 +578,7 @@ func TestShardCountChangeCrashes(t *testing.T) {
 		fs := base.Kill(0)
 		f := fs.Inject(&mem.Fault{Skip: step, Count: -1})
 		o := smallDir(3)
-		_, err := datafolder.Open(fs, o)
+		_, err := datadir.Open(fs, o)
 		fs = fs.Crash(uint64(step), mem.CrashOptions{})
 		found := 0
 		for shard := range 3 {
@@ -654,7 +654,7 @@ func TestQuarantine(t *testing.T) {
 	if err := r.store.Quarantine(func(id core.PartitionID) bool { return id == 16 }); err != nil {
 		t.Fatal(err)
 	}
-	entries, err := r.fs.List(datafolder.QuarantineDir)
+	entries, err := r.fs.List(datadir.QuarantineDir)
 	if err != nil || len(entries) != 1 || entries[0].Size == 0 {
 		t.Fatalf("in quarantine: %v, %v", entries, err)
 	}

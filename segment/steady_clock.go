@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 const (
@@ -75,7 +75,7 @@ func (s *clockMonitor) save() {
 	if s.saving {
 		return
 	}
-	j := &saveClockJob{clock: s, past: s.steady.State(datafolder.ClockSynced(s.ports.Clock))}
+	j := &saveClockJob{clock: s, past: s.steady.State(datadir.ClockSynced(s.ports.Clock))}
 	if s.ports.Workers.Submit(j) {
 		s.saving, s.saveAt = true, s.mono+clockSaveNanos
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/report"
 )
@@ -12,7 +12,7 @@ import (
 // Health is the response for scripts and probes.
 type Health struct {
 	Healthy  bool            `json:"healthy" doc:"True if no alert is critical (severity act)."`
-	Findings []alarm.Finding `json:"findings" doc:"The active alerts."`
+	Findings []alert.Finding `json:"findings" doc:"The active alerts."`
 }
 
 // Closed is a connection that was closed, or would be.
@@ -47,7 +47,7 @@ func getOverview(ctx context.Context, c *caller, _ *struct{}) (operate.Overview,
 
 func getHealth(ctx context.Context, c *caller, _ *struct{}) (*response[Health], error) {
 	o, err := operate.GetOverview(ctx, c.Admin())
-	if alarm.Urgent(o.Findings) {
+	if alert.Urgent(o.Findings) {
 		return &response[Health]{http.StatusServiceUnavailable, Health{false, o.Findings}}, err
 	}
 	return &response[Health]{http.StatusOK, Health{true, o.Findings}}, err

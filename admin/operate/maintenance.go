@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -55,7 +55,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	}
 	whole := v.OK
 	for _, f := range m.Findings {
-		if f.Severity == alarm.Act && f.Scope != alarm.Group && (whole || f.Alert != "NodeDown") {
+		if f.Severity == alert.Act && f.Scope != alert.Group && (whole || f.Alert != "NodeDown") {
 			v.object("%s: %s.", f.Summary, f.Detail)
 		}
 	}

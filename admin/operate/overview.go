@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -20,7 +20,7 @@ import (
 type Overview struct {
 	report.Traffic
 	Time     time.Time              `json:"time"`
-	Findings []alarm.Finding        `json:"findings" doc:"The active alerts, critical ones first."`
+	Findings []alert.Finding        `json:"findings" doc:"The active alerts, critical ones first."`
 	Brokers  []report.Broker        `json:"brokers"`
 	Topics   []report.TopicActivity `json:"topics" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
 	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
@@ -47,7 +47,7 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 }
 
 func merge(all []report.Status) Overview {
-	o := Overview{Time: time.Now().UTC(), Findings: alarm.Judge(all)}
+	o := Overview{Time: time.Now().UTC(), Findings: alert.Judge(all)}
 	topics, groups := map[string]report.TopicActivity{}, map[string]report.GroupActivity{}
 	for _, s := range all {
 		o.Brokers = append(o.Brokers, s.Broker)
@@ -78,7 +78,7 @@ func merge(all []report.Status) Overview {
 			for topic, lag := range others.Topics {
 				g.Topics[topic] += lag
 			}
-			if !strings.HasPrefix(g.Name, alarm.ReplayGroupPrefix) {
+			if !strings.HasPrefix(g.Name, alert.ReplayGroupPrefix) {
 				groups[g.Name] = g
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -60,7 +60,7 @@ func appendReaders(ctx context.Context, a *pulsemq.Admin, readers []reader,
 		for i, p := range partitions {
 			readers = append(readers, reader{g.Group, p.Topic, p.Partition, &partitions[i]})
 		}
-	case !strings.HasPrefix(g.Group, alarm.ReplayGroupPrefix):
+	case !strings.HasPrefix(g.Group, alert.ReplayGroupPrefix):
 		var offsets []pulsemq.GroupOffset
 		offsets, err = a.GroupOffsets(ctx, g.Group)
 		for _, o := range offsets {

@@ -87,7 +87,7 @@ package pulsemq
 //
 // To debug a symptom, start with these files:
 //
-//	a message is late, duplicated or reordered   queue.go, answer.go
+//	a message is late, duplicated or reordered   queue.go, response.go
 //	the buffer is full                           buffer.go, deliver.go
 //	one message of a batch is rejected           sift.go
 //	a consumer hangs                             part.go, then pull.go or push.go

@@ -3,7 +3,7 @@
 // earlier terms. The next leader starts a new one, which needs no state from the old one.
 //
 //	Heartbeat, NodeExited           node liveness
-//	HandleReports                     reports from shards about their replicas: note.go
+//	HandleReports                     reports from shards about their replicas: report.go
 //	            │
 //	           Step(now, metadata) ──> Actions: commands to propose, messages to nodes
 //

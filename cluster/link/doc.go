@@ -3,7 +3,7 @@
 //	Peers      the connections of one thread; tracks which nodes are alive (Liveness)
 //	Link       from one shard to one node: dialing and reconnect backoff
 //	Session    one connection: HELLO, credit, acks, pings
-//	frames     hello.go, refuse.go, ping.go, time.go, batch.go, ack.go, message.go
+//	frames     hello.go, rejection.go, ping.go, time.go, batch.go, ack.go, message.go
 //
 // Each shard dials its own connection to every other node. The node has one more (Control) for
 // pings and messages that must not wait for batches. Both sides may send. A session delivers

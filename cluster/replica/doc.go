@@ -54,7 +54,7 @@
 //
 // # Where to look
 //
-// State implements these rules and nothing else: appointment.go, promise.go, open.go, follow.go,
+// State implements these rules and nothing else: leader_assignment.go, promise.go, open.go, follow.go,
 // commit.go, confirm.go, suspect.go, install.go, discard.go. explorer_test.go visits every state
 // that small clusters can reach, and tools/mutants removes the rules one by one.
 //

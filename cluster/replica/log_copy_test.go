@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/aborted"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
@@ -92,8 +92,8 @@ func newStored(t *testing.T, voters Voters) *stored {
 	for id := core.NodeID(1); id <= 2; id++ {
 		n := &storedNode{fs: mem.New()}
 		n.driver = n.fs.Driver(mem.DriverOptions{})
-		dir, err := datafolder.Open(n.fs,
-			datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
+		dir, err := datadir.Open(n.fs,
+			datadir.Options{Shards: 1, JournalFileBytes: 1 << 20})
 		s.must(err)
 		store, err := segment.OpenStore(dir, 0, segment.Ports{Disk: n.driver, FS: n.fs, Clock: s,
 			Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}},

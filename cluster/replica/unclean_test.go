@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -103,7 +103,7 @@ func TestDivergedReplicaIsCopiedFromScratch(t *testing.T) {
 // restart opens a node's replica as the next process would after a power cut.
 func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*segment.Store)) *Replicated {
 	n := &storedNode{fs: old.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop})}
-	dir, err := datafolder.Open(n.fs, datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
+	dir, err := datadir.Open(n.fs, datadir.Options{Shards: 1, JournalFileBytes: 1 << 20})
 	s.must(err)
 	store, err := segment.OpenStore(dir, 0, segment.Ports{Disk: n.fs.Driver(mem.DriverOptions{}),
 		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}}, segment.Options{})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/segment/point"
@@ -36,13 +36,13 @@ type Target struct {
 type execution struct {
 	*Plan
 	Target
-	dir *datafolder.Dir
+	dir *datadir.Dir
 }
 
 // Execute fills the data directory and returns the new cluster's ID. After an error or a crash, no
 // broker starts on the directory, and the restore can be repeated.
 func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
-	unfinished, err := datafolder.CheckRestorable(to.Files)
+	unfinished, err := datadir.CheckRestorable(to.Files)
 	if err != nil {
 		return "", err
 	}
@@ -53,7 +53,7 @@ func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 	}
 	x, c := &execution{Plan: p, Target: to}, p.options.Config
 	// The journal is created in the data directory. The first startup moves it to storage.journal-dir.
-	x.dir, err = datafolder.BeginRestore(to.Files, datafolder.Options{Shards: c.Broker.Shards,
+	x.dir, err = datadir.BeginRestore(to.Files, datadir.Options{Shards: c.Broker.Shards,
 		JournalBytes: int64(c.Storage.JournalSize), JournalFileBytes: int64(c.Storage.JournalFileSize),
 		Rand: to.Rand, Log: to.Log})
 	if err != nil {
@@ -72,7 +72,7 @@ func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 	if err := x.installMetadata(ctx, state); err != nil {
 		return "", err
 	}
-	return x.dir.ClusterID, datafolder.FinishRestore(to.Files)
+	return x.dir.ClusterID, datadir.FinishRestore(to.Files)
 }
 
 // removeCopiedPoints deletes what an unfinished restore has uploaded. It leaves a prefix that has a

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/restore"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
@@ -47,7 +47,7 @@ func wantUnfinished(t *testing.T, files *mem.FS) {
 	if entries, _ := files.List("."); len(entries) == 0 {
 		return
 	}
-	if _, err := datafolder.Open(files, datafolder.Options{Shards: 1}); !errors.Is(err, datafolder.ErrRestoreUnfinished) {
+	if _, err := datadir.Open(files, datadir.Options{Shards: 1}); !errors.Is(err, datadir.ErrRestoreUnfinished) {
 		t.Fatalf("opening the directory of an interrupted restore returns %v", err)
 	}
 }
@@ -96,10 +96,10 @@ func TestRestoreCanBeRepeatedAfterAPowerLoss(t *testing.T) {
 			return
 		}
 		files = files.Crash(uint64(at), mem.CrashOptions{})
-		if _, rejected := datafolder.CheckRestorable(files); rejected == nil {
+		if _, rejected := datadir.CheckRestorable(files); rejected == nil {
 			wantUnfinished(t, files)
 			err = n.tryRestore(files, o)
-		} else if errors.Is(rejected, datafolder.ErrNotEmpty) {
+		} else if errors.Is(rejected, datadir.ErrNotEmpty) {
 			err = nil // only the last fsync has failed, so the directory must be complete
 		}
 		if err != nil {
@@ -134,7 +134,7 @@ func TestRepeatedRestoreLeavesAFinishedClusterAlone(t *testing.T) {
 func TestRestoreRejectsBadInputAndChangesNothing(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	bucket, want := n.objects(""), n.ReadAll(id)
-	if err := n.tryRestore(n.Disks[0].Dir.FS, n.options()); !errors.Is(err, datafolder.ErrNotEmpty) {
+	if err := n.tryRestore(n.Disks[0].Dir.FS, n.options()); !errors.Is(err, datadir.ErrNotEmpty) {
 		t.Errorf("restoring into a broker's directory returns %v", err)
 	}
 	for _, unknown := range []string{"0123456789abcdef0123456789abcdef", "", "../test", "a b"} {

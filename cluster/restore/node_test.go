@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
@@ -59,7 +59,7 @@ func (n *node) upload() { n.pass(10 * time.Second) }
 func (n *node) options() restore.Options {
 	c := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
 	c.Broker.Shards, c.Broker.NodeID = 1, 1
-	c.Storage.JournalFileSize, c.Storage.JournalSize = datafolder.JournalFileBytesMin, 3*datafolder.JournalFileBytesMin
+	c.Storage.JournalFileSize, c.Storage.JournalSize = datadir.JournalFileBytesMin, 3*datadir.JournalFileBytesMin
 	return restore.Options{Store: n.Bucket.Store, Cluster: n.View.ClusterID(), Config: &c}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
@@ -22,7 +22,7 @@ var errFindings = errors.New("the check failed")
 // healthReport is the JSON output of health.
 type healthReport struct {
 	Healthy  bool            `json:"healthy"`
-	Findings []alarm.Finding `json:"findings"`
+	Findings []alert.Finding `json:"findings"`
 }
 
 func newHealth(s *session) *cobra.Command {
@@ -80,7 +80,7 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 	if err != nil {
 		return err
 	}
-	healthy := len(o.Findings) == 0 || !strict && !alarm.Urgent(o.Findings)
+	healthy := len(o.Findings) == 0 || !strict && !alert.Urgent(o.Findings)
 	switch {
 	case s.output == outputJSON:
 		err = printJSON(s, healthReport{healthy, o.Findings})
@@ -103,8 +103,8 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 }
 
 // severityName returns the name that the Prometheus rules and the console use for a severity.
-func severityName(severity alarm.Severity) string {
-	if severity == alarm.Act {
+func severityName(severity alert.Severity) string {
+	if severity == alert.Act {
 		return "critical"
 	}
 	return "warning"
@@ -112,14 +112,14 @@ func severityName(severity alarm.Severity) string {
 
 // diskLines reports each node's free space, and either when it will run out or why there is no
 // forecast. It omits "no forecast" for a node whose DiskFillsUp alert has just made one.
-func diskLines(brokers []report.Broker, findings []alarm.Finding) (lines string) {
+func diskLines(brokers []report.Broker, findings []alert.Finding) (lines string) {
 	for _, b := range brokers {
 		if b.Error != "" {
 			continue
 		}
 		lines += fmt.Sprintf("Disk of node %d: %s free", b.Node,
 			words.Bytes(float64(b.DiskFreeBytes)))
-		alerted := slices.ContainsFunc(findings, func(f alarm.Finding) bool {
+		alerted := slices.ContainsFunc(findings, func(f alert.Finding) bool {
 			return f.Alert == "DiskFillsUp" && f.Subject == fmt.Sprint(b.Node)
 		})
 		if b.DiskSecondsLeft > 0 {

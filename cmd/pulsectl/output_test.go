@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/report"
 )
 
@@ -39,7 +39,7 @@ func TestHealthDoesNotContradictADiskAlert(t *testing.T) {
 	got := diskLines([]report.Broker{
 		{Node: 1, DiskFreeBytes: 1 << 30, DiskNoForecast: "too early"},
 		{Node: 2, DiskFreeBytes: 1 << 30, DiskNoForecast: "too early"},
-	}, []alarm.Finding{{Alert: "DiskFillsUp", Subject: "1"}})
+	}, []alert.Finding{{Alert: "DiskFillsUp", Subject: "1"}})
 	want := "Disk of node 1: 1 GiB free.\nDisk of node 2: 1 GiB free; no forecast: too early.\n"
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 )
@@ -44,7 +44,7 @@ func (m *topModel) lines() []string {
 		if i == topFindingsMax {
 			lines = append(lines, "Run pulsectl health to see all alerts.")
 			break
-		} else if f.Severity == alarm.Act {
+		} else if f.Severity == alert.Act {
 			colour, shape = red, "■"
 		}
 		lines = append(lines, m.paint(colour, shape+" "+f.Summary+": "+f.Detail))

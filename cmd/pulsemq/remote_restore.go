@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/restore"
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
@@ -140,7 +140,7 @@ func checkRestorable(dir string) error {
 		return err
 	}
 	defer directory.Close()
-	_, err = datafolder.CheckRestorable(directory.FS())
+	_, err = datadir.CheckRestorable(directory.FS())
 	return err
 }
 

@@ -4,7 +4,7 @@
 //
 //	frame.go         parses frames and enforces the window
 //	command.go       dispatches complete requests to handlers, in files named by subject
-//	answer.go        routes shard responses to their request or subscription
+//	response.go        routes shard responses to their request or subscription
 //	scatter.go       splits requests that cover many partitions
 //	subscription.go  pushes records for SUBSCRIBE and LEASE
 //

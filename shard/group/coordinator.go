@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -127,7 +127,7 @@ const (
 
 // This is a compile-time check. A log entry with the largest group record must fit in one write to
 // the smallest allowed journal, or the record could never be stored.
-const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
+const _ = uint(datadir.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
 	return &Coordinator{partition: p, groups: m, ByName: make(map[string]*groupState)}

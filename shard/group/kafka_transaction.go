@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // transactionalCommit is the part of an offsetsCall that only TxnOffsetCommit needs. After the usual
@@ -75,7 +75,7 @@ func (t *transactionalCommit) OnResponse(response *mail.Message) {
 // stageBody returns the body of the message that stages an offset.
 func (t *transactionalCommit) stageBody(o *mail.GroupOffset) []byte {
 	c := t.call
-	return progress.AppendStageOffset(c.body.Transaction.ID, &cursor.Entry{Kind: cursor.Seek, Group: c.group,
+	return progress.AppendStageOffset(c.body.Transaction.ID, &offsetstate.Entry{Kind: offsetstate.Seek, Group: c.group,
 		Epoch: c.epoch, Offset: o.Offset, LastEpoch: o.LastEpoch, Metadata: o.Metadata,
 		Intent: core.IntentID{Producer: c.body.Transaction.Producer}, Number: t.number})
 }

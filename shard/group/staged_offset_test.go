@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -237,7 +237,7 @@ func TestStagingReservesSpace(t *testing.T) {
 	expect(t, "staging", n.stage(5, metadata)().Err, nil)
 	table := &n.Owner(n.id).Parts(n.id).Offsets.Table
 	for name := "x"; core.StateFrameBytesMax-table.Bytes() > 100; name += "x" {
-		table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: name,
+		table.Apply(&offsetstate.Entry{Kind: offsetstate.Seek, Group: name,
 			Metadata: strings.Repeat("m", max(0, min(60_000, core.StateFrameBytesMax-table.Bytes()-len(name)-50)))})
 	}
 	shardtest.WantCode(t, n.stage(6, metadata)().Err, proto.CodeGroupFull)

@@ -6,21 +6,21 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // openDirs opens the data directory and, on a real file system, its journal directory.
-func (n *Node) openDirs(random io.Reader) (*datafolder.Dir, error) {
+func (n *Node) openDirs(random io.Reader) (*datadir.Dir, error) {
 	config := n.options.Config
-	o := datafolder.Options{
+	o := datadir.Options{
 		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
 		JournalFileBytes: int64(config.Storage.JournalFileSize), JournalDir: config.Storage.JournalDir,
 		Log: n.options.Log, Rand: random,
 	}
 	local, ok := n.options.Disks.(DirDisks)
 	if !ok {
-		return datafolder.Open(n.options.Disks.FS(), o)
+		return datadir.Open(n.options.Disks.FS(), o)
 	}
 	var err error
 	if o.Path, err = filepath.Abs(config.Storage.DataDir); err != nil {
@@ -32,7 +32,7 @@ func (n *Node) openDirs(random io.Reader) (*datafolder.Dir, error) {
 		}
 	}
 	o.OpenJournalDir = local.Dir.OpenJournalDir
-	dataDir, err := datafolder.Open(local.FS(), o)
+	dataDir, err := datadir.Open(local.FS(), o)
 	if err != nil {
 		return nil, err
 	}

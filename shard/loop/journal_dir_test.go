@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-func openWithJournalDir(data, journal *mem.FS) (*datafolder.Dir, error) {
-	return datafolder.Open(data, datafolder.Options{Shards: 1, JournalBytes: 3 << 20,
+func openWithJournalDir(data, journal *mem.FS) (*datadir.Dir, error) {
+	return datadir.Open(data, datadir.Options{Shards: 1, JournalBytes: 3 << 20,
 		JournalFileBytes: 1 << 20, Path: "/data", JournalDir: "/journal",
 		OpenJournalDir: func(string) (core.FS, error) { return journal, nil }})
 }
@@ -106,7 +106,7 @@ func TestJournalDirBelowLevel5WarnsAboutRollback(t *testing.T) {
 		}
 
 		// Following the advice must leave a layout file that release 0.2 can read.
-		dir, err := datafolder.Open(data, datafolder.Options{Shards: 1, JournalBytes: 3 << 20,
+		dir, err := datadir.Open(data, datadir.Options{Shards: 1, JournalBytes: 3 << 20,
 			JournalFileBytes: 1 << 20, Path: "/data",
 			OpenJournalDir: func(string) (core.FS, error) { return journal, nil }})
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
@@ -16,7 +16,7 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit = 8 * core.GiB })
 	plan := core.PlanMemory(c)
 	pool := core.NewMemoryPool(plan.Pool)
-	n := &Node{budget: planBudget(c), dataDir: new(datafolder.Dir),
+	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir),
 		options: Options{Config: c, Memory: pool,
 			DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
 	for id := range core.ShardID(2) {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -34,7 +34,7 @@ type Node struct {
 
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
-	dataDir  *datafolder.Dir
+	dataDir  *datadir.Dir
 	spacing  int64 // between journal groups
 	renewing sync.WaitGroup
 	budget   budget

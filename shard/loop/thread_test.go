@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 // Recovering the metadata from other nodes quarantines the local metadata log. A node without
@@ -23,7 +23,7 @@ func TestMetadataIsRecoveredOnlyWithAnotherSeed(t *testing.T) {
 	} {
 		config := &core.Config{Broker: core.BrokerConfig{Shards: 1},
 			Cluster: core.ClusterConfig{Listen: "0.0.0.0:9091", Advertised: "one:9091", Seeds: c.seeds}}
-		n := &Node{dataDir: new(datafolder.Dir), level: core.LevelSafeguards,
+		n := &Node{dataDir: new(datadir.Dir), level: core.LevelSafeguards,
 			options: Options{Config: config, Cluster: &Cluster{Bootstrap: c.bootstrap}}}
 		if got := n.machineOptions(0).Cluster.MayRecover; got != c.want {
 			t.Errorf("seeds %q, bootstrap %v: may recover: %v", c.seeds, c.bootstrap, got)

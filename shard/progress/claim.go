@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // A takeover (a new owner claiming a partition) or a seek can reach a partition after its group was
@@ -39,7 +39,7 @@ var claimChecks = port.NewPool[claimCheck]()
 
 // claimed queues a claim after a group has taken over a partition. Consecutive takeovers by one
 // group are merged into one claim.
-func (m *Shard) claimed(e *cursor.Entry) {
+func (m *Shard) claimed(e *offsetstate.Entry) {
 	if n := m.claims.Len(); n > 0 && m.claims.At(n-1).group == e.Group {
 		last := m.claims.At(n - 1)
 		last.epoch = max(last.epoch, e.Epoch)

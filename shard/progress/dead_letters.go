@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
@@ -37,11 +37,11 @@ func (cs *Log) receiveDeadLetters(r mail.Request) {
 		// A client that has committed a replay must see its effect, although the marker arrives later.
 		open := slices.Clone(cs.Table.StagedMarks())
 		cs.afterMarks(&r, func() bool {
-			return slices.ContainsFunc(open, func(e *cursor.Entry) bool { return slices.Contains(cs.Table.StagedMarks(), e) })
+			return slices.ContainsFunc(open, func(e *offsetstate.Entry) bool { return slices.Contains(cs.Table.StagedMarks(), e) })
 		}, func() { cs.shard.Reply(&r, cs.describeDeadLetters(m.FromOffset)) })
 	case *proto.MarkDeadLettersRequest:
 		switch n := len(m.Ranges); {
-		case n == 0 || n > markRangesMax || !cursor.ValidMarks(m.Ranges):
+		case n == 0 || n > markRangesMax || !offsetstate.ValidMarks(m.Ranges):
 			cs.shard.Reject(&r, proto.CodeInvalidRequest.Errorf(
 				"the %d ranges are invalid: send 1 to %d in offset order that are not empty, do not overlap, and are replayed or discarded",
 				n, markRangesMax))
@@ -76,7 +76,7 @@ func (cs *Log) afterMarks(r *mail.Request, blocked func() bool, proceed func()) 
 // of the given transaction don't count, so its retry marks the same messages again.
 func (cs *Log) beingMarked(ranges deadletter.Marks, own *mail.Transaction) bool {
 	entries := slices.Concat(cs.marking, cs.Table.StagedMarks(), slices.Collect(cs.Intents(noGroup)))
-	return slices.ContainsFunc(entries, func(e *cursor.Entry) bool {
+	return slices.ContainsFunc(entries, func(e *offsetstate.Entry) bool {
 		return (own == nil || e.Intent.Producer != own.Producer) &&
 			slices.ContainsFunc(e.Marks, func(r proto.DeadLetterRange) bool {
 				rest := ranges.From(r.BaseOffset)
@@ -89,7 +89,7 @@ func (cs *Log) beingMarked(ranges deadletter.Marks, own *mail.Transaction) bool 
 // also returns the groups whose filters are unknown.
 func (cs *Log) deadLetterStates() (deadletter.Marks, []proto.ReplayGroup) {
 	var groups []proto.ReplayGroup
-	cs.Table.All(func(group string, s *cursor.State) {
+	cs.Table.All(func(group string, s *offsetstate.State) {
 		if strings.HasPrefix(group, proto.ReplayGroupPrefix) && s.Offset > int64(cs.Replica.LogStartOffset()) {
 			groups = append(groups, proto.ReplayGroup{Group: group, Committed: s.Offset})
 		}
@@ -113,7 +113,7 @@ func (cs *Log) describeDeadLetters(from int64) *proto.DescribeDeadLettersRespons
 
 // mark writes the new states of the requested messages that are waiting.
 func (cs *Log) mark(r *mail.Request, m *proto.MarkDeadLettersRequest) {
-	e := cursor.Entry{Kind: cursor.Mark, Offset: int64(cs.Replica.LogStartOffset()), Number: -1}
+	e := offsetstate.Entry{Kind: offsetstate.Mark, Offset: int64(cs.Replica.LogStartOffset()), Number: -1}
 	var taken deadletter.Marks
 	if !m.Again {
 		taken, _ = cs.deadLetterStates()
@@ -147,7 +147,7 @@ func (cs *Log) mark(r *mail.Request, m *proto.MarkDeadLettersRequest) {
 
 // admitMarks returns an error if an entry exceeds a limit. A full partition still accepts an entry that
 // only extends or joins its ranges, so a replay without filters can always proceed.
-func (cs *Log) admitMarks(e *cursor.Entry) *proto.Error {
+func (cs *Log) admitMarks(e *offsetstate.Entry) *proto.Error {
 	marks := cs.Table.Marks().From(e.Offset)
 	switch {
 	case len(e.Marks) > markRangesMax:
@@ -174,14 +174,14 @@ type markRequest struct {
 }
 
 // Written responds to a request outside a transaction.
-func (w *markRequest) Written(*Write, cursor.Outcome) { w.respond(nil) }
+func (w *markRequest) Written(*Write, offsetstate.Outcome) { w.respond(nil) }
 
 // Failed responds to a request whose entry was lost.
 func (w *markRequest) Failed(_ *Write, err *proto.Error) { w.respond(err) }
 
 func (w *markRequest) respond(err *proto.Error) {
 	cs := w.log
-	cs.marking = slices.DeleteFunc(cs.marking, func(e *cursor.Entry) bool { return e == &w.Entry })
+	cs.marking = slices.DeleteFunc(cs.marking, func(e *offsetstate.Entry) bool { return e == &w.Entry })
 	switch {
 	case !w.Stop():
 	case err != nil:

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // FindOffsets responds with a summary of a group's commits to this shard's partitions.
@@ -70,7 +70,7 @@ func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	for _, cs := range m.logs {
 		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
 			d.outstanding++
-			cs.Write(&Write{Entry: cursor.Entry{Kind: cursor.Delete, Group: group},
+			cs.Write(&Write{Entry: offsetstate.Entry{Kind: offsetstate.Delete, Group: group},
 				Waiter: d})
 		}
 	}
@@ -78,7 +78,7 @@ func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 }
 
 // Written marks one partition as done.
-func (d *offsetDeletion) Written(*Write, cursor.Outcome) { d.done() }
+func (d *offsetDeletion) Written(*Write, offsetstate.Outcome) { d.done() }
 
 // Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
 func (d *offsetDeletion) Failed(_ *Write, err *proto.Error) {

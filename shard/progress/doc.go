@@ -1,6 +1,6 @@
 // Package progress stores how far groups have come in a partition: committed offsets, and the job
 // states of queue groups. Writers pass entries to Log.Write. The entries of one turn share a frame,
-// and take effect in the table (package cursor) once they are stored.
+// and take effect in the table (package offsetstate) once they are stored.
 //
 //	log.go             writes and replays entries
 //	offset_request.go  a native client's offsets; offset_message.go serves Kafka clients

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // This file writes intents, which are staged offsets and reserved jobs, and applies the markers
@@ -78,8 +78,8 @@ func TransactionsEnabled(m *port.Shard) bool {
 }
 
 // Intents iterates over a group's intents in log order, including those that are being written.
-func (cs *Log) Intents(group string) iter.Seq[*cursor.Entry] {
-	return func(yield func(*cursor.Entry) bool) {
+func (cs *Log) Intents(group string) iter.Seq[*offsetstate.Entry] {
+	return func(yield func(*offsetstate.Entry) bool) {
 		for _, in := range cs.Table.Intents(group) {
 			if !yield(in) {
 				return
@@ -94,7 +94,7 @@ func (cs *Log) Intents(group string) iter.Seq[*cursor.Entry] {
 }
 
 // AdmitIntent returns an error if Stage must not be called with this entry, which may be nil.
-func (cs *Log) AdmitIntent(e *cursor.Entry) *proto.Error {
+func (cs *Log) AdmitIntent(e *offsetstate.Entry) *proto.Error {
 	switch {
 	case cs.staging.requests >= WritesMax || cs.Writes >= WritesMax:
 		return ErrOverloaded
@@ -115,7 +115,7 @@ func (cs *Log) AdmitIntent(e *cursor.Entry) *proto.Error {
 // Stage writes a new intent, unless e is nil. Retried lists the results of Intents that the request
 // repeats. Stage calls respond once all of them are stored and have joined their transaction, or
 // after the first error.
-func (cs *Log) Stage(transactionalID string, e *cursor.Entry, retried []*cursor.Entry,
+func (cs *Log) Stage(transactionalID string, e *offsetstate.Entry, retried []*offsetstate.Entry,
 	respond func(*proto.Error)) {
 	s := &cs.staging
 	s.requests++
@@ -158,22 +158,22 @@ func (cs *Log) openIntents(f *offsetFrame) {
 
 // openIntent completes the ID of a staged entry, and reports the intent to the partition. The intent
 // is open even if the entry turns out to be stale, because its join has been sent by then.
-func (cs *Log) openIntent(e *cursor.Entry, term core.Term, index core.Index) {
+func (cs *Log) openIntent(e *offsetstate.Entry, term core.Term, index core.Index) {
 	e.Intent.Term, e.Intent.Index = term, index
 	in := port.Intent{ID: e.Intent, Kind: core.IntentOffset, Number: e.Number}
-	if e.Kind == cursor.Queue {
+	if e.Kind == offsetstate.Queue {
 		in.Kind = core.IntentJobs
 	}
 	cs.staging.intents().Open(in)
 }
 
 // Written completes the step of storing the intent.
-func (w *intentWrite) Written(_ *Write, outcome cursor.Outcome) {
+func (w *intentWrite) Written(_ *Write, outcome offsetstate.Outcome) {
 	cs, e := w.request.log, &w.Entry
 	switch {
-	case outcome == cursor.Done:
+	case outcome == offsetstate.Done:
 		w.finish(nil)
-	case e.Kind == cursor.Queue:
+	case e.Kind == offsetstate.Queue:
 		w.finish(ErrLeasesEnded)
 	default:
 		now, _ := cs.Table.Get(e.Group)
@@ -222,9 +222,9 @@ func (cs *Log) EndIntent(id core.IntentID, commit bool) {
 		return
 	}
 	switch {
-	case in.Kind == cursor.Queue:
+	case in.Kind == offsetstate.Queue:
 		cs.Queues.HoldEnded(in, commit)
-	case applied && in.Kind == cursor.Seek:
+	case applied && in.Kind == offsetstate.Seek:
 		cs.shard.claimed(in) // the group may have been deleted just before the offset was staged
 		fallthrough
 	case applied:

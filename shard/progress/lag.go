@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // Group metrics are computed on the shard's thread, between its other work, so their cost must be
@@ -137,7 +137,7 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 		l.oldest = end
 	}
 	l.behind = l.behind[:0]
-	all := table.Walk(limit, func(group string, s *cursor.State) { // order does not affect sums
+	all := table.Walk(limit, func(group string, s *offsetstate.State) { // order does not affect sums
 		scanned++
 		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start
 		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})

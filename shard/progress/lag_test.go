@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -131,7 +131,7 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 	for g := range groups {
 		for k := range each {
 			table := &m.Parts(topic.Partitions[(g+k)%partitions].ID).Offsets.Table
-			table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: fmt.Sprintf("g-%05d", g),
+			table.Apply(&offsetstate.Entry{Kind: offsetstate.Seek, Group: fmt.Sprintf("g-%05d", g),
 				Epoch: 1, Offset: 0})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -33,7 +33,7 @@ type Log struct {
 	// Queues holds the queue groups. It is nil until there is one.
 	Queues QueueGroups
 
-	Table          cursor.Table
+	Table          offsetstate.Table
 	pending        []*Write
 	Writes         int        // entries that are pending or in flight
 	Growth         int        // bytes that those writes may add to the table's snapshot
@@ -44,7 +44,7 @@ type Log struct {
 	marks          LagMarks
 	serving        bool // false for the instance that only replays the log
 	staging        staging
-	marking        []*cursor.Entry // Mark entries outside transactions that are not in Table yet
+	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's
@@ -64,7 +64,7 @@ var offsetFrames = port.NewPool[offsetFrame]()
 
 // Write is one entry and its waiter.
 type Write struct {
-	Entry        cursor.Entry
+	Entry        offsetstate.Entry
 	Growth       int // maximum growth of the table's snapshot
 	WindowGrowth int // maximum growth of the windows' snapshot
 	Waiter       waiter
@@ -77,7 +77,7 @@ type Write struct {
 // waiter receives the outcome of an entry.
 type waiter interface {
 	// Written is called when the entry took effect or was stale.
-	Written(*Write, cursor.Outcome)
+	Written(*Write, offsetstate.Outcome)
 	// Failed is called when the entry did not reach the disk.
 	Failed(*Write, *proto.Error)
 }
@@ -85,9 +85,9 @@ type waiter interface {
 // QueueGroups observes the changes to a partition's queue groups that they did not write themselves.
 type QueueGroups interface {
 	// Changed is called after an entry has started, reset or deleted a group.
-	Changed(*cursor.Entry)
+	Changed(*offsetstate.Entry)
 	// HoldEnded is called after a marker has acknowledged or released an intent's jobs.
-	HoldEnded(intent *cursor.Entry, commit bool)
+	HoldEnded(intent *offsetstate.Entry, commit bool)
 	// GroupStats returns a group's metrics, or false if it is not a queue group.
 	GroupStats(group string) (QueueStats, bool)
 }
@@ -155,7 +155,7 @@ func (m *Shard) Flush() {
 func (cs *Log) flush() bool {
 	m := cs.shard
 	sync := cs.Topic.Config.Durability == core.DurabilitySync
-	payload := cursor.AppendHeader(m.payload[:0])
+	payload := offsetstate.AppendHeader(m.payload[:0])
 	n := 0
 	for ; n < len(cs.pending); n++ {
 		e := &cs.pending[n].Entry
@@ -164,7 +164,7 @@ func (cs *Log) flush() bool {
 		}
 		payload = e.Append(payload)
 		// Ownership, leases and acks must survive a power loss.
-		sync = sync || e.Kind != cursor.Commit || e.Staged()
+		sync = sync || e.Kind != offsetstate.Commit || e.Staged()
 	}
 	if m.payload = payload; n == 0 {
 		return true
@@ -204,14 +204,14 @@ func (f *offsetFrame) Committed() {
 			continue
 		}
 		outcome := cs.Table.Apply(&w.Entry)
-		if outcome == cursor.Done {
+		if outcome == offsetstate.Done {
 			cs.changedBy = f.index
 		}
-		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit && w.Entry.Kind != cursor.Mark && !w.Entry.Staged() {
-			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
+		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Kind != offsetstate.Mark && !w.Entry.Staged() {
+			if w.Entry.Kind != offsetstate.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
-			if w.Entry.Kind != cursor.Delete {
+			if w.Entry.Kind != offsetstate.Delete {
 				cs.shard.claimed(&w.Entry)
 			}
 		}
@@ -271,11 +271,11 @@ func (cs *Log) failWrites(writes []*Write, err *proto.Error) {
 
 // Replay applies a frame from the log, as Committed does.
 func (cs *Log) Replay(h *format.FrameHeader, payload []byte) error {
-	return cs.Table.Parse(payload, func(e *cursor.Entry) error {
+	return cs.Table.Parse(payload, func(e *offsetstate.Entry) error {
 		if e.Staged() {
 			cs.openIntent(e, h.Term, h.Index)
 		}
-		if cs.Table.Apply(e) == cursor.Unreadable {
+		if cs.Table.Apply(e) == offsetstate.Unreadable {
 			return fmt.Errorf("stored offsets (%d bytes): this build cannot read a queue group's entry",
 				len(payload))
 		}
@@ -299,12 +299,12 @@ func (cs *Log) hasNewerOwner(group string, epoch int64) bool {
 	if s, _ := cs.Table.Get(group); s.Owner > epoch || cs.Table.StartEpoch(group) > epoch {
 		return true
 	}
-	if slices.ContainsFunc(cs.Table.Intents(group), func(in *cursor.Entry) bool { return in.Epoch > epoch }) {
+	if slices.ContainsFunc(cs.Table.Intents(group), func(in *offsetstate.Entry) bool { return in.Epoch > epoch }) {
 		return true
 	}
 	above := func(w *Write) bool {
 		e := &w.Entry
-		return (e.Kind == cursor.Own || e.Kind == cursor.Seek || e.Kind == cursor.Queue) && w.Ops == nil &&
+		return (e.Kind == offsetstate.Own || e.Kind == offsetstate.Seek || e.Kind == offsetstate.Queue) && w.Ops == nil &&
 			e.Epoch > epoch && e.Group == group
 	}
 	for waiter := range cs.Commits.All {

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // Coordinators query partitions on behalf of Kafka clients. An offset in a message body is
@@ -62,7 +62,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 func (cs *Log) SetOffset(r *mail.Message) {
 	m := cs.shard
 	w := &offsetWrite{log: cs, from: r.From, requestID: r.RequestID}
-	w.Entry = cursor.Entry{Kind: cursor.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
+	w.Entry = offsetstate.Entry{Kind: offsetstate.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
 	e := &w.Entry
 	var code proto.Code
 	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
@@ -74,18 +74,18 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	case code != proto.CodeNone:
 		w.respond(code)
 	case known.Owner >= e.Epoch, queue && cs.hasNewerOwner(e.Group, e.Epoch):
-		w.Written(nil, cursor.Stale)
+		w.Written(nil, offsetstate.Stale)
 	case queue && e.Offset >= 0 && (core.Offset(e.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(e.Offset) > cs.HighWatermark()):
 		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
 		w.respond(proto.CodeGroupKindMismatch)
 	case !queue && cs.unchanged(&known, e):
-		w.Written(nil, cursor.Done)
+		w.Written(nil, offsetstate.Done)
 	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
 		w.respond(proto.CodeOverloaded)
 	case queue && e.Offset < 0:
-		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Delete, Group: r.Group}, 0
+		w.Entry, w.Growth = offsetstate.Entry{Kind: offsetstate.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)
 	case cs.checkRoom(w.Growth) != nil:
 		w.respond(proto.CodeGroupFull)
@@ -97,7 +97,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 // unchanged reports whether a commit repeats the stored one and need not be written. Idle consumers
 // commit the same offsets every few seconds. A repeat is still written occasionally, because a
 // recent commit keeps the group from expiring. It is also written if it overrides a staged offset.
-func (cs *Log) unchanged(known *cursor.State, e *cursor.Entry) bool {
+func (cs *Log) unchanged(known *offsetstate.State, e *offsetstate.Entry) bool {
 	m := cs.shard
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata && !cs.hasStagedOffset(e.Group) &&
@@ -116,8 +116,8 @@ type offsetWrite struct {
 
 // Written is called once the entry is stored, and responds to the coordinator. If the entry was
 // stale but has the current owner's epoch, it was a retry and counts as a success.
-func (w *offsetWrite) Written(_ *Write, outcome cursor.Outcome) {
-	if outcome == cursor.Done {
+func (w *offsetWrite) Written(_ *Write, outcome offsetstate.Outcome) {
+	if outcome == offsetstate.Done {
 		w.log.shard.Counts.Commits++
 	} else if now, _ := w.log.Table.Get(w.Entry.Group); now.Owner != w.Entry.Epoch {
 		w.respond(proto.CodeStaleEpoch)
@@ -141,7 +141,7 @@ func (cs *Log) claimForFetch(r *mail.Message) bool {
 		return false
 	}
 	w := &fetchClaim{log: cs, fetch: *r}
-	w.Entry = cursor.Entry{Kind: cursor.Own, Group: r.Group, Epoch: r.Owner}
+	w.Entry = offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.Owner}
 	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
 	switch {
 	case cs.checkRoom(w.Growth) != nil: // the group has no owner here, and no room for one
@@ -162,7 +162,7 @@ type fetchClaim struct {
 }
 
 // Written continues the fetch.
-func (w *fetchClaim) Written(*Write, cursor.Outcome) { w.log.GetOffset(&w.fetch) }
+func (w *fetchClaim) Written(*Write, offsetstate.Outcome) { w.log.GetOffset(&w.fetch) }
 
 // Failed fails the fetch.
 func (w *fetchClaim) Failed(_ *Write, err *proto.Error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // offsetRequest is a Write for a client request.
@@ -22,7 +22,7 @@ type offsetRequest struct {
 func (cs *Log) Receive(request mail.Request) {
 	m, r := cs.shard, &request
 	c := r.Body.(*mail.CommittedOffset)
-	e := cursor.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
+	e := offsetstate.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
 		Time: m.StampMillis(), Metadata: c.Metadata}
 	switch c.Op {
 	case mail.OffsetRead:
@@ -32,19 +32,19 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.receiveDeadLetters(request)
 		return
 	case mail.OffsetOwn:
-		e.Kind = cursor.Own
+		e.Kind = offsetstate.Own
 	case mail.OffsetCommit:
-		e.Kind = cursor.Commit
+		e.Kind = offsetstate.Commit
 	case mail.OffsetSeek:
-		e.Kind = cursor.Seek
+		e.Kind = offsetstate.Seek
 	}
-	if e.Kind != cursor.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
+	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
 		return
 	}
 	known, _ := cs.Table.Get(c.Group)
-	if cs.Table.Window(c.Group) != nil && e.Kind != cursor.Seek {
+	if cs.Table.Window(c.Group) != nil && e.Kind != offsetstate.Seek {
 		m.Reject(r,
 			proto.CodeGroupKindMismatch.Errorf("group %s is a queue group, which acks jobs instead of committing offsets; nothing was changed",
 				core.Quote(c.Group)))
@@ -57,9 +57,9 @@ func (cs *Log) Receive(request mail.Request) {
 	}
 	stale := known.Owner > c.Owner
 	switch e.Kind {
-	case cursor.Seek:
+	case offsetstate.Seek:
 		stale = known.Owner >= c.Owner
-	case cursor.Commit:
+	case offsetstate.Commit:
 		stale = known.Owner != c.Owner
 	}
 	if stale { // reject it now, since the entry would have no effect
@@ -70,16 +70,16 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.stageCommit(*r, e)
 		return
 	}
-	if e.Kind == cursor.Own && cs.hasStagedOffset(c.Group) {
+	if e.Kind == offsetstate.Own && cs.hasStagedOffset(c.Group) {
 		cs.delayTakeover(*r, c.Owner > known.Owner)
 		return
 	}
-	if e.Kind == cursor.Own && known.Owner == c.Owner {
+	if e.Kind == offsetstate.Own && known.Owner == c.Owner {
 		// This is a retry. Ownership takes effect only when durable, so respond now.
 		cs.respondOwned(r, c.Group)
 		return
 	}
-	if e.Kind == cursor.Commit && known.Covers(&e) &&
+	if e.Kind == offsetstate.Commit && known.Covers(&e) &&
 		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Durable()) {
 		m.Counts.Commits++
 		// This commit is already stored, so it is a retry too. The condition checks Durable because
@@ -88,7 +88,7 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.respond(r, c.Group, nil)
 		return
 	}
-	if cs.Writes >= WritesMax || e.Kind != cursor.Commit && m.claims.Len() >= claimsMax {
+	if cs.Writes >= WritesMax || e.Kind != offsetstate.Commit && m.claims.Len() >= claimsMax {
 		m.Reject(r, ErrOverloaded)
 		return
 	}
@@ -104,15 +104,15 @@ func (cs *Log) Receive(request mail.Request) {
 }
 
 // Written responds to the client.
-func (c *offsetRequest) Written(w *Write, outcome cursor.Outcome) {
+func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
 	if !c.Stop() {
 		return
 	}
 	cs, r := c.log, &c.Request
 	switch now, _ := cs.Table.Get(w.Entry.Group); {
-	case outcome == cursor.Stale && !now.RepeatsSeek(&w.Entry):
+	case outcome == offsetstate.Stale && !now.RepeatsSeek(&w.Entry):
 		cs.shard.Reject(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
-	case w.Entry.Kind == cursor.Own:
+	case w.Entry.Kind == offsetstate.Own:
 		cs.respondOwned(r, w.Entry.Group)
 	default:
 		cs.shard.Counts.Commits++
@@ -173,7 +173,7 @@ func (m *Shard) Committed(r *mail.Request) {
 	group := r.Body.(*mail.Survey).Group
 	var found []mail.CommittedOffsetState
 	for _, cs := range m.logs {
-		if s, _ := cs.Table.Get(group); s != cursor.None && !cs.Retired {
+		if s, _ := cs.Table.Get(group); s != offsetstate.None && !cs.Retired {
 			found = append(found, cs.state(group))
 		}
 	}

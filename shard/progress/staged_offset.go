@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // This file is a data partition's side of offsets in transactions.
@@ -20,7 +20,7 @@ func (cs *Log) hasStagedOffset(group string) bool {
 }
 
 // stageCommit handles a native client's commit in a transaction.
-func (cs *Log) stageCommit(r mail.Request, e cursor.Entry) {
+func (cs *Log) stageCommit(r mail.Request, e offsetstate.Entry) {
 	transaction, pending := r.Body.(*mail.CommittedOffset).Transaction, new(port.RequestTimeout)
 	e.Intent.Producer, e.Number = transaction.Producer, -1
 	cs.shard.StartTimeout(pending, &r)
@@ -59,16 +59,16 @@ func (cs *Log) StageOffset(r *mail.Message) {
 }
 
 // stageOffset stages a commit or a seek, unless it is stale or a retry.
-func (cs *Log) stageOffset(transactionalID string, e *cursor.Entry, respond func(*proto.Error)) {
+func (cs *Log) stageOffset(transactionalID string, e *offsetstate.Entry, respond func(*proto.Error)) {
 	known, _ := cs.Table.Get(e.Group)
 	original, overtaken := cs.findOriginal(e)
-	fresh, retried := e, []*cursor.Entry(nil)
+	fresh, retried := e, []*offsetstate.Entry(nil)
 	var err *proto.Error
 	switch {
 	case known.Superseded(e) || overtaken:
 		err = StaleOwner(e.Group, cs.Partition, e.Epoch, known.Owner)
 	case original != nil:
-		fresh, retried = nil, []*cursor.Entry{original}
+		fresh, retried = nil, []*offsetstate.Entry{original}
 		original.RetryEpoch = max(original.RetryEpoch, e.Epoch)
 	case slices.ContainsFunc(cs.staging.waits[e.Group], func(w *intentWait) bool { return w.takeover }):
 		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition; nothing was changed",
@@ -89,15 +89,15 @@ func (cs *Log) stageOffset(transactionalID string, e *cursor.Entry, respond func
 // A Kafka client's retry has a higher epoch than the original. The original can stand for it only
 // if nothing lies between the two epochs. A delayed commit from between them is therefore reported
 // as overtaken, and must be rejected.
-func (cs *Log) findOriginal(e *cursor.Entry) (original *cursor.Entry, overtaken bool) {
+func (cs *Log) findOriginal(e *offsetstate.Entry) (original *offsetstate.Entry, overtaken bool) {
 	for in := range cs.Intents(e.Group) {
 		switch {
 		case in.Intent.Producer != e.Intent.Producer || in.Number != e.Number || in.Kind != e.Kind:
 		case in.Offset != e.Offset || in.LastEpoch != e.LastEpoch || in.Metadata != e.Metadata:
-			overtaken = overtaken || e.Kind == cursor.Seek && in.Epoch < e.Epoch && e.Epoch < in.RetryEpoch
+			overtaken = overtaken || e.Kind == offsetstate.Seek && in.Epoch < e.Epoch && e.Epoch < in.RetryEpoch
 		case in.Epoch == e.Epoch:
 			return in, false
-		case e.Kind == cursor.Seek && in.Epoch < e.Epoch:
+		case e.Kind == offsetstate.Seek && in.Epoch < e.Epoch:
 			original = in
 		}
 	}
@@ -147,22 +147,22 @@ func (cs *Log) delayGetOffset(r mail.Message) {
 // AppendStageOffset encodes the body of mail.MessageStageOffset:
 //
 //	transactional ID: length uvarint, bytes | the payload of an offset frame with one staged seek
-func AppendStageOffset(transactionalID string, e *cursor.Entry) []byte {
+func AppendStageOffset(transactionalID string, e *offsetstate.Entry) []byte {
 	b := append(binary.AppendUvarint(nil, uint64(len(transactionalID))), transactionalID...)
-	return e.Append(cursor.AppendHeader(b))
+	return e.Append(offsetstate.AppendHeader(b))
 }
 
-func parseStageOffset(body []byte) (transactionalID string, e cursor.Entry, ok bool) {
+func parseStageOffset(body []byte) (transactionalID string, e offsetstate.Entry, ok bool) {
 	n, width := binary.Uvarint(body)
 	if width <= 0 || n > uint64(len(body)-width) {
 		return "", e, false
 	}
 	id, payload, entries := body[width:][:n], body[width:][n:], 0
-	ok = new(cursor.Table).Parse(payload, func(parsed *cursor.Entry) error {
+	ok = new(offsetstate.Table).Parse(payload, func(parsed *offsetstate.Entry) error {
 		e, entries = *parsed, entries+1
 		return nil
 	}) == nil
-	return string(id), e, ok && entries == 1 && e.Staged() && e.Kind == cursor.Seek &&
+	return string(id), e, ok && entries == 1 && e.Staged() && e.Kind == offsetstate.Seek &&
 		len(id) <= core.TransactionalIDBytesMax && core.GroupNameProblem(e.Group) == "" &&
 		len(e.Metadata) <= core.KafkaMetadataBytesMax
 }

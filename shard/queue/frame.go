@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -28,7 +28,7 @@ func (t *opBatch) release() {
 	clear(t.Ops)
 	clear(t.settles)
 	clear(t.grants)
-	*t = opBatch{Write: progress.Write{Ops: t.Ops[:0], Entry: cursor.Entry{Queue: t.Entry.Queue[:0]}},
+	*t = opBatch{Write: progress.Write{Ops: t.Ops[:0], Entry: offsetstate.Entry{Queue: t.Entry.Queue[:0]}},
 		settles: t.settles[:0], grants: t.grants[:0]}
 	opBatches.Put(shard, t)
 }
@@ -92,7 +92,7 @@ func (q *queueGroup) write() {
 		body = q.ops[n].Append(body, previous)
 		previous = q.ops[n].Next
 	}
-	t.Entry = cursor.Entry{Kind: cursor.Queue, Group: q.name, Queue: body}
+	t.Entry = offsetstate.Entry{Kind: offsetstate.Queue, Group: q.name, Queue: body}
 	if n == len(q.ops) {
 		t.Ops, q.ops = q.ops, t.Ops
 		t.settles, q.settles = q.settles, t.settles
@@ -106,8 +106,8 @@ func (q *queueGroup) write() {
 }
 
 // Written continues the requests and deliveries that waited for the ops, which have been applied.
-func (t *opBatch) Written(_ *progress.Write, outcome cursor.Outcome) {
-	q, stale := t.queue, outcome == cursor.Stale
+func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
+	q, stale := t.queue, outcome == offsetstate.Stale
 	if !stale {
 		q.countDead(t.Ops)
 		if slices.ContainsFunc(t.Ops, addsLevel) {
@@ -198,7 +198,7 @@ func (q *queueGroup) discardOps() {
 
 // Changed is called when a stored change to a group's offsets (an offset entry) starts the group,
 // resets its offsets or deletes it.
-func (p *Partition) Changed(e *cursor.Entry) {
+func (p *Partition) Changed(e *offsetstate.Entry) {
 	w := p.Offsets.Table.Window(e.Group)
 	q := p.byName[e.Group]
 	if q == nil {
@@ -208,7 +208,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 		q = p.queueFor(e.Group)
 	}
 	switch {
-	case e.Kind == cursor.Queue:
+	case e.Kind == offsetstate.Queue:
 		if !q.started() {
 			q.loadLevels()
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/push"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -110,7 +110,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		body = (&window.Op{Kind: window.MakeSparse}).Append(body, start)
 	}
 	w := &queueBegin{consumer: s,
-		Write: progress.Write{Entry: cursor.Entry{Kind: cursor.Queue,
+		Write: progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue,
 			Group: b.Group, Epoch: b.Owner, Queue: body}}}
 	w.Waiter = w
 	w.Growth, w.WindowGrowth = p.Offsets.Table.QueueGrowth(b.Group)
@@ -177,17 +177,17 @@ type queueBegin struct {
 }
 
 // Written starts the consumer once the group's first entry is durable.
-func (b *queueBegin) Written(_ *progress.Write, outcome cursor.Outcome) {
+func (b *queueBegin) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	s, q, m := b.consumer, b.consumer.queue, b.consumer.queue.shard()
 	switch {
 	case !b.Stop(): // the request has already timed out
 		s.end(false)
-	case outcome == cursor.Stale:
+	case outcome == offsetstate.Stale:
 		now, _ := q.partition.Offsets.Table.Get(q.name)
 		m.Reject(&b.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
 		s.end(false)
 	default:
-		core.Assert(outcome == cursor.Done, "a begin entry that was just encoded must apply cleanly")
+		core.Assert(outcome == offsetstate.Done, "a begin entry that was just encoded must apply cleanly")
 		s.start(&b.Request)
 	}
 }

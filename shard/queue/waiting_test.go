@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress/cursor"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -159,7 +159,7 @@ func BenchmarkMillionWaitingJobs(b *testing.B) {
 			state := table.AppendQueues(nil)
 			b.ReportMetric(time.Since(start).Seconds()*1e3, "save-ms")
 			b.ReportMetric(float64(len(state))/(1<<20), "state-MiB")
-			var loaded cursor.Table
+			var loaded offsetstate.Table
 			start = time.Now()
 			if err := errors.Join(loaded.Restore(table.AppendSnapshot(nil)), loaded.RestoreQueues(state)); err != nil {
 				b.Fatal(err)

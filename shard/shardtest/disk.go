@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -16,7 +16,7 @@ import (
 // DataDir is a node's in-memory data directory.
 type DataDir struct {
 	FS  *mem.FS
-	dir *datafolder.Dir
+	dir *datadir.Dir
 }
 
 // Disk is one shard's driver for a DataDir.
@@ -43,9 +43,9 @@ func (s seeded) Read(p []byte) (int, error) {
 func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
 	f := &DataDir{FS: fs}
 	var err error
-	f.dir, err = datafolder.Open(fs, datafolder.Options{
-		Shards: shards, JournalFileBytes: datafolder.JournalFileBytesMin,
-		JournalBytes: 8 * datafolder.JournalFileBytesMin,
+	f.dir, err = datadir.Open(fs, datadir.Options{
+		Shards: shards, JournalFileBytes: datadir.JournalFileBytesMin,
+		JournalBytes: 8 * datadir.JournalFileBytesMin,
 		Rand:         seeded{rand.New(rand.NewPCG(1, 2))},
 	})
 	if err != nil {

@@ -263,7 +263,7 @@ func TestDocLinks(t *testing.T) {
 				page = filepath.Base(f.path)
 			}
 			if strings.HasPrefix(page, "../") {
-				continue // not generated here; tools/house follows it
+				continue // not generated here; tools/repocheck follows it
 			}
 			if !headings[page][anchor] {
 				t.Errorf("%s: the link %q leads nowhere", f.path, link)

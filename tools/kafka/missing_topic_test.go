@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -21,8 +21,8 @@ func TestMissingTopicRaisesAWarning(t *testing.T) {
 	warned := func() bool {
 		o, err := operate.GetOverview(within(t), client.Admin())
 		must(t, err)
-		return slices.ContainsFunc(o.Findings, func(f alarm.Finding) bool {
-			return f.Alert == "TopicMissing" && f.Subject == "orders" && f.Severity == alarm.Watch
+		return slices.ContainsFunc(o.Findings, func(f alert.Finding) bool {
+			return f.Alert == "TopicMissing" && f.Subject == "orders" && f.Severity == alert.Watch
 		})
 	}
 	c := dial(t, b.kafka)

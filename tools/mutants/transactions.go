@@ -156,8 +156,8 @@ var transactions = []mutant{
 	{
 		Name:  "staged-offset-is-fsynced",
 		Rule:  "A staged offset is fsynced before it is acknowledged, whatever the topic's durability.",
-		Find:  "sync = sync || e.Kind != cursor.Commit || e.Staged()",
-		Put:   "sync = sync || e.Kind != cursor.Commit",
+		Find:  "sync = sync || e.Kind != offsetstate.Commit || e.Staged()",
+		Put:   "sync = sync || e.Kind != offsetstate.Commit",
 		Tests: []string{"TestStagedOffsetIsFsyncedAtEveryDurability"},
 	},
 	{
@@ -167,7 +167,7 @@ var transactions = []mutant{
 		Put:  "stale = known.Owner != c.Owner && c.Transaction == nil",
 		Also: []overlay.Edit{
 			{Find: "case known.Superseded(e) || overtaken:",
-				Put: "case e.Kind == cursor.Seek && known.Superseded(e) || overtaken:"},
+				Put: "case e.Kind == offsetstate.Seek && known.Superseded(e) || overtaken:"},
 			{Find: "case now.Superseded(e) || t.Window(e.Group) != nil:",
 				Put: "case e.Kind == Seek && now.Superseded(e) || t.Window(e.Group) != nil:"},
 		},

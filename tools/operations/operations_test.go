@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 )
@@ -119,7 +119,7 @@ var scenarios = map[string][]series{
 	"a group catches up":        group("g", 2, 300, -5),
 	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
 	"ages are not added up":     group("g", 2, 40, 5),
-	"a replay has no members":   group(alarm.ReplayGroupPrefix+"t.1", 0, 300, 5),
+	"a replay has no members":   group(alert.ReplayGroupPrefix+"t.1", 0, 300, 5),
 	"the disk lasts five hours": {{1, "disk_free_bytes", "", 2220, -1, samples}},
 	"JobsAtRisk":                {{1, "group_queue_at_risk_partitions", "group=g", 1, 0, samples}},
 	"JobsDeleted":               {{1, "group_queue_trimmed_total", "group=g", 0, 1, samples}},
@@ -137,7 +137,7 @@ var scenarios = map[string][]series{
 }
 
 func TestEachAlertFiresOnlyForItsOwnCondition(t *testing.T) {
-	for _, a := range alarm.Table {
+	for _, a := range alert.Table {
 		if scenarios[a.Name] == nil {
 			t.Errorf("%s has no scenario", a.Name)
 		}
@@ -147,7 +147,7 @@ func TestEachAlertFiresOnlyForItsOwnCondition(t *testing.T) {
 		if name == "NodeDown" {
 			brokers[1].Broker.Error = "refused"
 		}
-		found := alarm.Judge(brokers)
+		found := alert.Judge(brokers)
 		if quiet := strings.Contains(name, " "); quiet && len(found) > 0 ||
 			!quiet && (len(found) != 1 || found[0].Alert != name) {
 			t.Errorf("%s: %+v", name, found)
@@ -157,7 +157,7 @@ func TestEachAlertFiresOnlyForItsOwnCondition(t *testing.T) {
 
 func measure(node int, all []series) report.Status {
 	h := history.New(func(key history.Key) []history.Resolution {
-		if alarm.NeedsHistory(key) {
+		if alert.NeedsHistory(key) {
 			return history.Day
 		}
 		return nil
@@ -172,7 +172,7 @@ func measure(node int, all []series) report.Status {
 		}
 		h.Add(time.Duration(i)*10*time.Second, values)
 	}
-	return report.Status{Broker: report.Broker{Node: uint32(node)}, Signals: alarm.Measure(h)}
+	return report.Status{Broker: report.Broker{Node: uint32(node)}, Signals: alert.Measure(h)}
 }
 
 func TestPrometheusRulesFireLikeBuiltInAlerts(t *testing.T) {

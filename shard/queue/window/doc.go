@@ -31,7 +31,7 @@
 //	8 compact                                                 merges each settled run into one slot (slot.go)
 //	9, 10                                                     none; the circuit breaker opened (9) or closed (10)
 //	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
-//	12 hold      attempts uvarint                             held until a transaction ends (held.go)
+//	12 hold      attempts uvarint                             held until a transaction ends (reserved.go)
 //	13 sparse                                                 none; settled records take no room from now on
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.

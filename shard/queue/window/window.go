@@ -21,7 +21,7 @@ const (
 	DeadLettering
 	// Dead records are never delivered again.
 	Dead
-	// Reserved records were acknowledged in a transaction that has not ended (held.go).
+	// Reserved records were acknowledged in a transaction that has not ended (reserved.go).
 	Reserved
 
 	states

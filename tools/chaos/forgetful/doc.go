@@ -7,7 +7,7 @@
 //
 //	control.go ── commands ──> fault.go, cut.go ── tear.go
 //	kernel ──> fuse_*.go ──> handle.go ──> inode.go: overlay.go over backing.go
-//	                    └──> folder.go ──> operation.go ── commit.go ──> names in BACKING
+//	                    └──> dir.go ──> operation.go ── commit.go ──> names in BACKING
 //
 // README.md says what is durable when, and what FUSE cannot show.
 package main

@@ -1,0 +1,382 @@
+package alert
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/admin/words"
+)
+
+// down has no condition, because an unreachable broker reports no signals.
+var down = &Alert{
+	Name: "NodeDown", Severity: Act, Scope: Node, Page: "operations/recovery.md",
+	Summary: "Node %s is down",
+	Meaning: "the node is not responding",
+	Check:   "`pulsectl cluster nodes` shows which nodes are up. On the node's machine, check whether the process is running and reachable.",
+	Next:    "Read the end of the node's log to find the cause, then start it again.",
+}
+
+// Table lists all alerts. After a change, run make generate to update the rules and the manual.
+var Table = []*Alert{down, {
+	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
+	Summary: "The disk on node %s is full",
+	Meaning: "free space is below storage.min-free, so producers are rejected",
+	Check:   "Run `df -h` on the data directory. `pulsectl top` shows the topics and their sizes.",
+	Next:    "Add disk space, or trim topics whose old messages you no longer need. Trimming deletes messages permanently.",
+	when:    positive("pulsemq_storage_full"),
+}, {
+	Name: "DiskFailing", Severity: Act, Scope: Node, Page: "operations/recovery.md",
+	Summary: "The disk on node %s is failing",
+	Meaning: "a write or fsync failed in the last hour",
+	Check:   "Look for I/O errors in the broker's log and in the kernel log (`dmesg`).",
+	Next:    "Check the kernel log with `dmesg`. If the disk is faulty, back up or replicate its data before you replace it.",
+	when:    []condition{{increase, "pulsemq_storage_failures_total", 60, ">", 0}},
+}, {
+	Name: "Damage", Severity: Act, Scope: Topic, Page: "operations/recovery.md",
+	Summary: "Topic %s has corrupt data",
+	Meaning: "some stored messages cannot be read from the disk",
+	Check:   "`pulsectl topic damage TOPIC` lists the affected offsets. Messages before and after them are still readable.",
+	Next:    "List the affected offsets with `pulsectl topic damage %s`, and check the disk.",
+	when:    positive("pulsemq_topic_damages"),
+	detail:  counted("affected offset ranges: %s"),
+}, {
+	Name: "PartitionUnavailable", Severity: Act, Scope: Topic, Page: "operations/recovery.md",
+	Summary: "Topic %s has unavailable partitions",
+	Meaning: "the broker could not open a partition",
+	Check:   "`pulsectl topic describe TOPIC` shows the topic's partitions. The node's log says why the partition could not be opened.",
+	Next:    "Find the cause in the node's log, fix it, and restart the node.",
+	when:    positive("pulsemq_topic_partitions_unavailable"),
+}, {
+	Name: "NoLeader", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Partitions on node %s have no leader",
+	Meaning: "some partitions assigned to this node have been unavailable for a minute",
+	Check:   "`pulsectl cluster partitions --unhealthy` lists the partitions and their replicas. A partition needs a majority of its replicas to elect a leader.",
+	Next:    "Find the nodes that are down with `pulsectl cluster nodes`, and start them.",
+	when:    []condition{{lowest, "pulsemq_leaderless_partitions", 1, ">", 0}},
+}, {
+	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s holds acknowledged messages that the other nodes have lost",
+	Meaning: "a replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them",
+	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. This alert can also fire if the topic's durability was raised to `sync` after an unclean election. In that case, see docs/operations/cluster.md before you replace the node.",
+	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
+	when:    positive("pulsemq_set_aside_replicas"),
+}, {
+	Name: "DiskStalled", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "The disk of node %s is not completing writes",
+	Meaning: "writes have made no progress for several seconds, so the node hands its partitions to other nodes",
+	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume.",
+	Next:    "Fix the volume, or stop the node and replace it.",
+	when:    positive("pulsemq_disk_stalled_shards"),
+}, {
+	Name: "ClockSkew", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "The clock on node %s differs from the other nodes' clocks",
+	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader",
+	Check:   "Compare the nodes' clocks, for example with `timedatectl`.",
+	Next:    "Fix the node's time synchronization (NTP). No restart is needed.",
+	when:    positive("pulsemq_clock_skew_seconds"),
+}, {
+	Name: "GroupWithoutMembers", Severity: Act, Scope: Group, Page: "groups.md",
+	Summary: "Group %s has no consumers",
+	Meaning: "the group has had no consumers for a minute, and its oldest pending message is more than a minute old",
+	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again.",
+	Next:    "Start its consumers.",
+	when: []condition{
+		{lowest, "pulsemq_group_lag_records", 1, ">", 0},
+		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
+		{highest, "pulsemq_group_size", 1, "==", 0},
+		{last, "pulsemq_group_queue_ready_records", 0, shown, 0},
+		{last, "pulsemq_group_queue_leased_records", 0, shown, 0},
+		{last, "pulsemq_group_queue_delayed_records", 0, shown, 0},
+		{last, "pulsemq_group_lag_records", 0, shown, 0}},
+	detail: func(v []float64) string {
+		waiting := "lag is " + words.Count(v[6])
+		if v[3]+v[4]+v[5] > 0 { // a queue group's lag includes finished jobs
+			waiting = fmt.Sprintf("%s ready, %s in flight, %s retrying", words.Count(v[3]),
+				words.Count(v[4]), words.Count(v[5]))
+		}
+		return waiting + ", and the oldest message is " + words.Seconds(v[1]) + " old"
+	},
+}, {
+	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
+	Summary: "Group %s is falling behind",
+	Meaning: "the group has consumers and is not paused, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
+	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle.",
+	Next:    "Add consumers, or find out what is slowing them down. `pulsectl group lag %s` shows the lag by partition.",
+	when: []condition{
+		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
+		{delta, "pulsemq_group_backlog_records", 5, ">", 0},
+		{lowest, "pulsemq_group_backlog_records", 1, ">", 0},
+		{highest, "pulsemq_group_size", 1, ">", 0},
+		{last, "pulsemq_group_queue_paused_partitions", 0, unless, 0},
+		{last, "pulsemq_group_queue_breaker_open_partitions", 0, unless, 0}},
+	detail: func(v []float64) string {
+		return words.Seconds(v[0]) + " behind, and the backlog grew by " + words.Count(v[1]) +
+			" in the last 5 min"
+	},
+}, {
+	Name: "QueueBlocked", Severity: Act, Scope: Group, Page: "operations/queues.md",
+	Summary: "Queue group %s has too many unfinished jobs",
+	Meaning: "a partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs",
+	Check:   "`pulsectl queue describe GROUP` lists the oldest unfinished jobs. It shows whether each is held by a worker, waiting for a retry or waiting for the dead-letter topic.",
+	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them.",
+	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
+}, {
+	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
+	Summary: "The unfinished jobs of queue group %s are close to a retention limit",
+	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected",
+	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
+	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers.",
+	when:    positive("pulsemq_group_queue_at_risk_partitions"),
+}, {
+	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
+	Summary: "Unfinished jobs of queue group %s were deleted",
+	Meaning: "in the last hour, retention or a trim deleted jobs that the group had not finished",
+	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
+	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers.",
+	when:    []condition{{increase, "pulsemq_group_queue_trimmed_total", 60, ">", 0}},
+	detail:  counted("%s deleted by retention or a trim in the last hour"),
+}, {
+	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues/limits.md",
+	Summary: "The circuit breaker of queue group %s is open",
+	Meaning: "too many deliveries failed, so the broker stopped delivering jobs",
+	Check:   "Look for errors in the workers' logs. `pulsectl queue config GROUP` shows the circuit breaker's settings.",
+	Next:    "Fix the cause of the failures. Deliveries resume automatically when a trial delivery succeeds.",
+	when:    positive("pulsemq_group_queue_breaker_open_partitions"),
+}, {
+	Name: "TransactionStuck", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "A transaction on node %s is stuck",
+	Meaning: "a transaction is unfinished a minute after its timeout, or its coordinator has been down for a minute, so consumers cannot read past its records",
+	Check:   "`pulsectl transaction list` shows the oldest transactions and names any coordinator that is down, and `pulsectl transaction describe ID` shows the partitions that have yet to store the outcome. A transaction cannot finish while one of its partitions, or its coordinator in `__pulsemq.transactions`, has no leader or cannot write.",
+	Next:    "Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically.",
+	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
+	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
+}, {
+	Name: "TransactionLoss", Severity: Act, Scope: Node, Page: "operations/recovery.md",
+	Summary: "A transaction on node %s may be partly committed",
+	Meaning: "in the last hour, the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed",
+	Check:   "Search the node's log for `partly committed` and `lost the outcome`. These lines name the transactional ID or the partition.",
+	Next:    "Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced.",
+	when:    positive("pulsemq_transaction_loss"),
+}, {
+	Name: "ScheduledDamage", Severity: Act, Scope: Node, Page: "messages/delays.md",
+	Summary: "Scheduled messages on node %s are corrupt",
+	Meaning: "some scheduled messages could not be read in the last hour and will not be delivered",
+	Check:   "Look for I/O errors in the kernel log (`dmesg`). The node's log names the affected topic.",
+	Next:    "Find the affected topic in the node's log, and check the disk.",
+	when:    []condition{{increase, "pulsemq_scheduled_damages_total", 60, ">", 0}},
+}, {
+	Name: "RemoteFenced", Severity: Act, Scope: Cluster, Page: "operations/tiered-storage.md",
+	Summary: "The cluster has stopped using its bucket",
+	Meaning: "another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted",
+	Check:   "Look for a clone of this cluster's disks, or a node that was started from an old copy. `pulsectl remote status` shows each node's bucket.",
+	Next:    "Stop the cluster that you don't want to keep. Then run `pulsectl remote resume` on the other one to see what resuming would delete.",
+	when:    positive("pulsemq_remote_fenced"),
+}, {
+	Name: "RemotePartitionFenced", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "Topic %s has stopped uploading",
+	Meaning: "the bucket has a restore point that is ahead of a partition's log, so the partition uploads and deletes nothing",
+	Check:   "`pulsectl remote status TOPIC` shows the fenced partitions. The usual cause is an unclean election, or a broker that was started from an old copy of its disk.",
+	Next:    "The bucket may hold records that the topic has lost. Run `pulsectl remote resume %s` to see how to save them and continue.",
+	when:    positive("pulsemq_topic_remote_fenced_partitions"),
+}, {
+	Name: "RemoteObjectsMissing", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "Objects of topic %s are missing from the bucket",
+	Meaning: "objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. A replica that still has the missing messages stops offloading",
+	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket. A follower that logs `offloads nothing` can upload some of the messages again if you make it the leader.",
+	Next:    "Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify %s`.",
+	when:    positive("pulsemq_topic_remote_missing_objects"),
+	detail:  counted("missing objects: %s"),
+}, {
+	Name: "RemoteReadsFailing", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s cannot read offloaded messages",
+	Meaning: "in the last 5 minutes, a consumer got STORAGE_ERROR because an object is missing, unusable or denied",
+	Check:   "`pulsectl events` shows the object's key and the error. The consumer's error names the topic.",
+	Next:    "Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`.",
+	when:    []condition{{increase, "pulsemq_remote_read_failures_total", 5, ">", 0}},
+}, {
+	Name: "RemoteCorruption", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s has downloaded corrupt messages",
+	Meaning: "in the last hour, messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD",
+	Check:   "`pulsectl events` shows the object's key and the first corrupt offset.",
+	Next:    "Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one.",
+	when:    []condition{{increase, "pulsemq_remote_corrupt_blocks_total", 60, ">", 0}},
+}, {
+	Name: "BucketUnavailable", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
+	Summary: "Node %s cannot use the bucket",
+	Meaning: "the node's checks of the bucket have failed for a minute, so its disk fills up and reads of offloaded messages may stall",
+	Check:   "`pulsectl remote status` shows the error. On the node's machine, `pulsemq remote check` tests the address, the credentials and the permissions.",
+	Next:    "Fix the bucket, the network or the node's remote.* settings. Uploads then continue automatically.",
+	when:    []condition{{lowest, "pulsemq_remote_unavailable", 1, ">", 0}},
+	detail:  func([]float64) string { return "its checks have failed for a minute" },
+	cause: func(s *report.Status, node string) string {
+		if fmt.Sprint(s.Broker.Node) != node {
+			return ""
+		}
+		return s.Remote.Problem
+	},
+}, {
+	Name: "InternalError", Severity: Act, Scope: Node, Page: "operations/monitoring.md",
+	Summary: "Node %s had an internal error",
+	Meaning: "a client got an INTERNAL error in the last hour, which indicates a bug in the broker",
+	Check:   "`pulsectl events` shows the brokers' recent log messages.",
+	Next:    "Report the bug, and include the node's log.",
+	when:    []condition{{increase, `pulsemq_request_failures_total{code="INTERNAL"}`, 60, ">", 0}},
+}, {
+	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Partitions on node %s are under-replicated",
+	Meaning: "a follower has been out of sync for a minute",
+	Check:   "`pulsectl cluster nodes` shows whether a node is down. If all are up, check the follower's disk and network.",
+	Next:    "List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up.",
+	when:    []condition{{lowest, "pulsemq_under_replicated_partitions", 1, ">", 0}},
+}, {
+	Name: "TopicWithoutFailover", Severity: Watch, Scope: Topic, Page: "operations/cluster.md",
+	Summary: "Topic %s cannot survive a node failure",
+	Meaning: "the topic has fewer than 3 replicas, so a partition is unavailable while one of its nodes is down",
+	Check:   "`pulsectl topic list` shows each topic's replication factor. If running without failover is intentional, set replication.factor=1 on the nodes, which turns this alert off.",
+	Next:    "Add replicas with `pulsectl topic alter %s --replicas 3`.",
+	when:    positive("pulsemq_topic_partitions_without_failover"),
+}, {
+	Name: "RestorePointLate", Severity: Watch, Scope: Topic, Page: "operations/tiered-storage.md",
+	Summary: "The restore point of topic %s is late",
+	Meaning: "a partition has changes that no restore point has covered for three times remote.restore.point.ms, so a restore would lose more than planned",
+	Check:   "`pulsectl remote status TOPIC` shows the partitions, and names the failed request or the open transaction that delays them. If it names neither, uploads are slower than the producers.",
+	Next:    "Find the cause with `pulsectl remote status %s`. Fix the bucket, end the transaction, or give uploads more bandwidth.",
+	when:    positive("pulsemq_topic_remote_overdue_seconds"),
+	detail:  func(v []float64) string { return "unprotected for " + words.Seconds(v[0]) },
+	cause: func(s *report.Status, topic string) string {
+		if id := s.Blockers[topic]; id != "" {
+			return fmt.Sprintf("the open transaction %q blocks it", id)
+		}
+		return ""
+	},
+}, {
+	Name: "TopicMissing", Severity: Watch, Scope: Topic, Page: "kafka.md",
+	Summary: "A Kafka client is waiting for topic %s",
+	Meaning: "the topic does not exist, and topics.auto-create is off",
+	Check:   "`pulsectl events` shows the client's name and address. The alert ends when the topic is created, or 6 minutes after the last request for it.",
+	Next:    "Create it with `pulsectl topic create %s`, or set topics.auto-create=true.",
+	when:    positive("pulsemq_topic_missing"),
+}, {
+	Name: "DiskFillsUp", Severity: Watch, Scope: Node, Page: "operations/retention.md",
+	Summary: "The disk on node %s will be full within 4 hours",
+	Meaning: "free space will run out if it keeps falling as it did in the last 30 minutes",
+	Check:   "`pulsectl top` shows the topics, their sizes and their write rates. A tiered topic also grows on disk while it cannot upload; see `pulsectl remote status`.",
+	Next:    "Add disk space, or shorten the retention of the largest topics. Retention also deletes messages that have not been consumed.",
+	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
+}, {
+	Name: "DeadLetters", Severity: Watch, Scope: Topic, Page: "operations/queues.md",
+	Summary: "Dead-letter topic %s has new messages",
+	Meaning: "jobs were dead-lettered in the last 10 minutes",
+	Check:   "`pulsectl dlq list` shows the dead-letter topics. Each dead-lettered message records its source and why it failed.",
+	Next:    "See why they failed with `pulsectl dlq peek %s --from @-15m`. Fix the cause, then preview a replay with `pulsectl dlq replay %s`.",
+	when:    []condition{{increase, "pulsemq_topic_dead_letters_total", 10, ">", 0}},
+	detail:  counted("%s in the last 10 min"),
+	others:  "Find the topic with `pulsectl dlq list`. Fix the cause of the failures, then replay the messages.",
+}, {
+	Name: "JobsFailing", Severity: Watch, Scope: Group, Page: "operations/queues.md",
+	Summary: "Every job of queue group %s is failing",
+	Meaning: "more than 10 attempts failed in the last 5 minutes, and no job was acked",
+	Check:   "`pulsectl queue retries GROUP` lists the jobs that are waiting for a retry, with their last errors.",
+	Next:    "See the errors with `pulsectl queue retries %s`. To keep the jobs from using up their attempts, pause the group until you have fixed the cause.",
+	when: []condition{
+		{increase, "pulsemq_group_queue_failed_total", 5, ">", 10},
+		{increase, "pulsemq_group_queue_acked_total", 5, unless, 0}},
+	detail: counted("%s failed attempts and no acks in the last 5 min"),
+}, {
+	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
+	Summary: "Queue group %s has permanently failed jobs",
+	Meaning: "jobs failed permanently and are not in a dead-letter topic",
+	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They don't block the queue. If you don't need them, run `pulsectl queue discard GROUP --topic TOPIC` to see what would be discarded.",
+	Next:    "Review them with `pulsectl queue describe %s`. Set dead.letter.topic on the topic so that future failures can be replayed.",
+	when:    positive("pulsemq_group_queue_dead_records"),
+	detail:  counted("%s not in a dead-letter topic"),
+}, {
+	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
+	Summary: "Queue group %s is keeping old messages on disk",
+	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
+	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
+	Next:    "Start its workers. If the jobs are no longer needed, run `pulsectl queue purge %s` to see what would be dropped.",
+	when: []condition{
+		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
+		{highest, "pulsemq_group_size", 1, "==", 0}},
+}, {
+	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues/limits.md",
+	Summary: "Queue group %s is paused",
+	Meaning: "workers receive no jobs until the group is resumed",
+	Check:   "`pulsectl events` shows recent changes and who made them.",
+	Next:    "When it is safe to continue, run `pulsectl queue resume %s`.",
+	when:    positive("pulsemq_group_queue_paused_partitions"),
+}, {
+	Name: "ScheduledLate", Severity: Watch, Scope: Topic, Page: "messages/delays.md",
+	Summary: "Scheduled messages for topic %s are late",
+	Meaning: "a scheduled message is more than a minute overdue",
+	Check:   "`pulsectl scheduled describe TOPIC` shows the pending messages.",
+	Next:    "Check for a full disk or a partition without a leader: `pulsectl health` reports both.",
+	when:    []condition{{last, "pulsemq_scheduled_late_seconds", 0, ">", 60}},
+	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
+}, {
+	Name: "Overloaded", Severity: Watch, Scope: Node, Page: "operations/sizing.md",
+	Summary: "Node %s is overloaded",
+	Meaning: "clients got OVERLOADED errors in the last 5 minutes",
+	Check:   "`pulsectl top` shows the load on each node. The error text that clients receive names the limit that they reached.",
+	Next:    "Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load.",
+	when: []condition{{increase, `pulsemq_request_failures_total{code="OVERLOADED"}`, 5, ">",
+		0}},
+	detail: counted("%s rejected with OVERLOADED in the last 5 min"),
+}, {
+	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "A certificate on node %s expires soon",
+	Meaning: "the node's certificate or a CA certificate has less than 7 days left (for a short-lived certificate, less than a quarter of its lifetime)",
+	Check:   "The node logs the subject and the expiry date of the certificate that expires first.",
+	Next:    "Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart.",
+	when:    positive("pulsemq_certificate_expiring"),
+}, {
+	Name: "IssuerKeysUnavailable", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "Node %s cannot load the token issuer's signing keys",
+	Meaning: "clients cannot authenticate with tokens signed by a new key, and cached keys expire after 24 hours",
+	Check:   "The node logs `cannot fetch the signing keys of oidc.issuer` with the cause.",
+	Next:    "Check that the issuer is running and that the node can reach it. If the issuer doesn't allow anonymous requests, set oidc.keys-file.",
+	when:    positive("pulsemq_oidc_keys_failing"),
+}, {
+	Name: "Unprotected", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "Node %s is not secured",
+	Meaning: "the node is reachable over the network without TLS or without authentication",
+	Check:   "At startup, the node logs a warning for each protection that is missing.",
+	Next:    "Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none.",
+	when:    positive("pulsemq_unprotected"),
+}, {
+	Name: "ClockJumped", Severity: Watch, Scope: Node, Page: "operations/retention.md",
+	Summary: "The clock on node %s has jumped",
+	Meaning: "the system clock changed by more than storage.clock-jump-max",
+	Check:   "Compare the node's clock with another machine's, for example with `timedatectl`.",
+	Next:    "Check the node's time synchronization (NTP).",
+	when:    positive("pulsemq_clock_jumped"),
+}, {
+	Name: "UringRefused", Severity: Watch, Scope: Node, Page: "operations/deploying.md",
+	Summary: "Node %s cannot use io_uring",
+	Meaning: "the broker is using worker threads for disk I/O, which is slower",
+	Check:   "The node's startup log says why io_uring is unavailable.",
+	Next:    "In a container, use PulseMQ's seccomp profile. Otherwise, check the sysctl kernel.io_uring_disabled.",
+	when:    positive("pulsemq_disk_io_uring_refused"),
+}, {
+	Name: "ScrubLate", Severity: Watch, Scope: Node, Page: "operations/recovery.md",
+	Summary: "The scrubber on node %s is behind schedule",
+	Meaning: "some stored data has gone more than two scrub intervals (storage.scrub-interval) without a corruption check",
+	Check:   "`pulsectl scrub status` shows the scrubber's progress.",
+	Next:    "Raise storage.scrub-rate.",
+	when:    positive("pulsemq_scrub_late"),
+}, {
+	Name: "UpgradeNotFinal", Severity: Watch, Scope: Node, Page: "operations/upgrading.md",
+	Summary: "The upgrade of node %s is not finalized",
+	Meaning: "new features are off, and you can still roll back to the previous release",
+	Check:   "`pulsectl upgrade status` shows the finalized feature level and what each node supports.",
+	Next:    "When you are sure that you won't roll back, run `pulsectl upgrade finalize` and follow its instructions. Finalizing cannot be undone.",
+	when:    positive("pulsemq_feature_levels_ahead"),
+}}
+
+func positive(metric string) []condition { return []condition{{last, metric, 0, ">", 0}} }
+
+func counted(format string) func([]float64) string {
+	return func(v []float64) string { return fmt.Sprintf(format, words.Count(math.Round(v[0]))) }
+}

@@ -1,0 +1,129 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// QuarantineDir holds data that belongs to no known partition.
+const QuarantineDir = "quarantine"
+
+// QuarantinePath returns the file for frames of an unknown partition that existed only in the
+// journal. The file is a sequence of complete frames.
+func QuarantinePath(id core.PartitionID, sequence uint64) string {
+	return path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d.frames", id, sequence))
+}
+
+// QuarantineDirs moves the directories of unknown partitions from topics/ into quarantine. The
+// known function decides which partitions exist. It gets the topic and number from the path, and
+// the ID from a segment header (0 if there is none). QuarantineDirs is called once per data
+// directory, after metadata replay.
+func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.TopicID,
+	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
+	dirs, err := d.partitionDirs()
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]core.PartitionID, len(dirs))
+	together.Do(len(dirs), func(i int) { ids[i] = d.partitionOf(dirs[i].dir) })
+	for i, f := range dirs {
+		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
+		// A directory whose name is not in PartitionDir's format is never opened.
+		if err == nil && f.dir == format.PartitionDir(f.topic, core.PartitionNumber(n)) &&
+			known(f.topic, core.PartitionNumber(n), ids[i]) {
+			continue
+		}
+		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
+		if err := d.quarantineDir(f.dir, to); err != nil {
+			return moved, err
+		}
+		d.log.Error("quarantined the directory of a partition that is not in the metadata",
+			"folder", f.dir, "to", to)
+		moved = append(moved, to)
+	}
+	return moved, nil
+}
+
+// partitionDir is an entry in a topic's directory.
+type partitionDir struct {
+	topic core.TopicID
+	dir   string
+}
+
+func (d *Dir) partitionDirs() (dirs []partitionDir, err error) {
+	topics, err := d.fs.List(format.TopicsDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, t := range topics {
+		topic, err := core.ParseTopicID(t.Name)
+		if err != nil || topic.String() != t.Name {
+			d.log.Error("ignoring a directory in topics/ that does not belong to a topic", "name",
+				t.Name)
+			continue
+		}
+		parts, err := d.fs.List(path.Join(format.TopicsDir, t.Name))
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range parts {
+			dirs = append(dirs,
+				partitionDir{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
+		}
+	}
+	return dirs, nil
+}
+
+// QuarantineLog moves the directory of a log into quarantine and returns its new path. sequence
+// keeps the paths of repeated calls apart.
+func (d *Dir) QuarantineLog(dir string, id core.PartitionID, sequence uint64) (string, error) {
+	to := path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d", id, sequence))
+	return to, d.quarantineDir(dir, to)
+}
+
+// quarantineDir durably moves a directory into quarantine.
+func (d *Dir) quarantineDir(dir, to string) error {
+	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
+		return err
+	}
+	if err := d.fs.Rename(dir, to); err != nil {
+		return err
+	}
+	for _, dir := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
+		if err := d.fs.SyncDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partitionOf reads the partition ID from a segment header. It returns 0 if the ID is unknown.
+func (d *Dir) partitionOf(dir string) core.PartitionID {
+	entries, err := d.fs.List(dir)
+	if err != nil {
+		return 0
+	}
+	for _, e := range entries {
+		if _, _, extension, ok := format.ParseSegmentName(e.Name); !ok ||
+			extension != format.LogExtension {
+			continue
+		}
+		f, err := d.fs.OpenRead(path.Join(dir, e.Name))
+		if err != nil {
+			return 0
+		}
+		b := make([]byte, format.FileHeaderBytes)
+		_, err = f.ReadAt(b, 0)
+		f.Close()
+		if h, e := format.ParseFileHeader(b); err == nil && e == nil {
+			return h.Partition
+		}
+	}
+	return 0
+}
