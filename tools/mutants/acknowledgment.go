@@ -28,8 +28,8 @@ var acknowledgment = []mutant{
 	{
 		Name:  "schedule-committed",
 		Rule:  "A batch of due messages goes to its topic only when its release is committed.",
-		Find:  "s.Offset >= o.committedEnd || ",
-		Put:   "",
+		Find:  "s.Offset < o.committedEnd && o.busy[s.Partition] == nil",
+		Put:   "o.busy[s.Partition] == nil",
 		Tests: []string{"TestNothingLeavesBeforeItsReleaseIsCommitted"},
 	},
 	{

@@ -5,7 +5,7 @@ var queues = []mutant{
 	{
 		Name:  "queue-order",
 		Rule:  "A record waits for the earlier ones of its key.",
-		Find:  "k.active < g.activeMax",
+		Find:  "int(k.active) < g.activeMax",
 		Put:   "g.activeMax > 0",
 		Tests: []string{"TestOrderLimitsAndPriorities"},
 	},
