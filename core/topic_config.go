@@ -16,7 +16,7 @@ type TopicConfig struct {
 	FlushBytes          Size
 	RetentionTime       time.Duration
 	RetentionBytes      Size // per partition
-	RetentionUnfinished int  // UnfinishedKeep or UnfinishedDelete
+	RetentionUnfinished int  // UnfinishedKeep, UnfinishedDelete or UnfinishedReject
 	SegmentBytes        Size
 	SegmentTime         time.Duration
 	Cleanup             CleanupPolicy
@@ -126,8 +126,8 @@ var topicKeys = []TopicKey{
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
 		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted. A segment is at most half this size. Committed offsets have a separate limit of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
-	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete"}},
-		"What happens to an unfinished job that is older than retention.ms: `keep` retains it until the queue groups have finished it, and `delete` removes it. Either way, retention.bytes can delete unfinished jobs. Topics created before feature level 5 use `delete`.",
+	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete", "reject-producers"}},
+		"Whether retention deletes jobs that a queue group has not finished. With `delete`, retention.ms and retention.bytes both do. With `keep`, only retention.bytes does. With `reject-producers`, neither does, and a partition rejects new messages while its unfinished jobs fill retention.bytes. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
 		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
 	{"segment.bytes", "storage.segment-size", segmentBytesDomain,
 		"Size at which a partition starts a new segment file.",
@@ -164,7 +164,7 @@ var topicKeys = []TopicKey{
 		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
 		func(c *TopicConfig) any { return &c.Overload }},
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
-		"How many jobs a queue group may deliver past a partition's oldest unfinished job. At the limit, newer jobs wait until the oldest is finished. If you use ordering by key, per-key limits or priorities, consecutive finished jobs count as one toward the limit.",
+		"How many jobs a queue group may have in flight in a partition. Jobs that wait for a retry, a snooze, their key or the dead-letter topic don't count.",
 		func(c *TopicConfig) any { return &c.Queue.WindowMax }},
 	{"queue.ack.timeout.ms", "", Domain{Kind: KindDuration, Min: int64(QueueAckTimeoutMin),
 		Max: int64(QueueAckTimeoutMax), Millis: true},

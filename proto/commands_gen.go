@@ -37,9 +37,12 @@ const (
 	CommandLeased               Command = 31
 	CommandSettle               Command = 32
 	CommandDescribeQueue        Command = 33
+	CommandFindJob              Command = 38
 	CommandDescribeCluster      Command = 40
 	CommandDescribeReplicas     Command = 41
 	CommandAlterCluster         Command = 42
+	CommandDescribeDeadLetters  Command = 50
+	CommandMarkDeadLetters      Command = 51
 	CommandAlterAccess          Command = 60
 	CommandDescribeAccess       Command = 61
 	CommandDescribeBroker       Command = 70
@@ -91,9 +94,12 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandLeased, Name: "LEASED", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 	{Command: CommandSettle, Name: "SETTLE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueue, Name: "DESCRIBE_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandFindJob, Name: "FIND_JOB", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeCluster, Name: "DESCRIBE_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeReplicas, Name: "DESCRIBE_REPLICAS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterCluster, Name: "ALTER_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeDeadLetters, Name: "DESCRIBE_DEAD_LETTERS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandMarkDeadLetters, Name: "MARK_DEAD_LETTERS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -178,12 +184,18 @@ func commandName(c Command) string {
 		return "SETTLE"
 	case CommandDescribeQueue:
 		return "DESCRIBE_QUEUE"
+	case CommandFindJob:
+		return "FIND_JOB"
 	case CommandDescribeCluster:
 		return "DESCRIBE_CLUSTER"
 	case CommandDescribeReplicas:
 		return "DESCRIBE_REPLICAS"
 	case CommandAlterCluster:
 		return "ALTER_CLUSTER"
+	case CommandDescribeDeadLetters:
+		return "DESCRIBE_DEAD_LETTERS"
+	case CommandMarkDeadLetters:
+		return "MARK_DEAD_LETTERS"
 	case CommandAlterAccess:
 		return "ALTER_ACCESS"
 	case CommandDescribeAccess:
@@ -281,12 +293,18 @@ func NewRequest(c Command) Message {
 		return new(SettleRequest)
 	case CommandDescribeQueue:
 		return new(DescribeQueueRequest)
+	case CommandFindJob:
+		return new(FindJobRequest)
 	case CommandDescribeCluster:
 		return new(DescribeClusterRequest)
 	case CommandDescribeReplicas:
 		return new(DescribeReplicasRequest)
 	case CommandAlterCluster:
 		return new(AlterClusterRequest)
+	case CommandDescribeDeadLetters:
+		return new(DescribeDeadLettersRequest)
+	case CommandMarkDeadLetters:
+		return new(MarkDeadLettersRequest)
 	case CommandAlterAccess:
 		return new(AlterAccessRequest)
 	case CommandDescribeAccess:
@@ -380,12 +398,18 @@ func NewResponse(c Command) Message {
 		return new(SettleResponse)
 	case CommandDescribeQueue:
 		return new(DescribeQueueResponse)
+	case CommandFindJob:
+		return new(FindJobResponse)
 	case CommandDescribeCluster:
 		return new(DescribeClusterResponse)
 	case CommandDescribeReplicas:
 		return new(DescribeReplicasResponse)
 	case CommandAlterCluster:
 		return new(AlterClusterResponse)
+	case CommandDescribeDeadLetters:
+		return new(DescribeDeadLettersResponse)
+	case CommandMarkDeadLetters:
+		return new(MarkDeadLettersResponse)
 	case CommandAlterAccess:
 		return new(AlterAccessResponse)
 	case CommandDescribeAccess:

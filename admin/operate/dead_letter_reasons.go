@@ -21,12 +21,14 @@ type Reason struct {
 	Topic       string    `json:"topic" doc:"The topic in which the messages failed."`
 	Group       string    `json:"group"`
 	Reason      string    `json:"reason"`
-	Text        string    `json:"text" doc:"The error text that the worker reported."`
+	Text        string    `json:"text" doc:"The error text that the worker reported. With by=shape, this is one example."`
+	Shape       string    `json:"shape,omitempty" doc:"With by=shape, the text with * for each address, number and ID. Use it as the shape filter."`
 	DeadLetters int64     `json:"letters"`
 	First       time.Time `json:"first"`
 	Newest      time.Time `json:"newest"`
 
-	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read."`
+	Replayed  *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed."`
+	Discarded int64  `json:"discarded,omitempty" doc:"How many of these messages were discarded."`
 }
 
 // Reasons groups a topic's dead-lettered messages by failure reason.
@@ -38,42 +40,38 @@ type Reasons struct {
 }
 
 // CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
-func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons, error) {
+func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape bool) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
-	partitions, err := partitionsOf(ctx, c.Admin(), topic, AllPartitions)
+	partitions, err := ReadDeadLetterStates(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
 		return all, err
 	}
-	replays, _ := replaysOf(ctx, c.Admin(), topic) // reasons don't need permission to see replays
 	positions, read := map[Reason]int{}, 0
-	count := func(r *pulsemq.Record) bool {
+	count := func(l *DeadLetter) bool {
 		all.Looked++
-		read += recordBytes(r)
-		if l := NewDeadLetter(r); l.Foreign == nil {
-			p, at := &l.Provenance, jsonTime(r.Timestamp)
+		read += recordBytes(l.Record)
+		if l.Foreign == nil {
+			p, at := &l.Provenance, jsonTime(l.Timestamp)
 			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
+			if byShape {
+				key.Text, key.Shape = "", l.field("shape")
+			}
 			if _, known := positions[key]; !known {
 				positions[key] = len(all.Items)
 				all.Items = append(all.Items, key)
-				if replays != nil {
-					all.Items[positions[key]].Replayed = new(int64)
-				}
+				all.Items[positions[key]].Text, all.Items[positions[key]].Replayed = p.Text, new(int64)
 			}
-			reason := &all.Items[positions[key]]
-			if reason.add(at); replays != nil && replays.sent(&l) {
-				*reason.Replayed++
-			}
+			all.Items[positions[key]].add(at, l.State)
 		}
 		return read < searchBytes
 	}
 	share := int64(reasonDeadLettersMax/len(partitions) + 1)
 	for _, p := range partitions {
-		all.Records += p.HighWatermark - p.LogStartOffset
-		base := max(p.LogStartOffset, p.HighWatermark-share)
-		if base == p.HighWatermark || read >= searchBytes {
+		all.Records += p.end - p.start
+		if p.start = max(p.start, p.end-share); read >= searchBytes {
 			continue
 		}
-		if err := readRange(ctx, c, topic, p.Number, base, p.HighWatermark, count); err != nil {
+		if err := p.read(ctx, c, false, nil, count); err != nil {
 			return all, err
 		}
 	}
@@ -84,7 +82,13 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 	return all, nil
 }
 
-func (r *Reason) add(at time.Time) {
+func (r *Reason) add(at time.Time, state pulsemq.DeadLetterState) {
+	switch state {
+	case pulsemq.DeadLetterReplayed:
+		*r.Replayed++
+	case pulsemq.DeadLetterDiscarded:
+		r.Discarded++
+	}
 	if r.DeadLetters++; r.DeadLetters == 1 || at.Before(r.First) {
 		r.First = at
 	}

@@ -52,13 +52,14 @@ type QueuePartition struct {
 	Delayed       uint64
 	Dying         uint64
 	Dead          uint64
-	Window        uint64 // distance from the oldest unfinished, non-dead job to HighOffset
-	WindowMax     uint64 // at this size, leasing waits for the oldest job to finish
+	Window        uint64 // jobs that count toward WindowMax: those in flight or about to be
+	WindowMax     uint64 // at this number, no new job is leased
 	Blockers      []QueueBlocker
 	DeadPlaces    []QueuePlace // dead jobs that the group has moved past, oldest first
 	Err           error
 	Hold          QueueHold
 	KeyWaiting    uint64 // jobs in the window that wait for their key's order or rate limit
+	Ready         uint64 // all jobs that wait for a worker or their key; 0 if the broker is older than 0.4
 }
 
 // QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue and can still be
@@ -114,7 +115,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		HighOffset: r.HighOffset, HighWatermark: r.HighWatermark,
 		Available: r.Available, Leased: r.Leased, Delayed: r.Delayed, Dying: r.Dying, Dead: r.Dead,
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
-		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting,
+		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready,
 	}
 	for _, b := range r.Blockers {
 		p.Blockers = append(p.Blockers, queueBlocker(&b))

@@ -4,7 +4,7 @@ topic_configs:
   - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
   - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its records and group state together exceed twice this size. May be unlimited.'}
-  - {key: retention.unfinished, kind: choice, values: [keep, delete], doc: 'What happens to records that are older than retention.ms if a queue group has not settled them yet.'}
+  - {key: retention.unfinished, kind: choice, values: [keep, delete, reject-producers], doc: 'Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
   - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}
@@ -16,7 +16,7 @@ topic_configs:
   - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch is rejected if a timestamp is more than this far ahead of the broker''s clock.'}
   - {key: compression.validate, kind: bool, doc: 'Whether the broker decompresses batches and validates their records before accepting them.'}
   - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows producers down before memory fills up.'}
-  - {key: queue.window.max, kind: number, doc: 'Maximum records per partition between a queue group''s oldest unsettled record and its newest leased one.'}
+  - {key: queue.window.max, kind: number, doc: 'Maximum records that a queue group has in flight in a partition.'}
   - {key: queue.ack.timeout.ms, kind: duration, doc: 'The lease duration, unless LEASE overrides it.'}
   - {key: queue.max.deliveries, kind: number, doc: 'Maximum delivery attempts per record and queue group. May be unlimited.'}
   - {key: queue.backoff.ms, kind: durations, doc: 'Comma-separated delays before each retry. The last one repeats.'}

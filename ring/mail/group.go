@@ -36,6 +36,9 @@ const (
 	// OffsetCommit commits an offset, OffsetSeek sets it.
 	OffsetCommit
 	OffsetSeek
+	// OffsetDeadLetters carries DESCRIBE_DEAD_LETTERS or MARK_DEAD_LETTERS in Message. It is answered by
+	// ResponseAdmin.
+	OffsetDeadLetters
 )
 
 // CommittedOffset is one item of COMMIT_OFFSET or FETCH_OFFSETS.
@@ -46,8 +49,9 @@ type CommittedOffset struct {
 	Offset    int64
 	LastEpoch int32
 	Metadata  string
-	// Transaction is set for an OffsetCommit that is part of a transaction.
+	// Transaction is set for an OffsetCommit or OffsetDeadLetters that is part of a transaction.
 	Transaction *Transaction
+	Message     proto.Message
 }
 
 // CommittedOffsetState is the response to a CommittedOffset: the group's state in the partition.

@@ -44,6 +44,7 @@ type Log struct {
 	marks          LagMarks
 	serving        bool // false for the instance that only replays the log
 	staging        staging
+	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's
@@ -94,12 +95,12 @@ type QueueGroups interface {
 // checkRoom returns an error if the table cannot grow by the given number of bytes.
 func (cs *Log) checkRoom(growth int) *proto.Error {
 	held := cs.Table.Bytes() + cs.Growth
-	if growth <= 0 || held+growth <= core.StateFrameBytesMax {
+	if growth <= 0 || held+growth <= cs.Table.BytesMax() {
 		return nil
 	}
 	err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
-		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.StateFrameBytesMax)
-	err.Limit = core.StateFrameBytesMax
+		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, cs.Table.BytesMax())
+	err.Limit = uint64(cs.Table.BytesMax())
 	return err
 }
 
@@ -206,7 +207,7 @@ func (f *offsetFrame) Committed() {
 		if outcome == offsetstate.Done {
 			cs.changedBy = f.index
 		}
-		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && !w.Entry.Staged() {
+		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Kind != offsetstate.Mark && !w.Entry.Staged() {
 			if w.Entry.Kind != offsetstate.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
@@ -284,7 +285,7 @@ func (cs *Log) Replay(h *format.FrameHeader, payload []byte) error {
 
 // AppendState appends the offsets.
 func (cs *Log) AppendState(b []byte) []byte {
-	if cs.Table.Groups() == 0 {
+	if cs.Table.Empty() {
 		return b
 	}
 	return cs.Table.AppendSnapshot(b)

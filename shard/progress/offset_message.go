@@ -87,7 +87,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = offsetstate.Entry{Kind: offsetstate.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)
-	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.StateFrameBytesMax:
+	case cs.checkRoom(w.Growth) != nil:
 		w.respond(proto.CodeGroupFull)
 	default:
 		cs.Write(&w.Write)

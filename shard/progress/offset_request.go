@@ -28,6 +28,9 @@ func (cs *Log) Receive(request mail.Request) {
 	case mail.OffsetRead:
 		cs.respond(r, c.Group, nil)
 		return
+	case mail.OffsetDeadLetters:
+		cs.receiveDeadLetters(request)
+		return
 	case mail.OffsetOwn:
 		e.Kind = offsetstate.Own
 	case mail.OffsetCommit:

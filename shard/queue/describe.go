@@ -75,9 +75,10 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		Leased:  uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DeadLetteringNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
-		Blockers: q.blockers(),
+		Ready:    uint64(g.Ready),
+		Blockers: q.blockers(g.DeadNow > 0),
 		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
-			int(min(r.RecordsMax, queueRetryingMax))),
+			int(min(int64(r.RecordsMax), queueRetryingMax, g.Delayed))),
 	}
 	var ranges []window.DeadRange
 	var unread int64
@@ -86,7 +87,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
 		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
 		d.Available += uint64(w.Ready())
-		unread = max(unread, int64(w.Unadmitted())+v.newRecords())
+		unread = max(unread, int64(w.Unadmitted())+min(v.newRecords(), v.jobsAfterWindow()))
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)
@@ -95,16 +96,19 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
 		d.DeadPlaces = append(d.DeadPlaces,
 			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
-				Attempt: uint32(dead.Attempts), Reason: cmp.Or(dead.Text, dead.Reason.String())})
+				Attempt: uint32(dead.Attempts), Reason: cmp.Or(errorText(dead.Text), dead.Reason.String())})
 	}
 	return d
 }
 
 // blockers returns the oldest unsettled records in offset order. Dead records block nothing, so
 // they are not allowed to crowd out the others.
-func (q *queueGroup) blockers() []proto.QueueBlocker {
+func (q *queueGroup) blockers(anyDead bool) []proto.QueueBlocker {
 	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
-	dead := q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
+	var dead []proto.QueueBlocker
+	if anyDead { // otherwise the search would visit every waiting job
+		dead = q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
+	}
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
 	slices.SortFunc(list, byOffset)
@@ -133,7 +137,7 @@ func (q *queueGroup) oldest(which func(window.RecordInfo) bool, start int64,
 func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 	m := q.shard()
 	b := proto.QueueBlocker{Offset: info.Offset, Attempt: uint32(info.Attempts), UntilMs: -1,
-		Reason: cmp.Or(info.Text, info.Reason.String())}
+		Reason: cmp.Or(errorText(info.Text), info.Reason.String())}
 	switch info.State {
 	case window.DeadLettering:
 		b.State = proto.QueueRecordStateDying

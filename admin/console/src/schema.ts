@@ -177,10 +177,12 @@ export interface CreatedQueue {
   attempts: string;
   backoff: string;
   dead_letter_topic: string;
+  differences?: string;
   group: string;
   partitions: number;
   topic: string;
   topic_existed: boolean;
+  updated?: boolean;
 }
 
 export interface Damage {
@@ -190,6 +192,7 @@ export interface Damage {
 }
 
 export interface DeadLetterTopic {
+  discarded?: number;
   maybe_replayed?: number;
   records: number;
   replayed?: number;
@@ -343,6 +346,18 @@ export interface JobRef {
   topic: string;
 }
 
+export interface JobStatus {
+  attempts: number;
+  dead_letter?: JobRef;
+  error?: string;
+  group: string;
+  job?: JobRef;
+  stack?: string;
+  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted";
+  until?: string;
+  worker?: string;
+}
+
 export interface Jobs {
   acks: number;
   failures: number;
@@ -414,6 +429,11 @@ export interface ListListedGroup {
   next?: string;
 }
 
+export interface ListListedLetter {
+  items: ListedLetter[];
+  next?: string;
+}
+
 export interface ListListedTopic {
   items: ListedTopic[];
   next?: string;
@@ -456,6 +476,18 @@ export interface ListedGroup {
   state: string;
 }
 
+export interface ListedLetter {
+  attempts?: number;
+  group?: string;
+  id?: string;
+  message: Message;
+  origin?: JobRef;
+  position: string;
+  reason?: string;
+  state: "waiting" | "replayed" | "discarded";
+  text?: string;
+}
+
 export interface ListedTopic {
   name: string;
   partitions: number;
@@ -494,6 +526,11 @@ export interface Move {
   to: number;
 }
 
+export interface NewDiscard {
+  execute?: boolean;
+  filters?: Record<string, string>;
+}
+
 export interface NewFactor {
   execute?: boolean;
   replicas: number;
@@ -529,9 +566,11 @@ export interface NewQueue {
   partitions?: number;
   replicas?: number;
   settings?: Record<string, string>;
+  update?: boolean;
 }
 
 export interface NewReplay {
+  again?: boolean;
   all_groups?: boolean;
   execute?: boolean;
   filters?: Record<string, string>;
@@ -709,6 +748,7 @@ export interface Quota {
 }
 
 export interface Reason {
+  discarded?: number;
   first: string;
   group: string;
   letters: number;
@@ -842,6 +882,8 @@ export interface ReplayTarget {
 
 export interface Replayed {
   before: number;
+  blocked?: number;
+  discarded?: number;
   executed: boolean;
   filtered: number;
   foreign: number;
@@ -1122,6 +1164,14 @@ export interface Operations {
     input: { topic: string };
     output: Reasons;
   };
+  discardDeadLetters: {
+    input: { body: NewDiscard; topic: string };
+    output: Effect;
+  };
+  listDeadLetters: {
+    input: { after?: string; filter?: string[]; limit?: number; topic: string };
+    output: ListListedLetter;
+  };
   purge: {
     input: { body: Confirmation; topic: string };
     output: Effect;
@@ -1153,6 +1203,14 @@ export interface Operations {
   discardDead: {
     input: { body: Confirmation; group: string };
     output: Effect;
+  };
+  findJobById: {
+    input: { group: string; id: string; topic: string };
+    output: JobStatus;
+  };
+  findJob: {
+    input: { group: string; offset: number; partition: number; topic: string };
+    output: JobStatus;
   };
   leaseJobs: {
     input: { body: Lease; group: string };
@@ -1408,6 +1466,8 @@ export const routes = {
   closeConnection: ["DELETE", "/api/v1/connections/{id}"],
   listDeadLetterTopics: ["GET", "/api/v1/dead-letters"],
   countReasons: ["GET", "/api/v1/dead-letters/{topic}"],
+  discardDeadLetters: ["POST", "/api/v1/dead-letters/{topic}/discard"],
+  listDeadLetters: ["GET", "/api/v1/dead-letters/{topic}/messages"],
   purge: ["POST", "/api/v1/dead-letters/{topic}/purge"],
   replay: ["POST", "/api/v1/dead-letters/{topic}/replay"],
   listEvents: ["GET", "/api/v1/events"],
@@ -1416,6 +1476,8 @@ export const routes = {
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
   cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
+  findJobById: ["GET", "/api/v1/groups/{group}/jobs/{topic}/id/{id}"],
+  findJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
   resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],

@@ -12,30 +12,21 @@ type DeadLetteringRecord struct {
 // AppendDeadLettering appends to list the records that are being dead-lettered, in the order of their
 // sequence numbers. It starts at the given sequence number, and stops when list has limit entries.
 func (w *Window) AppendDeadLettering(list []DeadLetteringRecord, number uint64, limit int) []DeadLetteringRecord {
-	w.forgetUnlessDeadLettering()
-	for i := 0; i < w.deadLettering.Len() && len(list) < limit; i++ {
-		o := *w.deadLettering.At(i)
-		if !w.isDeadLettering(o) || uint64(w.at(w.slotOf(o)).at) < number {
+	for rest, passed := w.deadLettering, true; !rest.empty() && len(list) < limit; {
+		i, ok := w.lookup(rest.pop())
+		if !ok || w.at(i).state != DeadLettering {
+			if passed {
+				w.deadLettering = rest
+			}
 			continue
 		}
-		r := w.at(w.slotOf(o))
-		reason, text := w.causes.of(r)
-		list = append(list, DeadLetteringRecord{o, uint64(r.at), r.attempts, reason, text})
+		passed = false
+		if r := w.at(i); uint64(r.at) >= number {
+			reason, text := w.causes.of(r)
+			list = append(list, DeadLetteringRecord{r.offset, uint64(r.at), r.attempts, reason, text})
+		}
 	}
 	return list
-}
-
-func (w *Window) isDeadLettering(o int64) bool {
-	return o >= w.Low() && w.at(w.slotOf(o)).state == DeadLettering
-}
-
-func (w *Window) forgetUnlessDeadLettering() {
-	for w.deadLettering.Len() > 0 {
-		if w.isDeadLettering(*w.deadLettering.Front()) {
-			return
-		}
-		w.deadLettering.Pop()
-	}
 }
 
 // RecordInfo describes one record.
@@ -66,7 +57,7 @@ func (l RecordInfo) Retrying() bool { return l.State == Delayed }
 func (w *Window) Blocker(from int64) (RecordInfo, bool) { return w.Find(from, nil) }
 
 // Find is like Blocker, but returns only a record that the filter accepts. A nil filter accepts
-// all.
+// all. The filter must not depend on Reason or Text.
 func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool) {
 	for i := range w.deadRanges {
 		if p := &w.deadRanges[i]; p.next > from {
@@ -80,6 +71,9 @@ func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool
 	for i := w.slotOf(from); i < w.high; i++ {
 		if r := w.at(i); r.state != Settled {
 			if l := w.info(i, r); which == nil || which(l) {
+				if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
+					l.Text = w.errors.byOffset[l.Offset]
+				}
 				return l, true
 			}
 		}
@@ -99,15 +93,13 @@ func (w *Window) info(i slot, r *record) RecordInfo {
 			l.State, l.Delay = Available, 0 // the delay is over, matching the counters
 		}
 	}
-	if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
-		l.Text = w.errors.byOffset[l.Offset]
-	}
 	return l
 }
 
 // Pending reports whether the window holds a record that may still be delivered.
 func (w *Window) Pending(offset int64) bool {
-	return offset >= w.Low() && offset < w.High() && !w.at(w.slotOf(offset)).state.ended()
+	i, ok := w.lookup(offset)
+	return ok && !w.at(i).state.ended()
 }
 
 // Unsettled returns the number of unsettled records below an offset, including those not yet in the

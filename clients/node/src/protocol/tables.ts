@@ -19,6 +19,7 @@ import { readDeliverPush, writeDeliverPush } from './deliver.js';
 import { readDescribeAccessRequest, readDescribeAccessResponse, writeDescribeAccessRequest, writeDescribeAccessResponse } from './describe-access.js';
 import { readDescribeBrokerRequest, readDescribeBrokerResponse, writeDescribeBrokerRequest, writeDescribeBrokerResponse } from './describe-broker.js';
 import { readDescribeClusterRequest, readDescribeClusterResponse, writeDescribeClusterRequest, writeDescribeClusterResponse } from './describe-cluster.js';
+import { readDescribeDeadLettersRequest, readDescribeDeadLettersResponse, writeDescribeDeadLettersRequest, writeDescribeDeadLettersResponse } from './describe-dead-letters.js';
 import { readDescribeGroupRequest, readDescribeGroupResponse, writeDescribeGroupRequest, writeDescribeGroupResponse } from './describe-group.js';
 import { readDescribeQueueRequest, readDescribeQueueResponse, writeDescribeQueueRequest, writeDescribeQueueResponse } from './describe-queue.js';
 import { readDescribeQueueConfigRequest, readDescribeQueueConfigResponse, writeDescribeQueueConfigRequest, writeDescribeQueueConfigResponse } from './describe-queue-config.js';
@@ -31,6 +32,7 @@ import { readEndTransactionRequest, readEndTransactionResponse, writeEndTransact
 import { readFenceGroupRequest, readFenceGroupResponse, writeFenceGroupRequest, writeFenceGroupResponse } from './fence-group.js';
 import { readFetchRequest, readFetchResponse, writeFetchRequest, writeFetchResponse } from './fetch.js';
 import { readFetchOffsetsRequest, readFetchOffsetsResponse, writeFetchOffsetsRequest, writeFetchOffsetsResponse } from './fetch-offsets.js';
+import { readFindJobRequest, readFindJobResponse, writeFindJobRequest, writeFindJobResponse } from './find-job.js';
 import { readHeartbeatRequest, readHeartbeatResponse, writeHeartbeatRequest, writeHeartbeatResponse } from './heartbeat.js';
 import { readHelloRequest, readHelloResponse, writeHelloRequest, writeHelloResponse } from './hello.js';
 import { readInitProducerRequest, readInitProducerResponse, writeInitProducerRequest, writeInitProducerResponse } from './init-producer.js';
@@ -41,6 +43,7 @@ import { readLeasedPush, writeLeasedPush } from './leased.js';
 import { readLeaveGroupRequest, readLeaveGroupResponse, writeLeaveGroupRequest, writeLeaveGroupResponse } from './leave-group.js';
 import { readListGroupsRequest, readListGroupsResponse, writeListGroupsRequest, writeListGroupsResponse } from './list-groups.js';
 import { readListOffsetsRequest, readListOffsetsResponse, writeListOffsetsRequest, writeListOffsetsResponse } from './list-offsets.js';
+import { readMarkDeadLettersRequest, readMarkDeadLettersResponse, writeMarkDeadLettersRequest, writeMarkDeadLettersResponse } from './mark-dead-letters.js';
 import { readMetadataRequest, readMetadataResponse, writeMetadataRequest, writeMetadataResponse } from './metadata.js';
 import { readMirrorRequest, readMirrorResponse, writeMirrorRequest, writeMirrorResponse } from './mirror.js';
 import { readPingRequest, readPingResponse, writePingRequest, writePingResponse } from './ping.js';
@@ -85,9 +88,12 @@ export const commands = {
   LEASED: { number: 31, versionMin: 1, versionMax: 1, served: true },
   SETTLE: { number: 32, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_QUEUE: { number: 33, versionMin: 1, versionMax: 1, served: true },
+  FIND_JOB: { number: 38, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_CLUSTER: { number: 40, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_REPLICAS: { number: 41, versionMin: 1, versionMax: 1, served: true },
   ALTER_CLUSTER: { number: 42, versionMin: 1, versionMax: 1, served: true },
+  DESCRIBE_DEAD_LETTERS: { number: 50, versionMin: 1, versionMax: 1, served: true },
+  MARK_DEAD_LETTERS: { number: 51, versionMin: 1, versionMax: 1, served: true },
   ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
@@ -214,7 +220,10 @@ export const codes = {
   UNKNOWN_PRODUCER: { number: 76, retriable: false, text: "the partition does not know this producer, and its sequence does not start at 0" },
   /** It was not stored again. */
   DUPLICATE_SEQUENCE: { number: 77, retriable: false, text: "the batch is a duplicate, and its original offset is no longer known" },
-  /** Nothing was stored. Reads, trims and deletes still work. */
+  /**
+   * Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
+   * Reads, trims and deletes still work.
+   */
   STORAGE_FULL: { number: 90, retriable: true, text: "the disk is full" },
   /** Nothing was acknowledged. */
   STORAGE_ERROR: { number: 91, retriable: true, text: "the disk failed" },
@@ -330,12 +339,18 @@ export const messages = {
   settle_response: { read: readSettleResponse, write: writeSettleResponse },
   describe_queue_request: { read: readDescribeQueueRequest, write: writeDescribeQueueRequest },
   describe_queue_response: { read: readDescribeQueueResponse, write: writeDescribeQueueResponse },
+  find_job_request: { read: readFindJobRequest, write: writeFindJobRequest },
+  find_job_response: { read: readFindJobResponse, write: writeFindJobResponse },
   describe_cluster_request: { read: readDescribeClusterRequest, write: writeDescribeClusterRequest },
   describe_cluster_response: { read: readDescribeClusterResponse, write: writeDescribeClusterResponse },
   describe_replicas_request: { read: readDescribeReplicasRequest, write: writeDescribeReplicasRequest },
   describe_replicas_response: { read: readDescribeReplicasResponse, write: writeDescribeReplicasResponse },
   alter_cluster_request: { read: readAlterClusterRequest, write: writeAlterClusterRequest },
   alter_cluster_response: { read: readAlterClusterResponse, write: writeAlterClusterResponse },
+  describe_dead_letters_request: { read: readDescribeDeadLettersRequest, write: writeDescribeDeadLettersRequest },
+  describe_dead_letters_response: { read: readDescribeDeadLettersResponse, write: writeDescribeDeadLettersResponse },
+  mark_dead_letters_request: { read: readMarkDeadLettersRequest, write: writeMarkDeadLettersRequest },
+  mark_dead_letters_response: { read: readMarkDeadLettersResponse, write: writeMarkDeadLettersResponse },
   alter_access_request: { read: readAlterAccessRequest, write: writeAlterAccessRequest },
   alter_access_response: { read: readAlterAccessResponse, write: writeAlterAccessResponse },
   describe_access_request: { read: readDescribeAccessRequest, write: writeDescribeAccessRequest },
@@ -397,9 +412,12 @@ export const calls = {
   lease: { command: 30, version: 1, write: writeLeaseRequest, read: readLeaseResponse },
   settle: { command: 32, version: 1, write: writeSettleRequest, read: readSettleResponse },
   describeQueue: { command: 33, version: 1, write: writeDescribeQueueRequest, read: readDescribeQueueResponse },
+  findJob: { command: 38, version: 1, write: writeFindJobRequest, read: readFindJobResponse },
   describeCluster: { command: 40, version: 1, write: writeDescribeClusterRequest, read: readDescribeClusterResponse },
   describeReplicas: { command: 41, version: 1, write: writeDescribeReplicasRequest, read: readDescribeReplicasResponse },
   alterCluster: { command: 42, version: 1, write: writeAlterClusterRequest, read: readAlterClusterResponse },
+  describeDeadLetters: { command: 50, version: 1, write: writeDescribeDeadLettersRequest, read: readDescribeDeadLettersResponse },
+  markDeadLetters: { command: 51, version: 1, write: writeMarkDeadLettersRequest, read: readMarkDeadLettersResponse },
   alterAccess: { command: 60, version: 1, write: writeAlterAccessRequest, read: readAlterAccessResponse },
   describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
   describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },

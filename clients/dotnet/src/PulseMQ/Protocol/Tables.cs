@@ -228,7 +228,8 @@ public enum Code : ushort
     DuplicateSequence = 77,
 
     /// <summary>
-    /// The disk is full. Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
+    /// Nothing was stored. Reads, trims and deletes still work.
     /// </summary>
     StorageFull = 90,
 
@@ -351,9 +352,12 @@ public static class Tables
         new("LEASED", 31, 1, 1, true),
         new("SETTLE", 32, 1, 1, true),
         new("DESCRIBE_QUEUE", 33, 1, 1, true),
+        new("FIND_JOB", 38, 1, 1, true),
         new("DESCRIBE_CLUSTER", 40, 1, 1, true),
         new("DESCRIBE_REPLICAS", 41, 1, 1, true),
         new("ALTER_CLUSTER", 42, 1, 1, true),
+        new("DESCRIBE_DEAD_LETTERS", 50, 1, 1, true),
+        new("MARK_DEAD_LETTERS", 51, 1, 1, true),
         new("ALTER_ACCESS", 60, 1, 1, true),
         new("DESCRIBE_ACCESS", 61, 1, 1, true),
         new("DESCRIBE_BROKER", 70, 1, 1, true),
@@ -454,12 +458,18 @@ public static class Tables
         "settle_response" => Reader.Recode<SettleResponse>(payload),
         "describe_queue_request" => Reader.Recode<DescribeQueueRequest>(payload),
         "describe_queue_response" => Reader.Recode<DescribeQueueResponse>(payload),
+        "find_job_request" => Reader.Recode<FindJobRequest>(payload),
+        "find_job_response" => Reader.Recode<FindJobResponse>(payload),
         "describe_cluster_request" => Reader.Recode<DescribeClusterRequest>(payload),
         "describe_cluster_response" => Reader.Recode<DescribeClusterResponse>(payload),
         "describe_replicas_request" => Reader.Recode<DescribeReplicasRequest>(payload),
         "describe_replicas_response" => Reader.Recode<DescribeReplicasResponse>(payload),
         "alter_cluster_request" => Reader.Recode<AlterClusterRequest>(payload),
         "alter_cluster_response" => Reader.Recode<AlterClusterResponse>(payload),
+        "describe_dead_letters_request" => Reader.Recode<DescribeDeadLettersRequest>(payload),
+        "describe_dead_letters_response" => Reader.Recode<DescribeDeadLettersResponse>(payload),
+        "mark_dead_letters_request" => Reader.Recode<MarkDeadLettersRequest>(payload),
+        "mark_dead_letters_response" => Reader.Recode<MarkDeadLettersResponse>(payload),
         "alter_access_request" => Reader.Recode<AlterAccessRequest>(payload),
         "alter_access_response" => Reader.Recode<AlterAccessResponse>(payload),
         "describe_access_request" => Reader.Recode<DescribeAccessRequest>(payload),

@@ -21,6 +21,7 @@ from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.describe_access import DescribeAccessRequest, DescribeAccessResponse
 from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBrokerResponse
 from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
+from pulsemq._protocol.describe_dead_letters import DescribeDeadLettersRequest, DescribeDeadLettersResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
 from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
@@ -33,6 +34,7 @@ from pulsemq._protocol.end_transaction import EndTransactionRequest, EndTransact
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
+from pulsemq._protocol.find_job import FindJobRequest, FindJobResponse
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.hello import HelloRequest, HelloResponse
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
@@ -43,6 +45,7 @@ from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.list_groups import ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from pulsemq._protocol.mark_dead_letters import MarkDeadLettersRequest, MarkDeadLettersResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse
 from pulsemq._protocol.mirror import MirrorRequest, MirrorResponse
 from pulsemq._protocol.ping import PingRequest, PingResponse
@@ -90,9 +93,12 @@ class Command:
     LEASED = 31
     SETTLE = 32
     DESCRIBE_QUEUE = 33
+    FIND_JOB = 38
     DESCRIBE_CLUSTER = 40
     DESCRIBE_REPLICAS = 41
     ALTER_CLUSTER = 42
+    DESCRIBE_DEAD_LETTERS = 50
+    MARK_DEAD_LETTERS = 51
     ALTER_ACCESS = 60
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
@@ -195,8 +201,8 @@ class Code:
         ID. Earlier attempts of the batch may or may not have been stored.
     DUPLICATE_SEQUENCE: The batch is a duplicate, and its original offset is no longer
         known. It was not stored again.
-    STORAGE_FULL: The disk is full. Nothing was stored. Reads, trims and deletes still
-        work.
+    STORAGE_FULL: The disk is full. Also returned when a queue's unfinished jobs reach
+        retention.bytes. Nothing was stored. Reads, trims and deletes still work.
     STORAGE_ERROR: The disk failed. Nothing was acknowledged.
     UNKNOWN_GROUP: The group does not exist. It was never created, was deleted, or had
         no members or commits for offsets.retention.
@@ -382,9 +388,12 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (31, 1, 1),
     (32, 1, 1),
     (33, 1, 1),
+    (38, 1, 1),
     (40, 1, 1),
     (41, 1, 1),
     (42, 1, 1),
+    (50, 1, 1),
+    (51, 1, 1),
     (60, 1, 1),
     (61, 1, 1),
     (70, 1, 1),
@@ -467,12 +476,18 @@ MESSAGES: dict[str, type[Message]] = {
     "settle_response": SettleResponse,
     "describe_queue_request": DescribeQueueRequest,
     "describe_queue_response": DescribeQueueResponse,
+    "find_job_request": FindJobRequest,
+    "find_job_response": FindJobResponse,
     "describe_cluster_request": DescribeClusterRequest,
     "describe_cluster_response": DescribeClusterResponse,
     "describe_replicas_request": DescribeReplicasRequest,
     "describe_replicas_response": DescribeReplicasResponse,
     "alter_cluster_request": AlterClusterRequest,
     "alter_cluster_response": AlterClusterResponse,
+    "describe_dead_letters_request": DescribeDeadLettersRequest,
+    "describe_dead_letters_response": DescribeDeadLettersResponse,
+    "mark_dead_letters_request": MarkDeadLettersRequest,
+    "mark_dead_letters_response": MarkDeadLettersResponse,
     "alter_access_request": AlterAccessRequest,
     "alter_access_response": AlterAccessResponse,
     "describe_access_request": DescribeAccessRequest,

@@ -52,9 +52,12 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "LEASED", number: 31, version_min: 1, version_max: 1, served: true },
     Command { name: "SETTLE", number: 32, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_QUEUE", number: 33, version_min: 1, version_max: 1, served: true },
+    Command { name: "FIND_JOB", number: 38, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_CLUSTER", number: 40, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_REPLICAS", number: 41, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_CLUSTER", number: 42, version_min: 1, version_max: 1, served: true },
+    Command { name: "DESCRIBE_DEAD_LETTERS", number: 50, version_min: 1, version_max: 1, served: true },
+    Command { name: "MARK_DEAD_LETTERS", number: 51, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_ACCESS", number: 60, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_BROKER", number: 70, version_min: 1, version_max: 1, served: true },
@@ -186,7 +189,8 @@ impl Code {
     /// The batch is a duplicate, and its original offset is no longer known. It was not stored
     /// again.
     pub const DUPLICATE_SEQUENCE: Self = Self(77);
-    /// The disk is full. Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
+    /// Nothing was stored. Reads, trims and deletes still work.
     pub const STORAGE_FULL: Self = Self(90);
     /// The disk failed. Nothing was acknowledged.
     pub const STORAGE_ERROR: Self = Self(91);
@@ -362,12 +366,18 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "settle_response" => recode_as::<SettleResponse>(payload),
         "describe_queue_request" => recode_as::<DescribeQueueRequest>(payload),
         "describe_queue_response" => recode_as::<DescribeQueueResponse>(payload),
+        "find_job_request" => recode_as::<FindJobRequest>(payload),
+        "find_job_response" => recode_as::<FindJobResponse>(payload),
         "describe_cluster_request" => recode_as::<DescribeClusterRequest>(payload),
         "describe_cluster_response" => recode_as::<DescribeClusterResponse>(payload),
         "describe_replicas_request" => recode_as::<DescribeReplicasRequest>(payload),
         "describe_replicas_response" => recode_as::<DescribeReplicasResponse>(payload),
         "alter_cluster_request" => recode_as::<AlterClusterRequest>(payload),
         "alter_cluster_response" => recode_as::<AlterClusterResponse>(payload),
+        "describe_dead_letters_request" => recode_as::<DescribeDeadLettersRequest>(payload),
+        "describe_dead_letters_response" => recode_as::<DescribeDeadLettersResponse>(payload),
+        "mark_dead_letters_request" => recode_as::<MarkDeadLettersRequest>(payload),
+        "mark_dead_letters_response" => recode_as::<MarkDeadLettersResponse>(payload),
         "alter_access_request" => recode_as::<AlterAccessRequest>(payload),
         "alter_access_response" => recode_as::<AlterAccessResponse>(payload),
         "describe_access_request" => recode_as::<DescribeAccessRequest>(payload),
