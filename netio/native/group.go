@@ -92,6 +92,9 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		s.reject(id, netio.ErrOverloaded)
 		return
 	}
+	if m.Command() == proto.CommandLeaveGroup {
+		s.leaves++
+	}
 	if m, ok := m.(*proto.FenceGroupRequest); ok {
 		s.trackChange(id, &change{"a group was fenced so that its offsets can be reset",
 			[]any{"group", m.Group}})

@@ -62,6 +62,9 @@ type session struct {
 	changes map[uint64]*change
 	// listing holds LIST_GROUPS requests in flight to a coordinator. It is usually nil.
 	listing map[uint64]groupPage
+	// leaves counts the LEAVE_GROUP requests. Each may end a waiting heartbeat with UNKNOWN_MEMBER, which
+	// is not one of the client's errors.
+	leaves int
 
 	subscriptions []*subscription // in creation order
 	lastKey       uint64          // last subscription.key assigned
@@ -156,7 +159,11 @@ func (s *session) reject(id uint64, e *proto.Error) {
 
 // fail sends an error for a request that is not pending.
 func (s *session) fail(id uint64, e *proto.Error) {
-	s.conn.Client.Failed(e.Code)
+	if e.Code == proto.CodeUnknownMember && s.leaves > 0 {
+		s.leaves--
+	} else {
+		s.conn.Client.Failed(e.Code)
+	}
 	s.reactor.Stats.Fail(e.Code)
 	s.push(id, e)
 }
