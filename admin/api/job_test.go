@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func (u *user) lease(group, topic string, count int) (jobs []Job) {
@@ -142,7 +144,8 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u.with("Authorization", "Bearer another").expect("GET /replays/"+id, "404")
 	u.expect("GET /topics/t", `200 .*"records":5,`)
 
-	// Its place is a group like any other.
+	// Below feature level 9, a replay's progress is a group like any other.
+	processtest.Pulsectl(t, u.brokers).Run("group seek " + id + " --topic dead --to end --create --execute")
 	u.expect("GET /groups?match=dlq", `200 .*"name":"`+id)
 	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","to":"start"}`, `200 .*"from":3,"to":0`)
 	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","shift":-1,"execute":true}`,

@@ -80,7 +80,7 @@ func TestReplaysSendEachDeadLetterOnceThroughCrashes(t *testing.T) {
 	if replays[2].Wait() == nil {
 		t.Fatal("the killed replay succeeded")
 	}
-	ctl.Expect("dlq replay jobs.dead --execute -o json", `"before":900,"records":0`)
+	ctl.Expect("dlq replay jobs.dead --execute -o json", `0 .*"before":900,"records":0`)
 	for id, times := range timesSent(t, client, 2*jobs) {
 		if times != 2 {
 			t.Errorf("job %s was replayed %d times", id, times-1)
@@ -126,5 +126,5 @@ func TestAReplaySkipsWhatFilteredReplaysSentBeforeLevel9(t *testing.T) {
 		replayGroup("jobs.dead", "", []DeadLetterFilter{{"key", "1"}}): 6} {
 		processtest.Must(t, client.Admin().SeekGroup(processtest.Context(t), group, "jobs.dead", map[uint32]int64{0: next}, false))
 	}
-	n.Ctl.Expect("dlq replay jobs.dead --execute -o json", `"before":4,"records":4`)
+	n.Ctl.Expect("dlq replay jobs.dead --execute -o json", `0 .*"before":4,"records":4`)
 }
