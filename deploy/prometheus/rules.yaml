@@ -105,8 +105,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Queue group {{ $labels.group }} is blocked by its oldest jobs"
-          description: "A partition has been at its queue.window.max limit for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. Fix the worker that holds them, or raise queue.window.max."
+          summary: "Queue group {{ $labels.group }} has too many unfinished jobs"
+          description: "A partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them."
       - alert: PulseMQJobsAtRisk
         expr: |
           sum by (job, group) (pulsemq_group_queue_at_risk_partitions{group!~"dlq-replay\\..*"}) > 0
