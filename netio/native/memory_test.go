@@ -44,6 +44,8 @@ var worstCases = []proto.Message{
 	&proto.LeaseRequest{Group: "g", MemberID: "m"},
 	&proto.SettleRequest{Group: "g", MemberID: "m", TopicID: topicA},
 	&proto.FindJobRequest{Group: "g", TopicID: topicA},
+	&proto.DescribeDeadLettersRequest{TopicID: topicA},
+	&proto.MarkDeadLettersRequest{TopicID: topicA},
 	&proto.ListGroupsRequest{},
 	&proto.DescribeGroupRequest{Group: "g"},
 	&proto.DescribeQueueRequest{Group: "g"},
