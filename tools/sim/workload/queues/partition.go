@@ -316,8 +316,9 @@ func (s *partitionState) observeLow(low int64, then snapshot) {
 // described checks the broker's description of the partition.
 func (s *partitionState) described(r *proto.QueuePartition, then snapshot) {
 	s.log.Bounds(-1, r.HighWatermark, then.logs)
-	if r.HighOffset < r.LowOffset || r.WindowRecords > uint64(r.HighOffset-r.LowOffset) ||
-		r.Leased+r.Delayed+r.Dying > r.WindowRecords {
+	// The window has the jobs in flight. Those that wait for a retry or for dead-lettering are outside it.
+	if r.HighOffset < r.LowOffset || r.Leased > r.WindowRecords ||
+		max(r.WindowRecords, r.Leased+r.Delayed+r.Dying) > uint64(r.HighOffset-r.LowOffset) {
 		s.fail("it is described with a window from %d to %d of %d records: %d leased, %d delayed, %d dying, %d dead",
 			r.LowOffset, r.HighOffset, r.WindowRecords, r.Leased, r.Delayed, r.Dying, r.Dead)
 	}
