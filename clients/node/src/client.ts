@@ -4,6 +4,7 @@ import { Admin } from './admin.js';
 import { Consumer } from './consume/consumer.js';
 import { GroupConsumer } from './consume/group.js';
 import { withDefaults } from './defaults.js';
+import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
@@ -22,6 +23,7 @@ import { TypedProducer } from './produce/typed.js';
 import { QueueConsumer } from './queue/consumer.js';
 import { Requester } from './reply/requester.js';
 import { json } from './serializer.js';
+import { textOf, withTrace } from './thrown.js';
 import { Names } from './transaction/names.js';
 import { Transaction } from './transaction/transaction.js';
 import { retry } from './waiting.js';
@@ -127,7 +129,7 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     metadataAge: 60_000,
     interceptors: [],
     onError: (error: Error) => {
-      process.emitWarning(error);
+      process.emitWarning(error instanceof PulseError ? error : withTrace(error));
     },
   });
   const { onError } = settings;
@@ -135,7 +137,7 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     try {
       onError(error);
     } catch (e) {
-      process.emitWarning(`onError threw ${String(e)}`); // it must not stop the work that called it
+      process.emitWarning(`onError threw ${textOf(e)}`); // it must not stop the work that called it
     }
   };
   if (settings.credentials && settings.token)

@@ -2,6 +2,7 @@
 
 import type { Failure } from './protocol/shared.js';
 import { codes } from './protocol/tables.js';
+import { textOf } from './thrown.js';
 
 /** An error code from a broker or from the client itself. */
 export type Code =
@@ -61,7 +62,7 @@ export class PulseError extends Error {
 
   /** @internal Makes one of whatever was thrown. */
   static from(thrown: unknown, code: Code = 'INTERNAL'): PulseError {
-    return thrown instanceof PulseError ? thrown : new PulseError(code, String(thrown), thrown);
+    return thrown instanceof PulseError ? thrown : new PulseError(code, textOf(thrown), thrown);
   }
 }
 

@@ -63,6 +63,21 @@ export class Member {
       pattern: o.pattern,
     };
     void this.belong(this.closing.signal);
+    void this.warnOfMissingTopics();
+  }
+
+  /** Unlike METADATA, DESCRIBE_TOPIC never creates the topic. */
+  private async warnOfMissingTopics(): Promise<void> {
+    for (const name of this.join.topics) {
+      try {
+        const live = await this.cluster.any('coordinate');
+        await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });
+      } catch (e) {
+        if (PulseError.from(e).code !== 'UNKNOWN_TOPIC') continue;
+        const text = `topic "${name}" does not exist; group "${this.join.group}" is waiting`;
+        process.emitWarning(text, { code: 'PULSEMQ_UNKNOWN_TOPIC' });
+      }
+    }
   }
 
   private async belong(signal: AbortSignal): Promise<void> {

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { PulseError } from '../errors.js';
 import type { ConnectOptions } from '../options.js';
 import { calls } from '../protocol/tables.js';
+import { messageOf } from '../thrown.js';
 import type { Connection } from './connection.js';
 
 /** Sends one AUTH and gives the data of its answer. */
@@ -48,8 +49,7 @@ function scheduleRenewal(live: Connection, options: ConnectOptions, lifetimeMs: 
       if (live.failure) return;
       const rejected = e instanceof PulseError && e.code === 'UNAUTHENTICATED';
       if (!rejected) scheduleRenewal(live, options, lifetimeMs - delay);
-      const cause = e instanceof Error ? e.message : String(e);
-      options.onError?.(new Error(`${cause}; cannot renew the token`, { cause: e }));
+      options.onError?.(new Error(`${messageOf(e)}; cannot renew the token`, { cause: e }));
     });
   }, delay).unref();
 }

@@ -14,6 +14,7 @@ import { calls } from '../protocol/tables.js';
 import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
+import { reasonFor } from './reason.js';
 
 /** How long a job waits for a worker that can decode it. */
 const undecodableSnoozeMs = 60_000;
@@ -106,20 +107,20 @@ export class QueueConsumer {
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
     setMaxListeners(0, signal);
-    const work = async (): Promise<void> => {
+    const pulsemqWork = async (): Promise<void> => {
       for await (const message of this.messages({ signal })) {
         try {
           await handler(message);
         } catch (e) {
           if (await this.wouldSkip(message, e))
             message.settle(Settlement.release, this.report, undecodableSnoozeMs);
-          else message.settle(Settlement.nack, this.report, 0, String(e));
+          else message.settle(Settlement.nack, this.report, 0, reasonFor(e, pulsemqWork.name));
           this.report(e instanceof Error ? e : PulseError.from(e));
         }
       }
     };
     try {
-      await Promise.all(Array.from({ length: this.leases.options.concurrency }, work));
+      await Promise.all(Array.from({ length: this.leases.options.concurrency }, pulsemqWork));
     } finally {
       ended.abort();
     }

@@ -6,10 +6,10 @@ import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { decode, type Serializer } from '../serializer.js';
 import { ignore, optional } from '../waiting.js';
+import { cut } from './reason.js';
 import type { Done, Settler } from './settler.js';
 
 const day = 86_400_000;
-const reasonMax = 341; // characters, of three bytes at most: the broker takes 1024 bytes
 const reserved = 'an open transaction has acknowledged the job';
 
 interface Source {
@@ -130,7 +130,7 @@ export class QueueMessage {
       outcome = Settlement.nack;
       reason = this.#failure;
     }
-    const what = { attempt: this.attempt, outcome, delayMs, reason: reason.slice(0, reasonMax) };
+    const what = { attempt: this.attempt, outcome, delayMs, reason: cut(reason) };
     this.#source.settler.add(this.record.offset, what, done);
     this.settled = outcome !== Settlement.extend;
     if (this.settled) this.#source.forget(this);

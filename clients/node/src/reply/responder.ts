@@ -5,6 +5,7 @@ import type { Producer } from '../produce/producer.js';
 import type { QueueMessage } from '../queue/message.js';
 import { headerOf } from '../records/headers.js';
 import type { ConsumerRecord, Data, Header, SendOptions } from '../records/record.js';
+import { messageOf } from '../thrown.js';
 
 /** Computes the reply to a request. An error that it throws is sent to the requester as text. */
 export type Respond = (request: ConsumerRecord) => Data | Promise<Data>;
@@ -52,7 +53,7 @@ export async function reply(
   try {
     value = await respond(record);
   } catch (e) {
-    return send(null, [e instanceof Error ? e.message : String(e)]);
+    return send(null, [messageOf(e)]);
   }
   return send(value);
 }

@@ -8,6 +8,7 @@ import type { Connection } from '../net/connection.js';
 import type { TransactionRef } from '../protocol/shared.js';
 import { calls } from '../protocol/tables.js';
 import { partitionFor } from '../records/partitioner.js';
+import { textOf } from '../thrown.js';
 import { ignore, race, retry } from '../waiting.js';
 
 const namesMax = 256; // in use, and also idle
@@ -66,7 +67,7 @@ export class Name {
       const code = e === signal.reason ? undefined : PulseError.from(e).code;
       if (!sent || code === 'TRANSACTION_ABORTED') throw e;
       if (sent === 1 && code === 'UNKNOWN_TRANSACTION') throw e;
-      const text = `the transaction may or may not have committed (${String(e)})`;
+      const text = `the transaction may or may not have committed (${textOf(e)})`;
       throw new PulseError('OUTCOME_UNKNOWN', text, e);
     }
   }

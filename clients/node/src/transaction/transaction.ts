@@ -24,6 +24,7 @@ import { QueueMessage } from '../queue/message.js';
 import { isScheduled } from '../records/attributes.js';
 import type { Unsent } from '../records/builder.js';
 import type { ConsumerRecord, Data, Result, SendOptions } from '../records/record.js';
+import { messageOf } from '../thrown.js';
 import { optional, retry } from '../waiting.js';
 import type { Name, Names } from './names.js';
 import { type Destination, Writer } from './writer.js';
@@ -292,7 +293,7 @@ export class Transaction {
   /** Aborts the transaction and returns the error that reports it. */
   private async abort(cause: unknown): Promise<PulseError> {
     await this.dropName();
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     const error = new PulseError('TRANSACTION_ABORTED', `nothing was committed (${reason})`, cause);
     this.report(error);
     return error;

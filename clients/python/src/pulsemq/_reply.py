@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
 from pulsemq._arguments import to_bytes
+from pulsemq._reason import text_of
 from pulsemq._tasks import log
 from pulsemq.errors import Code, Error
 from pulsemq.record import Header, Record
@@ -54,7 +55,7 @@ class Reply:
 
     def fail(self, error: Exception) -> None:
         log.warning("a request failed", exc_info=error)
-        text = (str(error) or repr(error))[:_ERROR_CHARACTERS_MAX]
+        text = text_of(error, lambda e: str(e) or repr(e))[:_ERROR_CHARACTERS_MAX]
         self._value = None
         self._headers[1:] = [("reply-error", text.encode(errors="replace"))]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.tables import CODES, Code
+from pulsemq._reason import text_of
 
 __all__ = [
     "BufferFull",
@@ -104,7 +105,7 @@ class TransactionAborted(Error):
     """Nothing in the transaction took effect. The exception's cause says why, and sets code."""
 
     def __init__(self, cause: BaseException) -> None:
-        super().__init__(f"the transaction was aborted: {str(cause) or type(cause).__name__}")
+        super().__init__(f"the transaction was aborted: {text_of(cause)}")
         if isinstance(cause, Error):
             self.code, self.retriable = cause.code, cause.retriable
         self.__cause__ = cause

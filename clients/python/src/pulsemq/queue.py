@@ -15,6 +15,7 @@ from pulsemq._member import CLOSE_LEAST, Member, time_to_close
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
+from pulsemq._reason import reason_for
 from pulsemq._tasks import Closing, Signal, log, spawn, within
 from pulsemq.errors import Error, Undecodable
 from pulsemq.interceptor import notify_received
@@ -154,7 +155,7 @@ class QueueConsumer(Closing):
             log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)
             message._settle(Settlement.RELEASE, self._report, _UNDECODABLE_SNOOZE)
         else:
-            message._settle(Settlement.NACK, self._report, 0, repr(error))
+            message._settle(Settlement.NACK, self._report, 0, reason_for(error))
 
     async def _has_dead_letter_topic(self, topic: str) -> bool:
         try:

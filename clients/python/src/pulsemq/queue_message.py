@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, TypeVar
 from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
+from pulsemq._reason import cut
 from pulsemq._settler import Outcome
 from pulsemq._tasks import fail
 from pulsemq.errors import Code, Error
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _DAY = 86400
-_REASON_BYTES_MAX = 1024
 
 
 class QueueMessage:
@@ -139,7 +139,7 @@ class QueueMessage:
             self.settled = True
             self._source.forget(self)
         if reason:
-            reason = reason.encode(errors="replace")[:_REASON_BYTES_MAX].decode(errors="ignore")
+            reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000), reason)
         self._source.settler.add(Outcome(self.record.offset, what, done))
 

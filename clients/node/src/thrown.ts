@@ -1,0 +1,27 @@
+/** Describes whatever an application has thrown, which need not be an Error. */
+
+import { inspect } from 'node:util';
+
+/** Like String, which throws for an object without a prototype or with a broken toString. */
+export function textOf(thrown: unknown): string {
+  try {
+    return String(thrown);
+  } catch {
+    return inspect(thrown, { depth: 0, breakLength: Infinity, customInspect: false });
+  }
+}
+
+export const messageOf = (thrown: unknown): string =>
+  textOf(thrown instanceof Error ? thrown.message : thrown);
+
+/** Returns the lines of an error's stack trace, innermost call first. */
+export const framesOf = (thrown: unknown): string[] =>
+  (thrown instanceof Error && textOf(thrown.stack).match(/^ {4}at .*/gm)) || [];
+
+/** Returns a copy of an error that a process warning prints with its stack trace. */
+export function withTrace(error: Error): Error {
+  const copy = Object.assign(new Error('', { cause: error }), error);
+  const [name, message] = [textOf(error.name), messageOf(error)];
+  const detail = framesOf(error).join('\n') || undefined;
+  return Object.assign(copy, { name, message, stack: error.stack, detail });
+}

@@ -1,0 +1,67 @@
+// What a worker reports when something goes wrong.
+import assert from 'node:assert/strict';
+import { on } from 'node:events';
+import { after, test } from 'node:test';
+
+import { connect } from 'pulsemq';
+
+import { startBroker } from './broker.js';
+
+const broker = await startBroker();
+const client = await connect(broker.address);
+after(() => client.close().then(broker.stop));
+
+/** Resolves to the next process warning that matches. */
+async function warning(pattern: RegExp): Promise<Error & { detail?: string }> {
+  for await (const [found] of on(process, 'warning', { signal: AbortSignal.timeout(60_000) }))
+    if (pattern.test(String(found))) return found as Error;
+  assert.fail();
+}
+
+/** Fails a job in a new queue, and returns the reason in its dead letter. */
+async function reasonOf(queue: string, handler: () => unknown): Promise<string> {
+  await client.admin.createQueue(queue, { config: { 'queue.max.deliveries': '1' } });
+  await client.producer().send(queue, 'job');
+  const worker = client.queueConsumer(queue, queue);
+  await using dead = await client.consumer(`${queue}.dead`);
+  const [[record]] = await Promise.all([
+    dead.poll().finally(() => void worker.close()),
+    worker.handle(handler),
+  ]);
+  return String(record?.headers.find(([name]) => name === 'mq-reason')?.[1]);
+}
+
+void test('a worker with a misspelled topic warns', async () => {
+  const warned = warning(/topic "emials" does not exist; group "senders" is waiting/);
+  const worker = client.queueConsumer('senders', 'emials');
+  await warned.finally(() => worker.close());
+});
+
+void test('anything can be thrown', async () => {
+  const fail = (): never => {
+    throw Object.assign(Object.create(null), { status: 503 });
+  };
+  assert.match(await reasonOf('bare', fail), /^nacked: .*status: 503 }$/);
+  await assert.rejects(client.transact(fail), { status: 503 });
+});
+
+void test('a stack trace is reported and logged', async () => {
+  function render(): never {
+    throw new RangeError('no template');
+  }
+  const warned = warning(/^RangeError: no template$/);
+  assert.match(
+    await reasonOf('traced', function mail() {
+      render();
+    }),
+    /^nacked: RangeError: no template\nStack trace:\nrender \(failure.test.js:\d+:\d+\)\nmail [^\n]*$/,
+  );
+  assert.match((await warned).detail ?? '', /^ {4}at render .*\n {4}at mail /);
+});
+
+void test('a long error leaves room for whole lines of its stack trace', async () => {
+  const error = new Error('€'.repeat(400));
+  error.stack = '\n    at step (/srv/app/steps.js:1:1)'.repeat(100);
+  const reason = await reasonOf('long', () => Promise.reject(error));
+  assert.match(reason, /^nacked: Error: €{168}\nStack trace:(\nstep \(steps.js:1:1\)){25}$/);
+});
