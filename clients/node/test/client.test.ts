@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { after, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { inspect, promisify } from 'node:util';
 
 import { connect, type ConsumerRecord, type Interceptor, json } from 'pulsemq';
@@ -176,3 +177,13 @@ void test('a reply that cannot be sent becomes an error, and close ends a reques
 
 void test('startBroker says what to do without a binary', () =>
   assert.rejects(start({ program: `${broker.folder}/absent` }), /set PULSEMQ_BIN/));
+
+void test('an idle producer learns of new partitions before it sends an ID', async () => {
+  await fill('grown', 0);
+  await using idle = await connect(broker.address, { metadataAge: 500 });
+  await idle.producer().send('grown', 'v');
+  await client.admin.alterTopic('grown', { partitions: 7, config: { 'dedup.window.ms': '1h' } });
+  assert.notEqual((await client.producer().send('grown', 'v', { id: 'order-7' })).partition, 0);
+  await setTimeout(500); // the metadata's age
+  assert.equal((await idle.producer().send('grown', 'v', { id: 'order-7' })).duplicate, true);
+});

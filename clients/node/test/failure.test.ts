@@ -65,3 +65,12 @@ void test('a long error leaves room for whole lines of its stack trace', async (
   const reason = await reasonOf('long', () => Promise.reject(error));
   assert.match(reason, /^nacked: Error: €{168}\nStack trace:(\nstep \(steps.js:1:1\)){25}$/);
 });
+
+void test('a worker warns of an outage', async () => {
+  const { address, stop } = await startBroker();
+  await using own = await connect(address);
+  await own.admin.createQueue('down', { partitions: 1 });
+  await own.producer().send('down', 'job');
+  await (await own.queueConsumer('down', 'down').poll())?.ack();
+  await Promise.all([warning(/UNREACHABLE.*retrying topic "down" partition 0/), stop()]);
+});

@@ -194,3 +194,14 @@ async def test_killed_node_is_reported_as_down(broker: Broker) -> None:
         with pytest.raises(pulsemq.Unreachable) as failure:
             await client._cluster.node("consume", node)
     assert str(failure.value) == f"node {node} is down (connection refused at {broker.address})"
+
+
+async def test_an_idle_producer_learns_of_new_partitions_before_it_sends_an_id(
+    client: pulsemq.Client, shared_broker: Broker, topic: str
+) -> None:
+    async with await pulsemq.connect(shared_broker.address, metadata_age=0.5) as idle:
+        await idle.producer().send(topic, "v")
+        await client.admin.alter_topic(topic, partitions=7, config={"dedup.window.ms": "1h"})
+        assert (await client.producer().send(topic, "v", id="order-7")).partition != 0
+        await asyncio.sleep(0.5)  # the metadata's age
+        assert (await idle.producer().send(topic, "v", id="order-7")).duplicate

@@ -11,6 +11,8 @@ from typing import NoReturn
 import pytest
 
 import pulsemq
+import pulsemq.sync
+from pulsemq.testing import Broker
 
 
 async def reason_of(client: pulsemq.Client, handler: Callable[[object], object]) -> str:
@@ -68,3 +70,14 @@ async def test_a_long_error_leaves_room_for_whole_lines(client: pulsemq.Client) 
 
     pattern = r"nacked: OSError\('€{167}\nStack trace:(\nstep \(test_failure.py:\d+\)){19}"
     assert re.fullmatch(pattern, await reason_of(client, step))
+
+
+def test_a_worker_warns_of_an_outage(
+    mq_broker: Broker, mq_client: pulsemq.sync.Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    mq_client.admin.create_queue("down", 1)
+    mq_client.producer().send("down", "job")
+    worker = mq_client.queue_consumer("down", "down")
+    assert worker.poll(60)
+    mq_broker.kill()
+    assert any(worker.poll(0.05) or "retrying topic 'down'" in caplog.text for _ in range(1200))

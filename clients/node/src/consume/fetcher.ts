@@ -98,7 +98,7 @@ export class Fetcher {
           this.tell(p, e, true);
           return;
         }
-        this.cluster.warnOfStorageError(p.place, e);
+        this.cluster.warnOfRetry(p.place, e);
         await p.backoff.wait(e, signal);
       }
     }

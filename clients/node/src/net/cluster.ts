@@ -55,7 +55,7 @@ export class Cluster {
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
   private readonly lookups = new Map<string, Promise<Topic>>();
-  private quietUntil = 0; // no storage error is reported before this time
+  private readonly quietUntil = { STORAGE_ERROR: 0, UNREACHABLE: 0 }; // when to warn again
 
   constructor(
     private readonly seeds: Address[],
@@ -174,10 +174,11 @@ export class Cluster {
     }
   }
 
-  /** Warns of a read's storage error, at most once a minute. It may need an operator. */
-  warnOfStorageError({ topic, partition }: Place, e: PulseError): void {
-    if (e.code !== 'STORAGE_ERROR' || performance.now() < this.quietUntil) return;
-    this.quietUntil = performance.now() + 60_000;
+  /** Warns of a read's storage error or outage, at most once a minute. It may need an operator. */
+  warnOfRetry({ topic, partition }: Place, e: PulseError): void {
+    if (e.code !== 'STORAGE_ERROR' && e.code !== 'UNREACHABLE') return;
+    if (performance.now() < this.quietUntil[e.code]) return;
+    this.quietUntil[e.code] = performance.now() + 60_000;
     const warning = new PulseError(e.code, '', e);
     warning.message = `${e.message}; retrying topic "${topic}" partition ${partition}`;
     process.emitWarning(warning); // not onError, which an application may treat as fatal

@@ -32,6 +32,10 @@ const openMax = 100;
 /** Scheduled records wait in the one partition of their schedule topic. */
 const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
 
+/** IDs are compared per partition, so an idle producer must learn of added partitions first. */
+const needsRefresh = (topic: Topic | undefined, o: SendOptions, now: number): boolean =>
+  Boolean(o.id && partitionOf(o) === undefined && topic?.freshUntil && topic.freshUntil < now);
+
 /** The senders of a topic by partition, and the one that takes records without a key. */
 interface Senders {
   all: Map<number, Sender>;
@@ -85,7 +89,7 @@ export class Producer {
     const known = this.cluster.topics.get(name);
     const now = performance.now();
     const full = this.shared.held >= this.shared.bufferBytes;
-    if (this.queued || full || !known?.partitions[partitionOf(options) ?? 0]) {
+    if (this.queued || full || needsRefresh(known, options, now) || !known?.partitions[partitionOf(options) ?? 0]) {
       const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
       countUnsent(1);
@@ -122,6 +126,13 @@ export class Producer {
     const { shared } = this;
     try {
       let topic = this.cluster.topics.get(name);
+      if (topic && needsRefresh(topic, options, since)) {
+        topic.freshUntil = 0; // in an outage, only the first message waits
+        const refreshed = this.cluster.topic(name);
+        const wait = (signal: AbortSignal): Promise<Topic> => race(refreshed, signal);
+        await limited(shared.deliveryTimeout, wait, this.ended.signal).catch(ignore);
+        topic = this.cluster.topics.get(name);
+      }
       if (!topic?.partitions[partitionOf(options) ?? 0]) topic = await this.lookUp(name, since);
       while (shared.held >= shared.bufferBytes) {
         if (shared.whenFull === 'refuse')

@@ -58,11 +58,11 @@ export class LeasedPartition {
         const e = PulseError.from(thrown);
         this.attached = false;
         if (this.stopped) return;
+        cluster.warnOfRetry(this.place, e);
         if (e.code === 'OFFSET_OUT_OF_RANGE' && begun) {
           begun = false; // the group has not begun in the partition
         } else if (e.code === 'STORAGE_ERROR') {
           // It follows a successful LEASE, which has reset the backoff.
-          cluster.warnOfStorageError(this.place, e);
           await this.storageBackoff.wait(e, this.running.signal);
         } else if (e.retriable || waitedOut.has(e.code)) {
           await this.backoff.wait(e, this.running.signal);

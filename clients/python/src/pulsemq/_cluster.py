@@ -75,7 +75,7 @@ class Cluster:
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
-        self._quiet_until = 0.0  # no storage error is logged before this time
+        self._quiet_until: dict[int | None, float] = {}  # by error code, when to warn again
 
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one from another process or event loop."""
@@ -179,12 +179,12 @@ class Cluster:
             self._learn(place, e)
             raise
 
-    def warn_of_storage_error(self, place: Place, e: Exception) -> None:
-        """Log a read's storage error, at most once a minute. It may need an operator."""
-        if isinstance(e, Error) and e.code == Code.STORAGE_ERROR:
+    def warn_of_retry(self, place: Place, e: Exception) -> None:
+        """Log a read's storage error or outage, at most once a minute. It may need an operator."""
+        if isinstance(e, Error) and (e.code == Code.STORAGE_ERROR or isinstance(e, Unreachable)):
             now = monotonic()
-            if now >= self._quiet_until:
-                self._quiet_until = now + 60
+            if now >= self._quiet_until.get(e.code, 0):
+                self._quiet_until[e.code] = now + 60
                 log.warning("%s; retrying topic %r partition %d", e, place.topic, place.number)
 
     def _learn(self, place: Place, e: Error) -> None:

@@ -166,7 +166,7 @@ class Fetcher:
                 if not await self._recover(p, e):
                     self._tell(p, e, stopped=True)
                     return
-                self._cluster.warn_of_storage_error(p.place, e)
+                self._cluster.warn_of_retry(p.place, e)
                 await p.backoff.wait(e)
 
     async def _fetch(self, p: Partition) -> None:

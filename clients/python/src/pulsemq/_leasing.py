@@ -64,11 +64,11 @@ class LeasedPartition:
                 await self._lease(new, backoff)
             except Error as e:
                 self.attached = False
+                self._queue._cluster.warn_of_retry(self.place, e)
                 if e.code == Code.OFFSET_OUT_OF_RANGE and not new:
                     new = True  # the group has not begun in the partition
                 elif e.code == Code.STORAGE_ERROR:
                     # It follows a successful LEASE, which has reset the backoff.
-                    self._queue._cluster.warn_of_storage_error(self.place, e)
                     await self._storage_backoff.wait(e)
                 elif e.retriable or e.code in _WAIT or e.code == Code.OFFSET_OUT_OF_RANGE:
                     await backoff.wait(e)

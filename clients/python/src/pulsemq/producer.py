@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import random
 from collections.abc import Awaitable, Callable, Sequence
@@ -137,7 +138,7 @@ class Producer(Closing):
             or now > self._turn_ends
             or (partition is not None and not 0 <= partition < len(found.leaders))
         ):
-            found, now = await self._admit(topic, partition), monotonic()
+            found, now = await self._admit(topic, partition, "id" in attributes), monotonic()
         sender = self._sticky.get(topic) if placed_by is None and partition is None else None
         if sender is None or sender.open is None:
             sender = self._choose(topic, found, placed_by, partition)
@@ -206,7 +207,7 @@ class Producer(Closing):
             headers[:] = [(name, _headers.encode(name, value)) for name, value in headers]
         return callbacks
 
-    async def _admit(self, name: str, partition: int | None) -> Topic:
+    async def _admit(self, name: str, partition: int | None, has_id: bool) -> Topic:
         """Wait for the topic and for room, in the order of the calls."""
         self._cluster.check()
         self._queued += 1
@@ -216,6 +217,8 @@ class Producer(Closing):
                 if monotonic() > self._turn_ends and self._held:
                     await asyncio.sleep(0)
                 self._turn_ends = monotonic() + _TURN_MAX
+                if has_id and partition is None and not self._closed:
+                    await self._refresh_partitions(name, deadline - monotonic())
                 topic = self._cluster.topics.get(name)
                 if not self._closed and (not topic or (partition or 0) >= len(topic.leaders)):
                     topic = await self._look_up(name, deadline - monotonic())
@@ -233,6 +236,17 @@ class Producer(Closing):
             text = f"topic {name!r} has no partition {partition}; it has {len(topic.leaders)}"
             raise Refused.of(Code.INVALID_PARTITION, text)
         return topic
+
+    async def _refresh_partitions(self, name: str, seconds: float) -> None:
+        """Learn of partitions that were added while idle, because IDs are compared per partition.
+
+        In an outage, only the first message waits, and the old partition count is used.
+        """
+        topic = self._cluster.topics.get(name)
+        if topic and 0 < topic.fresh_until < monotonic():
+            topic.fresh_until = 0
+            with contextlib.suppress(Error):
+                await within(seconds, self._cluster.topic(name))
 
     async def _look_up(self, name: str, seconds: float) -> Topic:
         try:
