@@ -31,6 +31,8 @@ export interface CreateQueueOptions extends TopicOptions {
   /** The name of the queue group. Default: the topic's name. */
   group?: string;
   replicas?: number;
+  /** Whether to apply `config` to a topic that already exists. Default: false. */
+  update?: boolean;
 }
 
 /** A group's progress in one partition. */
@@ -98,8 +100,9 @@ export class Admin {
 
   /**
    * Creates a topic, the dead-letter topic NAME.dead and a queue group. A failing job gets 10
-   * attempts over about five hours, unless `config` overrides that. Existing topics are left
-   * unchanged, so it is safe to call this at every startup.
+   * attempts over about five hours, unless `config` overrides that. It is safe to call this at
+   * every startup. If the topic exists and differs from the options, it is left unchanged and a
+   * process warning is emitted, unless `update` is set.
    */
   createQueue(name: string, options: CreateQueueOptions = {}): Promise<void> {
     checkOptions.createQueue(options);

@@ -90,9 +90,17 @@ export const checkOptions = {
     timeout: 1,
   }),
   transact: checker<TransactionOptions>('transact', { timeout: 1, signal: 1 }),
-  createTopic: checker<Omit<CreateQueueOptions, 'group'>>('createTopic', { ...topic, replicas: 1 }),
+  createTopic: checker<TopicOptions & { replicas?: number }>('createTopic', {
+    ...topic,
+    replicas: 1,
+  }),
   alterTopic: checker<TopicOptions>('alterTopic', topic),
-  createQueue: checker<CreateQueueOptions>('createQueue', { ...topic, replicas: 1, group: 1 }),
+  createQueue: checker<CreateQueueOptions>('createQueue', {
+    ...topic,
+    replicas: 1,
+    group: 1,
+    update: 1,
+  }),
   consumer: checker<ConsumerOptions>('consumer', reading),
   groupConsumer: checker<GroupOptions>('groupConsumer', {
     ...reading,

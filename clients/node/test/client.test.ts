@@ -187,3 +187,24 @@ void test('an idle producer learns of new partitions before it sends an ID', asy
   await setTimeout(500); // the metadata's age
   assert.equal((await idle.producer().send('grown', 'v', { id: 'order-7' })).duplicate, true);
 });
+
+void test('createQueue reports or applies a changed setting', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => undefined);
+  const config = {
+    'queue.backoff.ms': '60000, 1h30m',
+    'retention.bytes': '1024MB',
+    'retention.ms': null,
+  };
+  await client.admin.createQueue('policy', { partitions: 1, config });
+  const changed = { ...config, 'queue.max.deliveries': '3' };
+  await client.admin.createQueue('policy', { partitions: 2, config: changed });
+  await client.admin.createQueue('policy', { config: changed, update: true });
+  await client.admin.createQueue('policy', { config: changed });
+  assert.deepEqual(
+    warn.mock.calls.map((call) => call.arguments[0]),
+    [
+      'queue "policy" already exists: queue.max.deliveries is "10", not "3"; pass update: true to change it',
+      'queue "policy" already exists: partitions is 1, not 2',
+    ],
+  );
+});

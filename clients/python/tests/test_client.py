@@ -197,9 +197,9 @@ async def test_killed_node_is_reported_as_down(broker: Broker) -> None:
 
 
 async def test_an_idle_producer_learns_of_new_partitions_before_it_sends_an_id(
-    client: pulsemq.Client, shared_broker: Broker, topic: str
+    client: pulsemq.Client, broker: Broker, topic: str
 ) -> None:
-    async with await pulsemq.connect(shared_broker.address, metadata_age=0.5) as idle:
+    async with await pulsemq.connect(broker.address, metadata_age=0.5) as idle:
         await idle.producer().send(topic, "v")
         await client.admin.alter_topic(topic, partitions=7, config={"dedup.window.ms": "1h"})
         assert (await client.producer().send(topic, "v", id="order-7")).partition != 0

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 import pulsemq
 
 
@@ -70,3 +72,18 @@ async def test_plain_handler_and_canceled_subtask(client: pulsemq.Client, topic:
         assert [await attempts.get(), await attempts.get()] == [1, 2]
     await handling
     assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1
+
+
+async def test_create_queue_reports_or_applies_a_changed_setting(
+    client: pulsemq.Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    config = {"queue.backoff.ms": "60000, 1h30m", "retention.bytes": "1024MB"}
+    await client.admin.create_queue("policy", 1, config=config)
+    config["queue.max.deliveries"] = "3"
+    await client.admin.create_queue("policy", 2, config=config)
+    await client.admin.create_queue("policy", config=config, update=True)
+    await client.admin.create_queue("policy", config=config)
+    assert [m.removeprefix("queue 'policy' already exists: ") for m in caplog.messages] == [
+        "queue.max.deliveries is '10', not '3'; pass update=True to change it",
+        "partitions is 1, not 2",
+    ]

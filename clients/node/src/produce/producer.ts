@@ -89,7 +89,12 @@ export class Producer {
     const known = this.cluster.topics.get(name);
     const now = performance.now();
     const full = this.shared.held >= this.shared.bufferBytes;
-    if (this.queued || full || needsRefresh(known, options, now) || !known?.partitions[partitionOf(options) ?? 0]) {
+    if (
+      this.queued ||
+      full ||
+      needsRefresh(known, options, now) ||
+      !known?.partitions[partitionOf(options) ?? 0]
+    ) {
       const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
       countUnsent(1);

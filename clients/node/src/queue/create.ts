@@ -3,6 +3,7 @@
 import type { Admin, CreateQueueOptions } from '../admin.js';
 import { type Code, PulseError } from '../errors.js';
 import type { Cluster } from '../net/cluster.js';
+import { ConfigSource, type DescribeTopicResponse } from '../protocol/describe-topic.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { limited } from '../waiting.js';
 import { QueueConsumer } from './consumer.js';
@@ -10,7 +11,15 @@ import { QueueConsumer } from './consumer.js';
 type Config = Record<string, string | null>;
 
 const defaults = { 'queue.max.deliveries': '10', 'queue.backoff.ms': '1s,10s,1m,5m,15m,1h' };
-const jitter = { 'queue.backoff.jitter.percent': '20' };
+// A cluster with an old feature level rejects these.
+const newerDefaults = {
+  'queue.backoff.jitter.percent': '20',
+  'retention.unfinished': 'reject-producers',
+};
+const units: Record<string, Record<string, number> | undefined> = {
+  ms: { '': 1, ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 },
+  bytes: { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 },
+};
 const pollMs = 20;
 
 /** Returns undefined if the work fails with one of the codes. */
@@ -27,8 +36,9 @@ export async function createQueue(
   admin: Admin,
   cluster: Cluster,
   name: string,
-  { group = name, partitions = 0, replicas = 0, config: given }: CreateQueueOptions,
+  options: CreateQueueOptions,
 ): Promise<void> {
+  const { group = name, partitions = 0, replicas = 0, config: given } = options;
   const found = await unless(admin.describeGroup(group), 'UNKNOWN_GROUP', 'UNKNOWN_TOPIC');
   if (found && found.value.kind !== GroupKind.queue) {
     const text = `group "${group}" is a consumer group; choose another name for the queue group`;
@@ -44,9 +54,11 @@ export async function createQueue(
   const exists = await unless(admin.describeTopic(name), 'UNKNOWN_TOPIC');
   // Validate first, so that a wrong setting leaves no dead-letter topic behind.
   if (!exists && (await unless(create(wanted, true), 'TOPIC_EXISTS'))) {
-    const spread = { ...jitter, ...wanted }; // jitter needs feature level 5
-    const accepted = await unless(create(spread, true), 'INVALID_CONFIG', 'TOPIC_EXISTS');
-    const config: Config = accepted ? spread : wanted;
+    let config: Config = wanted;
+    for (const [key, value] of Object.entries(newerDefaults)) {
+      const more = { [key]: value, ...config };
+      if (await unless(create(more, true), 'INVALID_CONFIG', 'TOPIC_EXISTS')) config = more;
+    }
     if (dead) {
       const kept = { partitions: 1, replicas, config: { 'retention.ms': '30d' } };
       await unless(admin.createTopic(dead, kept), 'TOPIC_EXISTS');
@@ -54,7 +66,57 @@ export async function createQueue(
     }
     await unless(create(config, false), 'TOPIC_EXISTS');
   }
-  await startGroup(admin, cluster, group, name);
+  const topic = await admin.describeTopic(name);
+  await compare(admin, topic, options);
+  await startGroup(admin, cluster, group, topic);
+}
+
+/** Applies or warns of the settings in which the topic differs from the request. */
+async function compare(
+  admin: Admin,
+  topic: DescribeTopicResponse,
+  o: CreateQueueOptions,
+): Promise<void> {
+  const warn = (text: string): void => {
+    process.emitWarning(`queue "${topic.name}" already exists: ${text}`, {
+      code: 'PULSEMQ_QUEUE_DIFFERS',
+    });
+  };
+  const have = new Map(topic.configs.map((entry) => [entry.key, entry]));
+  const changed = Object.entries(o.config ?? {}).filter(([key, value]) => {
+    const entry = have.get(key);
+    if (value === null) return entry?.source === ConfigSource.topic;
+    return !entry || normal(key, value) !== normal(key, entry.value);
+  });
+  if (changed.length && o.update) {
+    await admin.alterTopic(topic.name, { config: Object.fromEntries(changed) });
+  } else if (changed.length) {
+    const listed = changed.map(
+      ([key, value]) =>
+        `${key} is ${JSON.stringify(have.get(key)?.value)}, not ${JSON.stringify(value)}`,
+    );
+    warn(`${listed.join('; ')}; pass update: true to change it`);
+  }
+  const counts = { partitions: topic.partitions.length, replicas: topic.replicas };
+  for (const key of ['partitions', 'replicas'] as const)
+    if (o[key] && o[key] !== counts[key]) warn(`${key} is ${counts[key]}, not ${o[key]}`);
+}
+
+/** Converts durations and sizes to numbers, because the broker reports "60000" as "1m". */
+function normal(key: string, value: string): string {
+  const known = units[key.slice(key.lastIndexOf('.') + 1)];
+  if (!known || !/^\s*\d/.test(value)) return value;
+  const items = value
+    .toLowerCase()
+    .replace(/i?b$|\s/g, '')
+    .split(',');
+  const sums = items.map((item) =>
+    [...item.matchAll(/(\d+)(\D*)/g)].reduce(
+      (sum, [, n, unit = '']) => sum + Number(n) * (known[unit] ?? NaN),
+      0,
+    ),
+  );
+  return sums.includes(NaN) ? value : sums.join();
 }
 
 /** Joins until every partition knows the group. From then on, retention waits for its jobs. */
@@ -62,9 +124,8 @@ async function startGroup(
   admin: Admin,
   cluster: Cluster,
   group: string,
-  topic: string,
+  { name: topic, partitions }: DescribeTopicResponse,
 ): Promise<void> {
-  const { partitions } = await admin.describeTopic(topic);
   const deadline = performance.now() + cluster.settings.requestTimeout;
   const worker = new QueueConsumer(cluster, group, [topic], {}, true);
   try {

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.shared import TopicConfig
-from pulsemq._tasks import within
+from pulsemq._tasks import log, within
 from pulsemq.errors import Code, Refused
 from pulsemq.queue import QueueConsumer
 
@@ -18,7 +19,12 @@ if TYPE_CHECKING:
     from pulsemq.admin import Admin
 
 _DEFAULTS = {"queue.max.deliveries": "10", "queue.backoff.ms": "1s,10s,1m,5m,15m,1h"}
-_JITTER = "queue.backoff.jitter.percent"
+# A cluster with an old feature level rejects these.
+_NEWER_DEFAULTS = {"queue.backoff.jitter.percent": "20", "retention.unfinished": "reject-producers"}
+_UNITS = {
+    "ms": {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000},
+    "bytes": {"": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40},
+}
 _POLL_SECONDS = 0.02
 
 
@@ -73,13 +79,50 @@ async def create_topics(
         if error.code == Code.TOPIC_EXISTS:
             return
         raise error
-    if not await refusal({_JITTER: "20", **config}):  # jitter needs feature level 5
-        config.setdefault(_JITTER, "20")
+    for key, value in _NEWER_DEFAULTS.items():
+        error = await refusal({key: value, **config})
+        if not error or error.code != Code.INVALID_CONFIG:
+            config.setdefault(key, value)
     if dead:
         kept = {"retention.ms": "30d"}
         await admin.create_topic(dead, 1, replicas=replicas, config=kept, exist_ok=True)
         config["dead.letter.topic"] = dead
     await admin.create_topic(name, partitions, replicas=replicas, config=config, exist_ok=True)
+
+
+async def compare(
+    admin: Admin, name: str, partitions: int, replicas: int, given: Mapping[str, str], update: bool
+) -> None:
+    """Apply or log the settings in which the topic differs from the request."""
+    topic = await admin.describe_topic(name)
+    have = {entry.key: entry.value for entry in topic.configs}
+    changed = {
+        key: value
+        for key, value in given.items()
+        if key not in have or _normal(key, value) != _normal(key, have[key])
+    }
+    if changed and update:
+        await admin.alter_topic(name, config=changed)
+    elif changed:
+        listed = "; ".join(f"{k} is {have.get(k)!r}, not {v!r}" for k, v in changed.items())
+        log.warning("queue %r already exists: %s; pass update=True to change it", name, listed)
+    counts = {
+        "partitions": (len(topic.partitions), partitions),
+        "replicas": (topic.replicas, replicas),
+    }
+    for what, (count, wanted) in counts.items():
+        if wanted not in (0, count):
+            log.warning("queue %r already exists: %s is %d, not %d", name, what, count, wanted)
+
+
+def _normal(key: str, value: str) -> object:
+    """Convert durations and sizes to numbers, because the broker reports "60000" as "1m"."""
+    units = _UNITS.get(key.rpartition(".")[2], {})
+    items = re.sub(r"i?b$|\s", "", value.lower()).split(",")
+    parsed = [re.findall(r"(\d*)(\D*)", item)[:-1] for item in items]
+    if all(number and unit in units for parts in parsed for number, unit in parts) and all(parsed):
+        return [sum(int(number) * units[unit] for number, unit in parts) for parts in parsed]
+    return value
 
 
 async def start_group(admin: Admin, group: str, topic: str) -> None:

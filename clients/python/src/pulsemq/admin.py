@@ -122,15 +122,18 @@ class Admin:
         group: str | None = None,
         replicas: int = 0,
         config: Mapping[str, str] | None = None,
+        update: bool = False,
     ) -> None:
         """Create a topic, the dead-letter topic NAME.dead and a queue group, by default named NAME.
 
-        A failing job gets 10 attempts over about five hours, unless config overrides that. Existing
-        topics are left unchanged, so it is safe to call this at every startup.
+        A failing job gets 10 attempts over about five hours, unless config overrides that. It is
+        safe to call this at every startup. If the topic exists and differs from the arguments, it
+        is left unchanged and a warning is logged. With update, config is applied to it instead.
         """
         await _create_queue.require_queue_group(self, group or name)
         if not await _create_queue.topic_exists(self, name):
             await _create_queue.create_topics(self, name, partitions, replicas, config or {})
+        await _create_queue.compare(self, name, partitions, replicas, config or {}, update)
         await _create_queue.start_group(self, group or name, name)
 
     async def alter_topic(
