@@ -40,7 +40,7 @@ await bill(2);
 await mail(['anna'], 3);
 
 for (const letter of await (await client.consumer('emails.dead')).poll()) {
-  await producer.send('emails', letter.value);
+  await client.admin.replayDeadLetter(letter.topic, letter.partition, letter.offset);
   console.log(`replayed the email to ${String(letter.value)}`);
 }
 await mail(['anna', 'bert'], 1);

@@ -7,6 +7,7 @@ import { type Cluster, placeIn, type Topic } from './net/cluster.js';
 import type { Call } from './net/connection.js';
 import { checkCoverage, leadersOf } from './net/coverage.js';
 import type { Start } from './options.js';
+import type { DescribeDeadLettersResponse } from './protocol/describe-dead-letters.js';
 import type { DescribeGroupResponse } from './protocol/describe-group.js';
 import type { QueuePartition } from './protocol/describe-queue.js';
 import type { DescribeTopicResponse } from './protocol/describe-topic.js';
@@ -16,7 +17,9 @@ import { type MetadataTopic, TopicSelection } from './protocol/metadata.js';
 import type { Coverage, TopicConfig } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
 import { createQueue } from './queue/create.js';
+import * as deadLetters from './queue/dead-letters.js';
 import { Scheduler } from './scheduler.js';
+import type { Names } from './transaction/names.js';
 import { ignore, retry } from './waiting.js';
 
 const byName = { topicId: '0'.repeat(32), validateOnly: false, timeoutMs: 0 };
@@ -62,7 +65,7 @@ async function pages<Page extends { cursor: Uint8Array }>(
  */
 export class Admin {
   /** @internal */
-  constructor(private readonly cluster: Cluster) {}
+  constructor(private readonly cluster: Cluster, private readonly names: Names) {}
 
   private retry<T>(attempt: () => Promise<T>): Promise<T> {
     return retry(attempt, this.cluster.settings.requestTimeout);
@@ -210,6 +213,28 @@ export class Admin {
   async queueConfig(group: string): Promise<Record<string, string>> {
     const { configs } = await this.retry(() => this.ask(calls.describeQueueConfig, { group }));
     return Object.fromEntries(configs.map(({ key, value }) => [key, value]));
+  }
+
+  /**
+   * Returns the counts of waiting, replayed and discarded dead letters in a partition. `ranges` has
+   * the replayed (state 1) and discarded (2) offsets. The others are waiting.
+   */
+  describeDeadLetters(topic: string, partition: number): Promise<DescribeDeadLettersResponse> {
+    return deadLetters.describe(this.cluster, { topic, partition });
+  }
+
+  /**
+   * Sends a waiting dead letter back to the queue group in which it failed, exactly once. Resolves
+   * to false if it is not waiting. With `again`, it is sent whatever its state.
+   */
+  async replayDeadLetter(topic: string, partition: number, offset: bigint | number, { again = false } = {}): Promise<boolean> {
+    const at = { topic, partition, offset: toOffset(offset) };
+    return deadLetters.replay(this, this.cluster, this.names, at, again);
+  }
+
+  /** Makes replays skip a dead letter. Resolves to false if it is not waiting. */
+  async discardDeadLetter(topic: string, partition: number, offset: bigint | number): Promise<boolean> {
+    return deadLetters.mark(this.cluster, { topic, partition, offset: toOffset(offset) });
   }
 
   /** Puts together the items of each broker that leads something, by topic and partition. */

@@ -37,8 +37,8 @@ export class Client {
 
   /** @internal */
   constructor(private readonly cluster: Cluster) {
-    this.admin = new Admin(cluster);
     this.names = new Names(cluster);
+    this.admin = new Admin(cluster, this.names);
   }
 
   /** Creates a producer that sends objects to one topic, as JSON by default. */

@@ -2,7 +2,7 @@
 
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
-import { type Cluster, placeIn } from './net/cluster.js';
+import type { Cluster } from './net/cluster.js';
 import type { Call } from './net/connection.js';
 import { CatchUp } from './protocol/alter-schedule.js';
 import type { RecurringSchedule, ScheduledMessage } from './protocol/shared.js';
@@ -152,11 +152,11 @@ export class Scheduler {
     }, this.cluster.settings.requestTimeout);
   }
 
-  private ask<Q, A>(call: Call<Q, A>, request: NoInfer<Omit<Q, 'topicId'>>): Promise<A> {
-    return retry(async () => {
-      const place = placeIn(await this.cluster.topic(schedulePrefix + this.topic, true), 0);
-      const whole = { ...request, topicId: place.topicId } as Q;
-      return this.cluster.withLeader('produce', place, (live) => live.ask(call, whole));
-    }, this.cluster.settings.requestTimeout);
+  private ask<Q, A>(
+    call: Call<Q, A>,
+    request: NoInfer<Omit<Q, 'topicId' | 'partition'>>,
+  ): Promise<A> {
+    const place = { topic: schedulePrefix + this.topic, partition: 0 };
+    return this.cluster.askPartition(call, place, request);
   }
 }

@@ -47,7 +47,7 @@ async def main(brokers: str) -> None:
         await mail(client, {"anna"}, deliveries=3)
 
         letter = await anext(client.consumer("emails.dead"))
-        await producer.send("emails", letter.value)
+        await client.admin.replay_dead_letter(letter.topic, letter.partition, letter.offset)
         print("replayed the email to", (letter.value or b"").decode())
         await mail(client, {"anna", "bert"}, deliveries=1)
 

@@ -13,7 +13,7 @@ import {
 import { calls } from '../protocol/tables.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
-import { ignore } from '../waiting.js';
+import { ignore, retry } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
 import { Dialer, type Role, type Settings } from './dialer.js';
@@ -209,6 +209,19 @@ export class Cluster {
       if (PulseError.from(e).code === 'UNKNOWN_TOPIC') return undefined;
       throw e;
     }
+  }
+
+  /** Asks a partition's leader until the request timeout. It adds the partition to the request. */
+  askPartition<Q, A>(
+    call: Call<Q, A>,
+    { topic, partition }: TopicPartition,
+    request: NoInfer<Omit<Q, 'topicId' | 'partition'>>,
+  ): Promise<A> {
+    return retry(async () => {
+      const place = placeIn(await this.topic(topic, true), partition);
+      const whole = { ...request, topicId: place.topicId, partition } as Q;
+      return this.withLeader('produce', place, (live) => live.ask(call, whole));
+    }, this.settings.requestTimeout);
   }
 
   /** Asks the broker that keeps a group, once. */

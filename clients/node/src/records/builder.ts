@@ -73,7 +73,7 @@ export class Builder {
     this.sized(value);
     this.varint(headers.length);
     for (const [name, content] of headers) {
-      this.hasAttributes ||= attributeNames.has(name);
+      this.hasAttributes ||= attributeNames.has(name) || name === 'mq-group';
       this.sized(name);
       this.sized(content);
     }

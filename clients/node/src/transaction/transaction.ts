@@ -20,10 +20,11 @@ import {
   snapshot,
 } from '../produce/message.js';
 import { PendingBatch } from '../produce/sender.js';
+import type { TransactionRef } from '../protocol/shared.js';
 import { QueueMessage } from '../queue/message.js';
 import { isScheduled } from '../records/attributes.js';
 import type { Unsent } from '../records/builder.js';
-import type { ConsumerRecord, Data, Result, SendOptions } from '../records/record.js';
+import type { ConsumerRecord, Data, Header, Result, SendOptions } from '../records/record.js';
 import { messageOf } from '../thrown.js';
 import { optional, retry } from '../waiting.js';
 import type { Name, Names } from './names.js';
@@ -36,7 +37,7 @@ const otherClient =
   'the consumer belongs to another client; start the transaction with that client';
 
 /** These mean that the broker has ended the transaction on its own. */
-const retired = new Set<Code>([
+export const retired = new Set<Code>([
   'INVALID_PRODUCER_EPOCH',
   'OUT_OF_ORDER_SEQUENCE',
   'UNKNOWN_TRANSACTION',
@@ -93,6 +94,11 @@ export class Transaction {
     value: Data,
     options: Omit<SendOptions, 'delay' | 'deliverAt' | 'signal'> = {},
   ): Promise<void> {
+    return this.add(topic, value, options, []);
+  }
+
+  /** @internal Like `send`, and adds reserved headers. */
+  add(topic: string, value: Data, options: SendOptions, reserved: Header[]): Promise<void> {
     return this.call(() => {
       this.throwIfFailed();
       checkOptions.send(options);
@@ -103,6 +109,7 @@ export class Transaction {
         );
       const own = snapshot(options);
       const record = prepare(copy(value), own);
+      record.headers.push(...reserved);
       const observers = this.cluster.settings.interceptors.flatMap((each): Observer[] => {
         const callback = each.onSend?.(topic, record.headers);
         return callback ? [{ callback }] : [];
@@ -152,6 +159,15 @@ export class Transaction {
       this.throwIfFailed();
       return undefined;
     });
+  }
+
+  /** @internal Begins with a write of the caller's own. If that returns false, it is discarded. */
+  async beginWith(write: (ref: TransactionRef) => Promise<boolean>): Promise<boolean> {
+    this.name = await this.names.take(this.timeoutMs, this.requests.signal);
+    this.flushed = true; // a second attempt under a new name would lack that write
+    if (await write(this.name.ref)) return true;
+    await this.dropName();
+    return false;
   }
 
   /** Starts the work immediately. A failure is recorded, so the promise need not be awaited. */

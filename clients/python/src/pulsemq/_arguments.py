@@ -21,6 +21,12 @@ def to_bytes(name: str, data: Any) -> bytes:
         ) from None
 
 
+def require_position(partition: Any, offset: Any) -> None:
+    for name, number, bits in ("partition", partition, 32), ("offset", offset, 63):
+        if not 0 <= to_int(name, number, f"the message's {name}") < 1 << bits:
+            raise ValueError(f"{name} is {number}; it must be between 0 and 2**{bits}-1")
+
+
 def to_int(name: str, number: Any, meaning: str) -> int:
     try:
         return operator.index(number)

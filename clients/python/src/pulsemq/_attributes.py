@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from pulsemq.record import Header
 
 NAMES = frozenset({"mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at", "mq-priority"})
+FLAGGED = NAMES | {"mq-group"}  # the broker reads these only in a batch with the attributes flag
 OPTIONS = {"mq-id": ["id"], "mq-expires-at": ["ttl", "expires_at"], "mq-priority": ["priority"]}
 SCHEDULE_PREFIX = "__pulsemq.scheduled."
 

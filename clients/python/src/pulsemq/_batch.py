@@ -113,7 +113,7 @@ class Builder:
         area += length
         area += body
         if headers and not self.has_attributes:
-            self.has_attributes = not _attributes.NAMES.isdisjoint(dict(headers))
+            self.has_attributes = not _attributes.FLAGGED.isdisjoint(dict(headers))
         self.count = count + 1
         if timestamp > self._latest:
             self._latest = timestamp

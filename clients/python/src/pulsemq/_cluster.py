@@ -6,13 +6,14 @@ import asyncio
 import contextlib
 import os
 import random
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from datetime import datetime
 from time import monotonic
 from typing import NamedTuple
 
 from pulsemq import _address
 from pulsemq._address import Address
+from pulsemq._backoff import retry
 from pulsemq._connection import Connection, M
 from pulsemq._dialer import Dialer, Role, Settings, was_refused
 from pulsemq._partitioner import partition_for
@@ -199,6 +200,18 @@ class Cluster:
             self.brokers[hint.node_id] = _address.parse(hint.address)[0]
         topic.leaders[place.number], topic.epochs[place.number] = hint.node_id, hint.leader_epoch
         e.redirected = True
+
+    async def ask_partition(
+        self, topic: str, number: int, request: Callable[[bytes], Message], kind: type[M]
+    ) -> M:
+        """Ask a partition's leader until the request timeout. request gets the topic's ID."""
+
+        async def attempt() -> M:
+            place = Place(topic, (await self.topic(topic, refresh=True)).id, number)
+            async with self.leader("produce", place) as live:
+                return await live.ask(request(place.topic_id), kind)
+
+        return await retry(attempt, self.settings.request_timeout)
 
     async def ask_coordinator(
         self, group: str, request: Message, kind: type[M], wait: float = 0

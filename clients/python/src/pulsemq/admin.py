@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
-from pulsemq import _create_queue
+from pulsemq import _create_queue, _dead_letters
 from pulsemq._backoff import retry
 from pulsemq._cluster import GROUPS, Cluster, Place, Topic
 from pulsemq._connection import M
@@ -22,6 +22,7 @@ from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicRespon
 from pulsemq._protocol.delete_group import DeleteGroupRequest, DeleteGroupResponse
 from pulsemq._protocol.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
 from pulsemq._protocol.delete_topic import DeleteTopicRequest, DeleteTopicResponse
+from pulsemq._protocol.describe_dead_letters import DescribeDeadLettersResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import (
     DescribeQueueRequest,
@@ -38,6 +39,7 @@ from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsRes
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataTopic, TopicSelection
 from pulsemq._protocol.shared import Coverage, TopicConfig
+from pulsemq._transaction_names import Names
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.options import Start, require_start
@@ -77,8 +79,8 @@ class Admin:
     Queries are retried until the request timeout. Changes are sent only once.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
+    def __init__(self, cluster: Cluster, names: Names) -> None:
+        self._cluster, self._names = cluster, names
 
     async def _retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
         return await retry(attempt, self._cluster.settings.request_timeout)
@@ -265,6 +267,24 @@ class Admin:
         """Return every setting of a queue group."""
         ask = partial(self._ask, DescribeQueueConfigRequest(group), DescribeQueueConfigResponse)
         return {entry.key: entry.value for entry in (await self._retry(ask)).configs}
+
+    async def describe_dead_letters(self, topic: str, partition: int) -> DescribeDeadLettersResponse:
+        """Return the counts of waiting, replayed and discarded dead letters in a partition.
+
+        ranges has the replayed (state 1) and discarded (2) offsets. The others are waiting.
+        """
+        return await _dead_letters.describe(self._cluster, topic, partition)
+
+    async def replay_dead_letter(self, topic: str, partition: int, offset: int, *, again: bool = False) -> bool:
+        """Send a waiting dead letter back to the queue group in which it failed, exactly once.
+
+        Return False if it is not waiting. With again, send it whatever its state.
+        """
+        return await _dead_letters.replay(self, topic, partition, offset, again)
+
+    async def discard_dead_letter(self, topic: str, partition: int, offset: int) -> bool:
+        """Make replays skip a dead letter. Return False if it is not waiting."""
+        return await _dead_letters.mark(self._cluster, topic, partition, offset)
 
     async def seek_group(
         self, group: str, topic: str, offsets: Mapping[int, int], *, force: bool = False

@@ -42,8 +42,8 @@ class Client(Closing):
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self.admin = Admin(cluster)
         self._names = Names(cluster)
+        self.admin = Admin(cluster, self._names)
         self._failover = spawn(_failover.watch(cluster))
         self._failover.add_done_callback(self._report_unacknowledged)
 

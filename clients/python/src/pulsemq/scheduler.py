@@ -159,12 +159,7 @@ class Scheduler:
         return await retry(attempt, self._cluster.settings.request_timeout)
 
     async def _ask(self, request: Callable[[bytes], Message], kind: type[M]) -> M:
-        async def attempt() -> M:
-            place = (await self._cluster.topic(self._name, refresh=True)).places[0]
-            async with self._cluster.leader("produce", place) as live:
-                return await live.ask(request(place.topic_id), kind)
-
-        return await retry(attempt, self._cluster.settings.request_timeout)
+        return await self._cluster.ask_partition(self._name, 0, request, kind)
 
 
 def _time(unix_ms: int) -> datetime:

@@ -41,7 +41,7 @@ _BUFFER_BYTES_MAX = 4 << 20
 _TIMEOUT_MS_MAX = 2**32 - 1
 
 # These mean that the broker has ended the transaction, for example because a connection closed.
-_RETIRED = {
+RETIRED = {
     Code.INVALID_PRODUCER_EPOCH,
     Code.OUT_OF_ORDER_SEQUENCE,
     Code.UNKNOWN_TRANSACTION,
@@ -326,7 +326,7 @@ class Transaction:
             # If all messages are still in memory, write them again under a new name. That does not
             # work with jobs, because the abort has ended their leases.
             in_doubt = self._name and self._name.in_doubt
-            if e.code not in _RETIRED or in_doubt or self._flushed or self._jobs:
+            if e.code not in RETIRED or in_doubt or self._flushed or self._jobs:
                 raise
             await self._drop_name()
             for to in self._destinations.values():

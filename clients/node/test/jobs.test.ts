@@ -1,0 +1,78 @@
+// Administration of single jobs.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+
+import { connect, type ConsumerRecord } from 'pulsemq';
+
+import { Name } from '../src/transaction/names.js';
+import { startBroker } from './broker.js';
+
+const broker = await startBroker();
+const client = await connect(broker.address);
+const { admin } = client;
+after(() => client.close().then(broker.stop));
+
+/** Creates a queue with three dead letters. */
+async function failJobs(name: string): Promise<void> {
+  await admin.createQueue(name, { partitions: 1, config: { 'dedup.window.ms': '1h' } });
+  await using worker = client.queueConsumer(name, name);
+  await using dead = await client.consumer(`${name}.dead`);
+  for (const n of '012') {
+    const options = { key: 'k', headers: { h: n }, id: n === '1' ? n : '', timestamp: 7 };
+    await client.producer().send(name, n, options);
+    await (await worker.poll())?.reject('bad');
+    await dead.poll();
+  }
+}
+
+/** Sends a last job, and returns what a group receives before it. */
+async function receive(group: string, topic: string): Promise<ConsumerRecord[]> {
+  const { offset } = await client.producer().send(topic, 'end');
+  const records = [];
+  await using worker = client.queueConsumer(group, topic);
+  for await (const { record } of worker) {
+    if (record.offset === offset) break;
+    records.push(record);
+  }
+  return records;
+}
+
+const values = (records: ConsumerRecord[]): string => records.map((r) => r.value).join();
+
+void test('a dead letter is replayed once, or discarded', async () => {
+  await failJobs('a');
+  const replay = (offset: number, again = false) => admin.replayDeadLetter('a.dead', 0, offset, { again });
+  const discard = (offset: number) => admin.discardDeadLetter('a.dead', 0, offset);
+  assert.deepEqual((await Promise.all([replay(0), replay(0)])).sort(), [false, true]);
+  assert.deepEqual([await discard(0), await discard(1), await replay(1)], [false, true, false]);
+  const { ranges } = await admin.describeDeadLetters('a.dead', 0);
+  assert.equal(ranges.map((r) => [r.baseOffset, r.state]).join(' '), '0,1 1,2');
+  assert.equal(await replay(1, true), true);
+  const own = await receive('a', 'a');
+  assert.equal(values(own), '0,1');
+  assert.equal(String([own[1]?.key, own[1]?.timestamp, own[1]?.headers.sort()]), 'k,7,h,1,mq-group,a,mq-id,1');
+  assert.equal(values(await receive('other', 'a')), '0,1,2,end');
+});
+
+void test('an aborted replay is repeated with its mark', async (t) => {
+  await failJobs('b');
+  const commit = t.mock.method(Name.prototype, 'commit', async function (this: Name, signal: AbortSignal) {
+    commit.mock.restore();
+    await this.abort();
+    await this.commit(signal);
+  });
+  assert.equal(await admin.replayDeadLetter('b.dead', 0, 0), true);
+  assert.equal(commit.mock.callCount(), 1);
+  assert.equal(await admin.replayDeadLetter('b.dead', 0, 0), false);
+  assert.equal(values(await receive('b', 'b')), '0');
+});
+
+void test('a replay that would go astray fails', async () => {
+  await failJobs('c');
+  await assert.rejects(admin.replayDeadLetter('c.dead', 0, 3), /0@3 .* does not exist/);
+  await assert.rejects(admin.replayDeadLetter('c', 0, 0), /no valid dead-letter headers/);
+  await admin.deleteGroup('c');
+  await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /no longer consumes/);
+  await admin.alterTopic('c', { config: { 'dead.letter.topic': null } });
+  await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /does not use that dead-letter/);
+});
