@@ -18,6 +18,7 @@ import type { Coverage, TopicConfig } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
 import { createQueue } from './queue/create.js';
 import * as deadLetters from './queue/dead-letters.js';
+import { findJob, type JobQuery, type JobStatus } from './queue/find.js';
 import { Scheduler } from './scheduler.js';
 import type { Names } from './transaction/names.js';
 import { ignore, retry } from './waiting.js';
@@ -65,7 +66,10 @@ async function pages<Page extends { cursor: Uint8Array }>(
  */
 export class Admin {
   /** @internal */
-  constructor(private readonly cluster: Cluster, private readonly names: Names) {}
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly names: Names,
+  ) {}
 
   private retry<T>(attempt: () => Promise<T>): Promise<T> {
     return retry(attempt, this.cluster.settings.requestTimeout);
@@ -216,6 +220,15 @@ export class Admin {
   }
 
   /**
+   * Looks up a job by the result of `send`, or by its ID. The broker knows an ID while the job is
+   * scheduled, and for dedup.window.ms after that. A lookup can search the whole dead-letter topic,
+   * so don't use it to wait for a job.
+   */
+  findJob(query: JobQuery): Promise<JobStatus> {
+    return findJob(this.cluster, query);
+  }
+
+  /**
    * Returns the counts of waiting, replayed and discarded dead letters in a partition. `ranges` has
    * the replayed (state 1) and discarded (2) offsets. The others are waiting.
    */
@@ -227,13 +240,22 @@ export class Admin {
    * Sends a waiting dead letter back to the queue group in which it failed, exactly once. Resolves
    * to false if it is not waiting. With `again`, it is sent whatever its state.
    */
-  async replayDeadLetter(topic: string, partition: number, offset: bigint | number, { again = false } = {}): Promise<boolean> {
+  async replayDeadLetter(
+    topic: string,
+    partition: number,
+    offset: bigint | number,
+    { again = false } = {},
+  ): Promise<boolean> {
     const at = { topic, partition, offset: toOffset(offset) };
     return deadLetters.replay(this, this.cluster, this.names, at, again);
   }
 
   /** Makes replays skip a dead letter. Resolves to false if it is not waiting. */
-  async discardDeadLetter(topic: string, partition: number, offset: bigint | number): Promise<boolean> {
+  async discardDeadLetter(
+    topic: string,
+    partition: number,
+    offset: bigint | number,
+  ): Promise<boolean> {
     return deadLetters.mark(this.cluster, { topic, partition, offset: toOffset(offset) });
   }
 

@@ -9,6 +9,7 @@ export type { Delivery } from './produce/delivery.js';
 export { Producer } from './produce/producer.js';
 export { TypedProducer } from './produce/typed.js';
 export { QueueConsumer } from './queue/consumer.js';
+export type { JobQuery, JobStatus } from './queue/find.js';
 export { QueueMessage } from './queue/message.js';
 export type * from './records/record.js';
 export { Requester } from './reply/requester.js';

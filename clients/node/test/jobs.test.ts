@@ -41,7 +41,8 @@ const values = (records: ConsumerRecord[]): string => records.map((r) => r.value
 
 void test('a dead letter is replayed once, or discarded', async () => {
   await failJobs('a');
-  const replay = (offset: number, again = false) => admin.replayDeadLetter('a.dead', 0, offset, { again });
+  const replay = (offset: number, again = false) =>
+    admin.replayDeadLetter('a.dead', 0, offset, { again });
   const discard = (offset: number) => admin.discardDeadLetter('a.dead', 0, offset);
   assert.deepEqual((await Promise.all([replay(0), replay(0)])).sort(), [false, true]);
   assert.deepEqual([await discard(0), await discard(1), await replay(1)], [false, true, false]);
@@ -50,17 +51,24 @@ void test('a dead letter is replayed once, or discarded', async () => {
   assert.equal(await replay(1, true), true);
   const own = await receive('a', 'a');
   assert.equal(values(own), '0,1');
-  assert.equal(String([own[1]?.key, own[1]?.timestamp, own[1]?.headers.sort()]), 'k,7,h,1,mq-group,a,mq-id,1');
+  assert.equal(
+    String([own[1]?.key, own[1]?.timestamp, own[1]?.headers.sort()]),
+    'k,7,h,1,mq-group,a,mq-id,1',
+  );
   assert.equal(values(await receive('other', 'a')), '0,1,2,end');
 });
 
 void test('an aborted replay is repeated with its mark', async (t) => {
   await failJobs('b');
-  const commit = t.mock.method(Name.prototype, 'commit', async function (this: Name, signal: AbortSignal) {
-    commit.mock.restore();
-    await this.abort();
-    await this.commit(signal);
-  });
+  const commit = t.mock.method(
+    Name.prototype,
+    'commit',
+    async function (this: Name, signal: AbortSignal) {
+      commit.mock.restore();
+      await this.abort();
+      await this.commit(signal);
+    },
+  );
   assert.equal(await admin.replayDeadLetter('b.dead', 0, 0), true);
   assert.equal(commit.mock.callCount(), 1);
   assert.equal(await admin.replayDeadLetter('b.dead', 0, 0), false);
@@ -75,4 +83,17 @@ void test('a replay that would go astray fails', async () => {
   await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /no longer consumes/);
   await admin.alterTopic('c', { config: { 'dead.letter.topic': null } });
   await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /does not use that dead-letter/);
+});
+
+void test('a job is found by its position or ID', async () => {
+  await failJobs('d');
+  const dead = await admin.findJob({ topic: 'd', id: '1' });
+  assert.deepEqual([dead.state, dead.offset, dead.attempts, dead.error], ['dead', 1n, 1, 'bad']);
+  assert.deepEqual(dead.deadLetter, { topic: 'd.dead', partition: 0, offset: 1n });
+  assert.equal((await admin.findJob(await client.producer().send('d', 'v'))).state, 'ready');
+  const delayed = await client.producer().send('d', 'v', { id: 'later', delay: 600_000 });
+  const later = await admin.findJob({ topic: 'd', id: 'later' });
+  assert.deepEqual([later.state, later.offset, Boolean(later.until)], ['scheduled', null, true]);
+  assert.equal((await admin.findJob({ topic: 'd', id: 'absent' })).state, 'unknown');
+  await assert.rejects(admin.findJob(delayed), /or an id/);
 });

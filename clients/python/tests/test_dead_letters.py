@@ -1,4 +1,4 @@
-"""Replaying and discarding dead letters."""
+"""Replaying and discarding dead letters, and looking up jobs."""
 
 from __future__ import annotations
 
@@ -22,7 +22,9 @@ async def queue(client: pulsemq.Client, topic: str) -> str:
     async with asyncio.timeout(60), client.queue_consumer(name, name) as worker:
         dead = client.consumer(f"{name}.dead")
         for n in "012":
-            await client.producer().send(name, n, key="k", headers={"h": n}, id=n if n == "1" else "", timestamp=7)
+            await client.producer().send(
+                name, n, key="k", headers={"h": n}, id=n if n == "1" else "", timestamp=7
+            )
             job = await worker.poll()
             assert job
             await job.reject("bad")
@@ -41,7 +43,7 @@ async def test_replay_and_discard(client: pulsemq.Client, queue: str) -> None:
 
     async def receive(group: str, count: int) -> list[pulsemq.Record]:
         async with client.queue_consumer(group, queue) as worker:
-            jobs = []
+            jobs: list[pulsemq.Record] = []
             while len(jobs) < count and (job := await worker.poll()):
                 await job.ack()
                 jobs.append(job.record)
@@ -56,9 +58,12 @@ async def test_replay_and_discard(client: pulsemq.Client, queue: str) -> None:
     assert dict(own[1].headers) == {"h": b"1", "mq-id": b"1", "mq-group": queue.encode()}
 
 
-async def test_an_aborted_replay_is_repeated_with_its_mark(client: pulsemq.Client, queue: str) -> None:
+async def test_an_aborted_replay_is_repeated_with_its_mark(
+    client: pulsemq.Client, queue: str
+) -> None:
     mark, cluster = _dead_letters.mark, client._cluster
     with patch.object(_dead_letters, "mark") as marking:
+
         async def mark_and_abort(*arguments: Any) -> bool:
             marked = await mark(*arguments)
             if marking.call_count == 1:
@@ -85,3 +90,18 @@ async def test_a_replay_that_would_go_astray_fails(client: pulsemq.Client, queue
     await client.admin.alter_topic(queue, config={"dead.letter.topic": None})
     with pytest.raises(pulsemq.Refused, match="does not use that dead-letter topic"):
         await replay(0)
+
+
+async def test_find_job(client: pulsemq.Client, queue: str) -> None:
+    find = partial(client.admin.find_job, queue)
+    dead = await find(id="1")
+    assert (dead.state, dead.offset, dead.attempts, dead.error) == ("dead", 1, 1, "bad")
+    assert dead.dead_letter == (f"{queue}.dead", 0, 1)
+    sent = await client.producer().send(queue, "v")
+    assert (await find(sent.partition, sent.offset)).state == "ready"
+    await client.producer().send(queue, "v", id="later", delay=600)
+    later = await find(id="later")
+    assert (later.state, later.offset, bool(later.until)) == ("scheduled", None, True)
+    assert (await find(id="absent")).state == "unknown"
+    with pytest.raises(ValueError, match="or an id"):
+        await find(0)

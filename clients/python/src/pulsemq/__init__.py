@@ -29,6 +29,7 @@ from pulsemq.errors import (
 )
 from pulsemq.group import GroupConsumer
 from pulsemq.interceptor import Interceptor
+from pulsemq.job_status import JobStatus
 from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
@@ -55,6 +56,7 @@ __all__ = [
     "GroupOffset",
     "Header",
     "Interceptor",
+    "JobStatus",
     "Json",
     "OutcomeUnknown",
     "PartitionError",

@@ -42,6 +42,7 @@ from pulsemq._protocol.shared import Coverage, TopicConfig
 from pulsemq._transaction_names import Names
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error, Refused
+from pulsemq.job_status import JobStatus, _find
 from pulsemq.options import Start, require_start
 from pulsemq.scheduler import Scheduler
 
@@ -268,14 +269,35 @@ class Admin:
         ask = partial(self._ask, DescribeQueueConfigRequest(group), DescribeQueueConfigResponse)
         return {entry.key: entry.value for entry in (await self._retry(ask)).configs}
 
-    async def describe_dead_letters(self, topic: str, partition: int) -> DescribeDeadLettersResponse:
+    async def find_job(
+        self,
+        topic: str,
+        partition: int | None = None,
+        offset: int | None = None,
+        *,
+        id: str = "",
+        group: str = "",
+    ) -> JobStatus:
+        """Look up a job by the position that send returned, or by its ID.
+
+        The broker knows an ID while the job is scheduled, and for dedup.window.ms after that. group
+        defaults to the topic's name. A lookup can search the whole dead-letter topic, so don't use
+        it to wait for a job.
+        """
+        return await _find(self._cluster, group or topic, topic, partition, offset, id)
+
+    async def describe_dead_letters(
+        self, topic: str, partition: int
+    ) -> DescribeDeadLettersResponse:
         """Return the counts of waiting, replayed and discarded dead letters in a partition.
 
         ranges has the replayed (state 1) and discarded (2) offsets. The others are waiting.
         """
         return await _dead_letters.describe(self._cluster, topic, partition)
 
-    async def replay_dead_letter(self, topic: str, partition: int, offset: int, *, again: bool = False) -> bool:
+    async def replay_dead_letter(
+        self, topic: str, partition: int, offset: int, *, again: bool = False
+    ) -> bool:
         """Send a waiting dead letter back to the queue group in which it failed, exactly once.
 
         Return False if it is not waiting. With again, send it whatever its state.

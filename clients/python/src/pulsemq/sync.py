@@ -382,6 +382,7 @@ class Admin(_Blocking):
     describe_group = _blocking(pulsemq.Admin.describe_group)
     group_offsets = _blocking(pulsemq.Admin.group_offsets)
     describe_queue = _blocking(pulsemq.Admin.describe_queue)
+    find_job = _blocking(pulsemq.Admin.find_job)
     describe_dead_letters = _blocking(pulsemq.Admin.describe_dead_letters)
     replay_dead_letter = _blocking(pulsemq.Admin.replay_dead_letter)
     discard_dead_letter = _blocking(pulsemq.Admin.discard_dead_letter)
