@@ -199,7 +199,8 @@ void test('createQueue reports or applies a changed setting', async (t) => {
   const changed = { ...config, 'queue.max.deliveries': '3' };
   await client.admin.createQueue('policy', { partitions: 2, config: changed });
   await client.admin.createQueue('policy', { config: changed, update: true });
-  await client.admin.createQueue('policy', { config: changed });
+  const expected = { ...changed, 'retention.unfinished': 'reject-producers' };
+  await client.admin.createQueue('policy', { config: expected });
   assert.deepEqual(
     warn.mock.calls.map((call) => call.arguments[0]),
     [

@@ -83,6 +83,7 @@ async def test_create_queue_reports_or_applies_a_changed_setting(
     await client.admin.create_queue("policy", 2, config=config)
     await client.admin.create_queue("policy", config=config, update=True)
     await client.admin.create_queue("policy", config=config)
+    await client.admin.create_queue("policy", config={"retention.unfinished": "reject-producers"})
     assert [m.removeprefix("queue 'policy' already exists: ") for m in caplog.messages] == [
         "queue.max.deliveries is '10', not '3'; pass update=True to change it",
         "partitions is 1, not 2",
