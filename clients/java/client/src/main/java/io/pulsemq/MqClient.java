@@ -13,7 +13,6 @@ import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
-import io.pulsemq.internal.TransactionNames;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.reply.Requester;
@@ -29,11 +28,9 @@ import org.jspecify.annotations.Nullable;
 /** A client for one PulseMQ cluster. It is thread-safe, so an application needs only one. */
 public class MqClient implements AutoCloseable {
   private final Cluster cluster;
-  private final TransactionNames transactionNames;
 
   private MqClient(Cluster cluster) {
     this.cluster = cluster;
-    transactionNames = new TransactionNames(cluster);
   }
 
   /**
@@ -126,7 +123,7 @@ public class MqClient implements AutoCloseable {
    *     thread was interrupted or the client was closed during the commit
    */
   public <E extends Exception> void transact(Transaction.Body<E> body) throws E {
-    new Transaction(cluster, transactionNames, Duration.ZERO).run(body);
+    new Transaction(cluster, Duration.ZERO).run(body);
   }
 
   /**
@@ -135,7 +132,7 @@ public class MqClient implements AutoCloseable {
    * broker's {@code transactions.timeout-max}.
    */
   public <E extends Exception> void transact(Duration timeout, Transaction.Body<E> body) throws E {
-    new Transaction(cluster, transactionNames, Require.positive("timeout", timeout)).run(body);
+    new Transaction(cluster, Require.positive("timeout", timeout)).run(body);
   }
 
   /** Returns the admin API. Its calls use the client's request timeout. */

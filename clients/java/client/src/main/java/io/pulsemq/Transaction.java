@@ -8,15 +8,12 @@ import io.pulsemq.internal.TransactionNames;
 import io.pulsemq.internal.TransactionWrite;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.TransactionBatches;
-import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.TransactionRef;
 import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.queue.TransactionJobs;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.EnumSet;
 import java.util.List;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,16 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>If a method throws, the transaction aborts even if the function catches the exception.
  */
 public class Transaction {
-  /** These codes mean that the broker has ended the transaction on its own. */
-  private static final Set<Code> RETIRED =
-      EnumSet.of(
-          Code.INVALID_PRODUCER_EPOCH,
-          Code.OUT_OF_ORDER_SEQUENCE,
-          Code.UNKNOWN_TRANSACTION,
-          Code.TRANSACTION_ABORTED);
-
   private final Cluster cluster;
-  private final TransactionNames names;
   private final Duration timeout;
   private final TransactionBatches batches;
   private final TransactionJobs jobs;
@@ -72,9 +60,8 @@ public class Transaction {
   }
 
   /** A zero timeout selects the broker's default. */
-  Transaction(Cluster cluster, TransactionNames names, Duration timeout) {
+  Transaction(Cluster cluster, Duration timeout) {
     this.cluster = cluster;
-    this.names = names;
     this.timeout = timeout;
     batches = new TransactionBatches(cluster);
     jobs = new TransactionJobs(cluster);
@@ -164,7 +151,7 @@ public class Transaction {
 
   private TransactionRef ref() {
     if (name == null) {
-      name = names.take(timeout);
+      name = cluster.transactionNames().take(timeout);
     }
     return name.ref();
   }
@@ -213,7 +200,7 @@ public class Transaction {
     } catch (MqException e) {
       // If all messages are still in memory, write them again under a new name. That does not work
       // with jobs, because the abort has ended their leases.
-      if (!RETIRED.contains(e.code()) || flushed || !jobs.isEmpty()) {
+      if (!TransactionNames.RETIRED.contains(e.code()) || flushed || !jobs.isEmpty()) {
         throw e;
       }
       dropName(true);

@@ -7,6 +7,8 @@ import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.verify;
 import static org.mockito.Mockito.when;
 
+import com.fasterxml.jackson.annotation.JsonSubTypes;
+import com.fasterxml.jackson.annotation.JsonTypeInfo;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.queue.QueueMessage;
@@ -17,6 +19,10 @@ import io.pulsemq.serialization.Serializer;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -25,6 +31,16 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Serialization and mocking, which need no broker. */
 class TypedPayloadTest {
   record Order(String id, int count) {}
+
+  @JsonTypeInfo(use = JsonTypeInfo.Id.NAME)
+  @JsonSubTypes({@JsonSubTypes.Type(Paid.class), @JsonSubTypes.Type(Shipped.class)})
+  sealed interface Event {}
+
+  record Paid(int cents) implements Event {}
+
+  record Shipped(String to) implements Event {}
+
+  record Payloads(List<Event> list, Map<Integer, Set<Event>> nested, List<Order> plain) {}
 
   static Stream<Serializer> serializers() {
     return Stream.of(new JacksonSerializer(), new Jackson2Serializer());
@@ -51,6 +67,20 @@ class TypedPayloadTest {
           .isInstanceOf(DeserializationException.class)
           .hasMessageNotContaining("secret")
           .hasNoCause();
+    }
+  }
+
+  @ParameterizedTest
+  @MethodSource("serializers")
+  void collectionsKeepTheTypeNamesOfTheirElements(Serializer json) throws Exception {
+    var payloads =
+        new Payloads(
+            Arrays.asList(null, new Paid(1), new Shipped("ann")),
+            Map.of(1, Set.of(), 2, Set.of(new Paid(2))),
+            List.of(new Order("a", 1)));
+    for (var field : Payloads.class.getRecordComponents()) {
+      Object sent = field.getAccessor().invoke(payloads);
+      assertThat(json.deserialize(json.serialize(sent), field.getGenericType())).isEqualTo(sent);
     }
   }
 

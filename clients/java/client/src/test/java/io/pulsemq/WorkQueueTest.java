@@ -6,8 +6,13 @@ import static org.mockito.Mockito.mockingDetails;
 import static org.mockito.Mockito.spy;
 
 import io.pulsemq.admin.Admin;
+import io.pulsemq.admin.JobInfo;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Metadata;
+import io.pulsemq.internal.Topic;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.queue.QueueConsumer;
@@ -16,12 +21,14 @@ import io.pulsemq.reply.Requester;
 import io.pulsemq.reply.Responder;
 import io.pulsemq.test.TestBroker;
 import io.pulsemq.test.TestBrokerExtension;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -63,12 +70,60 @@ class WorkQueueTest {
     assertThat(admin.describeTopic(topic).settings())
         .containsEntry("dead.letter.topic", dead)
         .containsEntry("queue.max.deliveries", "10")
+        .containsEntry("retention.unfinished", "reject-producers")
         .containsEntry("queue.backoff.jitter.percent", "20");
     assertThat(admin.describeGroup(topic).members()).isEmpty();
     assertThat(next(client.queueConsumer(topic, topic)).attempt()).isOne();
     var invalid = new NewTopic(topic + "-2", 1).with("queue.max.deliveries", "many");
     assertThatThrownBy(() -> admin.createQueue(invalid, "g")).hasMessageContaining("many");
     assertThat(admin.topics()).doesNotContain(topic + "-2.dead");
+  }
+
+  @Test
+  void aChangedRetryPolicyIsLoggedOrApplied() {
+    var changed =
+        new NewTopic(topic, 1)
+            .with("queue.backoff.ms", "60000, 90s")
+            .with("retention.bytes", "1024MiB");
+    awaitLog(
+        Admin.class.getName(), "not '60000, 90s'", () -> admin.createQueue(changed, topic));
+    assertThat(changed.differencesFrom(admin.describeTopic(topic))).contains("retention.bytes");
+    admin.createOrUpdateQueue(changed, topic);
+    assertThat(changed.differencesFrom(admin.describeTopic(topic))).isEmpty();
+  }
+
+  @Test
+  void aJobIsFoundByItsPositionOrId() {
+    admin.alterTopic(topic, Map.of("dedup.window.ms", "1h"));
+    var sent = producer.send(producer.toRecord("job").withId("now")).join();
+    producer.send(producer.toRecord("job").withId("later").withDelay(Duration.ofHours(1))).join();
+    assertThat(admin.findJob(topic, topic, "now").state()).isEqualTo(JobInfo.State.READY);
+    assertThat(admin.findJob(topic, topic, "later").state()).isEqualTo(JobInfo.State.SCHEDULED);
+    assertThat(admin.findJob(topic, topic, "never").state()).isEqualTo(JobInfo.State.UNKNOWN);
+    next(client.queueConsumer(topic, topic)).reject("broken\nStack trace:\nmain").join();
+    client.consumer(dead, Position.EARLIEST).iterator().next();
+    JobInfo job = admin.findJob(topic, sent.partition(), sent.offset());
+    assertThat(job.state()).isEqualTo(JobInfo.State.DEAD);
+    assertThat(job.error()).endsWith("broken");
+    assertThat(job.stackTrace()).isEqualTo("main");
+  }
+
+  @Test
+  @SuppressWarnings("unchecked")
+  void anIdleProducerSeesNewPartitionsBeforeItSends() throws Exception {
+    Metadata metadata = ((Cluster) field(client, "cluster")).metadata();
+    Topic old = metadata.topic(topic).join();
+    admin.growTopic(topic, 8);
+    var expired = Deadline.after(Duration.ofHours(-1));
+    ((Map<String, Topic>) field(metadata, "topics"))
+        .put(topic, new Topic(topic, old.id(), old.leaders(), old.metadataEpoch(), expired));
+    assertThat(producer.send("a", "job").join().partition().number()).isNotZero();
+  }
+
+  private static Object field(Object owner, String name) throws Exception {
+    var field = owner.getClass().getDeclaredField(name);
+    field.setAccessible(true);
+    return field.get(owner);
   }
 
   @Test
@@ -113,6 +168,83 @@ class WorkQueueTest {
     }
     assertThat(admin.offset(new Partition(victim, 0), Position.LATEST)).isZero();
     assertThat(admin.offset(new Partition(topic, 0), Position.LATEST)).isOne();
+    assertThat(admin.discardDeadLetter(new Partition(dead, 0), 1)).isTrue();
+    assertThat(admin.replayDeadLetters(dead)).isZero();
+  }
+
+  @Test
+  void eachDeadLetterIsReplayedOnceUnlessRequestedAgain() {
+    var letters = new Partition(dead, 0);
+    var record = new ConsumerRecord(new Partition(topic, 0), 0, 0, 1, null, null, List.of());
+    for (int i = 0; i < 1200; i++) {
+      producer.send(ProducerRecord.deadLetter(dead, record, i == 0 ? "gone" : topic, 1, "failed"));
+    }
+    producer.flush();
+    assertThatThrownBy(() -> admin.replayDeadLetter(letters, 0, false))
+        .hasMessageContaining("no longer consumes");
+    assertThatThrownBy(() -> admin.replayDeadLetter(letters, 1200, false))
+        .hasMessageContaining("no message at offset 1200");
+    assertThat(admin.discardDeadLetter(letters, 0)).isTrue();
+    assertThat(admin.replayDeadLetter(letters, 7, false)).isTrue();
+    assertThat(admin.replayDeadLetter(letters, 7, false)).isFalse();
+    assertThat(admin.discardDeadLetter(letters, 7)).isFalse();
+
+    var concurrent = CompletableFuture.supplyAsync(() -> admin.replayDeadLetters(dead));
+    assertThat(admin.replayDeadLetters(dead) + concurrent.join()).isEqualTo(1198);
+    assertThat(admin.replayDeadLetters(dead)).isZero();
+    assertThat(admin.replayDeadLetter(letters, 7, true)).isTrue();
+    producer.send("last").join();
+    int replayed = 0;
+    for (var jobs = client.consumer(topic, Position.EARLIEST).iterator();
+        jobs.next().value() == null; ) {
+      replayed++;
+    }
+    assertThat(replayed).isEqualTo(1200);
+  }
+
+  @Test
+  void aFailedJobHasItsErrorAndStackTrace() {
+    admin.alterTopic(topic, Map.of("queue.max.deliveries", "1"));
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    new Thread(() -> worker.handle(WorkQueueTest::fail)).start();
+    var letters = client.consumer(dead, Position.EARLIEST).iterator();
+    producer.send("unprintable");
+    assertThat(letters.next().header("mq-reason").orElseThrow()).contains("no readable message");
+    producer.send("\u00e9".repeat(600));
+    assertThat(letters.next().header("mq-reason").orElseThrow())
+        .contains("\u00e9\nStack trace:\nWorkQueueTest.fail (WorkQueueTest.java:")
+        .contains("Caused by: java.io.IOException: disk")
+        .doesNotContain("QueueConsumer");
+  }
+
+  private static void fail(QueueMessage job) {
+    throw new IllegalStateException(job.text(), new IOException("disk")) {
+      @Override
+      public String getMessage() {
+        return job.text().equals("unprintable") ? toString() : super.getMessage();
+      }
+    };
+  }
+
+  /** Waits for a class to log a message that contains the text. */
+  private static void awaitLog(String logger, String text, Runnable action) {
+    var logged = new CompletableFuture<String>();
+    Logger log = Logger.getLogger(logger);
+    log.setFilter(entry -> !entry.getMessage().contains(text) || logged.complete(text));
+    try {
+      action.run();
+      assertThat(logged).succeedsWithin(PATIENCE);
+    } finally {
+      log.setFilter(null);
+    }
+  }
+
+  @Test
+  void aMisspelledTopicIsLogged() {
+    awaitLog(
+        "io.pulsemq.internal.Membership",
+        "topic 'emials' does not exist",
+        () -> client.queueConsumer(topic, topic, "emials"));
   }
 
   @Test

@@ -17,6 +17,7 @@ import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.Topic;
+import io.pulsemq.producer.Partitioner;
 import io.pulsemq.protocol.AlterQueueRequest;
 import io.pulsemq.protocol.AlterQueueResponse;
 import io.pulsemq.protocol.AlterTopicRequest;
@@ -47,6 +48,8 @@ import io.pulsemq.protocol.FenceGroupResponse;
 import io.pulsemq.protocol.FetchOffsetsRequest;
 import io.pulsemq.protocol.FetchOffsetsResponse;
 import io.pulsemq.protocol.FetchOffsetsResult;
+import io.pulsemq.protocol.FindJobRequest;
+import io.pulsemq.protocol.FindJobResponse;
 import io.pulsemq.protocol.GroupKind;
 import io.pulsemq.protocol.GroupMember;
 import io.pulsemq.protocol.GroupState;
@@ -59,6 +62,7 @@ import io.pulsemq.protocol.QueuePartition;
 import io.pulsemq.protocol.TopicConfig;
 import io.pulsemq.protocol.TopicSelection;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -134,10 +138,19 @@ public class Admin {
    * dead-letter topic {@code NAME.dead}, which keeps messages for 30 days. A job gets 10 attempts,
    * with a backoff from 1 second to 1 hour. The topic's settings override these defaults.
    *
-   * <p>Existing topics are left unchanged, so you can call this method at every startup.
+   * <p>You can call this method at every startup. If the topic exists and differs from {@code
+   * topic}, it logs a warning and leaves the topic unchanged.
    */
   public void createQueue(NewTopic topic, String group) {
-    new QueueCreation(cluster, this, topic, group).run();
+    new QueueCreation(cluster, this, topic, group).run(false);
+  }
+
+  /**
+   * Works like {@link #createQueue(NewTopic, String)}, and applies the given settings to an
+   * existing topic. That needs the {@code manage} permission if a setting differs.
+   */
+  public void createOrUpdateQueue(NewTopic topic, String group) {
+    new QueueCreation(cluster, this, topic, group).run(true);
   }
 
   void createTopic(NewTopic topic, boolean validateOnly) {
@@ -433,8 +446,8 @@ public class Admin {
 
   /**
    * Sends the messages in a dead-letter topic back to their original topics, and returns how many
-   * it sent. It resumes where the last replay ended, including one by {@code pulsectl dlq replay}.
-   * Run only one replay at a time.
+   * it sent. It skips those that have been replayed or discarded, including by {@code pulsectl},
+   * and sends the others exactly once. Below feature level 9, run only one replay at a time.
    *
    * <p>A job keeps its ID and priority, and runs only in the queue group in which it failed.
    * Consumer groups receive it again, and so does every queue group below feature level 5.
@@ -443,7 +456,7 @@ public class Admin {
    *     topic
    */
   public long replayDeadLetters(String topic) {
-    return new DeadLetterReplay(cluster, this, topic, false).run(timeout);
+    return new DeadLetterReplay(cluster, this, topic, false).replayAll();
   }
 
   /**
@@ -451,7 +464,81 @@ public class Admin {
    * that already finished them. The jobs lose their IDs.
    */
   public long replayDeadLettersToAllGroups(String topic) {
-    return new DeadLetterReplay(cluster, this, topic, true).run(timeout);
+    return new DeadLetterReplay(cluster, this, topic, true).replayAll();
+  }
+
+  /**
+   * Sends one message in a dead-letter topic back to the group in which it failed, exactly once. It
+   * returns false if the message has been replayed or discarded, unless {@code again} is true. The
+   * broker must be at feature level 9.
+   *
+   * @throws MqException if the original topic does not use this dead-letter topic, or the group no
+   *     longer consumes that topic
+   */
+  public boolean replayDeadLetter(Partition partition, long offset, boolean again) {
+    return new DeadLetterReplay(cluster, this, partition.topic(), false)
+        .replayOne(partition, offset, again);
+  }
+
+  /**
+   * Makes replays skip one message in a dead-letter topic. It returns false if the message has
+   * already been replayed or discarded. The broker must be at feature level 9.
+   */
+  public boolean discardDeadLetter(Partition partition, long offset) {
+    return new DeadLetterStates(cluster, this, partition).discard(offset);
+  }
+
+  /**
+   * Reports what has happened to the job at the position that {@code send} returned. This may
+   * search the dead-letter topic, so do not use it to poll for a result. It needs release 0.4.
+   */
+  public JobInfo findJob(String group, Partition partition, long offset) {
+    return findJob(group, partition, offset, new byte[0]);
+  }
+
+  /**
+   * Looks up a job by its ID. The broker knows an ID while the job is scheduled, and for the
+   * topic's {@code dedup.window.ms} after that.
+   */
+  public JobInfo findJob(String group, String topic, String id) {
+    byte[] bytes = id.getBytes(StandardCharsets.UTF_8);
+    Require.range("the ID's length in bytes", bytes.length, 1, 255);
+    int likeliest = Partitioner.MURMUR2.partition(bytes, lookUp(topic).size());
+    return findJob(group, new Partition(topic, likeliest), 0, bytes);
+  }
+
+  private JobInfo findJob(String group, Partition first, long offset, byte[] id) {
+    Partition next = first;
+    ByteBuffer cursor = FIRST_PAGE;
+    while (true) {
+      int number = next.number();
+      ByteBuffer from = cursor;
+      FindJobResponse response =
+          askLeader(
+              next,
+              topicId -> {
+                var request =
+                    new FindJobRequest(
+                        group, topicId, number, offset, ByteBuffer.wrap(id), from, false);
+                return new Call<>(Command.FIND_JOB, request::write, FindJobResponse::read);
+              });
+      if (response.nextTopic().isEmpty()) {
+        return JobInfo.of(first.topic(), response.job());
+      }
+      next = new Partition(response.nextTopic(), (int) response.nextPartition());
+      cursor = response.cursor();
+    }
+  }
+
+  /** Sends a request that needs the topic's ID to a partition's leader, with retries. */
+  <T> T askLeader(Partition partition, Function<UUID, Call<T>> request) {
+    return cluster.retry(
+        partition,
+        deadline(),
+        () ->
+            cluster
+                .leader(partition, Lane.PRODUCE)
+                .thenCompose(route -> route.connection().call(request.apply(route.topicId()))));
   }
 
   DescribeTopicResponse describe(String name) {

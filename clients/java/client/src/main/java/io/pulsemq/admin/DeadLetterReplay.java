@@ -13,26 +13,26 @@ import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
-import io.pulsemq.producer.SendResult;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.ConfigSource;
 import io.pulsemq.protocol.DescribeTopicResponse;
 import io.pulsemq.protocol.TopicConfigEntry;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
-import java.util.stream.Collectors;
 
 /**
- * Sends dead letters back, up to where their topic ended when it began, and keeps how far it came.
+ * Sends dead letters back to their topics. The broker records which ones have been replayed. Below
+ * feature level 9, the progress is a group's committed offset instead.
  */
 final class DeadLetterReplay {
-  private static final int RECORDS_PER_COMMIT = 500;
+  private static final int ROUND_RECORDS_MAX = 500;
+  private static final int ROUND_BYTES_MAX = 2 << 20;
   private static final int GROUP_TOPIC_CHARS_MAX = 150;
 
   private final Cluster cluster;
@@ -40,6 +40,7 @@ final class DeadLetterReplay {
   private final String topic;
   private final String group;
   private final boolean allGroups;
+  private final Duration timeout;
   private final Map<String, DescribeTopicResponse> destinations = new HashMap<>();
 
   DeadLetterReplay(Cluster cluster, Admin admin, String topic, boolean allGroups) {
@@ -48,6 +49,7 @@ final class DeadLetterReplay {
     this.admin = admin;
     this.topic = topic;
     group = groupOf(topic);
+    timeout = admin.deadline().remaining();
   }
 
   /** The name that pulsectl gives to a replay without target and filters; the hash is FNV-1a. */
@@ -59,51 +61,118 @@ final class DeadLetterReplay {
     return ("dlq-replay.%." + GROUP_TOPIC_CHARS_MAX + "s.%016x").formatted(topic, hash);
   }
 
-  long run(Duration patience) {
+  /** Replays the waiting messages that are in the topic now. */
+  long replayAll() {
     Map<Partition, Long> ends = new TreeMap<>();
     admin.partitions(topic).forEach(each -> ends.put(each, admin.offset(each, Position.LATEST)));
-    Map<Partition, Long> done =
-        admin.groupOffsets(group).stream()
-            .collect(Collectors.toMap(GroupOffset::partition, GroupOffset::committed));
+    return ends.keySet().stream().mapToLong(each -> replayUpTo(each, ends.get(each))).sum();
+  }
+
+  private long replayUpTo(Partition partition, long end) {
+    var states = new DeadLetterStates(cluster, admin, partition);
+    boolean canMark = states.load();
+    long start = admin.offset(partition, Position.EARLIEST);
+    long next = states.nextWaiting(canMark ? start : Math.max(start, committed(partition)));
     long sent = 0;
-    try (var consumer = new PartitionConsumer.Builder(cluster).build();
-        var producer = new Producer.Builder(cluster).build()) {
-      for (Partition partition : ends.keySet()) {
-        long end = ends.get(partition);
-        long next =
-            Math.max(done.getOrDefault(partition, 0L), admin.offset(partition, Position.EARLIEST));
-        consumer.assign(List.of(partition), Position.offset(next));
-        while (next < end) {
-          List<ConsumerRecord> letters = consumer.poll(RECORDS_PER_COMMIT, patience);
-          if (letters.isEmpty()) {
-            throw new MqException(
-                Kind.TIMEOUT, "timed out reading " + partition + " from offset " + next);
-          }
-          List<CompletableFuture<SendResult>> results = new ArrayList<>();
-          MqException refusal = null;
-          for (ConsumerRecord letter : letters) {
-            try {
-              if (letter.offset() < end) {
-                original(letter).map(producer::send).ifPresent(results::add);
-              }
-            } catch (MqException e) {
-              refusal = e;
-              break;
+    try (var consumer = new PartitionConsumer.Builder(cluster).build()) {
+      consumer.assign(List.of(partition), Position.offset(next));
+      while (next < end) {
+        SortedMap<Long, ProducerRecord> round = new TreeMap<>();
+        MqException rejection = null;
+        long bytes = 0;
+        try {
+          while (next < end && round.size() < ROUND_RECORDS_MAX && bytes < ROUND_BYTES_MAX) {
+            ConsumerRecord letter = read(consumer, partition);
+            long offset = letter.offset();
+            if (offset < end && states.nextWaiting(offset) == offset) {
+              original(letter).ifPresent(message -> round.put(offset, message));
+              bytes += letter.value() == null ? 0 : letter.value().length;
             }
-            next = Math.min(end, letter.offset() + 1);
+            next = Math.min(end, states.nextWaiting(offset + 1));
+            if (next > offset + ROUND_RECORDS_MAX) {
+              consumer.seek(partition, Position.offset(next));
+            }
           }
-          // Progress is saved before a refusal is thrown, so that a rerun sends nothing twice.
-          results.forEach(Deadline.never()::await);
-          sent += results.size();
-          admin.seekGroup(group, Map.of(partition, Position.offset(next)), false);
-          if (refusal != null) {
-            throw refusal;
-          }
+        } catch (MqException e) {
+          rejection = e; // The earlier messages are still sent.
         }
-        consumer.unassign(partition);
+        if (!canMark) {
+          sent += sendAndCommit(round.values(), partition, next);
+        } else if (!round.isEmpty()) {
+          sent += states.replay(round, false);
+        }
+        if (rejection != null) {
+          throw rejection;
+        }
       }
     }
     return sent;
+  }
+
+  boolean replayOne(Partition partition, long offset, boolean again) {
+    ConsumerRecord letter = null;
+    if (offset >= admin.offset(partition, Position.EARLIEST)
+        && offset < admin.offset(partition, Position.LATEST)) {
+      try (var consumer = new PartitionConsumer.Builder(cluster).build()) {
+        consumer.assign(List.of(partition), Position.offset(offset));
+        letter = read(consumer, partition);
+      }
+    }
+    if (letter == null || letter.offset() != offset) {
+      throw new MqException(
+          Code.OFFSET_OUT_OF_RANGE, partition + " has no message at offset " + offset);
+    }
+    ProducerRecord message = original(letter).orElse(null);
+    if (message == null) {
+      throw new MqException(Code.INVALID_REQUEST, letter + " has no valid dead-letter headers");
+    }
+    letter.header("mq-group").ifPresent(failedIn -> requireGroup(failedIn, message.topic()));
+    return new DeadLetterStates(cluster, admin, partition)
+            .replay(new TreeMap<>(Map.of(offset, message)), again)
+        > 0;
+  }
+
+  /** Fails if no worker would run the job. A group that the caller may not see passes. */
+  private void requireGroup(String name, String origin) {
+    try {
+      if (admin.describeQueue(name).stream().anyMatch(q -> q.partition().topic().equals(origin))
+          || admin.groupOffsets(name).stream()
+              .anyMatch(each -> each.partition().topic().equals(origin))) {
+        return;
+      }
+    } catch (MqException e) {
+      if (e.code() == Code.NOT_ALLOWED) {
+        return;
+      }
+      throw e;
+    }
+    throw new MqException(
+        Code.UNKNOWN_GROUP,
+        "the message failed in group '%s', which no longer consumes topic '%s': start its workers"
+            .formatted(name, origin));
+  }
+
+  private ConsumerRecord read(PartitionConsumer consumer, Partition partition) {
+    List<ConsumerRecord> records = consumer.poll(1, timeout);
+    if (records.isEmpty()) {
+      throw new MqException(Kind.TIMEOUT, "timed out reading " + partition);
+    }
+    return records.get(0);
+  }
+
+  private long committed(Partition partition) {
+    return admin.groupOffsets(group).stream()
+        .filter(each -> each.partition().equals(partition))
+        .mapToLong(GroupOffset::committed)
+        .sum();
+  }
+
+  private int sendAndCommit(Collection<ProducerRecord> messages, Partition partition, long next) {
+    try (var producer = new Producer.Builder(cluster).build()) {
+      messages.stream().map(producer::send).toList().forEach(Deadline.never()::await);
+    }
+    admin.seekGroup(group, Map.of(partition, Position.offset(next)), false);
+    return messages.size();
   }
 
   /** Returns the message to send, or nothing if the record is not a dead-lettered message. */
@@ -153,7 +222,7 @@ final class DeadLetterReplay {
       throw new MqException(
           Code.INVALID_REQUEST,
           ("the message %s came from topic '%s', which does not use '%s' as its dead-letter topic:"
-                  + " set its dead.letter.topic, or use pulsectl dlq replay with --to or a filter")
+                  + " set its dead.letter.topic, discard it, or use pulsectl dlq replay --to")
               .formatted(letter, origin, topic));
     }
     return found;

@@ -2,12 +2,22 @@ package io.pulsemq.admin;
 
 import io.pulsemq.internal.Require;
 import java.util.HashMap;
+import java.util.Locale;
 import java.util.Map;
+import java.util.StringJoiner;
+import java.util.TreeMap;
+import java.util.regex.Pattern;
 
 /**
  * The definition of a new topic. A partition or replica count of 0 selects the broker's default.
  */
 public record NewTopic(String name, int partitions, int replicas, Map<String, String> settings) {
+  private static final Pattern QUANTITY = Pattern.compile("(\\d{1,18}) *([a-z]*)");
+  private static final Map<String, Long> MILLISECONDS =
+      Map.of("", 1L, "ms", 1L, "s", 1000L, "m", 60_000L, "h", 3_600_000L, "d", 86_400_000L);
+  private static final Map<String, Long> BYTES =
+      Map.of("", 1L, "k", 1L << 10, "m", 1L << 20, "g", 1L << 30, "t", 1L << 40);
+
   /** Validates the counts and copies the settings. */
   public NewTopic {
     Require.range("partitions", partitions, 0, Integer.MAX_VALUE);
@@ -28,5 +38,54 @@ public record NewTopic(String name, int partitions, int replicas, Map<String, St
     Map<String, String> more = new HashMap<>(settings);
     more.put(key, value);
     return new NewTopic(name, partitions, replicas, more);
+  }
+
+  /** Describes how an existing topic differs from this definition, or returns an empty string. */
+  public String differencesFrom(TopicInfo topic) {
+    var text = new StringJoiner("; ");
+    changedSettings(topic)
+        .forEach(
+            (key, value) -> {
+              String current = topic.settings().getOrDefault(key, "");
+              text.add("%s is '%s', not '%s'".formatted(key, current, value));
+            });
+    if (partitions != 0 && partitions != topic.partitions()) {
+      text.add("the partition count is " + topic.partitions() + ", not " + partitions);
+    }
+    if (replicas != 0 && replicas != topic.replicas()) {
+      text.add("the replication factor is " + topic.replicas() + ", not " + replicas);
+    }
+    return text.toString();
+  }
+
+  Map<String, String> changedSettings(TopicInfo topic) {
+    Map<String, String> changed = new TreeMap<>(settings);
+    topic
+        .settings()
+        .forEach(
+            (key, current) ->
+                changed.computeIfPresent(
+                    key, (k, v) -> normalize(key, v).equals(normalize(key, current)) ? null : v));
+    return changed;
+  }
+
+  /** Converts durations and sizes to numbers, because the broker reports "60000" as "1m". */
+  private static String normalize(String key, String value) {
+    boolean size = key.endsWith(".bytes");
+    if (!size && !key.endsWith(".ms")) {
+      return value;
+    }
+    Map<String, Long> units = size ? BYTES : MILLISECONDS;
+    var text = new StringJoiner(",");
+    for (String item : value.toLowerCase(Locale.ROOT).replaceAll("i?b$", "").split(",")) {
+      long sum =
+          QUANTITY
+              .matcher(item)
+              .results()
+              .mapToLong(m -> Long.parseLong(m.group(1)) * units.getOrDefault(m.group(2), -1L))
+              .sum();
+      text.add(QUANTITY.matcher(item).replaceAll("").trim() + sum);
+    }
+    return text.toString();
   }
 }

@@ -4,21 +4,37 @@ import io.pulsemq.MqException;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.queue.GroupStarter;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.util.HashMap;
 import java.util.Map;
 
 /** The steps of {@link Admin#createQueue}. Each step can be repeated after a failure. */
 record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group) {
   private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
-  private static final String JITTER = "queue.backoff.jitter.percent";
+  private static final Logger LOG = System.getLogger(Admin.class.getName());
 
-  void run() {
+  /** Defaults that a cluster rejects if its feature level is too low. */
+  private static final Map<String, String> NEWER_DEFAULTS =
+      Map.of("queue.backoff.jitter.percent", "20", "retention.unfinished", "reject-producers");
+
+  void run(boolean update) {
     tolerate(Code.UNKNOWN_GROUP, this::requireQueueGroup);
     // Look first, so that an existing queue needs no permission to create topics.
     if (!tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(topic.name()))) {
       tolerate(Code.TOPIC_EXISTS, this::createTopics);
     }
-    int partitions = admin.partitions(topic.name()).size();
+    TopicInfo existing = admin.describeTopic(topic.name());
+    Map<String, String> changed = topic.changedSettings(existing);
+    if (update && !changed.isEmpty()) {
+      admin.alterTopic(topic.name(), changed);
+    } else if (!topic.differencesFrom(existing).isEmpty()) {
+      LOG.log(
+          Level.WARNING,
+          "queue '%s' already exists and was not changed: %s; createOrUpdateQueue applies settings"
+              .formatted(topic.name(), topic.differencesFrom(existing)));
+    }
+    int partitions = existing.partitions();
     GroupStarter.start(
         cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
   }
@@ -43,11 +59,13 @@ record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group)
     // Validate first, so that a wrong setting leaves no dead-letter topic behind.
     settings.remove(DEAD_LETTER_TOPIC);
     admin.createTopic(with(settings), true);
-    if (settings.putIfAbsent(JITTER, "20") == null
-        && !tolerate(Code.INVALID_CONFIG, () -> admin.createTopic(with(settings), true))) {
-      // The cluster's feature level is too low.
-      settings.remove(JITTER);
-    }
+    NEWER_DEFAULTS.forEach(
+        (key, value) -> {
+          if (settings.putIfAbsent(key, value) == null
+              && !tolerate(Code.INVALID_CONFIG, () -> admin.createTopic(with(settings), true))) {
+            settings.remove(key);
+          }
+        });
     if (!dead.isEmpty()) {
       var deadLetters = new NewTopic(dead, 1, topic.replicas(), Map.of("retention.ms", "30d"));
       tolerate(Code.TOPIC_EXISTS, () -> admin.createTopic(deadLetters));

@@ -40,6 +40,7 @@ public final class Cluster {
   private final ClientSettings settings;
   private final ConnectionPool pool;
   private final Metadata metadata;
+  private final TransactionNames transactionNames = new TransactionNames(this);
   private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
   private volatile boolean closed;
   private volatile Deadline quietUntil = Deadline.after(Duration.ZERO);
@@ -63,6 +64,11 @@ public final class Cluster {
   /** The cache of topics. */
   public Metadata metadata() {
     return metadata;
+  }
+
+  /** Returns the client's pool of transactional IDs. */
+  public TransactionNames transactionNames() {
+    return transactionNames;
   }
 
   /** Says that something has to succeed within this time, although a connection may be dead. */

@@ -7,6 +7,8 @@ import io.pulsemq.protocol.AssignedPartition;
 import io.pulsemq.protocol.AssignedTopic;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.DescribeTopicRequest;
+import io.pulsemq.protocol.DescribeTopicResponse;
 import io.pulsemq.protocol.GroupAssignment;
 import io.pulsemq.protocol.HeartbeatRequest;
 import io.pulsemq.protocol.HeartbeatResponse;
@@ -111,6 +113,7 @@ public final class Membership {
         try {
           JoinGroupResponse joined = join(current);
           backoff.reset();
+          settings.topics.forEach(this::warnIfMissing);
           announce(current, joined.assignment());
           beat(current, joined.memberEpoch());
         } catch (MqException e) {
@@ -129,6 +132,21 @@ public final class Membership {
         listener.failed(new MqException("cannot consume in group '" + settings.group + "'", e));
       }
     }
+  }
+
+  /** The broker waits for a topic to be created, but its name may be misspelled. */
+  private void warnIfMissing(String topic) {
+    // Unlike METADATA, this request never creates the topic.
+    var request = new DescribeTopicRequest(topic, Topic.NO_ID);
+    cluster
+        .callAny(new Call<>(Command.DESCRIBE_TOPIC, request::write, DescribeTopicResponse::read))
+        .whenCompleteAsync(
+            (found, error) -> {
+              if (error != null && Loop.unwrap(error).code() == Code.UNKNOWN_TOPIC) {
+                String text = "topic '%s' does not exist; group '%s' is waiting for it";
+                LOG.log(Level.WARNING, text.formatted(topic, settings.group));
+              }
+            });
   }
 
   /** Repeats under the same id: the broker may have heard a request that it did not answer. */

@@ -42,6 +42,17 @@ public final class Metadata {
     return topic;
   }
 
+  /**
+   * Returns the topic for choosing a partition, or null if an idle client must look it up first. A
+   * busy client refreshes it in the background, before this happens.
+   */
+  public @Nullable Topic recent(String name) {
+    Topic topic = known(name);
+    return topic == null || System.nanoTime() - topic.freshUntil().nanoTime() > AGE_MAX.toNanos()
+        ? null
+        : topic;
+  }
+
   /** The topic, from the cache if it is there. */
   public CompletableFuture<Topic> topic(String name) {
     Topic topic = known(name);

@@ -28,6 +28,14 @@ import org.jspecify.annotations.Nullable;
 
 /** A client's pool of transactional IDs. */
 public final class TransactionNames {
+  /** These codes mean that the broker has ended the transaction on its own. */
+  public static final Set<Code> RETIRED =
+      EnumSet.of(
+          Code.INVALID_PRODUCER_EPOCH,
+          Code.OUT_OF_ORDER_SEQUENCE,
+          Code.UNKNOWN_TRANSACTION,
+          Code.TRANSACTION_ABORTED);
+
   private static final Logger LOG = System.getLogger(TransactionNames.class.getName());
   private static final String TOPIC = "__pulsemq.transactions";
   private static final int NAMES_MAX = 256;
@@ -45,8 +53,7 @@ public final class TransactionNames {
 
   private int inUse;
 
-  /** Creates an empty pool. */
-  public TransactionNames(Cluster cluster) {
+  TransactionNames(Cluster cluster) {
     this.cluster = cluster;
   }
 

@@ -50,7 +50,7 @@ final class TopicSender {
       return;
     }
     Metadata metadata = context.cluster().metadata();
-    Topic known = metadata.known(name);
+    Topic known = metadata.recent(name);
     if (known != null && unrouted.stream().allMatch(record -> record.partition() < known.size())) {
       route(known);
       return;

@@ -121,7 +121,7 @@ public final class TransactionBatches {
   private Partition partition(ProducerRecord record) {
     String name = record.topic();
     Metadata metadata = cluster.metadata();
-    Topic topic = metadata.known(name);
+    Topic topic = metadata.recent(name);
     int number = record.partition();
     if (topic == null || number >= topic.size()) {
       Deadline deadline = Deadline.after(cluster.settings().requestTimeout());

@@ -7,6 +7,7 @@ import io.pulsemq.Position;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Failures;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
@@ -145,15 +146,18 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           .settings()
           .interceptor()
           .onProcess(message.record(), group(), () -> handler.handle(message));
-    } catch (Exception | StackOverflowError | AssertionError e) {
-      LOG.log(Level.WARNING, "the handler failed for " + message, e);
+    } catch (Throwable e) {
+      Throwable failure = Failures.printable(e);
+      if (e instanceof Error fatal
+          && !(e instanceof StackOverflowError || e instanceof AssertionError)) {
+        member.inbox.finish(message, Failures.reason(failure));
+        throw fatal;
+      }
+      LOG.log(Level.WARNING, "the handler failed for " + message, failure);
       if (e instanceof DeserializationException && message.isLastAttempt()) {
         message.snoozeUnlessDeadLettered();
       }
-      member.inbox.finish(message, e.toString());
-    } catch (Error e) {
-      member.inbox.finish(message, e.toString());
-      throw e;
+      member.inbox.finish(message, Failures.reason(failure));
     } finally {
       // Handlers restore the flag after catching InterruptedException. It would stop the worker.
       Thread.interrupted();

@@ -1,6 +1,5 @@
 package io.pulsemq.queue;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.pulsemq.MqException;
@@ -9,6 +8,7 @@ import io.pulsemq.Partition;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Failures;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.OrderedFuture;
@@ -21,8 +21,6 @@ import io.pulsemq.protocol.SettledResult;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
-import java.nio.ByteBuffer;
-import java.nio.CharBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -38,7 +36,6 @@ import java.util.stream.Stream;
 final class Settler {
   private static final Logger LOG = System.getLogger(Settler.class.getName());
   static final int RANGES_MAX = 1024;
-  private static final int REASON_BYTES_MAX = 1024;
 
   final String memberId;
   final Ownership ownership;
@@ -73,8 +70,8 @@ final class Settler {
     if (closed) {
       return failedFuture(QueueConsumer.closedError());
     }
-    var range =
-        new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), shorten(reason));
+    String text = Failures.cut(reason, Failures.REASON_BYTES_MAX);
+    var range = new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), text);
     var result = context.results().newFuture();
     gathered.add(
         new Outcome(range, Deadline.after(context.cluster().settings().requestTimeout()), result));
@@ -83,15 +80,6 @@ final class Settler {
       context.loop().execute(this::send);
     }
     return result;
-  }
-
-  private static String shorten(String reason) {
-    if (reason.length() <= REASON_BYTES_MAX / 3) {
-      return reason;
-    }
-    CharBuffer text = CharBuffer.wrap(reason);
-    UTF_8.newEncoder().encode(text, ByteBuffer.allocate(REASON_BYTES_MAX), true);
-    return reason.substring(0, text.position());
   }
 
   private void send() {

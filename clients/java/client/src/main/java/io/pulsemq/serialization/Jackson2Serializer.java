@@ -36,7 +36,10 @@ public final class Jackson2Serializer implements Serializer {
   @Override
   public byte[] serialize(Object value) {
     try {
-      return mapper.writeValueAsBytes(value);
+      Type type = ElementTypes.of(value);
+      return type == null
+          ? mapper.writeValueAsBytes(value)
+          : mapper.writerFor(mapper.constructType(type)).writeValueAsBytes(value);
     } catch (JsonProcessingException e) {
       throw new IllegalArgumentException(
           "cannot write " + value.getClass().getName() + " as JSON", e);

@@ -24,7 +24,10 @@ public final class JacksonSerializer implements Serializer {
 
   @Override
   public byte[] serialize(Object value) {
-    return mapper.writeValueAsBytes(value);
+    Type type = ElementTypes.of(value);
+    return type == null
+        ? mapper.writeValueAsBytes(value)
+        : mapper.writerFor(mapper.constructType(type)).writeValueAsBytes(value);
   }
 
   @Override
