@@ -16,7 +16,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
  * Creates the application's declared topics before listeners start. It never changes an existing
- * topic.
+ * topic, but logs a warning if one differs from its declaration.
  */
 public class MqAdmin implements SmartInitializingSingleton {
   private static final Log LOG = LogFactory.getLog(MqAdmin.class);
@@ -52,7 +52,15 @@ public class MqAdmin implements SmartInitializingSingleton {
   public void initialize() {
     if (!topics.isEmpty()) {
       Set<String> done = new HashSet<>(admin.topics());
+      done.stream().filter(topics::containsKey).forEach(this::warnIfDifferent);
       topics.keySet().forEach(name -> create(name, done));
+    }
+  }
+
+  private void warnIfDifferent(String name) {
+    String differences = topics.get(name).differencesFrom(admin.describeTopic(name));
+    if (!differences.isEmpty()) {
+      LOG.warn("topic '" + name + "' already exists and was not changed: " + differences);
     }
   }
 

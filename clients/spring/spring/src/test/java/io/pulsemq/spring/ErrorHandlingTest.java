@@ -43,10 +43,30 @@ class ErrorHandlingTest extends BrokerFixture {
     MqListenerContainer container = listen(queue, this::failOnPoison);
     assertThat(take(4)).containsExactlyInAnyOrder("poison", "poison", "poison", "good");
     assertThat(deadLetter().header("mq-attempts")).contains("3");
-    assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("it failed");
+    assertThat(deadLetter().header("mq-reason").orElseThrow())
+        .contains("it failed\nStack trace:\nErrorHandlingTest.failOnPoison (")
+        .contains("Caused by: java.io.FileNotFoundException");
     assertThat(List.of(container.getRetries(), container.getRejections())).containsExactly(2L, 1L);
     assertThat(client.admin().replayDeadLetters(topic + ".dead")).isOne();
     assertThat(take(1)).containsExactly("poison");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void anExceptionWhoseMessageThrowsIsDeadLettered(boolean queue) {
+    properties.setErrorHandler(threeAttempts);
+    send("poison");
+    listen(queue, this::failUnprintably);
+    assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("no readable message");
+  }
+
+  private void failUnprintably(String text) {
+    throw new IllegalStateException() {
+      @Override
+      public String getMessage() {
+        throw new NullPointerException();
+      }
+    };
   }
 
   @Test

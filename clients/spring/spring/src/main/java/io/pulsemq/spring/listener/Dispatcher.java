@@ -2,6 +2,7 @@ package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Transaction;
+import io.pulsemq.internal.Failures;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.spring.AckMode;
 import io.pulsemq.spring.Acknowledgment;
@@ -45,7 +46,9 @@ final class Dispatcher {
       }
       // Else the records beside a poisoned one would die with it.
       LOG.warn(
-          endpoint.id() + ": a batch failed and will be retried one message at a time: " + failure);
+          endpoint.id()
+              + ": a batch failed and will be retried one message at a time: "
+              + Failures.printable(failure));
     }
     for (OpenDelivery delivery : polled) {
       if (delivery.isOpen() && proceed.getAsBoolean()) {
@@ -72,7 +75,7 @@ final class Dispatcher {
       return e;
     } catch (StackOverflowError | AssertionError e) {
       // One record can cause these, and would stop the container again after every restart.
-      return new ExecutionException(e);
+      return new ExecutionException(Failures.printable(e));
     } finally {
       acknowledgment.caller = null;
       // Listeners restore the flag after catching InterruptedException. It would fail the next
@@ -102,7 +105,8 @@ final class Dispatcher {
     }
   }
 
-  private void recover(OpenDelivery delivery, Exception failure) {
+  private void recover(OpenDelivery delivery, Exception thrown) {
+    Throwable failure = Failures.printable(thrown);
     String what =
         endpoint.id() + " failed for " + delivery.record() + " on attempt " + delivery.attempt();
     if (!delivery.isOpen()) {
@@ -112,22 +116,22 @@ final class Dispatcher {
       return;
     }
     var outcomes = new Outcomes(List.of(delivery));
-    MqErrorHandler.Outcome outcome = decide(delivery, failure);
+    MqErrorHandler.Outcome outcome = decide(delivery, thrown);
     if (outcome instanceof MqErrorHandler.Retry retry) {
       LOG.warn(what + ": " + failure);
-      outcomes.retry(retry.delay(), failure.toString());
+      outcomes.retry(retry.delay(), Failures.reason(failure));
     } else if (outcome instanceof MqErrorHandler.Recovered) {
       if (delivery.claim()) {
         delivery.acknowledge();
       }
-    } else if (mustKeep(failure)) {
+    } else if (mustKeep(thrown)) {
       LOG.error(what + ": " + failure);
       if (delivery.claim()) {
         (delivery.rejectUndecodable(failure.toString()) ? rejections : retries).increment();
       }
     } else {
       LOG.error(what + " and will not retry", failure);
-      outcomes.reject(failure.toString());
+      outcomes.reject(Failures.reason(failure));
     }
   }
 
