@@ -90,6 +90,19 @@ impl Admin {
         retry(self.limit(), || self.0.topic(name)).await
     }
 
+    /// Sends a request that needs the topic's ID to a partition's leader, with retries.
+    pub(crate) async fn ask_leader<R: Request>(
+        &self,
+        topic: &str,
+        partition: u32,
+        request: impl FnOnce([u8; 16]) -> R,
+    ) -> Result<R::Response> {
+        let place = self.topic(topic).await?.place(partition);
+        let request = request(place.topic_id);
+        retry(self.limit(), || self.0.with_leader(Role::Produce, &place, |live| live.ask(&request)))
+            .await
+    }
+
     /// Creates a topic.
     pub async fn create_topic(&self, name: &str, options: TopicOptions<'_>) -> Result<()> {
         self.create(name, options, false).await

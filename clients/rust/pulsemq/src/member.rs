@@ -12,7 +12,7 @@ use crate::protocol::{
     GroupAssignment, GroupKind, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
 };
 use crate::waiting::{Backoff, Task, Watched, millis, random, retry};
-use crate::{Code, Error, MemberOptions, Result, TopicPartition};
+use crate::{Admin, Code, Error, MemberOptions, Result, TopicPartition};
 
 /// A member that does not leave keeps its partitions from others for a session time-out: it has
 /// this for its last outcomes, and again for leaving, whatever its deadline is.
@@ -53,6 +53,17 @@ pub struct Member {
     join: JoinGroupRequest,
     session: Duration,
     state: Watched<State>,
+}
+
+/// The broker waits for a topic to be created, but its name may be misspelled.
+async fn warn_if_missing(cluster: Arc<Cluster>, join: JoinGroupRequest) {
+    let admin = Admin(cluster);
+    for topic in &join.topics {
+        // Unlike METADATA, this request never creates the topic.
+        if admin.describe_topic(topic).await.is_err_and(|e| e.code() == Code::UNKNOWN_TOPIC) {
+            log::warn!("topic {topic:?} does not exist; group {:?} is waiting for it", join.group);
+        }
+    }
 }
 
 impl Member {
@@ -126,6 +137,8 @@ impl Member {
             (state.joining, state.joined) = (false, Some(who.clone()));
             (state.newest, state.applied) = (joined.assignment, -1);
         });
+        let _checking =
+            self.cluster.spawn(warn_if_missing(self.cluster.clone(), self.join.clone()));
         tokio::select! {
             end = self.beat(&who, owner) => end,
             () = self.apply_all(&who.member_id, owner) => Ok(()),

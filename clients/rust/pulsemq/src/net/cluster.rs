@@ -46,6 +46,7 @@ pub struct Topic {
     pub name: Arc<str>,
     pub id: [u8; 16],
     pub partitions: Vec<MetadataPartition>,
+    received: Instant,
     asked: Option<Instant>, // none when it is in doubt
     failing: bool,          // a leader of it has failed since
 }
@@ -188,6 +189,13 @@ impl Cluster {
         topic.asked.is_some_and(|at| at.elapsed() < self.options().metadata_age)
     }
 
+    /// Returns whether an idle client must look a topic up before it chooses a partition. A busy
+    /// client refreshes the topic in the background, before this happens.
+    pub fn is_outdated(&self, topic: &Topic) -> bool {
+        let age = self.options().metadata_age.saturating_mul(2);
+        topic.received.elapsed() > age.max(Duration::from_secs(1))
+    }
+
     /// Has a topic asked for again when it is needed next.
     pub fn doubt(&self, name: &str) {
         if let Some(topic) = self.state.lock().topics.get_mut(name) {
@@ -214,8 +222,9 @@ impl Cluster {
 
     pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
         let MetadataTopic { name, topic_id: id, partitions, .. } = found;
-        let asked = Some(Instant::now());
-        let topic = Arc::new(Topic { name: name.into(), id, partitions, asked, failing: false });
+        let (received, asked) = (Instant::now(), Some(Instant::now()));
+        let topic =
+            Arc::new(Topic { name: name.into(), id, partitions, received, asked, failing: false });
         self.state.lock().topics.insert(topic.name.clone(), topic.clone());
         topic
     }

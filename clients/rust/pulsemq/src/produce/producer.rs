@@ -184,6 +184,9 @@ impl Producer {
         let route = routes.get_mut(m.topic)?;
         let partitions = &route.topic.partitions;
         let placed_by = m.key.or(m.id.map(str::as_bytes));
+        if placed_by.is_some() && self.shared.cluster.is_outdated(&route.topic) {
+            return None;
+        }
         let fixed = m.partition.or_else(|| Some(partition_for(placed_by?, partitions.len())));
         let open = |queue: usize| queues[queue].batches.back().is_some_and(|b| b.records.is_open());
         if fixed.is_none() && route.sticky.is_some_and(open) {

@@ -1,19 +1,25 @@
 //! Running a handler for each job.
 
+use std::any::Any;
 use std::borrow::Borrow;
 use std::collections::HashMap;
+use std::error::Error as StdError;
 use std::fmt::Display;
+use std::iter::successors;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::{Id, JoinSet};
 
+use super::message::{REASON_BYTES_MAX, cut};
 use super::{QueueConsumer, QueueMessage};
 use crate::protocol::Settlement;
 use crate::{Admin, Deserializer, Error, Record, Result};
 
 /// How long a job waits for a worker that can decode it.
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
+const SOURCES_MAX: usize = 16;
 
 /// The jobs whose handlers are running. They are released if `handle` is canceled.
 struct Running<J: Borrow<QueueMessage>>(HashMap<Id, J>);
@@ -88,12 +94,13 @@ impl QueueConsumer {
             let wanted = ended.is_none() && tasks.len() < self.concurrency();
             tokio::select! {
                 next = self.recv(), if wanted => match next.map(|job| job.map(J::from)) {
-                    Some(Ok(job)) => match start(&job) {
-                        Ok(work) => {
-                            let task = tasks.spawn(async { work.await.map_err(|e| e.to_string()) });
+                    Some(Ok(job)) => match catch_unwind(AssertUnwindSafe(|| start(&job))) {
+                        Ok(Ok(work)) => {
+                            let task = tasks.spawn(async { describe::<F, E>(work.await) });
                             running.0.insert(task.id(), job);
                         }
-                        Err(e) => _ = tokio::spawn(fail_undecodable(job, e)),
+                        Ok(Err(e)) => _ = tokio::spawn(fail_undecodable(job, e)),
+                        Err(_) => finish(job.borrow(), Err("the handler panicked".into())),
                     },
                     Some(Err(e)) if e.notice().is_some() => log::warn!("{e}"),
                     Some(Err(e)) => ended = Some(Err(e)),
@@ -107,6 +114,35 @@ impl QueueConsumer {
             }
         }
     }
+}
+
+/// Turns a handler's error into the reason for a nack, with its sources in place of a stack trace.
+fn describe<F, E>(outcome: Result<(), E>) -> Result<(), String>
+where
+    F: Future<Output = Result<(), E>> + 'static,
+    E: Display,
+{
+    let Err(e) = &outcome else { return Ok(()) };
+    // The alternate format makes anyhow and eyre print their sources.
+    let mut reason = format!("{e:#}");
+    let sources = successors(source::<F>(&outcome), |&e| e.source());
+    for (i, source) in sources.take(SOURCES_MAX).enumerate() {
+        if i == 0 {
+            reason = format!("{}\nStack trace:", cut(&reason, REASON_BYTES_MAX / 2));
+        }
+        reason += &format!("\nCaused by: {source}");
+    }
+    Err(reason)
+}
+
+/// Returns the source of an error. Handlers promise only `Display`, so this tries the usual types.
+fn source<F: Future + 'static>(outcome: &F::Output) -> Option<&(dyn StdError + 'static)> {
+    fn error<E: 'static>(outcome: &dyn Any) -> Option<&E> {
+        outcome.downcast_ref::<Result<(), E>>()?.as_ref().err()
+    }
+    (error::<Box<dyn StdError + Send + Sync>>(outcome).and_then(|e| e.source()))
+        .or_else(|| error::<Box<dyn StdError>>(outcome)?.source())
+        .or_else(|| error::<std::io::Error>(outcome)?.source())
 }
 
 /// Settles a job whose handler has ended.

@@ -17,7 +17,12 @@ use crate::waiting::{Watched, millis};
 use crate::{ErrorKind, Record, Result};
 
 const DAY: Duration = Duration::from_secs(86_400);
-pub const REASON_CHARS_MAX: usize = 256; // of four bytes at most: the broker takes 1024 bytes
+pub const REASON_BYTES_MAX: usize = 1024;
+
+/// Returns the longest prefix that fits in this many bytes.
+pub fn cut(text: &str, bytes: usize) -> &str {
+    (0..=bytes.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or("")
+}
 
 /// A job leased to this worker. It dereferences to a [`Record`].
 ///
@@ -101,7 +106,7 @@ impl QueueMessage {
     }
 
     fn send(&self, outcome: Settlement, delay: Duration, reason: &str) -> Settling {
-        let (delay_ms, reason) = (millis(delay), reason.chars().take(REASON_CHARS_MAX).collect());
+        let (delay_ms, reason) = (millis(delay), cut(reason, REASON_BYTES_MAX).into());
         let range = SettledRange { delay_ms, reason, ..range(self.offset, self.attempt, outcome) };
         Settling(self.settler.add(range))
     }

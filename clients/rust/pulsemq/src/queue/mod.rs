@@ -2,6 +2,8 @@
 
 mod consumer;
 mod create;
+mod dead_letters;
+mod find;
 mod handle;
 mod leases;
 mod leasing;

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::QueueMessage;
 use super::consumer::Shared;
 use super::leases::{LeaseId, range};
-use super::message::REASON_CHARS_MAX;
+use super::message::{REASON_BYTES_MAX, cut};
 use super::settler::{RANGES_MAX, Settler};
 use crate::error::{check, require};
 use crate::net::{Cluster, Role};
@@ -107,7 +107,7 @@ impl ReservedJob {
         leases.handled(self.id, self.bytes);
         self.queue.room.notify_one();
         if let Err(e) = result {
-            let reason = e.to_string().chars().take(REASON_CHARS_MAX).collect();
+            let reason = cut(&e.to_string(), REASON_BYTES_MAX).into();
             self.settler.add(SettledRange { outcome: Settlement::NACK, reason, ..self.ack });
         }
     }

@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use crate::consume::{AckedConsumer, StagedOffset};
 use crate::error::require;
 use crate::net::Cluster;
+use crate::protocol::TransactionRef;
 use crate::queue::{ReservedJob, hold_jobs};
 use crate::waiting::{millis, random};
 use crate::{Code, Error, ErrorKind, GroupConsumer, Message, QueueMessage, Record, Result};
@@ -19,7 +20,7 @@ use names::Name;
 pub use names::Names;
 
 /// These codes mean that the broker has ended a transaction on its own.
-const RETIRED: [Code; 4] = [
+pub const RETIRED: [Code; 4] = [
     Code::INVALID_PRODUCER_EPOCH,
     Code::OUT_OF_ORDER_SEQUENCE,
     Code::UNKNOWN_TRANSACTION,
@@ -64,7 +65,7 @@ impl Transaction {
         self.check(Ok(()))?;
         // This failure remains if the future is dropped, perhaps in the middle of a write.
         self.failure = Some(aborted(ErrorKind::Invalid.because("a send was canceled")));
-        let added = self.add(message).await;
+        let added = self.add(message, None).await;
         self.failure = None;
         self.check(added)
     }
@@ -111,6 +112,18 @@ impl Transaction {
         }
     }
 
+    /// Takes a name for writes that the caller makes itself. The transaction is then never repeated
+    /// under another name, which would not have those writes.
+    pub(crate) async fn begin_now(&mut self) -> Result<TransactionRef> {
+        self.messages.flushed = true;
+        Ok(self.write(false).await?.reference().clone())
+    }
+
+    /// Adds a job that only one queue group receives.
+    pub(crate) async fn replay(&mut self, message: Message<'_>, group: &str) -> Result<()> {
+        self.add(message, Some(group)).await
+    }
+
     fn require_own(&self, cluster: &Arc<Cluster>) -> Result<()> {
         let text = "the consumer belongs to another client; start the transaction with that client";
         require(Arc::ptr_eq(cluster, &self.cluster), text)
@@ -124,8 +137,9 @@ impl Transaction {
         self.failure.clone().map_or(Ok(()), Err)
     }
 
-    async fn add(&mut self, mut message: Message<'_>) -> Result<()> {
+    async fn add(&mut self, mut message: Message<'_>, group: Option<&str>) -> Result<()> {
         let partition = self.messages.prepare(&self.cluster, &mut message).await?;
+        message.headers.extend(group.map(|g| ("mq-group".into(), Some(g.to_owned().into()))));
         while !self.messages.add(&partition, &message) {
             self.write(false).await?;
             self.messages.discard_written();
@@ -156,7 +170,7 @@ impl Transaction {
     pub(crate) async fn commit(mut self) -> Result<()> {
         let mut result = self.check(Ok(()));
         let empty = self.messages.is_empty() && self.jobs.is_empty() && self.offsets.is_empty();
-        if result.is_ok() && !empty {
+        if result.is_ok() && (!empty || self.name.is_some()) {
             result = self.write_and_commit().await;
             // If all messages are still in memory, write them again under a new name. That does not
             // work with jobs, because the abort has ended their leases.

@@ -1,0 +1,138 @@
+//! Failed jobs and queue settings.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use pulsemq::protocol::JobState;
+use pulsemq::testing::Broker;
+use pulsemq::*;
+
+struct Warnings(Mutex<String>);
+
+impl log::Log for Warnings {
+    fn enabled(&self, _: &log::Metadata) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record) {
+        self.0.lock().unwrap().push_str(&record.args().to_string());
+    }
+
+    fn flush(&self) {}
+}
+
+async fn soon<T>(work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(120), work).await.unwrap()
+}
+
+#[tokio::test]
+async fn changed_settings_and_missing_topics_are_logged() -> Result<()> {
+    static WARNINGS: Warnings = Warnings(Mutex::new(String::new()));
+    log::set_logger(&WARNINGS).unwrap();
+    log::set_max_level(log::LevelFilter::Warn);
+    let logged = |text| WARNINGS.0.lock().unwrap().matches(text).count();
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    let admin = client.admin();
+    admin.create_queue("t", "t", Default::default()).await?;
+    let settings = admin.describe_topic("t").await?.configs;
+    assert!(settings.iter().any(|s| s.value == "reject-producers"));
+    let config = &[("queue.backoff.ms", "60000, 90s"), ("retention.bytes", "1024MiB")];
+    let changed = TopicOptions { config, ..Default::default() };
+    admin.create_queue("t", "t", changed).await?;
+    admin.create_or_update_queue("t", "t", changed).await?;
+    admin.create_queue("t", "t", changed).await?;
+    assert_eq!((logged("not \"60000, 90s\""), logged("not \"1024MiB\"")), (1, 1));
+
+    let _worker = client.queue_consumer("t", &["emials"], Default::default())?;
+    soon(async {
+        while logged("topic \"emials\" does not exist") == 0 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+    Ok(())
+}
+
+#[derive(Debug)]
+struct SendFailed(std::io::Error);
+
+impl std::fmt::Display for SendFailed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("cannot send")
+    }
+}
+
+impl std::error::Error for SendFailed {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(&self.0)
+    }
+}
+
+#[tokio::test]
+async fn a_failed_job_is_found_and_replayed_once() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    let (admin, producer) = (client.admin(), client.producer(Default::default())?);
+    let config = &[("queue.max.deliveries", "1"), ("dedup.window.ms", "1h")];
+    admin.create_queue("t", "g", TopicOptions { partitions: 1, replicas: 0, config }).await?;
+    producer.send(Message::new("t", "panic")).await?;
+    producer.send(Message::new("t", "error").id("a").priority(2).header("h", "v")).await?;
+    assert_eq!(admin.find_job("g", "t", 0, 1).await?.state, JobState::READY);
+
+    let worker = client.queue_consumer("g", &["t"], Default::default())?;
+    let working = worker.handle(|job| {
+        assert!(job.offset != 0, "a panic outside the handler's future");
+        async {
+            Err::<(), Box<dyn std::error::Error>>(SendFailed(std::io::Error::other("disk")).into())
+        }
+    });
+    let dead = client.consumer(&["t.dead"], Default::default()).await?;
+    let failing = async {
+        let letters = (dead.recv().await.unwrap()?, dead.recv().await.unwrap()?);
+        worker.close().await;
+        Ok(if letters.0.header("mq-id").is_some() { (0, 1) } else { (1, 0) })
+    };
+    let ((), (error, panic)) = soon(async { tokio::try_join!(working, failing) }).await?;
+    let job = admin.find_job_by_id("g", "t", "a").await?;
+    assert_eq!((job.state, job.stack.trim()), (JobState::DEAD, "Caused by: disk"));
+    assert!(job.reason.ends_with("cannot send"), "{job:?}");
+
+    assert!(admin.discard_dead_letter("t.dead", 0, panic).await?);
+    assert!(!admin.replay_dead_letter("t.dead", 0, panic, false).await?);
+    for (again, sent) in [(false, true), (false, false), (true, true)] {
+        assert_eq!(admin.replay_dead_letter("t.dead", 0, error, again).await?, sent);
+    }
+    let missing = admin.replay_dead_letter("t.dead", 0, 2, false).await.unwrap_err();
+    assert_eq!(missing.code(), Code::OFFSET_OUT_OF_RANGE);
+    producer.send(Message::new("t", "last")).await?;
+    let log = client.consumer(&["t"], Default::default()).await?;
+    let mut seen = Vec::new();
+    for _ in 0..5 {
+        seen.push(soon(log.recv()).await.unwrap()?);
+    }
+    let values: Vec<_> = seen.iter().filter_map(|r| r.value.clone()).collect();
+    assert_eq!(values, ["panic", "error", "error", "error", "last"]);
+    for (name, value) in [("mq-group", "g"), ("mq-id", "a"), ("mq-priority", "2"), ("h", "v")] {
+        assert_eq!(seen[2].header(name), Some(value.as_bytes()), "{name}");
+    }
+
+    admin.alter_topic("t", None, &[], &["dead.letter.topic"]).await?;
+    let foreign = admin.replay_dead_letter("t.dead", 0, error, true).await.unwrap_err();
+    assert!(foreign.to_string().contains("does not use"), "{foreign}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_idle_producer_sees_new_partitions_before_it_sends() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let options = ConnectOptions { metadata_age: Duration::from_millis(500), ..Default::default() };
+    let client = Client::connect_with(broker.address(), options).await?;
+    client.admin().create_topic("t", TopicOptions { partitions: 1, ..Default::default() }).await?;
+    let producer = client.producer(Default::default())?;
+    producer.send(Message::new("t", "job").key("a")).await?;
+    client.admin().alter_topic("t", Some(8), &[], &[]).await?;
+    tokio::time::sleep(Duration::from_millis(1010)).await; // the producer is idle
+    assert_ne!(producer.send(Message::new("t", "job").key("a")).await?.partition, 0);
+    Ok(())
+}
