@@ -1,13 +1,27 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
 namespace PulseMQ;
 
 public sealed partial class Admin
 {
     private const string DeadLetterTopic = "dead.letter.topic";
-    private const string Jitter = "queue.backoff.jitter.percent";
+
+    // Defaults that a cluster rejects if its feature level is too low.
+    private static readonly (string Key, string Value)[] NewerDefaults =
+        [("queue.backoff.jitter.percent", "20"), ("retention.unfinished", "reject-producers")];
 
     /// <inheritdoc/>
     public Task CreateQueueAsync(
-        NewTopic topic, string? group = null, CancellationToken cancel = default)
+        NewTopic topic, string? group = null, CancellationToken cancel = default) =>
+        DeclareQueue(topic, group, update: false, cancel);
+
+    /// <inheritdoc/>
+    public Task CreateOrUpdateQueueAsync(
+        NewTopic topic, string? group = null, CancellationToken cancel = default) =>
+        DeclareQueue(topic, group, update: true, cancel);
+
+    private Task DeclareQueue(NewTopic topic, string? group, bool update, CancellationToken cancel)
     {
         group ??= topic.Name;
         return cluster.Loop.Run(async () =>
@@ -20,9 +34,66 @@ public sealed partial class Admin
                 await Tolerate(Code.TopicExists, CreateQueueTopics(topic, cancel));
             }
 
+            await Compare(topic, update, cancel);
             await StartQueueGroup(group, topic.Name, cancel);
         }, cancel);
     }
+
+    /// <summary>Logs how a topic differs, except for the settings that an update applies.</summary>
+    private async Task Compare(NewTopic wanted, bool update, CancellationToken cancel)
+    {
+        var topic = await DescribeTopicAsync(wanted.Name, cancel);
+        var changed = wanted.Settings
+            .Where(s => Normalize(s.Key, s.Value) != Normalize(s.Key, Current(s.Key)))
+            .ToDictionary(s => s.Key, s => (string?)s.Value);
+        var differences = changed.Where(_ => !update)
+            .Select(s => $"{s.Key} is '{Current(s.Key)}', not '{s.Value}'").ToList();
+        Count("partition count", topic.Partitions, wanted.Partitions);
+        Count("replication factor", topic.Replicas, wanted.Replicas);
+        if (differences.Count > 0)
+        {
+            cluster.Loop.Warn(
+                $"queue '{topic.Name}' already exists and differs: {string.Join("; ", differences)}"
+                + "; CreateOrUpdateQueueAsync applies settings");
+        }
+
+        if (update && changed.Count > 0)
+        {
+            await AlterTopicAsync(topic.Name, changed, null, cancel);
+        }
+
+        string Current(string key) => topic.Settings.GetValueOrDefault(key, "");
+
+        void Count(string what, int current, int count) => differences.AddRange(
+            count == 0 || count == current ? [] : [$"the {what} is {current}, not {count}"]);
+    }
+
+    /// <summary>Converts durations and sizes to numbers. The broker reports 60000 as 1m.</summary>
+    private static string Normalize(string key, string value)
+    {
+        var size = key.EndsWith(".bytes", StringComparison.Ordinal);
+        return size || key.EndsWith(".ms", StringComparison.Ordinal)
+            ? string.Join(',', value.ToLowerInvariant().Split(',').Select(item =>
+                $"{Quantity().Replace(item, "").Trim()}{Quantity().Matches(item).Sum(Amount)}"))
+            : value;
+
+        double Amount(Match m) =>
+            double.Parse(m.Groups[1].Value, CultureInfo.InvariantCulture)
+            * m.Groups[2].Value.TrimEnd('i', 'b') switch
+            {
+                "" or "ms" => 1,
+                [var unit] when size && "kmgt".IndexOf(unit) is >= 0 and var n =>
+                    Math.Pow(1024, n + 1),
+                "s" => 1000,
+                "m" => 60_000,
+                "h" => 3_600_000,
+                "d" => 86_400_000,
+                _ => double.NaN,
+            };
+    }
+
+    [GeneratedRegex("([0-9]+) *([a-z]*)")]
+    private static partial Regex Quantity();
 
     /// <summary>Returns false if the step failed with this code.</summary>
     private static async Task<bool> Tolerate(Code code, Task step)
@@ -62,11 +133,13 @@ public sealed partial class Admin
 
         // Validate first, so that a wrong setting leaves no dead-letter topic behind.
         await CreateTopic(topic, validateOnly: true, cancel);
-        if (topic.Settings.TryAdd(Jitter, "20")
-            && !await Tolerate(Code.InvalidConfig, CreateTopic(topic, validateOnly: true, cancel)))
+        foreach (var (key, value) in NewerDefaults)
         {
-            // The cluster's feature level is too low.
-            topic.Settings.Remove(Jitter);
+            if (topic.Settings.TryAdd(key, value)
+                && !await Tolerate(Code.InvalidConfig, CreateTopic(topic, validateOnly: true, cancel)))
+            {
+                topic.Settings.Remove(key);
+            }
         }
 
         if (dead != "")

@@ -6,7 +6,6 @@ namespace PulseMQ;
 public sealed class MqClient : IMqClient
 {
     private readonly Cluster cluster;
-    private readonly TransactionNames transactionNames;
 
     /// <summary>
     /// Creates a client that connects on first use. The address is <c>mq://host:port,host:port</c>,
@@ -19,7 +18,6 @@ public sealed class MqClient : IMqClient
         var (seeds, tls) = Address.ParseSeeds(brokers);
         cluster = new Cluster(seeds, tls ? options with { Tls = options.Tls ?? new() } : options);
         Admin = new Admin(cluster);
-        transactionNames = new(cluster);
     }
 
     /// <inheritdoc cref="IMqClient.Admin"/>
@@ -87,7 +85,7 @@ public sealed class MqClient : IMqClient
     {
         var timeoutMs =
             timeout is { } given ? Require.Positive(given, nameof(timeout)).TotalMilliseconds : 0;
-        return new Transaction(cluster, transactionNames, (uint)timeoutMs, cancel).Run(work);
+        return new Transaction(cluster, (uint)timeoutMs, cancel).Run(work);
     }
 
     /// <inheritdoc/>

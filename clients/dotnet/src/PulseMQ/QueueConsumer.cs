@@ -134,13 +134,14 @@ public sealed class QueueConsumer : IQueueConsumer
         }
         catch (Exception e)
         {
-            cluster.Loop.Warn($"the handler failed for {message.Record}", e);
+            var failure = Failures.Printable(e);
+            cluster.Loop.Warn($"the handler failed for {message.Record}", failure);
             if (e is DeserializationException && message.IsLastAttempt)
             {
                 await SnoozeUnlessDeadLettered(message);
             }
 
-            _ = message.NackAsync(reason: $"{e.GetType().Name}: {e.Message}");
+            _ = message.NackAsync(reason: Failures.Reason(failure));
         }
     }
 

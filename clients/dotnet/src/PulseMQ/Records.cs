@@ -72,10 +72,14 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
     /// </summary>
     public int Priority { get; init; }
 
+    /// <summary>The only queue group that receives a replayed dead letter.</summary>
+    internal string? ReplayGroup { get; init; }
+
     internal bool IsScheduled => DeliverAt is not null || Delay != default;
 
     internal bool HasAttributes =>
-        IsScheduled || Id?.Length > 0 || ExpiresAt is not null || Ttl != default || Priority != 0;
+        IsScheduled || Id?.Length > 0 || ExpiresAt is not null || Ttl != default || Priority != 0
+            || ReplayGroup is not null;
 }
 
 /// <summary>

@@ -106,11 +106,55 @@ public interface IAdmin
     /// Creates a work queue, like <c>pulsectl queue create</c>: the topic, a queue group that has
     /// the topic's name by default, and the dead-letter topic <c>NAME.dead</c>, which keeps
     /// messages for 30 days. A job gets 10 attempts, with a backoff from 1 second to 1 hour. The
-    /// topic's settings override these defaults. Existing topics are left unchanged, so you can
-    /// call this method at every startup.
+    /// topic's settings override these defaults. You can call this method at every startup. If the
+    /// topic exists with other settings, it is left unchanged and <c>OnWarning</c> is called.
     /// </summary>
     Task CreateQueueAsync(
         NewTopic topic, string? group = null, CancellationToken cancel = default);
+
+    // The next five methods have bodies so that implementations written for 0.3 still compile.
+
+    /// <summary>
+    /// Works like <see cref="CreateQueueAsync"/>, and applies the given settings to an existing
+    /// topic. That needs the <c>manage</c> permission if a setting differs.
+    /// </summary>
+    Task CreateOrUpdateQueueAsync(
+        NewTopic topic, string? group = null, CancellationToken cancel = default) =>
+        throw new NotSupportedException();
+
+    /// <summary>
+    /// Reports what has happened to the job at the position that a send returned. This may search
+    /// the dead-letter topic, so do not use it to poll for a result. It needs release 0.4.
+    /// </summary>
+    Task<JobStatus> FindJobAsync(
+        string group, Partition partition, long offset, CancellationToken cancel = default) =>
+        throw new NotSupportedException();
+
+    /// <summary>
+    /// Looks up a job by its ID. The broker knows an ID while the job is scheduled, and for the
+    /// topic's <c>dedup.window.ms</c> after that.
+    /// </summary>
+    Task<JobStatus> FindJobAsync(
+        string group, string topic, string id, CancellationToken cancel = default) =>
+        throw new NotSupportedException();
+
+    /// <summary>
+    /// Sends one message in a dead-letter topic back to the queue group in which it failed, exactly
+    /// once. It returns false if the message has been replayed or discarded, unless <c>again</c> is
+    /// true. It fails if the original topic does not use this dead-letter topic, or if the group no
+    /// longer consumes that topic. The broker must be at feature level 9.
+    /// </summary>
+    Task<bool> ReplayDeadLetterAsync(
+        Partition partition, long offset, bool again = false, CancellationToken cancel = default) =>
+        throw new NotSupportedException();
+
+    /// <summary>
+    /// Makes replays skip one message in a dead-letter topic. It returns false if the message has
+    /// already been replayed or discarded. The broker must be at feature level 9.
+    /// </summary>
+    Task<bool> DiscardDeadLetterAsync(
+        Partition partition, long offset, CancellationToken cancel = default) =>
+        throw new NotSupportedException();
 
     /// <summary>
     /// Cancels the pending delayed messages that have any of these keys. One call accepts up to

@@ -5,7 +5,6 @@ internal sealed class Settler(
     Cluster cluster, string group, string memberId, Ownership ownership, Signal idle)
 {
     private const int RangesMax = 1024;
-    private const int ReasonBytesMax = 1024;
 
     private readonly Queue<(SettledRange Range, TaskCompletionSource Result)> gathered = new();
     private Task newest = Task.CompletedTask;
@@ -51,18 +50,11 @@ internal sealed class Settler(
             Attempt = (uint)attempt,
             Outcome = outcome,
             DelayMs = (uint)delay.TotalMilliseconds,
-            Reason = reason == "" ? reason : Shorten(reason),
+            Reason = reason == "" ? reason : Failures.Cut(reason),
         };
 
     private static bool IsSnooze(SettledRange range) =>
         range is { Outcome: Settlement.Release, DelayMs: > 0 };
-
-    private static string Shorten(string reason)
-    {
-        Span<byte> room = stackalloc byte[ReasonBytesMax];
-        System.Text.Unicode.Utf8.FromUtf16(reason, room, out var fitting, out _);
-        return reason[..fitting];
-    }
 
     private static void Fail(TaskCompletionSource result, MqException failure)
     {

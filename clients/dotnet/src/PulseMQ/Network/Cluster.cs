@@ -19,6 +19,7 @@ internal sealed class Cluster
         Loop = new(options.OnWarning);
         Pool = new(Loop, seeds, options);
         Metadata = new(Loop, Pool);
+        TransactionNames = new(this);
         Loop.Start(Pool.Supervise);
         Loop.Start(new Failover(Pool, Metadata).Watch);
     }
@@ -27,6 +28,7 @@ internal sealed class Cluster
     public Loop Loop { get; }
     public ConnectionPool Pool { get; }
     public Metadata Metadata { get; }
+    public TransactionNames TransactionNames { get; }
 
     public async Task<(Guid TopicId, Connection Connection)> Leader(Partition partition, Lane lane)
     {

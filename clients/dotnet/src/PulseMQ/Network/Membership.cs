@@ -65,6 +65,7 @@ internal sealed class Membership(
                 var memberId = Guid.NewGuid().ToString();
                 var joined = await Join(memberId);
                 backoff.Reset();
+                Loop.Forget(WarnOfMissingTopics());
                 await Beat(memberId, joined);
             }
             catch (MqException) when (left)
@@ -112,6 +113,25 @@ internal sealed class Membership(
         catch (MqException e)
         {
             cluster.Loop.Warn($"cannot leave group {join.Group}", e);
+        }
+    }
+
+    /// <summary>The broker waits for a topic to be created, but its name may be misspelled.</summary>
+    private async Task WarnOfMissingTopics()
+    {
+        foreach (var topic in join.Topics)
+        {
+            try
+            {
+                // Unlike METADATA, this request never creates the topic.
+                var request = new DescribeTopicRequest { Name = topic, TopicId = Guid.Empty };
+                await cluster.CallAny<DescribeTopicResponse>(request.Write);
+            }
+            catch (MqException e) when (e.Code == Code.UnknownTopic)
+            {
+                cluster.Loop.Warn(
+                    $"topic '{topic}' does not exist; group '{join.Group}' is waiting for it");
+            }
         }
     }
 

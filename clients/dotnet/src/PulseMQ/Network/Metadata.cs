@@ -5,6 +5,8 @@ internal sealed record Topic(string Name, Guid Id, (uint Node, int Epoch)[] Lead
 {
     public Deadline FreshUntil { get; set; } = Deadline.After(TimeSpan.FromMinutes(1));
 
+    public Deadline RecentUntil { get; set; } = Deadline.After(TimeSpan.FromMinutes(2));
+
     public bool Has(int partition) => (uint)partition < Leaders.Length;
 
     public MqException Lacks(int partition) =>
@@ -42,6 +44,12 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 
         return topic;
     }
+
+    /// <summary>
+    /// Returns the topic for choosing a partition, or null if an idle client must look it up first.
+    /// </summary>
+    public Topic? Recent(string name) =>
+        Known(name) is { RecentUntil.Passed: false } topic ? topic : null;
 
     /// <summary>Asks a broker. Callers share a question that is unanswered.</summary>
     public Task<Topic> Refresh(string name) =>

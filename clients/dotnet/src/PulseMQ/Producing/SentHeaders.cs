@@ -77,7 +77,7 @@ internal static class SentHeaders
             Add("mq-deliver-partition", partition, always: true);
         }
 
-        return headers;
+        return r.ReplayGroup is { } group ? [.. headers, Header.Of("mq-group", group)] : headers;
 
         void Add(string name, long number, bool always = false)
         {

@@ -20,7 +20,7 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     {
         if (!lookingUp
             && !NeedsCustomPartitioner(record)
-            && buffer.Cluster.Metadata.Known(name) is { } topic
+            && buffer.Cluster.Metadata.Recent(name) is { } topic
             && topic.Has(record.Partition ?? 0))
         {
             Route(record, topic, null);
@@ -57,7 +57,7 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
             {
                 var metadata = buffer.Cluster.Metadata;
                 var topic =
-                    metadata.Known(name) is { } known
+                    metadata.Recent(name) is { } known
                     && unrouted.All(record => known.Has(record.Partition ?? 0))
                         ? known
                         : await metadata.Refresh(name);

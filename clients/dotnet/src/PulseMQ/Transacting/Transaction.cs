@@ -4,10 +4,10 @@ using System.Text;
 namespace PulseMQ.Transacting;
 
 /// <summary>One call of TransactAsync: "Transactions" in docs/protocol/behaviour.md.</summary>
-internal sealed class Transaction(
-    Cluster cluster, TransactionNames names, uint timeoutMs, CancellationToken cancel)
+internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationToken cancel)
     : IMqTransaction
 {
+    private readonly TransactionNames names = cluster.TransactionNames;
     private readonly TransactionWrites writes = new(cluster);
 
     // One for each consumer that was passed to Ack, even if its record was rejected.
@@ -90,8 +90,19 @@ internal sealed class Transaction(
         }
     }
 
+    /// <summary>
+    /// Takes a name for writes that the caller makes itself. The transaction is then never repeated
+    /// under another name, which would not have those writes.
+    /// </summary>
+    public Task<TransactionRef> BeginNow() => cluster.Loop.Run(async () =>
+    {
+        flushed = true;
+        await Write(last: false);
+        return name!.Reference;
+    });
+
     /// <summary>Whether the broker has ended the transaction on its own.</summary>
-    private static bool IsRetired(MqException e) =>
+    public static bool IsRetired(MqException e) =>
         e.Code is Code.InvalidProducerEpoch or Code.OutOfOrderSequence
             or Code.UnknownTransaction or Code.TransactionAborted;
 
@@ -146,7 +157,11 @@ internal sealed class Transaction(
 
     private PendingRecord Prepare(ProducerRecord record)
     {
-        record = cluster.Options.OnSend?.Invoke(record) ?? record;
+        if (cluster.Options.OnSend?.Invoke(record) is { } changed)
+        {
+            record = changed with { ReplayGroup = record.ReplayGroup };
+        }
+
         if (record.IsScheduled)
         {
             throw new MqException(
@@ -195,7 +210,7 @@ internal sealed class Transaction(
         var error = thrown ?? failure;
         try
         {
-            if (error is null && !writes.IsEmpty)
+            if (error is null && (!writes.IsEmpty || name is not null))
             {
                 await Commit();
             }
