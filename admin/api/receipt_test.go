@@ -3,6 +3,10 @@ package api
 import (
 	"fmt"
 	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // Two APIs share nothing but their broker, like those of two nodes.
@@ -41,4 +45,24 @@ func TestAReceiptWorksOnAnyNode(t *testing.T) {
 	u.expect(`POST /topics/t/messages {"messages":[{"id":"cart/7","delay_seconds":3600}]}`, "20")
 	u.expect("GET /groups/g/jobs/t/id/cart%2F7", `200 {"group":"g","state":"scheduled","attempts":0,"until"`)
 	u.expect("GET /groups/g/jobs/t/id/cart", `404 .*dedup.window.ms`)
+}
+
+func TestALeaseKeepsItsDeadlineWhenTheLeaderMoves(t *testing.T) {
+	t.Parallel()
+	c := processtest.StartCluster(t, 3)
+	u, other := userOf(t, c.Nodes[0]), userOf(t, c.Nodes[1])
+	u.expect(`POST /queues {"name":"t","group":"g","partitions":1,"replicas":3}`, "201")
+	c.Ctl.Run("cluster health --exit-when-healthy")
+	u.produce("t", "a")
+	job := u.lease("g", "t", 1)[0]
+	for _, node := range []string{"1", "2"} { // at least one of them is a move
+		u.expect(`POST /topics/t/partitions/0/transfer-leader {"execute":true,"to":`+node+`}`, "20")
+		u.await("GET /cluster/partitions?topic=t", `200 "leader":`+node+`,`, "200 ")
+		other.await("GET /groups/g/jobs/t/0/0", `200 "state":"in_flight"`, `200 "state":"(ready|retrying)"`)
+	}
+	status := decode[operate.JobStatus](other, "GET /groups/g/jobs/t/0/0")
+	if status.Attempts != 1 || time.Until(*status.Until) < 5*time.Minute {
+		t.Errorf("got %+v, want the first attempt with most of its 10 minutes left", status)
+	}
+	other.expect(settling("g", job, "ack"), "204")
 }
