@@ -138,6 +138,8 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 		if receipt, lease, ok := parseReceipt(c.principal, in.Group, o.Receipt); !ok {
 			errs[i] = pulsemq.ErrLeaseLost.Errorf("the receipt is invalid, or belongs to another group or user")
+		} else if c.queues.superseded(receipt, o.Receipt) {
+			errs[i] = pulsemq.ErrLeaseLost.Errorf("the job was released, and has been leased again")
 		} else if sent[i] = c.queues.settle(o); sent[i] == nil {
 			others, positions = append(others, o.of(receipt, lease)), append(positions, i)
 		}

@@ -66,3 +66,14 @@ func TestALeaseKeepsItsDeadlineWhenTheLeaderMoves(t *testing.T) {
 	}
 	other.expect(settling("g", job, "ack"), "204")
 }
+
+func TestARepeatedReleaseDoesNotEndTheNextLease(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	u.produce("t", "a")
+	first := u.lease("g", "t", 1)[0]
+	u.expect(settling("g", first, "release"), "204")
+	second := u.lease("g", "t", 1)[0]
+	u.expect(settling("g", first, "release"), `409 .*LEASE_LOST`)
+	u.expect(settling("g", second, "ack"), "204")
+}
