@@ -665,6 +665,33 @@ components:
         - principal
         - executed
       type: object
+    DeliveredEarly:
+      additionalProperties: false
+      properties:
+        due:
+          description: The time for which the message was scheduled.
+          format: date-time
+          type: string
+        executed:
+          type: boolean
+      required:
+        - due
+        - executed
+      type: object
+    EarlyDelivery:
+      additionalProperties: false
+      properties:
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        id:
+          type: string
+        key:
+          type: string
+        key_base64:
+          contentEncoding: base64
+          type: string
+      type: object
     Effect:
       additionalProperties: false
       properties:
@@ -1506,6 +1533,9 @@ components:
           type: string
         reason:
           type: string
+        stack:
+          description: The error's stack trace, if the worker reported one.
+          type: string
         state:
           enum:
             - waiting
@@ -1779,7 +1809,7 @@ components:
         filters:
           additionalProperties:
             type: string
-          description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id, state and header.NAME.
+          description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, shape, attempts, key, id, state and header.NAME.
           type: object
         rate:
           description: The maximum number of messages per second.
@@ -2416,8 +2446,11 @@ components:
           description: How many of these messages were replayed.
           format: int64
           type: integer
+        shape:
+          description: With by=shape, the text with * for each address, number and ID. Use it as the shape filter.
+          type: string
         text:
-          description: The error text that the worker reported.
+          description: The error text that the worker reported. With by=shape, this is one example.
           type: string
         topic:
           description: The topic in which the messages failed.
@@ -4012,6 +4045,17 @@ paths:
           name: topic
           required: true
           schema:
+            type: string
+        - description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs.
+          explode: false
+          in: query
+          name: by
+          schema:
+            default: text
+            description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs.
+            enum:
+              - text
+              - shape
             type: string
       responses:
         "200":
@@ -5856,6 +5900,37 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Cancel scheduled messages by key or ID, or all of them
+      tags:
+        - topics
+  /api/v1/topics/{topic}/scheduled/run:
+    post:
+      operationId: runScheduled
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EarlyDelivery"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeliveredEarly"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Deliver a scheduled message now
       tags:
         - topics
   /api/v1/topics/{topic}/schedules:

@@ -206,6 +206,18 @@ export interface Deleted {
   principal: Principal;
 }
 
+export interface DeliveredEarly {
+  due: string;
+  executed: boolean;
+}
+
+export interface EarlyDelivery {
+  execute?: boolean;
+  id?: string;
+  key?: string;
+  key_base64?: string;
+}
+
 export interface Effect {
   dropped_jobs?: number;
   executed: boolean;
@@ -484,6 +496,7 @@ export interface ListedLetter {
   origin?: JobRef;
   position: string;
   reason?: string;
+  stack?: string;
   state: "waiting" | "replayed" | "discarded";
   text?: string;
 }
@@ -755,6 +768,7 @@ export interface Reason {
   newest: string;
   reason: string;
   replayed?: number;
+  shape?: string;
   text: string;
   topic: string;
 }
@@ -1161,7 +1175,7 @@ export interface Operations {
     output: ListDeadLetterTopic;
   };
   countReasons: {
-    input: { topic: string };
+    input: { by?: "text" | "shape"; topic: string };
     output: Reasons;
   };
   discardDeadLetters: {
@@ -1400,6 +1414,10 @@ export interface Operations {
     input: { body: Cancel; topic: string };
     output: Cancelled;
   };
+  runScheduled: {
+    input: { body: EarlyDelivery; topic: string };
+    output: DeliveredEarly;
+  };
   listSchedules: {
     input: { topic: string };
     output: Schedules;
@@ -1525,6 +1543,7 @@ export const routes = {
   setReplicas: ["POST", "/api/v1/topics/{topic}/replicas"],
   listScheduled: ["GET", "/api/v1/topics/{topic}/scheduled"],
   cancelScheduled: ["POST", "/api/v1/topics/{topic}/scheduled/cancel"],
+  runScheduled: ["POST", "/api/v1/topics/{topic}/scheduled/run"],
   listSchedules: ["GET", "/api/v1/topics/{topic}/schedules"],
   setSchedule: ["POST", "/api/v1/topics/{topic}/schedules"],
   getSchedule: ["GET", "/api/v1/topics/{topic}/schedules/{schedule}"],

@@ -442,7 +442,9 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   await see("No jobs are waiting for a retry.");
   const lease = async (max) =>
     (await broker.post("groups/hooks/lease", { topic: "hooks", max, lease_seconds: 600 })).items;
-  await broker.post("topics/hooks/messages", { messages: [{ value: "a" }, { value: "b", id: "hook-b" }] });
+  await broker.post("topics/hooks/messages", {
+    messages: [{ value: "a" }, { value: "b", id: "hook-b" }],
+  });
   const failure = { outcome: "nack", seconds: 3600, reason: "<b id=injected>503" };
   const jobs = (await lease(2)).map(({ receipt }) => ({ receipt, ...failure }));
   await broker.post("groups/hooks/settle", { jobs });

@@ -16,7 +16,8 @@ async function brokerWithDeadLetters() {
   }));
   await broker.post("topics/emails/messages", { messages });
   const lease = async () =>
-    (await broker.post("groups/emails/lease", { topic: "emails", max: 56, wait_seconds: 30 })).items;
+    (await broker.post("groups/emails/lease", { topic: "emails", max: 56, wait_seconds: 30 }))
+      .items;
   for (let left = messages.length; left > 0; ) {
     const jobs = (await lease()).map(({ receipt, offset, value }) => {
       const error = offset ? `550 <${JSON.parse(value).to}>: no such user` : "KeyError('template')";
@@ -42,14 +43,18 @@ export function failedJobTests() {
     await go("dead-letters");
     await see("56 waiting, 0 replayed, 0 discarded · 2 failure reasons");
     await follow("Next page");
-    await row(/mail-55 /).getByText("Stack trace").click();
+    await row(/mail-55 /)
+      .getByText("Stack trace")
+      .click();
     await see(stack);
     assert.equal(await page.locator("#injected").count(), 0);
     await accessible();
     await act(/mail-55 /, "Replay", "Replay", "55 waiting, 1 replayed, 0 discarded");
     await act(/mail-54 /, "Discard", "Discard", "54 waiting, 1 replayed, 1 discarded");
     await follow("Replayed");
-    await row(/mail-55 Replayed/).getByRole("button", { name: "Send again" }).click();
+    await row(/mail-55 Replayed/)
+      .getByRole("button", { name: "Send again" })
+      .click();
     await see("This job was already replayed, and will run again.");
     await press("Replay");
     await see("Replayed 1 message.");

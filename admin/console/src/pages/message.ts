@@ -73,7 +73,11 @@ function traceLink(m: Message): unknown {
   return to ? html` · <a href=${to} target="_blank" rel="noreferrer">View trace</a>` : nothing;
 }
 
-export function messageDetail(topic: string, m: Message, label = "Selected message"): TemplateResult {
+export function messageDetail(
+  topic: string,
+  m: Message,
+  label = "Selected message",
+): TemplateResult {
   const forms = Object.entries({
     JSON: indented(m.value ?? ""),
     Text: m.value,

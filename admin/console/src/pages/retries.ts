@@ -84,18 +84,22 @@ export function retriesSection(group: string): () => Promise<View> {
     payloads.read(items);
     const allowed = may("manage", "group", group) && items.length > 0;
     return () =>
-      section("Retrying jobs", action("Retry all now", () => retryNow(group), allowed), [
-        missing && html`<p class="notice act">This list is incomplete: ${missing}</p>`,
-        table(items, jobName, "No jobs are waiting for a retry.", [
-          ["Job", (j) => jobLink(group, j)],
-          ["ID", id],
-          ["Attempts", (j) => j.attempts, "number"],
-          ["Next attempt", (j) => clock(j.due)],
-          ["Last error", (j) => j.error, "error"],
-          ["Payload", payload, "clipped"],
-          ["(Actions)", (j) => retryButtons(group, j), "number"],
-        ]),
-        more ? html`<p class="quiet">Showing the first ${listed} jobs.</p>` : nothing,
-      ]);
+      section(
+        "Retrying jobs",
+        action("Retry all now", () => retryNow(group), allowed),
+        [
+          missing && html`<p class="notice act">This list is incomplete: ${missing}</p>`,
+          table(items, jobName, "No jobs are waiting for a retry.", [
+            ["Job", (j) => jobLink(group, j)],
+            ["ID", id],
+            ["Attempts", (j) => j.attempts, "number"],
+            ["Next attempt", (j) => clock(j.due)],
+            ["Last error", (j) => j.error, "error"],
+            ["Payload", payload, "clipped"],
+            ["(Actions)", (j) => retryButtons(group, j), "number"],
+          ]),
+          more ? html`<p class="quiet">Showing the first ${listed} jobs.</p>` : nothing,
+        ],
+      );
   };
 }
