@@ -77,7 +77,7 @@ test-process: ## Run the tests that start real brokers
 	@"$(ROOT)/tools/test/run" process
 
 .PHONY: test-system
-test-system: ## Run the chaos, abuse and install tests, and those with time or memory bounds; needs root
+test-system: ## Run the chaos and abuse tests, and those with time or memory bounds; needs root
 	@status=0; "$(ROOT)/tools/test/run" system || status=1; \
 		"$(ROOT)/tools/chaos/forgetful/test.sh" || status=1; exit $$status
 
@@ -240,6 +240,10 @@ console-check: ## Lint the web console and test it in Chromium
 .PHONY: upgrade-check
 upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
 	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
+
+.PHONY: install-check
+install-check: ## Install the programs and the Go SDK with go install and go get, and use them
+	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 30m ./tools/repocheck/install
 
 .PHONY: deploy-check
 deploy-check: ## Test the image, packages, systemd unit, chart and alert rules: make deploy-check ONLY=chart

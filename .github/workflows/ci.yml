@@ -31,6 +31,7 @@ jobs:
           - console-check
           - deploy-check
           - upgrade-check
+          - install-check
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade check builds earlier releases

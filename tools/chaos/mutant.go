@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/tools/overlay"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // mutantRounds bounds how many rounds may pass before the loss shows.
@@ -127,8 +128,8 @@ func buildEdited(ctx context.Context, root, dir string, edits []overlay.Edit) (p
 		return "", err
 	}
 	program = filepath.Join(dir, "pulsemq")
-	command := exec.CommandContext(ctx, "go", "build", "-overlay", laid, "-o", program,
-		"./cmd/pulsemq")
+	command := exec.CommandContext(ctx, "go", "build", process.QuickBuild, "-overlay", laid,
+		"-o", program, "./cmd/pulsemq")
 	command.Dir = root
 	if out, err := command.CombinedOutput(); err != nil {
 		return "", errors.Join(fmt.Errorf("go build: %w", err), errors.New(string(out)))

@@ -12,6 +12,10 @@ import (
 
 const module = "github.com/pulsemq/pulsemq"
 
+// QuickBuild is a flag for go build that saves a third of the compile time by turning off inlining
+// in PulseMQ's own packages. It suits programs that only one test builds.
+const QuickBuild = "-gcflags=" + module + "/...=-l -dwarf=false"
+
 // Programs returns the directory that holds pulsemq, pulsectl and pulsebench. If PULSEMQ_BIN names
 // a broker, that is its directory. Otherwise the programs are built into bin/test of the
 // repository, which all callers share, so only the first caller after a change waits for a build.

@@ -17,6 +17,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -59,8 +60,9 @@ func build(t *testing.T, commit string) string {
 	dir := filepath.Join(processtest.Programs(t), "release-"+commit)
 	const script = `[ -d "$3" ] && exit
 		git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
-		go build -o "$3.new/" ./cmd/pulsemq ./cmd/pulsectl && mv "$3.new" "$3"`
-	if out, err := exec.Command("sh", "-c", script, "sh", commit, t.TempDir(), dir).CombinedOutput(); err != nil {
+		go build "$4" -o "$3.new/" ./cmd/pulsemq ./cmd/pulsectl && mv "$3.new" "$3"`
+	command := exec.Command("sh", "-c", script, "sh", commit, t.TempDir(), dir, process.QuickBuild)
+	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", commit, err, out)
 	}
 	return dir

@@ -1,5 +1,4 @@
-// Package install holds the repository to what somebody does who has no checkout of it: go install
-// and go get.
+// Package install tests go install and go get, as used by someone without a checkout.
 package install
 
 import (
@@ -37,7 +36,7 @@ var revision = regexp.MustCompile(` ` + regexp.QuoteMeta(core.Release) + `-dev\+
 // sends and reads.
 func TestInstalledFromOutside(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it installs the programs; make test-system runs it")
+		t.Skip("it installs the programs; make install-check runs it")
 	}
 	o := newOutside(t)
 	for _, name := range []string{"pulsemq", "pulsectl", "pulsebench"} {
@@ -103,7 +102,8 @@ func newOutside(t *testing.T) *outside {
 	o.environment = append(os.Environ(),
 		"HOME="+o.home, "GIT_CONFIG_GLOBAL="+settingsFile, "GIT_CONFIG_NOSYSTEM=1",
 		"GIT_CONFIG_COUNT=0",
-		"GOENV=off", "GOWORK=off", "GOFLAGS=-trimpath -modcacherw", "CGO_ENABLED=0",
+		"GOENV=off", "GOWORK=off", "CGO_ENABLED=0",
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -modcacherw '"+process.QuickBuild+"'",
 		"GOTOOLCHAIN=local", "GOCACHE="+goEnv(t, "GOCACHE"),
 		"GOPATH="+filepath.Join(o.home, "go"), "GOMODCACHE="+filepath.Join(o.home, "modules"),
 		"GOBIN="+filepath.Join(o.home, "bin"),
