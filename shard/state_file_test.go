@@ -28,18 +28,29 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	}
 	options := segment.Options{StateBytes: 1, FlushBytes: 1}
 
-	n := shardtest.NewWithStore(t, options)
-	useRelease02Metadata(t, n)
-	if got := writeStateFiles(t, n); got != string(golden) {
+	at := func(level core.Level) string {
+		n := shardtest.NewWithStore(t, options)
+		useLevel(t, n, level)
+		return writeStateFiles(t, n)
+	}
+	if got := at(core.LevelWindows); got != string(golden) {
 		t.Errorf("at the feature level of release 0.2, the state files differ from the golden file:\n%s",
 			got)
 	}
 
-	// At the newest level, partitions have other IDs. That changes each file's checksum and the queue
-	// window's identity, which follows the window's length (0x1c) and lowest offset (0).
-	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00)[0-9a-f]{16}`)
-	got := writeStateFiles(t, shardtest.NewWithStore(t, options))
-	if fromID.ReplaceAllString(got, "$1") != fromID.ReplaceAllString(string(golden), "$1") {
+	// At later levels, partitions have other IDs. That changes each file's checksum and the queue
+	// window's identity, which follows the window's length and lowest offset.
+	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00|0000002801)[0-9a-f]{16}`)
+	want := fromID.ReplaceAllString(string(golden), "$1")
+	if got := at(core.LevelMirroring); fromID.ReplaceAllString(got, "$1") != want {
+		t.Errorf("at the feature level of release 0.3, the state files differ from the golden file:\n%s", got)
+	}
+
+	// The newest level changes only the window, which is sparse, and the lengths that include it.
+	want = strings.NewReplacer("000000f20002", "000000fe0002", "0300000031", "030000003d",
+		"0000001c00"+"00080300010302000100010104010403776879",
+		"0000002801"+"0000000004"+"000000200000000000"+"0102"+"0701"+"008000200000002003776879"+"00").Replace(want)
+	if got := writeStateFiles(t, shardtest.NewWithStore(t, options)); fromID.ReplaceAllString(got, "$1") != want {
 		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
 	}
 }
@@ -110,12 +121,11 @@ func writeStateFiles(t *testing.T, n *shardtest.Node) string {
 	return got.String()
 }
 
-// useRelease02Metadata puts a new node back to the feature level of release 0.2, at which partitions
-// get the IDs that the golden file's checksums cover.
-func useRelease02Metadata(t *testing.T, n *shardtest.Node) {
+// useLevel puts a new node back to an earlier feature level.
+func useLevel(t *testing.T, n *shardtest.Node, level core.Level) {
 	old, state := cluster.NewMetadata(cluster.Options{}), n.Metadata().Metadata().State()
 	node := state.Nodes()[0]
-	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: core.LevelWindows},
+	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
 		&cluster.NodeRegister{Node: node.ID, DirectoryID: node.DirectoryID}} {
 		if _, err := old.Apply(c); err != nil {
 			t.Fatal(err)

@@ -174,7 +174,8 @@ func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
 			t.Fatalf("%v: %d records have passed the first", c, passed)
 		}
 		publish(c.level)
-		if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
+		// No time may pass, because a cluster's Raft member would then publish its own view again.
+		if passed := len(ackAll(w, w.Credit(1))); passed != 30 {
 			t.Fatalf("%v: %d more have passed it since the upgrade is final", c, passed)
 		}
 		if sparse := n.Owner(id).Parts(id).Offsets.Table.Window("g").Sparse; sparse != (c.level == core.LevelJobs) {

@@ -1,6 +1,7 @@
 package cold_test
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -138,48 +139,51 @@ func TestAnOffloadedRetryDoesNotHoldBackLocalJobs(t *testing.T) {
 	}
 }
 
+// A retry that is due takes room in the window, even if it can't be downloaded.
 func TestAMissingRetryIsReportedOnceTheWindowIsFull(t *testing.T) {
+	const window = 4
 	for _, priorities := range []string{"1", "2"} {
-		t.Run(priorities, func(t *testing.T) {
-			const window = 100
-			b := newBroker(t, scaled, "queue.priorities", priorities, "queue.ack.timeout.ms", "1h",
-				"queue.window.max", strconv.Itoa(window))
-			b.produce(1)
-			w := b.Worker(b.id, 1)
-			w.Lease(0)
-			w.Credit(2 * window)
-			b.offload()
-			b.Bucket.Hold = func(op *core.BucketOp) bool { return op.Kind == core.BucketPut } // later jobs stay local
-			b.failWith(core.ErrObjectMissing)
-			w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
-			wait := func() { // for longer than the worker's leases could last
-				for range 20 {
-					w.Wait(5 * time.Minute)
+		for _, missing := range []int64{window - 1, window} {
+			t.Run(fmt.Sprint(priorities, "/", missing), func(t *testing.T) {
+				b := newBroker(t, scaled, "queue.priorities", priorities, "queue.ack.timeout.ms", "1h",
+					"queue.window.max", strconv.Itoa(window))
+				b.produce(int(missing))
+				w := b.Worker(b.id, 1)
+				w.Lease(0)
+				w.Credit(100)
+				b.offload()
+				b.Bucket.Hold = func(op *core.BucketOp) bool { return op.Kind == core.BucketPut } // later jobs stay local
+				b.failWith(core.ErrObjectMissing)
+				w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, missing))
+				wait := func() { // for longer than the worker's leases could last
+					for range 20 {
+						w.Wait(5 * time.Minute)
+					}
 				}
-			}
-			produce := func(records int) {
-				w.Take(b.Ask(b.ProduceRequest(b.id, shardtest.BatchSpec{Records: records, Value: 1, Producer: -1})))
-			}
-			wait()
-			produce(window - 1)
-			shardtest.WantRecords(t, "the local jobs", w.NewDeliveries(), shardtest.Records(1, 1, window))
-			w.Ack(1, 1, window)
-			if wait(); len(w.Errors) > 0 {
-				t.Fatalf("no job waits for room, but the worker has the errors %v", w.Errors)
-			}
-			produce(1)
-			if wait(); len(w.Errors) == 0 || b.parts().Log.LocalStart() != 1 {
-				t.Fatalf("with a full window and local jobs from %d, the worker has the errors %v",
-					b.parts().Log.LocalStart(), w.Errors)
-			}
-			shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
-			b.heal()
-			w.Lease(0)
-			got := slices.Concat(w.Wait(10*time.Second), w.Wait(10*time.Second))
-			w.Ack(2, 0, 1)
-			shardtest.WantRecords(t, "after the object is back", append(got, w.NewDeliveries()...),
-				append(shardtest.Records(2, 0, 1), shardtest.Records(1, window, window+1)...))
-		})
+				if wait(); len(w.Errors) > 0 {
+					t.Fatalf("no job waits for room, but the worker has the errors %v", w.Errors)
+				}
+				end := missing + 2*window
+				w.Take(b.Ask(b.ProduceRequest(b.id, shardtest.BatchSpec{Records: 2 * window, Value: 1, Producer: -1})))
+				for offset := missing; offset < end && missing < window; offset++ {
+					shardtest.WantRecords(t, "a local job", w.Wait(time.Second), shardtest.Records(1, offset, offset+1))
+					w.Ack(1, offset, offset+1)
+				}
+				if wait(); len(w.Errors) > 0 != (missing == window) || int64(b.parts().Log.LocalStart()) != missing {
+					t.Fatalf("with local jobs from %d, the worker has the errors %v", b.parts().Log.LocalStart(), w.Errors)
+				}
+				if missing < window {
+					return
+				}
+				shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
+				b.heal()
+				w.Lease(0)
+				got := slices.Concat(w.Wait(10*time.Second), w.Wait(10*time.Second))
+				w.Ack(2, 0, missing)
+				shardtest.WantRecords(t, "after the object is back", append(got, w.NewDeliveries()...),
+					append(shardtest.Records(2, 0, missing), shardtest.Records(1, missing, missing+window)...))
+			})
+		}
 	}
 }
 
