@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/compact"
@@ -169,11 +170,28 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	job.Stopped, job.OnDone = c.stop.Load, c.passDone
 	if recent, _ := l.transactions(); recent != nil {
 		job.Transactions = &compact.Transactions{Aborted: slices.Clone(recent.Set().Ranges()),
-			CompleteFrom: recent.CompleteFrom()}
+			CompleteFrom: recent.CompleteFrom(), KeepAborts: c.mayBeCopied(l)}
 	}
 	l.nextSegment += core.SegmentNumber(len(job.Segments))
 	c.running, c.target, c.job = true, l, job
 	c.waiting = !c.ports.Workers.Submit(job)
+}
+
+// copyPauseMax is the longest time between two pieces of a copy of a compacted log.
+const copyPauseMax = int64(2 * time.Minute)
+
+// MayResumeCopy reports whether a copy of the log may continue after a pause of some nanoseconds. After
+// a long pause, it may have aborted batches whose markers the leader has since dropped.
+func (l *Log) MayResumeCopy(pause int64) bool { return !l.options.Compact || pause < copyPauseMax }
+
+// mayBeCopied reports whether another replica may be in the middle of copying a log. A replica of
+// release 0.3 ignores copyPauseMax.
+func (c *compactor) mayBeCopied(l *Log) bool {
+	if l.compaction.copiedAt == 0 { // a copy may have begun before the log was opened
+		l.compaction.copiedAt = c.mono
+	}
+	return l.replica != nil && (c.mono-l.compaction.copiedAt <= 2*copyPauseMax ||
+		c.ports.Level != nil && c.ports.Level() < core.LevelJobs)
 }
 
 // passDone handles a finished pass and starts swapping in its outputs.
@@ -289,6 +307,7 @@ func (j *swapJob) Done() {
 		l.chunks.at(0).lastIndex <= o.End.Index {
 		s.tails.dropFirst(l, l.chunks.at(0))
 	}
+	l.compaction.swaps++
 	old := slices.Clone(run)
 	at := slices.Index(l.segments, old[0])
 	l.segments = slices.Replace(l.segments, at, at+len(old), g)

@@ -108,6 +108,38 @@ func TestCompactionDropsAbortedBatchesAndKeepsTheirMarkers(t *testing.T) {
 	}
 }
 
+func TestCompactionDropsOldAbortsUnlessTheLogIsBeingCopied(t *testing.T) {
+	x := newTransactionLog(t, 1, func(o *storeFixtureOptions) {
+		compactedSegments(o)
+		o.log.TombstoneNanos = 1
+	})
+	x.transact(1, "a", true)
+	x.transact(1, "a", false)
+	x.transact(1, "b", true)
+	x.roll(5)
+	x.evict()
+	abortsAfter := func(wait int64) bool {
+		x.tick(wait)
+		for range 2 {
+			x.log.compaction.dropped = -1 // forces a pass
+			x.compact()
+		}
+		return slices.Contains(x.compactedMarkers(), false)
+	}
+	if !abortsAfter(0) {
+		t.Fatal("the marker is gone, although a copy may have begun before the log was opened")
+	}
+	x.tick(2 * copyPauseMax)
+	if x.copy(1<<20, func() {}); !abortsAfter(copyPauseMax) || x.log.MayResumeCopy(copyPauseMax) {
+		t.Fatal("a copy can continue after the marker is gone")
+	}
+	if abortsAfter(2 * copyPauseMax) {
+		t.Error("the marker is still there")
+	}
+	x.checkAll()
+	x.copy(1<<20, func() {}).checkAll()
+}
+
 func TestCompactionWaitsForAnOpenTransaction(t *testing.T) {
 	x := newTransactionLog(t, 1, compactedSegments)
 	x.transact(1, "a", true)

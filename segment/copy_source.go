@@ -33,6 +33,7 @@ type pieceRead struct {
 func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
 	done func(*transfer.Piece, error)) {
 	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done}
+	l.compaction.copiedAt = s.mono
 	if l.replica.applied < l.replica.commit {
 		s.logs.requestSync(l) // the receiver may be waiting for a state as new as its own log
 	}

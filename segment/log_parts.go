@@ -85,6 +85,9 @@ type logCompaction struct {
 	at      int64       // monotonic; no pass starts before then
 	dropped core.Offset // tombstones below this offset were already dropped or checked
 	paused  bool        // see Store.PauseCompaction
+
+	copiedAt int64  // monotonic; when a replica last asked for a piece of a copy
+	swaps    uint32 // outputs that have replaced their segments
 }
 
 // logJournal tracks a log's data in the journal. It belongs to the journal.

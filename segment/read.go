@@ -27,7 +27,7 @@ func (s *Store) Read(r *Read) bool {
 		r.Err = &RangeError{Offset: r.Offset, Start: l.start, End: l.end}
 		return true
 	}
-	l.usedAt = s.mono
+	l.usedAt, r.swaps = s.mono, l.compaction.swaps
 	limit, bad := l.readableLimit(r.Offset, min(r.Limit, l.end))
 	if bad != nil {
 		r.Err = &CorruptError{Start: bad.Start, Next: bad.Next, Cause: bad.Cause}

@@ -55,7 +55,7 @@ func (o *oldRead) step() bool {
 	case until == 0: // the table is enough
 	case l.state == logDropped:
 		return o.fail(ErrLogDropped)
-	case l.swapping():
+	case l.swapping(), r.swaps != l.compaction.swaps: // compaction may have dropped the markers
 		return o.fail(ErrStoreBusy)
 	case r.Offset < l.start: // the markers may have been removed
 		return o.fail(&RangeError{Offset: r.Offset, Start: l.start, End: l.end})

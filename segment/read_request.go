@@ -67,6 +67,7 @@ type Read struct {
 	AbortedBytes int
 	Err          error
 
+	swaps      uint32 // logCompaction.swaps when the read began
 	copySlab   *core.Slab
 	copyAt     int
 	copySlices int // how many Slices there were at the last copy

@@ -147,6 +147,11 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 	if f == nil || f.copy == nil || f.writing || f.source != c || request.from != f.copy.Next() {
 		return nil
 	}
+	if !f.log.log.MayResumeCopy(r.now - f.progressAt) {
+		r.endCopy(f)
+		r.startCopies()
+		return nil
+	}
 	piece, err := transfer.ParsePiece(slices.Clone(body))
 	if err != nil {
 		return errors.Join(errMessage, err)

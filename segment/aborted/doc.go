@@ -12,8 +12,9 @@
 //   - To read older transactional batches, the broker searches the index of their segment and then
 //     later indexes, until it finds a stable offset beyond those batches.
 //   - Compaction stays below the stable offset and drops aborted batches. It clears the flag on
-//     committed batches, so they no longer need a commit marker. It keeps abort markers, and each
-//     segment's last marker, which ends the search.
+//     committed batches, so they no longer need a commit marker. It keeps each segment's last marker,
+//     which ends the search. A later pass drops abort markers like tombstones, unless a replica may be
+//     copying the log.
 //   - A lookup of the greatest timestamp ignores aborted records. A lookup by time may return an
 //     aborted record's offset, which is harmless because a consumer that starts there misses
 //     nothing.
@@ -29,7 +30,7 @@
 //     replica time to take over.
 //   - Recovery from a newer state file does not see the lost entries. A flag in the partition's
 //     stored transaction state therefore keeps the replica marked for repair, until a copy replaces
-//     its log or it restarts as the only replica. A replica that knows of no transaction stores no
+//     its log or it restarts as the only replica. A cluster that has never had a transaction stores no
 //     flag, because its state files must stay readable by release 0.2.
 //   - A coordinator numbers its frames, so it can tell whether corruption has destroyed any state.
 //     If so, it serves nothing and waits up to 5 minutes for a healthy replica. If no replica takes

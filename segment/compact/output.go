@@ -119,16 +119,16 @@ func mixSalt(seed, n uint64) uint64 {
 
 // obsolete reports whether a frame only changes state that the .state files contain, as an offset
 // commit does. The lastMarker argument is the index of the output's last transaction marker.
-func obsolete(h *format.FrameHeader, payload []byte, lastMarker core.Index) bool {
+func (c *Pass) obsolete(h *format.FrameHeader, payload []byte, lastMarker core.Index) bool {
 	if h.Kind == format.FrameMarker {
-		return h.Index != lastMarker && format.CountAborted(h.Kind, payload) == 0
+		return h.Index != lastMarker && !c.needsMarker(payload)
 	}
 	return h.Kind == format.FrameState || h.Kind == format.FrameControl || h.Kind == format.FrameManifest
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {
 	if !c.TrimOnly && !c.KeepState &&
-		(obsolete(h, payload, w.lastMarker) || h.Kind == format.FrameData && h.Span == 0) {
+		(c.obsolete(h, payload, w.lastMarker) || h.Kind == format.FrameData && h.Span == 0) {
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"path"
 	"slices"
 
@@ -188,7 +189,7 @@ func (c *Pass) run() error {
 	c.producers = map[int64]core.Offset{}
 	c.skipped = map[core.SegmentNumber]bool{}
 	c.AppendLast = map[core.SegmentNumber]int64{}
-	c.outcomes.bySegment = map[core.SegmentNumber]segmentOutcomes{}
+	c.outcomes = outcomes{bySegment: map[core.SegmentNumber]segmentOutcomes{}, flaggedFrom: math.MaxInt64}
 	for i := range c.Segments {
 		if h := &c.Segments[i].Header; i > 0 && h.BaseIndex > c.Segments[i-1].End.Index+1 {
 			c.outcomes.noteLoss(c.outcomes.stable, h.BaseOffset)
@@ -287,6 +288,9 @@ func (c *Pass) inspect(s *Segment) error {
 			regular = false // an output would no longer show that a marker may be missing
 		}
 		index, next, appended = h.Index, h.Next(), h.AppendTime
+		if h.Flags&format.FrameTransactional != 0 {
+			c.outcomes.flaggedFrom = min(c.outcomes.flaggedFrom, h.BaseOffset)
+		}
 		if h.Kind == format.FrameMarker {
 			return c.outcomes.addMarker(&found, h.Index, payload, c.CleanNext)
 		}
@@ -443,7 +447,7 @@ func (c *Pass) shouldKeep(r *proto.Record) bool {
 func (c *Pass) wouldChange(s *Segment) (bool, error) {
 	lastMarker := c.lastMarker(*s)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
-		if !c.KeepState && obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {
+		if !c.KeepState && c.obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {
 			return errStopWalk
 		}
 		if h.Kind != format.FrameData {

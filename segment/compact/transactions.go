@@ -15,17 +15,22 @@ import (
 // A pass drops aborted batches without learning their keys. The others are committed, so it clears
 // format.FrameTransactional, and a replay needs no marker for them. It keeps two kinds of markers:
 //
-//   - Those that abort a run. A replica that is copying the log may already have the batches.
+//   - Those that abort a run, until an earlier pass has dropped the batches and TombstoneRetention has
+//     passed. A read, or a replica that is copying the log, may already have the batches.
 //   - The last one of each output. Its stable offset ends a reader's search for aborted ranges.
 type Transactions struct {
 	Aborted      []format.AbortedRange
 	CompleteFrom core.Offset
+	// KeepAborts keeps all markers that abort a run.
+	KeepAborts bool
 }
 
 // outcomes is what a pass has learned about transactions from its segments.
 type outcomes struct {
 	aborted format.RangeSet
 	stable  core.Offset // after the last marker
+	// flaggedFrom is the offset of the first frame with format.FrameTransactional, or math.MaxInt64.
+	flaggedFrom core.Offset
 	// unknown has the offsets whose markers may have been lost to corruption.
 	unknown   []format.OffsetRange
 	bySegment map[core.SegmentNumber]segmentOutcomes
@@ -96,6 +101,18 @@ func (c *Pass) excludeUndecided() {
 // isAborted reports whether the pass drops a batch because its transaction was aborted.
 func (c *Pass) isAborted(b proto.Batch) bool {
 	return !c.TrimOnly && aborted.Filter{&c.outcomes.aborted}.Hides(b)
+}
+
+// needsMarker reports whether a marker aborts a run that somebody may still find.
+func (c *Pass) needsMarker(payload []byte) bool {
+	_, ranges, _ := format.ParseMarkerOutcome(payload)
+	for ; len(ranges) > 0; ranges = ranges[format.AbortedRangeBytes:] {
+		if c.Transactions == nil || c.Transactions.KeepAborts ||
+			format.ParseAbortedRange(ranges).Next > min(c.droppable, c.outcomes.flaggedFrom) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastMarker returns the index of the last marker in the segments, or 0.
