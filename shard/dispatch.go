@@ -23,7 +23,30 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if err := p.CheckServable(epoch); err != nil {
 		return err
 	}
+	if t := transactionOf(r); t != nil && p.kind == kindData && m.intents.AwaitOwner(r, t) {
+		return nil
+	}
 	return p.receive(r)
+}
+
+// transactionOf returns the transaction that a write belongs to, or nil.
+func transactionOf(r *mail.Request) *mail.Transaction {
+	switch body := r.Body.(type) {
+	case *mail.Transaction:
+		return body
+	case *mail.CommittedOffset:
+		return body.Transaction
+	case *mail.Settle:
+		return body.Transaction
+	}
+	return nil
+}
+
+// dispatchDelayed dispatches a request that has waited in this shard.
+func (m *Machine) dispatchDelayed(r *mail.Request) {
+	if err := m.dispatch(m.partitions[r.Partition], r); err != nil {
+		m.reject(r, err)
+	}
 }
 
 // reject fails a partition request and frees its batch.

@@ -17,7 +17,7 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(store, ports, options)
 	m.reads = read.Shard{Shard: &m.Shard, Route: m.receiveForPartition}
-	m.services.init(&m.Shard, m.receiveForPartition)
+	m.services.init(&m.Shard, m.receiveForPartition, m.dispatchDelayed)
 	m.register()
 	m.counts.init()
 	m.replicas = newReplicas(m)

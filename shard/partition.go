@@ -123,6 +123,7 @@ func (p *partition) retire(why *proto.Error) {
 // stop fails the requests that have not been appended to the log. At shutdown, requests that are
 // already in the log still get their responses while the store stops.
 func (p *partition) stop(why *proto.Error) {
+	p.machine.intents.FailUnchecked(p.ID, why)
 	p.inspector.failParked(why)
 	p.readers.End(why)
 	for i := len(p.parts) - 1; i >= 0 && p.started; i-- {

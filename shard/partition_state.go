@@ -138,6 +138,9 @@ func (s *partitionState) recovered(log *segment.Log) {
 	if incomplete {
 		s.machine.Store.RecordLostState(log)
 	}
+	if s.CorruptUntil != 0 && s.kind == kindData {
+		s.transactions() // it stores the loss, which may have been its only entries
+	}
 }
 
 // MayLackEntries reports whether the last recovery skipped corrupt entries, or the replica still waits

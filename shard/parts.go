@@ -85,8 +85,8 @@ type services struct {
 	cold         cold.Cache
 }
 
-func (s *services) init(shard *port.Shard, route func(*mail.Request)) {
-	s.groups.Route = route
+func (s *services) init(shard *port.Shard, route, dispatch func(*mail.Request)) {
+	s.groups.Route, s.intents.Dispatch = route, dispatch
 	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
 	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard
 	s.cold.Init(shard)
@@ -117,8 +117,9 @@ func (m *Machine) partTypes() []partType {
 		requests: []mail.RequestKind{mail.RequestTransaction},
 		messages: []mail.MessageKind{mail.MessageJoinTransaction, mail.MessageTransactionNumber},
 		service: port.Service{
-			Turn: port.Turn{port.Sends: m.coordinators.SendMarkers, port.LateAppends: m.coordinators.Flush},
-			Busy: m.coordinators.Busy, Idle: m.coordinators.Idle,
+			Messages: messages{mail.MessageFindProducers: m.coordinators.FindProducers},
+			Turn:     port.Turn{port.Sends: m.coordinators.SendMarkers, port.LateAppends: m.coordinators.Flush},
+			Busy:     m.coordinators.Busy, Idle: m.coordinators.Idle,
 		},
 	}, {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
@@ -267,6 +268,14 @@ func (m *Machine) sendJoins() {
 
 // IntentHolder implements intent.Host.
 func (s *partitionState) IntentHolder() port.IntentHolder { return existing[port.IntentHolder](s) }
+
+// transactionHold returns the first offset that retention must keep for transactions.
+func (s *partitionState) transactionHold() core.Offset {
+	if intents, active := s.Transactions.(*intent.State); active {
+		return intents.RetentionLimit()
+	}
+	return segment.NoHold
+}
 
 // OldestTransaction implements remote.Host.
 func (s *partitionState) OldestTransaction() string {

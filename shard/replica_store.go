@@ -19,10 +19,22 @@ func (r *localReplica) Transactions() (recent *aborted.Table, stable core.Offset
 
 // RetentionHold returns the first offset that retention by age must keep. It uses the committed
 // state, because every future leader starts from that.
-func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }
+func (r *localReplica) RetentionHold() core.Offset {
+	return min(r.applied.RetentionHold(), r.transactionHold())
+}
 
 // SizeHold implements segment.SizeHolder.
-func (r *localReplica) SizeHold() core.Offset { return r.applied.SizeHold() }
+func (r *localReplica) SizeHold() core.Offset { return min(r.applied.SizeHold(), r.transactionHold()) }
+
+// transactionHold returns the first offset that retention must keep for transactions. Only the serving
+// copy knows the runs that are not applied yet.
+func (r *localReplica) transactionHold() core.Offset {
+	hold := r.applied.transactionHold()
+	if r.serving != nil {
+		hold = min(hold, r.serving.transactionHold())
+	}
+	return hold
+}
 
 // Manifest returns the manifest of the committed state, or nil.
 func (r *localReplica) Manifest() *object.Manifest { return r.applied.Manifest }

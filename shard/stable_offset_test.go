@@ -144,19 +144,46 @@ func TestLookupsStopAtTheStableOffset(t *testing.T) {
 	}
 }
 
-func TestTrimDoesNotWaitForATransaction(t *testing.T) {
+func TestTrimStopsAtAnOpenTransaction(t *testing.T) {
 	n, id, tx := blockedPartition(t)
-	for _, c := range []struct{ before, want core.Offset }{{-1, 2}, {5, 5}} {
-		a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: c.before})
-		if a.Err != nil || a.LogStartOffset != c.want || a.HighWatermark != c.want {
-			t.Errorf("before %d: got %+v, want an empty log at %d", c.before, a, c.want)
-		}
+	trim := func(before core.Offset) mail.Response {
+		return n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: before})
 	}
+	if a := trim(-1); a.Err != nil || a.LogStartOffset != 2 {
+		t.Errorf("got %+v, want the log to start at the stable offset", a)
+	}
+	shardtest.WantCode(t, trim(3).Err, proto.CodePartitionUnavailable)
 	tx.Commit()
-	wantOffsets(t, "after the commit", n.One(n.FetchRequest(id, 5)), 5)
+	wantOffsets(t, "after the commit", n.One(n.FetchRequest(id, 2)), 2, 3, 4, 5)
+	if a := trim(6); a.Err != nil || a.LogStartOffset != 6 {
+		t.Errorf("after the commit, got %+v, want the log to start at 6", a)
+	}
 }
 
-func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
+func TestRetentionWaitsForAnOpenTransactionAndItsReaders(t *testing.T) {
+	for _, limit := range [][]string{{"retention.ms", "1s"}, {"retention.bytes", "1MiB", "segment.bytes", "1MiB"}} {
+		n, id, tx := blockedPartition(t, limit...)
+		shardtest.ProduceN(n, id, 50, 1, 100<<10)
+		startAfter := func(seconds int) core.Offset {
+			for range seconds {
+				n.Clock.Advance(time.Second)
+				n.RunUntilIdle()
+			}
+			return n.Owner(id).Parts(id).Replica.LogStartOffset()
+		}
+		if start := startAfter(50); start > 2 {
+			t.Fatalf("%s: the log starts at %d, inside the open transaction", limit[0], start)
+		}
+		if tx.Commit(); startAfter(45) > 2 {
+			t.Errorf("%s: consumers had no time to read the transaction", limit[0])
+		}
+		if start := startAfter(100); start < 6 {
+			t.Errorf("%s: the log still starts at %d", limit[0], start)
+		}
+	}
+}
+
+func TestLagIncludesBlockedRecordsButNotTheFinalGap(t *testing.T) {
 	n, id, tx := blockedPartition(t)
 	n.Own(id, "g", 1)
 	wantLag := func(committed, want int64) {
@@ -167,9 +194,20 @@ func TestLagExcludesBlockedRecordsAndTheFinalGap(t *testing.T) {
 			t.Errorf("at offset %d, clients compute a lag of %d and the metric is %d, want %d", s.Offset, got, metric, want)
 		}
 	}
-	wantLag(1, 1)
-	wantLag(2, 0)
-	wantLag(4, 0) // above the stable offset
+	blockedFor := func() time.Duration {
+		n.Clock.Advance(time.Second)
+		return time.Duration(n.Owner(id).Snapshot().Lags[0].BlockedNanos)
+	}
+	if wantLag(1, 5); blockedFor() != 0 {
+		t.Error("a group that still has a record to read counts as blocked")
+	}
+	if wantLag(2, 4); blockedFor() == 0 {
+		t.Error("a group at the stable offset does not count as blocked")
+	}
+	if a := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 1}); a.HighWatermark != 2 {
+		t.Errorf("an owner is told that the partition ends at %d, inside the open transaction", a.HighWatermark)
+	}
+	wantLag(4, 2) // above the stable offset
 	tx.Commit()
 	wantLag(4, 2)
 	kafka := n.NewKafkaTransactionalProducer("k")

@@ -12,11 +12,12 @@ type trim struct {
 	partition *partition
 }
 
-// trim moves the log start forward, and responds once the move is durable.
+// trim moves the log start forward, and responds once the move is durable. It never deletes a part of
+// an open transaction, which could then commit without it.
 func (p *partition) trim(r *mail.Request) *proto.Error {
 	before := r.Offset
 	if before == -1 {
-		before = p.ReadEnd(r.Uncommitted)
+		before = p.StableOffset()
 	}
 	if before < 0 || before > p.HighWatermark() {
 		return p.OutOfRange(before)
@@ -24,6 +25,10 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 	if before <= p.Replica.LogStartOffset() {
 		p.respondToTrim(r)
 		return nil
+	}
+	if stable := p.StableOffset(); before > stable {
+		return proto.CodePartitionUnavailable.Errorf("nothing was deleted, because partition %d of topic %s has an open transaction at offset %d: try again when it has ended, or abort it with pulsectl transaction abort",
+			p.Number, p.TopicLabel(), stable)
 	}
 	if p.trims >= trimsPerPartitionMax {
 		return errOverloadedTrim

@@ -70,7 +70,7 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, requested := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,
-				Offset: core.Offset(requested.Offset), Uncommitted: true}
+				Offset: core.Offset(requested.Offset)}
 			p.add(topic, requested.Partition, q, func(a *mail.Response, e *proto.Error) {
 				r := &results[i]
 				r.Partition, r.ErrorCode, r.LowWatermark = requested.Partition, int16(codeOf(e)), -1

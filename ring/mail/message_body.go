@@ -33,6 +33,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	SCRUB_REPLICA        request u64 | body
 //	COUNT_GROUPS         request u64 | partition u64 | body
 //	0x70 to 0x73         as COUNT_GROUPS (transactions)
+//	FIND_PRODUCERS       request u64 | body
 //	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
 //	AWAIT_METADATA       request u64 | epoch u64
 //	CONSENSUS            request u64 (0) | body
@@ -72,7 +73,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
-		MessageScrubReplica, MessageToken:
+		MessageScrubReplica, MessageToken, MessageFindProducers:
 		return append(b, m.Body...)
 	}
 	core.Assert(false, "messages that apply a metadata change must not leave the node")
@@ -133,7 +134,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
-		MessageScrubReplica, MessageToken:
+		MessageScrubReplica, MessageToken, MessageFindProducers:
 		m.Body = r.rest
 	}
 	if r.short {

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Messages about transactions. They need core.LevelTransactions. Each has a Partition.
+// Messages about transactions. They need core.LevelTransactions, and most have a Partition.
 const (
 	// MessageJoinTransaction asks a coordinator to register intents. Body is a list of Join. The
 	// response's Body has a JoinResult for each, one byte long.
@@ -26,10 +26,14 @@ const (
 	// staged an offset for Group. It gets TRANSACTION_BUSY if they take too long. If Owner is not 0,
 	// the partition then raises the group's owner epoch to it.
 	MessageGetStableOffset MessageKind = 0x74
+	// MessageFindProducers asks a shard which SDK producers are still connected to it from when it was
+	// their coordinator. Both Body and the response's Body list producer IDs, each an i64. It has no
+	// Partition, and needs core.LevelJobs.
+	MessageFindProducers MessageKind = 0x75
 )
 
 func (k MessageKind) aboutTransactions() bool {
-	return k >= MessageJoinTransaction && k <= MessageGetStableOffset
+	return k >= MessageJoinTransaction && k <= MessageFindProducers
 }
 
 // Join is a partition's request to register an intent:
@@ -47,6 +51,19 @@ type Join struct {
 	// CheckOnly asks about the intent without registering it. It is the high bit of the kind.
 	CheckOnly bool
 }
+
+// OwnerCheck returns a Join that names no intent, and only asks whether a transactional ID has a
+// producer ID and epoch. If it has, the result is OwnerConfirmed.
+func OwnerCheck(t *Transaction) Join {
+	return Join{Intent: core.IntentID{Producer: t.Producer}, Kind: core.IntentRun, Number: -1, First: -1,
+		TransactionalID: t.ID, CheckOnly: true}
+}
+
+// IsOwnerCheck reports whether the join comes from OwnerCheck.
+func (j *Join) IsOwnerCheck() bool { return j.CheckOnly && j.Partition == 0 }
+
+// OwnerConfirmed is the result of an OwnerCheck that has passed. The intent is all that is rejected.
+const OwnerConfirmed = JoinRejected
 
 // JoinResult is a coordinator's response to a Join. The numbers are sent between nodes.
 type JoinResult uint8

@@ -14,6 +14,7 @@ import (
 // A group is deleted in three steps: every shard reports the group's committed offsets, every shard
 // durably deletes them, and then the coordinator deletes the group. An expired group is kept if the
 // first step finds a recent commit, or that it is a queue group whose progress is still needed. A
+// deletion is rejected if the first step finds an open transaction, and waits for one in the second. A
 // crash in between leaves a group without offsets, which is deleted again.
 //
 // A late request cannot harm a new group with the same name, because it deletes nothing owned at an
@@ -28,9 +29,8 @@ type deletion struct {
 	name        string
 	request     *mail.Request // the DELETE_GROUP; nil if the group expired
 	// An offset commit after this time (in milliseconds of the steady clock) cancels the deletion,
-	// unless the certain field is set.
-	before  int64
-	certain bool
+	// unless there is a request.
+	before int64
 
 	message     mail.Message // the current step's request
 	timer       port.Timer   // in a cluster, resends after leader changes
@@ -40,7 +40,11 @@ type deletion struct {
 	owner       int64        // the highest epoch that owns a partition
 	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
 	needed      bool         // some partition needs the progress of this queue group
+	busy        bool         // an open transaction has offsets or acks of the group
 }
+
+var errOpenTransaction = &proto.Error{Code: proto.CodePartitionUnavailable,
+	Text: "the group was not deleted, because an open transaction has committed offsets or acked jobs for it: try again when it has ended"}
 
 func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *proto.Error {
 	e, err := c.existing(b.Group)
@@ -54,7 +58,7 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 		return errOverloadedGroups
 	}
 	request := *r
-	c.beginDeletion(e, &deletion{request: &request, certain: true})
+	c.beginDeletion(e, &deletion{request: &request})
 	return nil
 }
 
@@ -116,15 +120,17 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	if !d.deleting {
 		d.owner, d.latest = max(d.owner, response.Owner), progress.Later(m.Shard, d.latest, response.Time)
 		d.needed = d.needed || e.Kind == Queue && response.Records > 0
+		d.busy = d.busy || response.Code == proto.CodeTransactionBusy
 	}
 	if d.outstanding--; d.outstanding > 0 {
 		return
 	}
 	m.Wheel.Disarm(&d.timer)
-	kept := !d.certain && d.latest != 0 && m.SteadyOf(d.latest) > d.before
-	needed := !d.certain && d.needed
-	if !d.deleting && !kept && !needed {
-		d.deleting, d.certain = true, true
+	expiring := d.request == nil && !d.deleting
+	kept := expiring && d.latest != 0 && m.SteadyOf(d.latest) > d.before
+	needed := expiring && d.needed
+	if !d.deleting && !kept && !needed && !d.busy {
+		d.deleting = true
 		d.broadcast(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
 		return
 	}
@@ -137,6 +143,12 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	}
 	if needed {
 		e.neededAt = m.SteadyNow()
+		return
+	}
+	if d.busy {
+		if d.request != nil {
+			m.Reject(d.request, errOpenTransaction)
+		}
 		return
 	}
 	c.epochFloor = max(c.epochFloor, e.LastEpoch)
@@ -222,7 +234,7 @@ func (c *Coordinator) FindGroup(r *mail.Message) {
 	if e != nil {
 		e.joinPause.extend(c.shard().Now)
 	}
-	if e == nil || e.deletion != nil && e.deletion.certain {
+	if e == nil || e.deletion != nil && e.deletion.deleting {
 		response.Code = proto.CodeUnknownGroup
 	}
 	c.shard().RespondToRPC(r.From, r.RequestID, response)

@@ -78,6 +78,14 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	case kind == Queue && len(e.Members) > 0, kind == Stream && !e.checkDelete(b):
 		return notEmpty(e)
 	}
+	if kind == Stream && b.Transaction == nil && (b.Op != mail.OffsetsCommit || len(e.Members) == 0) {
+		for i := range b.Offsets {
+			// An admin client sends no epoch. A consumer outside any group does, and must keep it.
+			if o := &b.Offsets[i]; o.LastEpoch < 0 {
+				o.LastEpoch = progress.ResetMark
+			}
+		}
+	}
 	call.state = e
 	if call.epoch = e.commitEpoch(); e.Dirty {
 		c.Changed(e)

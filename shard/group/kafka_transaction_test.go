@@ -340,17 +340,43 @@ func (n *kafkaNode) deleteGroup() {
 	}
 }
 
-func TestDeletingAGroupDiscardsItsStagedOffsets(t *testing.T) {
+func TestAGroupWithAStagedOffsetCannotBeDeleted(t *testing.T) {
 	n := newKafkaNode(t, 2)
 	p := n.NewKafkaTransactionalProducer("p")
 	n.mustCommitIn(p, "", -1, 5)
-	n.deleteGroup()
-	n.stable() // a new group with the same name
-	expect(t, "a stable fetch", n.fetchStable(mail.OffsetsFetch)().Offsets[0].Offset, -1)
+	shardtest.WantCode(t, n.start(n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"}))().Err,
+		proto.CodePartitionUnavailable)
 	p.Commit()
-	expect(t, "committed", n.committed(), -1)
-	shardtest.PowerLoss(n.Node)
-	expect(t, "after a restart", n.committed(), -1)
+	expect(t, "committed", n.committed(), 5)
+	n.deleteGroup()
+	expect(t, "groups in the partition", knows(n.Node, n.topic.Partitions[0].ID), 0)
+}
+
+func TestADeletionWaitsForAnOffsetThatIsStagedMeanwhile(t *testing.T) {
+	n := newNativeNode(t)
+	n.stage(5, "")()
+	m := n.Owner(n.id)
+	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, Group: "g", Owner: n.owner, From: m.Address(),
+		RequestID: 1, Epoch: n.View.Epoch()})
+	n.pass(time.Second)
+	expect(t, "intents", n.intents(), 1)
+	n.p.Commit()
+	expect(t, "groups in the partition", knows(n.Node, n.id), 0)
+}
+
+func TestAKafkaResetWaitsForStagedOffsets(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	p := n.NewKafkaTransactionalProducer("p")
+	n.mustCommitIn(p, "", -1, 5)
+	plain := n.txnOffsets(p, "", -1, 2)
+	plain.Transaction, plain.Offsets[0].LastEpoch = nil, -1
+	reset := n.start(n.request("", plain))
+	expect(t, "the reset", reset(), nil)
+	n.pass(time.Second) // the coordinator resends its request
+	expect(t, "intents", n.intents(), 1)
+	p.Commit()
+	expect(t, "the reset after the commit", reset().Body.(*mail.GroupOffsets).Offsets[0].Code, proto.CodeNone)
+	expect(t, "committed", n.committed(), 2)
 }
 
 func TestOffsetStagedAfterItsGroupWasDeletedLeavesNothing(t *testing.T) {

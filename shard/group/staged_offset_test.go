@@ -111,8 +111,9 @@ func TestStagedOffsetIDsAreNotReusedAfterAPowerLoss(t *testing.T) {
 	joined := map[core.IntentID]bool{}
 	n.Intercept = func(m *mail.Message) bool {
 		if m.Kind == mail.MessageJoinTransaction {
-			joins, _ := mail.ParseJoins(m.Body)
-			joined[joins[0].Intent] = true
+			if joins, _ := mail.ParseJoins(m.Body); !joins[0].IsOwnerCheck() {
+				joined[joins[0].Intent] = true
+			}
 		}
 		return false
 	}
@@ -200,14 +201,21 @@ func TestOwnerLearnsWhereItsTransactionEnded(t *testing.T) {
 	expect(t, "offset", fetch().Offset, 6)
 }
 
-func TestResetDiscardsStagedOffsets(t *testing.T) {
+func TestResetWaitsForStagedOffsets(t *testing.T) {
 	n := newNativeNode(t)
 	n.stage(15, "")()
-	takeover := n.committedOffset(mail.CommittedOffset{Op: mail.OffsetOwn, Owner: n.owner + 2})
-	expect(t, "the reset", n.committedOffset(mail.CommittedOffset{Op: mail.OffsetSeek, Owner: n.owner + 1, Offset: 2})().Err, nil)
-	expect(t, "where the next owner starts", takeover().Offset, 2)
+	seek := mail.CommittedOffset{Op: mail.OffsetSeek, Owner: n.owner + 1, Offset: 2}
+	reset := n.committedOffset(seek)
+	expect(t, "the reset", reset(), nil)
+	n.pass(2500 * time.Millisecond)
+	shardtest.WantCode(t, reset().Err, proto.CodePartitionUnavailable)
+
+	reset = n.committedOffset(seek)
+	expect(t, "the second reset", reset(), nil)
+	expect(t, "intents", n.intents(), 1)
+	shardtest.WantCode(t, n.stage(18, "")().Err, proto.CodeStaleEpoch)
 	n.p.Commit()
-	expect(t, "after the commit", n.committed(), 2)
+	expect(t, "the reset after the commit", reset().Err, nil)
 	shardtest.PowerLoss(n.Node)
 	expect(t, "after a restart", n.committed(), 2)
 }

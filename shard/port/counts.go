@@ -19,6 +19,8 @@ type Stats struct {
 	MemoryWaits uint64 `metric:"pulsemq_starved_answers_total Responses that had to wait for memory."`
 	Internal    uint64 `metric:"pulsemq_internal_errors_total Internal errors, which indicate a bug in the broker."`
 
+	TransactionLosses uint64 `metric:"pulsemq_transaction_losses_total Times that corruption or lost history may have left a transaction partly committed."`
+
 	// Failed counts error responses by code.
 	Failed map[proto.Code]uint64
 }
@@ -53,7 +55,10 @@ type PartitionStats struct {
 }
 
 // ReportTransactionLoss records that lost log entries may have left a transaction partly committed.
-func (s *Shard) ReportTransactionLoss() { s.transactionLossUntil = s.Now + int64(time.Hour) }
+func (s *Shard) ReportTransactionLoss() {
+	s.Stats.TransactionLosses++
+	s.transactionLossUntil = s.Now + int64(time.Hour)
+}
 
 // RecentTransactionLoss reports whether ReportTransactionLoss was called in the last hour. A counter
 // would not do: most losses are found at startup, so monitoring would never see it increase.

@@ -29,6 +29,14 @@ func (p *Partition) RecordsEnd() core.Offset {
 	return min(stable, max(p.Transactions.GapStart(stable), p.Replica.LogStartOffset()))
 }
 
+// BacklogEnd is like RecordsEnd, but includes the records that an open transaction blocks.
+func (p *Partition) BacklogEnd() core.Offset {
+	if stable, blocked := p.Watermarks(); blocked > 0 {
+		return stable + blocked
+	}
+	return p.RecordsEnd()
+}
+
 // LagEnd returns the end offset to report with a group's position. Clients subtract the position to
 // get the lag, so the result is RecordsEnd unless the group has already passed that.
 func (p *Partition) LagEnd(position core.Offset) core.Offset {

@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
-// FindOffsets responds with a summary of a group's commits to this shard's partitions.
+// FindOffsets responds with a summary of a group's commits to this shard's partitions. The
+// response has the code TRANSACTION_BUSY if the group has intents.
 func (m *Shard) FindOffsets(r *mail.Message) {
 	response := mail.Message{Owner: -1}
 	for _, cs := range m.logs {
@@ -21,8 +22,8 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 		if s.Offset >= 0 {
 			response.Time = Later(m.Shard, response.Time, s.Time)
 		}
-		if cs.hasStagedOffset(r.Group) { // it counts as a commit that was made just now
-			response.Time = Later(m.Shard, response.Time, m.StampMillis())
+		if cs.hasIntents(r.Group) { // they count as a commit that was made just now
+			response.Time, response.Code = Later(m.Shard, response.Time, m.StampMillis()), proto.CodeTransactionBusy
 		}
 		if cs.needsProgress(r.Group, s.Offset) {
 			response.Records++
@@ -68,13 +69,31 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	d.outstanding = 1
 	for _, cs := range m.logs {
-		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
-			d.outstanding++
-			cs.Write(&Write{Entry: offsetstate.Entry{Kind: offsetstate.Delete, Group: group},
-				Waiter: d})
-		}
+		d.deleteIn(cs, claim{group, owner})
 	}
 	d.done()
+}
+
+// deleteIn deletes a group's state in one partition, once the group has no intents there.
+func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
+	if _, ok := cs.Table.Get(of.group); !ok || cs.Retired || cs.hasNewerOwner(of.group, of.epoch) {
+		return
+	}
+	if d.outstanding++; !cs.hasIntents(of.group) {
+		cs.Write(&Write{Entry: offsetstate.Entry{Kind: offsetstate.Delete, Group: of.group}, Waiter: d})
+		return
+	}
+	cs.delayChange(of.group, nil, func(err *proto.Error) {
+		if err == nil {
+			d.deleteIn(cs, of)
+			d.done()
+			return
+		}
+		if err == errIntentsOpen && d.requestID == 0 { // no coordinator will ask again
+			d.shard.claims.Push(of)
+		}
+		d.Failed(nil, err)
+	})
 }
 
 // Written marks one partition as done.

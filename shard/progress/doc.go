@@ -13,7 +13,7 @@
 //
 // An offset that is committed in a transaction is staged: it is stored as an intent, and takes
 // effect when the transaction's commit marker arrives. It then obeys the usual rules, so the higher
-// epoch wins and an operator's later reset stands. Deleting the group discards it.
+// epoch wins. A reset or deletion of the group waits until the group has no intents in the partition.
 //
 // A partition's next owner must not start from an offset that an open transaction may still move,
 // or it would process records twice. So a takeover, and a Kafka client's fetch of stable offsets,

@@ -12,7 +12,7 @@ var (
 	ErrNoTransactions = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "this node does not know of any transactions yet: try again, and check that pulsectl upgrade finalize has been run"}
 	errIntentsOpen = &proto.Error{Code: proto.CodePartitionUnavailable,
-		Text: "the group's offset in this partition is part of a transaction that has not ended: try again"}
+		Text: "an open transaction has committed offsets or acked jobs for the group in this partition: try again when it has ended"}
 	ErrLeasesEnded = &proto.Error{Code: proto.CodeLeaseLost,
 		Text: "the group's offsets were reset or the group was deleted, which ended all of its leases"}
 	ErrOverloaded = port.Overloaded("too many offset commits for this partition are waiting for the disk")

@@ -31,6 +31,27 @@ func (cs *Log) AwaitIntents(group string, blocked func() bool, proceed func(*pro
 	cs.wait(&intentWait{group: group, blocked: blocked, proceed: proceed})
 }
 
+// hasIntents reports whether an open transaction has staged an offset or reserved jobs for the group.
+func (cs *Log) hasIntents(group string) bool {
+	return len(cs.Table.Intents(group))+len(cs.staging.writes[group]) > 0
+}
+
+// delayChange calls proceed once the group has no intents. A reset or deletion would discard them, and
+// their transactions would commit without them.
+func (cs *Log) delayChange(group string, rpc *mail.Message, proceed func(*proto.Error)) {
+	if rpc == nil || !cs.isWaiting(rpc) {
+		cs.wait(&intentWait{group: group, rpc: rpc, takeover: true,
+			blocked: func() bool { return cs.hasIntents(group) }, proceed: proceed})
+	}
+}
+
+// isWaiting reports whether an RPC is a resent one that already waits for its group's intents.
+func (cs *Log) isWaiting(r *mail.Message) bool {
+	return slices.ContainsFunc(cs.staging.waits[r.Group], func(w *intentWait) bool {
+		return w.rpc != nil && w.rpc.From == r.From && w.rpc.RequestID == r.RequestID
+	})
+}
+
 func (cs *Log) wait(w *intentWait) {
 	s, m := &cs.staging, cs.shard
 	if s.waiting >= WritesMax {

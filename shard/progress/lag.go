@@ -20,6 +20,8 @@ type Lag struct {
 	Partitions int   `group:"pulsemq_group_partitions Partitions that a group has read or committed offsets for."`
 	Records    int64 `group:"pulsemq_group_lag_records Messages after a group's committed offsets, summed over partitions."`
 	Nanos      int64 `group:"pulsemq_group_lag_seconds Age of the oldest message that a group has not committed, across all of its partitions."`
+
+	BlockedNanos int64 `group:"pulsemq_group_blocked_seconds Age of the oldest message that a group is waiting for because an open transaction blocks it."`
 }
 
 // Reader is a group with a topic that it reads.
@@ -28,7 +30,7 @@ type Reader struct{ Group, Topic string }
 func (g *Lag) Add(o *Lag) {
 	g.Partitions += o.Partitions
 	g.Records += o.Records
-	g.Nanos = max(g.Nanos, o.Nanos)
+	g.Nanos, g.BlockedNanos = max(g.Nanos, o.Nanos), max(g.BlockedNanos, o.BlockedNanos)
 }
 
 const (
@@ -130,7 +132,7 @@ func (l *lagPass) dropped(index int) {
 // scanPartition adds up to limit groups of the current partition, and returns how many. After the
 // last group, it advances to the next partition.
 func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
-	end, start, now := p.RecordsEnd(), p.Replica.LogStartOffset(), l.shard.Now
+	end, start, now := p.BacklogEnd(), p.Replica.LogStartOffset(), l.shard.Now
 	marks, table := &p.marks, &p.Table
 	marks.observe(p.HighWatermark(), now)
 	if !l.partial {
@@ -140,6 +142,9 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 	all := table.Walk(limit, func(group string, s *offsetstate.State) { // order does not affect sums
 		scanned++
 		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start
+		if at >= p.RecordsEnd() {
+			at = max(at, p.StableOffset()) // the gap before the stable offset has no messages
+		}
 		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})
 		l.addQueue(p, group)
 		reader := Reader{group, p.Topic.Name}
@@ -159,7 +164,11 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 	l.lookups.start(p, l.next)
 	for i := range l.behind {
 		age, _ := marks.age(l.behind[i].at, now)
-		l.sum(l.behind[i].group).Add(&Lag{Nanos: age})
+		lag := Lag{Nanos: age}
+		if l.behind[i].at >= p.RecordsEnd() {
+			lag.BlockedNanos = age
+		}
+		l.sum(l.behind[i].group).Add(&lag)
 		l.addRetention(p, &l.behind[i], time.Duration(age))
 	}
 	if l.partial = !all; all {

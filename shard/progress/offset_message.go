@@ -18,6 +18,10 @@ const offsetHeadBytes = 8 + 4
 // field, which queue groups do not otherwise use.
 const LastEpochOfQueues = -2
 
+// ResetMark is the last epoch of a request that resets or deletes an offset, as opposed to a member's
+// commit. Release 0.3 reads it as -1.
+const ResetMark = -3
+
 func AppendOffset(offset int64, lastEpoch int32, metadata string) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
 		uint64(offset))
@@ -66,7 +70,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	e := &w.Entry
 	var code proto.Code
 	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
-	queue := e.LastEpoch == LastEpochOfQueues
+	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
 	e.LastEpoch = max(e.LastEpoch, -1)
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
@@ -80,6 +84,8 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
 		w.respond(proto.CodeGroupKindMismatch)
+	case reset && cs.hasIntents(r.Group):
+		cs.delaySetOffset(*r)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, offsetstate.Done)
 	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
@@ -92,6 +98,17 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	default:
 		cs.Write(&w.Write)
 	}
+}
+
+// delaySetOffset handles a reset once the group has no intents.
+func (cs *Log) delaySetOffset(r mail.Message) {
+	cs.delayChange(r.Group, &r, func(err *proto.Error) {
+		if err != nil {
+			cs.shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+		} else {
+			cs.SetOffset(&r)
+		}
+	})
 }
 
 // unchanged reports whether a commit repeats the stored one and need not be written. Idle consumers

@@ -70,6 +70,10 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.stageCommit(*r, e)
 		return
 	}
+	if e.Kind == offsetstate.Seek && cs.hasIntents(c.Group) {
+		cs.delayChange(c.Group, nil, cs.resume(*r))
+		return
+	}
 	if e.Kind == offsetstate.Own && cs.hasStagedOffset(c.Group) {
 		cs.delayTakeover(*r, c.Owner > known.Owner)
 		return
@@ -141,7 +145,9 @@ func (cs *Log) respondOwned(r *mail.Request, group string) {
 func (cs *Log) respond(r *mail.Request, group string, err *proto.Error) {
 	m := cs.shard
 	state := cs.state(group)
-	state.Err = err
+	if state.Err = err; r.Body.(*mail.CommittedOffset).Op == mail.OffsetOwn {
+		state.HighWatermark = cs.LagEnd(core.Offset(state.Offset)) // a new owner may start reading there
+	}
 	m.Response = mail.Response{
 		Kind: mail.ResponseGroupOffset, Conn: r.Conn, ID: r.ID, Partition: cs.ID,
 		LeaderEpoch: cs.LeaderEpoch(), Offset: core.Offset(state.Offset), Timestamp: -1,
@@ -160,7 +166,8 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
 		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
-		LogStartOffset: cs.Replica.LogStartOffset(), HighWatermark: cs.LagEnd(core.Offset(s.Offset)),
+		LogStartOffset: cs.Replica.LogStartOffset(),
+		HighWatermark:  max(cs.LagEnd(core.Offset(s.Offset)), cs.BacklogEnd()),
 	}
 }
 

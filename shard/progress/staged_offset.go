@@ -15,8 +15,7 @@ import (
 
 // hasStagedOffset reports whether an open transaction may still change the group's offset.
 func (cs *Log) hasStagedOffset(group string) bool {
-	return len(cs.Table.Intents(group))+len(cs.staging.writes[group]) > 0 &&
-		cs.Table.Window(group) == nil
+	return cs.hasIntents(group) && cs.Table.Window(group) == nil
 }
 
 // stageCommit handles a native client's commit in a transaction.
@@ -71,7 +70,7 @@ func (cs *Log) stageOffset(transactionalID string, e *offsetstate.Entry, respond
 		fresh, retried = nil, []*offsetstate.Entry{original}
 		original.RetryEpoch = max(original.RetryEpoch, e.Epoch)
 	case slices.ContainsFunc(cs.staging.waits[e.Group], func(w *intentWait) bool { return w.takeover }):
-		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition; nothing was changed",
+		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition, or its offset is being reset; nothing was changed",
 			core.Quote(e.Group), cs.Number, cs.Topic.Name)
 	}
 	if err == nil {
@@ -112,22 +111,24 @@ func (cs *Log) findOriginal(e *offsetstate.Entry) (original *offsetstate.Entry, 
 func (cs *Log) delayTakeover(r mail.Request, newOwner bool) {
 	group := r.Body.(*mail.CommittedOffset).Group
 	cs.wait(&intentWait{group: group, takeover: newOwner,
-		blocked: func() bool { return cs.hasStagedOffset(group) },
-		proceed: func(err *proto.Error) {
-			if err != nil {
-				cs.shard.Reject(&r, err)
-			} else {
-				cs.Receive(r)
-			}
-		}})
+		blocked: func() bool { return cs.hasStagedOffset(group) }, proceed: cs.resume(r)})
+}
+
+// resume returns the function that handles a request after its wait.
+func (cs *Log) resume(r mail.Request) func(*proto.Error) {
+	return func(err *proto.Error) {
+		if err != nil {
+			cs.shard.Reject(&r, err)
+		} else {
+			cs.Receive(r)
+		}
+	}
 }
 
 // delayGetOffset responds with the committed offset once the group has no staged offset. It ignores
 // a resent request that is already waiting.
 func (cs *Log) delayGetOffset(r mail.Message) {
-	if slices.ContainsFunc(cs.staging.waits[r.Group], func(w *intentWait) bool {
-		return w.rpc != nil && w.rpc.From == r.From && w.rpc.RequestID == r.RequestID
-	}) {
+	if cs.isWaiting(&r) {
 		return
 	}
 	cs.wait(&intentWait{group: r.Group, rpc: &r,

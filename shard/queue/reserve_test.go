@@ -266,20 +266,18 @@ func TestReservedJobCountsTowardTheConcurrencyLimit(t *testing.T) {
 	}
 }
 
-func TestResetDiscardsReservedJobs(t *testing.T) {
+func TestResetWaitsForReservedJobs(t *testing.T) {
 	w, p := newHolder(t)
-	other := w.N.NewTransactionalProducer("other")
 	mustHold(w, p, acks(1, 0, 5))
-	w.Take(w.N.Ask(mail.Request{Kind: mail.RequestGroupOffset, Partition: w.ID, LeaderEpoch: -1,
-		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 1, Offset: 0}}))
-	wantIntents(t, w, 0)
-	wantOffsets(t, "after the reset", w.Wait(0), 0, 1, 2, 3, 4)
-	mustHold(w, other, acks(1, 0, 2))
+	if got := w.Take(w.N.Ask(mail.Request{Kind: mail.RequestGroupOffset, Partition: w.ID, LeaderEpoch: -1,
+		Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 1, Offset: 0}})); len(got) > 0 {
+		t.Fatalf("got %+v, want the reset to wait", got)
+	}
+	wantIntents(t, w, 1)
 	p.Commit()
-	w.WantState(0, 5, 0, 5, 0, 0)
+	wantOffsets(t, "after the commit and the reset", w.Wait(0), 0, 1, 2, 3, 4)
 	shardtest.PowerLoss(w.N)
-	other.Commit()
-	w.WantState(2, 5, 3, 0, 0, 0)
+	w.WantState(0, 5, 5, 0, 0, 0)
 }
 
 func TestTrimRemovesReservedJobs(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package transaction has no code. It describes the protocol that its subpackages implement.
+// Package transaction has no code. It describes and models the protocol that its subpackages implement.
 //
 // A transaction makes records in any partitions, consumer offsets and job acknowledgements take
 // effect together or not at all. Transactions are atomic but not ordered, and a commit becomes
@@ -43,9 +43,16 @@
 // # No transaction can hang
 //
 // The coordinator aborts a transaction when it times out, when another producer initializes its ID,
-// when an operator asks, or when an SDK's connection closes. A new coordinator restarts the timeouts
-// and resends the unfinished markers. A partition's leader repeats the join of every open intent
+// when an operator asks, or when an SDK's connection closes. A new coordinator keeps the deadlines,
+// looks for the SDKs' connections, and resends the unfinished markers. A partition's leader repeats the join of every open intent
 // when it starts, and regularly after that, so it also ends intents that no coordinator knows.
+//
+// # Nothing removes a part of a transaction
+//
+// Retention and trims stop at the oldest open run. A reset or deletion of a group waits for the
+// group's intents. A commit aborts if one of the transaction's topics was deleted. A partition stores
+// a write only after the coordinator has confirmed who owns its producer ID. A producer whose
+// transactional ID was forgotten is fenced. The model in model_test.go checks these rules (ADR 96).
 //
 // # Late requests
 //

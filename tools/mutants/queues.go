@@ -54,7 +54,7 @@ var queues = []mutant{
 	{
 		Name:  "jobs-idle-group",
 		Rule:  "An idle queue group keeps its progress.",
-		Find:  "needed := !d.certain && d.needed",
+		Find:  "needed := expiring && d.needed",
 		Put:   "needed := false",
 		Tests: []string{"TestJobsAreNeitherLostNorRerun"},
 	},

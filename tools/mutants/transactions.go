@@ -72,7 +72,7 @@ var transactions = []mutant{
 		Rule:  "A timeout raises the epoch, so the producer cannot commit the rest of the aborted transaction.",
 		Find:  "c.conclude(id, how, true)",
 		Put:   "c.conclude(id, how, how != abortedByTimeout)",
-		Tests: []string{"TestTimeoutAbortsAndIgnoresDowntimeAndTheWallClock"},
+		Tests: []string{"TestTimeoutAbortsAndIgnoresTheWallClock"},
 	},
 	{
 		Name:  "fenced-producer-learns-no-epoch",
@@ -223,5 +223,33 @@ var transactions = []mutant{
 		Find:  "case old.Overlaps(o.stable, t.CompleteFrom):",
 		Put:   "case false:",
 		Tests: []string{"TestCompactionWaitsForAMarkerThatItCannotSee"},
+	},
+	{
+		Name:  "write-waits-for-owner-check",
+		Rule:  "A write is stored only after the coordinator has confirmed who owns its producer ID.",
+		Find:  "case check == nil && m.owners.has(ownerOf(t)):",
+		Put:   "case check == nil:\nreturn false\ncase false:",
+		Tests: []string{"TestAWriteWithAnotherUsersProducerIDIsNeverStored"},
+	},
+	{
+		Name:  "retention-stops-at-open-run",
+		Rule:  "Retention keeps the messages of an open transaction.",
+		Find:  "return intents.RetentionLimit()",
+		Put:   "_ = intents",
+		Tests: []string{"TestRetentionWaitsForAnOpenTransactionAndItsReaders"},
+	},
+	{
+		Name:  "reset-waits-for-intents",
+		Rule:  "A reset of a group waits for its staged offsets and reserved jobs.",
+		Find:  "if e.Kind == offsetstate.Seek && cs.hasIntents(c.Group) {",
+		Put:   "if false {",
+		Tests: []string{"TestResetWaitsForStagedOffsets"},
+	},
+	{
+		Name:  "forgotten-id-fences",
+		Rule:  "A producer cannot get a new epoch for a transactional ID that was forgotten.",
+		Find:  "case id == nil && c.hasForgotten(had.ID):",
+		Put:   "case false:",
+		Tests: []string{"TestAFencedProducerStaysFencedAfterItsIDIsEvicted"},
 	},
 }

@@ -55,7 +55,7 @@ func (c *Coordinator) Receive(r mail.Request) {
 	c.waiters++
 	c.shard.Wheel.Arm(&k.timer, k, c.shard.Deadline(&r))
 	k.run()
-	if k.Native && (k.Op == mail.TransactionInit || k.Op == mail.TransactionEnd) && k.result.Err == nil {
+	if (k.Op == mail.TransactionInit || k.Native && k.Op == mail.TransactionEnd) && k.result.Err == nil {
 		if id := c.byName[k.ID]; id != nil {
 			c.joinSession(id, &r)
 		}

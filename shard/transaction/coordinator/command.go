@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +56,9 @@ func (c *Coordinator) timeoutOf(q *mail.TransactionCommand) time.Duration {
 func (c *Coordinator) initialize(k *call) {
 	id, had := c.byName[k.ID], k.Producer
 	switch {
+	case id == nil && c.hasForgotten(had.ID):
+		k.respond(errForgotten(k.ID, had)) // a successor may have fenced it
+		return
 	case id == nil:
 	case had != (core.Producer{}) && had == id.previous:
 		// This is a retry, or the producer is recovering from a timeout.
@@ -181,11 +185,14 @@ func (id *identity) markersAhead(partitions []core.PartitionID) (ahead map[await
 func (c *Coordinator) end(k *call) {
 	id, p := c.byName[k.ID], k.Producer
 	if id == nil || !id.recognizes(p.ID) {
-		if k.Commit && !k.Native && c.hasForgotten(p.ID) {
+		switch {
+		case !k.Commit || k.Native || !c.hasForgotten(p.ID):
+			k.respond(k.errStale(id))
+		case c.forgottenCommits.has(p):
+			k.succeed(p)
+		default:
 			k.respond(errForgotten(k.ID, p))
-			return
 		}
-		k.respond(k.errStale(id))
 		return
 	}
 	current, keepsEpoch := id.producer == p, id.explicit && !k.NewEpoch
@@ -195,6 +202,9 @@ func (c *Coordinator) end(k *call) {
 	switch last := &id.last; {
 	case current && id.open != nil && len(id.unfinished) >= core.UnfinishedTransactionsMax:
 		k.park(id)
+	case current && k.Commit && c.lostPartition(id.open):
+		c.store(id, c.conclude(id, abortedByOperator, !keepsEpoch))
+		k.respond(errTopicDeleted)
 	case current && (id.open != nil || k.NewEpoch):
 		how := abortedByClient
 		if k.commits = k.Commit; k.Commit {
@@ -213,6 +223,11 @@ func (c *Coordinator) end(k *call) {
 	default:
 		k.succeed(p)
 	}
+}
+
+// lostPartition reports whether a transaction, which may be nil, has work in a deleted topic.
+func (c *Coordinator) lostPartition(t *transaction) bool {
+	return t != nil && slices.ContainsFunc(t.intents, func(i intent) bool { return c.shard.deleted(i.partition) })
 }
 
 // abortForOperator aborts a transaction exactly as its timeout would.

@@ -110,15 +110,11 @@ func TestInitFencesThePreviousProducer(t *testing.T) {
 	}
 }
 
-func TestTimeoutAbortsAndIgnoresDowntimeAndTheWallClock(t *testing.T) {
+func TestTimeoutAbortsAndIgnoresTheWallClock(t *testing.T) {
 	w := newWorld(t, "app")
 	w.join(mail.JoinGranted, w.run(w.a, 1))
 	w.Clock.Wall += int64(time.Hour)
 	w.wait(timeout - time.Second)
-	w.expectState(proto.TransactionStateOpen)
-	w.Clock.Advance(time.Hour)
-	w.crash()
-	w.wait(timeout - 2*time.Second)
 	w.expectState(proto.TransactionStateOpen)
 	w.wait(3 * time.Second)
 	w.expectState(proto.TransactionStateAborted)

@@ -38,6 +38,7 @@ type Coordinator struct {
 	sweptIndex core.Index // lastIndex at the last sweep
 
 	handover handover
+	orphans  orphanSearch
 }
 
 const (
@@ -49,8 +50,7 @@ const (
 	waitersMax = 16_384
 )
 
-// Start resumes the transactions in the log. Each open one gets its full timeout again, so that
-// neither downtime nor a clock change aborts it.
+// Start resumes the transactions in the log.
 func (c *Coordinator) Start() {
 	if c.Incomplete() && c.awaitHandover() {
 		return
@@ -89,10 +89,13 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	m.serving = slices.DeleteFunc(m.serving, func(other *Coordinator) bool { return other == c })
 	m.Wheel.Disarm(&c.sweep)
 	m.Wheel.Disarm(&c.handover.timer)
+	m.Wheel.Disarm(&c.orphans.timer)
+	c.orphans.cancelRPCs()
 	for _, id := range c.sorted {
 		if id.open != nil {
 			m.Wheel.Disarm(&id.open.timer)
 		}
+		c.keepConnection(id)
 		c.leaveSession(id)
 		c.wakeAll(id)
 	}

@@ -31,6 +31,7 @@ import (
 //	10 frame   (first in each frame; the frame's number takes the place of the key)
 //	11 history loss u8 (only in a snapshot; the last frame's number takes the place of the key)
 //	12 retire  (retires all producers after a loss; the counter takes the place of the key)
+//	13 commits length u16 | bytes of a commitSet, whose position takes the place of the key (core.LevelJobs)
 //
 //	producer  ID i64 | epoch i16
 const formatVersion = 1
@@ -50,6 +51,7 @@ const (
 	entryFrame
 	entryHistory
 	entryRetire
+	entryCommits
 )
 
 // The sizes of entries, and the fixed sizes of an ID and a transaction in a snapshot, which exclude
@@ -117,6 +119,10 @@ func appendFinish(b []byte, key int64, serial uint32) []byte {
 	return be.AppendUint32(appendHeader(b, entryFinish, key), serial)
 }
 
+func appendCommits(b []byte, at int64, bits []byte) []byte {
+	return append(be.AppendUint16(appendHeader(b, entryCommits, at), uint16(len(bits))), bits...)
+}
+
 // AppendState appends a snapshot.
 func (s *state) AppendState(b []byte) []byte {
 	if s.counter == 0 && s.history == (history{}) {
@@ -124,6 +130,9 @@ func (s *state) AppendState(b []byte) []byte {
 	}
 	b = appendHeader(append(slices.Grow(b, 1+entryHeaderBytes+s.bytes), formatVersion), entryCounter, s.counter)
 	b = s.history.append(b)
+	if commits := &s.forgottenCommits; len(commits.bits) > 0 {
+		b = appendCommits(b, commits.first, commits.bits)
+	}
 	for _, id := range s.sorted {
 		b = appendName(b, id.key, id.name, id.client, id.timeout)
 		b = appendStatus(b, id.key, s.counter, &id.status)
@@ -236,6 +245,10 @@ func (s *state) apply(r *reader) error {
 	case entryRetire:
 		s.counter = max(s.counter, key)
 		s.Restored(0)
+	case entryCommits:
+		if bits := r.take(int(r.u16())); r.require(key >= 0 && key < 1<<42 && len(bits) > 0) {
+			s.forgottenCommits.add(key, bits)
+		}
 	default:
 		return fmt.Errorf("this build cannot read entries of kind %d", kind)
 	}

@@ -7,6 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
+var errTopicDeleted = &proto.Error{Code: proto.CodeTransactionAborted,
+	Text: "nothing was committed: one of the transaction's topics was deleted"}
+
 func errUnknownID(name string) *proto.Error {
 	return proto.CodeUnknownTransaction.Errorf("transactional ID %s is unknown: it was never initialized, or it has expired",
 		core.Quote(name))
@@ -42,11 +45,11 @@ func errFenced(id *identity, p core.Producer) *proto.Error {
 		p.ID, p.Epoch, core.Quote(id.name), why)
 }
 
-// errForgotten returns the error for a Kafka producer's commit after its ID has expired or been
+// errForgotten returns the error for a Kafka producer whose ID has expired or been
 // evicted. Flink repeats the commits of the checkpoint that it restores. It continues if it is fenced,
 // but could never restore that checkpoint if the ID were reported as unknown, as Kafka does.
 func errForgotten(name string, p core.Producer) *proto.Error {
-	return proto.CodeInvalidProducerEpoch.Errorf("producer %d can no longer use transactional ID %s: its last transaction has ended, and the outcome has expired",
+	return proto.CodeInvalidProducerEpoch.Errorf("producer %d can no longer use transactional ID %s: the ID has expired or was evicted, so create a new producer",
 		p.ID, core.Quote(name))
 }
 
@@ -79,7 +82,7 @@ func (id *identity) whyAborted() string {
 	case abortedByInit:
 		return "the transactional ID was initialized again"
 	case abortedByOperator:
-		return "an operator aborted the transaction"
+		return "an operator aborted the transaction, or deleted one of its topics"
 	case abortedByDisconnect:
 		return "the connection to the coordinator closed during the transaction"
 	}

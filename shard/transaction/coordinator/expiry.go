@@ -36,6 +36,7 @@ const (
 	// An SDK also drops an ID whose connection has closed, but may first ask for its last outcome.
 	disconnectedSDK
 	// An ID is used once if it has ended at most one transaction. Flink leaves one per checkpoint.
+	// The class excludes a connection's newest ID, and an ID whose client has yet to learn of an abort.
 	usedOnceByKafka
 	// Evicting these makes a client's next transaction fail. An SDK then continues with a new ID,
 	// whereas a Kafka producer may have to be restarted.
@@ -56,7 +57,7 @@ func (id *identity) useClass() useClass {
 		return disconnectedSDK
 	case sdk:
 		return connectedSDK
-	case id.ended <= 1:
+	case id.ended <= 1 && id.session == nil && !id.last.ending.surprises():
 		return usedOnceByKafka
 	}
 	return reusedByKafka
@@ -123,7 +124,7 @@ func idMemoryBytes(name, client string) int { return 600 + len(name) + len(clien
 // CountMemory returns the estimated heap size of the transactional IDs.
 func (c *Coordinator) CountMemory() int64 {
 	c.shard.TrackMemory() // even without IDs, because adding one does not restart the count
-	return int64(c.idMemory)
+	return int64(c.idMemory + cap(c.forgottenCommits.bits))
 }
 
 // idMemoryMax returns the limit for idMemory. A leader has two instances of the coordinator.
@@ -164,6 +165,7 @@ func (c *Coordinator) evictUntil(enough func() bool, spared useClass, keep *iden
 func (c *Coordinator) evict(id *identity) {
 	c.byUse[id.class].Remove(id.use)
 	c.leaveSession(id)
+	c.rememberCommit(id)
 	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
 }
 

@@ -173,6 +173,7 @@ func TestAbortsDoNotFillTheCoordinator(t *testing.T) {
 // PRODUCER_FENCED, but fails on every restart after INVALID_PRODUCER_ID_MAPPING.
 func TestARepeatedCommitOfAForgottenKafkaIDIsFenced(t *testing.T) {
 	w := newWorld(t, "flink-0-1")
+	w.producer = w.ok(initialize(1)).Producer // only the outcomes of epoch 0 outlast their IDs
 	w.ok(w.add(1))
 	w.ok(w.endOld(1, true))
 	w.wait(8 * 24 * time.Hour)

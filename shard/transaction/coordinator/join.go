@@ -61,7 +61,10 @@ func (c *Coordinator) joinAll(body []byte) mail.Message {
 	results := make([]byte, len(joins))
 	for i := range joins {
 		result := c.join(&joins[i])
-		switch results[i] = byte(result); result {
+		if results[i] = byte(result); joins[i].IsOwnerCheck() && result == mail.OwnerConfirmed {
+			continue
+		}
+		switch result {
 		case mail.JoinFenced, mail.JoinRejected, mail.JoinTooLarge, mail.JoinWrongID:
 			c.shard.counters.RejectedJoins++
 		}

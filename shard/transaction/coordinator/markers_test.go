@@ -117,7 +117,7 @@ func TestEndWaitsWithEightUnfinishedTransactions(t *testing.T) {
 func TestPartitionsThatAreDownDoNotBlockOthersForLong(t *testing.T) {
 	w := newWorld(t, "app")
 	var joins []mail.Join
-	for id := core.PartitionID(1000); len(joins) < 600; id++ {
+	for id := w.a + 1000; len(joins) < 600; id++ {
 		if w.Owner(id) != w.machine() {
 			w.down[id], joins = true, append(joins, w.run(id, 1))
 		}

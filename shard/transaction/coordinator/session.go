@@ -3,6 +3,7 @@ package coordinator
 import (
 	"container/list"
 
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -10,6 +11,9 @@ import (
 // session holds the IDs that an SDK last used on one connection. When the connection closes, their
 // transactions are aborted, so that a killed worker does not block consumers until its transaction
 // times out.
+//
+// A Kafka client's session holds only the ID that it initialized last, which protects that ID from an
+// early eviction. Its transactions outlive the connection.
 //
 // It is a port.Subscription, which is how a connection reports its end. A connection has at most one
 // for each coordinator, and only while it has IDs there.
@@ -33,7 +37,11 @@ func (c *Coordinator) joinSession(id *identity, r *mail.Request) {
 	s, _ := port.FindSubscription(connection, uint64(c.partition.ID), func() *session {
 		return &session{coordinator: c, connection: connection}
 	})
+	previous := s.ids.Back()
 	id.session, id.inSession = s, s.ids.PushBack(id)
+	if previous != nil && !previous.Value.(*identity).forSDK() {
+		c.release(previous.Value.(*identity))
+	}
 	c.used(id)
 }
 
@@ -52,11 +60,20 @@ func (c *Coordinator) leaveSession(id *identity) {
 // End is called when the connection has closed.
 func (s *session) End() {
 	for s.ids.Len() > 0 {
-		id := s.ids.Front().Value.(*identity)
-		s.coordinator.leaveSession(id)
-		s.coordinator.retireEpoch(id)
+		s.coordinator.release(s.ids.Front().Value.(*identity))
 	}
 }
+
+// release is called when a connection no longer uses an ID.
+func (c *Coordinator) release(id *identity) {
+	if c.leaveSession(id); id.forSDK() {
+		c.retireEpoch(id)
+	} else {
+		c.used(id)
+	}
+}
+
+func (id *identity) forSDK() bool { return proto.IsSDKTransactionalID(id.name) }
 
 // retireEpoch aborts the open transaction, and keeps a late write from opening another.
 func (c *Coordinator) retireEpoch(id *identity) {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"container/list"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -15,6 +16,7 @@ type Shard struct {
 	serving []*Coordinator
 	dirty   []*Coordinator // with work for Flush
 	markers markerSender
+	former  list.List // of *formerSession
 	// bindings numbers the states of all bindings, so that no challenge token is ever issued twice.
 	bindings uint32
 	counters Counters
@@ -44,6 +46,11 @@ func (m *Shard) Busy() bool { return m.markers.ready.Len() > 0 && m.maySendMarke
 
 // Idle reports whether nothing is waiting to be appended.
 func (m *Shard) Idle() bool { return len(m.dirty) == 0 }
+
+func (m *Shard) hasLevel(level core.Level) bool {
+	view := m.Ports.View()
+	return view != nil && view.Level() >= level
+}
 
 // deleted reports whether this node's metadata shows that a partition was deleted.
 func (m *Shard) deleted(id core.PartitionID) bool {

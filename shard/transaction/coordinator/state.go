@@ -25,6 +25,8 @@ type state struct {
 	bytes      int
 	history    history
 	idMemory   int // the sum of idMemoryBytes over all IDs
+
+	forgottenCommits commitSet
 }
 
 // identity is a transactional ID.
@@ -42,7 +44,7 @@ type identity struct {
 	parked           []*call
 	use              *list.Element // in Coordinator.byUse[class]
 	class            useClass
-	session          *session // nil unless an SDK's connection owns the ID
+	session          *session // nil unless a connection uses the ID
 	inSession        *list.Element
 }
 
@@ -76,11 +78,16 @@ const (
 	abortedByClient
 	abortedByTimeout
 	abortedByInit
-	abortedByOperator
+	abortedByOperator // also by deleting one of its topics
 	abortedByDisconnect
 	abortedByLostHistory
 	endings
 )
+
+// surprises reports whether a client may still expect to commit a transaction that has ended this way.
+func (how ending) surprises() bool {
+	return how == abortedByTimeout || how == abortedByOperator || how == abortedByLostHistory
+}
 
 // transaction is an open transaction, or a decided one whose markers are not all committed.
 type transaction struct {
@@ -96,6 +103,7 @@ type transaction struct {
 	coordinator *Coordinator
 	timer       port.Timer
 	deadline    int64                    // monotonic
+	searches    int                      // in a row that have not found its connection; see orphanSearch
 	markers     map[core.PartitionID]int // how many each partition has yet to acknowledge
 }
 

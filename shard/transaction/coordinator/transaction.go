@@ -50,12 +50,14 @@ func (c *Coordinator) begin(id *identity) {
 	c.used(id)
 }
 
-// adopt starts a transaction's timeout.
+// adopt watches a transaction's timeout, which counts from its start under any coordinator.
 func (c *Coordinator) adopt(t *transaction) {
 	m := c.shard
-	t.coordinator, t.deadline = c, m.Now+min(int64(t.id.timeout), math.MaxInt64/2)
+	left := min(int64(t.id.timeout), math.MaxInt64/2) - max(m.Age(t.startedAt), 0)
+	t.coordinator, t.deadline = c, m.Now+left
 	if t.ending == notEnded {
-		m.Wheel.Arm(&t.timer, t, t.deadline)
+		m.Wheel.Arm(&t.timer, t, max(t.deadline, m.Now))
+		c.watchIfOrphan(t.id)
 	}
 }
 

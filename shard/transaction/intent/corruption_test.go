@@ -136,8 +136,28 @@ func TestALeaderWritesNoMarkerAfterALossThatItsStateFileRecords(t *testing.T) {
 	f.expectMarkerOnlyAfterHandoverWait(p)
 }
 
-func TestAPartitionWithoutTransactionsStoresNoLoss(t *testing.T) {
+func TestAReplicaThatLostAllItsTransactionsStaysMarkedForRepair(t *testing.T) {
 	f := setUp(t)
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster has other replicas")
+	}
+	f.produce(f.producer(1), 0)
+	entry := f.partition().Log.LastIndex()
+	f.plain()
+	f.PlannedReplica = 2
+	if f.loseEntries(entry, entry+1); f.partition().Transactions != nil {
+		t.Fatal("the partition still knows of a transaction")
+	}
+	for range 2 {
+		f.restart(true)
+		f.expectMarkedForRepair("after a restart from a newer state file", true)
+	}
+}
+
+func TestAClusterWithoutTransactionsStoresNoLoss(t *testing.T) {
+	f := &fixture{Node: shardtest.New(t, 2), t: t}
+	f.topic = f.Create("orders", 1)
+	f.id = f.topic.Partitions[0].ID
 	f.plain()
 	entry := f.partition().Log.LastIndex()
 	f.plain()

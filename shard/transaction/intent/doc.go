@@ -12,6 +12,9 @@
 // rejects the join, the partition aborts the intent itself. A leader repeats the join of each open
 // intent when it starts serving and every ten seconds, so no intent stays open forever.
 //
+// A repeated join has no transactional ID, so the coordinator cannot tell who wrote the intent. A
+// write is therefore appended only once its producer is known to own that ID (owner.go).
+//
 // # Markers
 //
 // A marker is written even if it ends no intents. Committing it proves that this node was still the

@@ -53,11 +53,12 @@ func TestAcksWaitForAnFsyncAtEveryDurability(t *testing.T) {
 func TestReplicatedTopicWithoutFsyncWritesAMarkerBeforeItAcks(t *testing.T) {
 	f := setUp(t, "durability", "batch")
 	f.produce(f.producer(1), 0)
+	f.produce(f.producer(2), 0)
 	before, want := f.partition().Replica.LastIndex(), core.Index(1)
 	if shardtest.Clustered() {
 		want++
 	}
-	f.expect(f.send(f.request(f.producer(1), 2), f.request(f.producer(2), 0)), ok, ok)
+	f.expect(f.send(f.request(f.producer(1), 2), f.request(f.producer(2), 2)), ok, ok)
 	if got := f.partition().Replica.LastIndex() - before; got != want {
 		t.Errorf("one turn's batches take %d log entries, want %d", got, want)
 	}

@@ -1,6 +1,7 @@
 package intent_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -60,9 +61,19 @@ func (f *fixture) intercept(m *mail.Message) bool {
 	}
 	if m.Kind == mail.MessageJoinTransaction && !f.seen[m.RequestID] {
 		joins, _ := mail.ParseJoins(m.Body)
+		if joins[0].IsOwnerCheck() {
+			f.confirmOwners(m, len(joins))
+			return true
+		}
 		f.seen[m.RequestID], f.pending, f.joins = true, append(f.pending, *m), append(f.joins, joins...)
 	}
 	return m.Kind == mail.MessageJoinTransaction
+}
+
+// confirmOwners responds to a request with owner checks, which are tested with a real coordinator.
+func (f *fixture) confirmOwners(m *mail.Message, checks int) {
+	f.Owner(f.id).RespondToRPC(m.From, m.RequestID,
+		mail.Message{Body: bytes.Repeat([]byte{byte(mail.OwnerConfirmed)}, checks)})
 }
 
 // respondToJoins gives all pending joins the same result.

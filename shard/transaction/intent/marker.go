@@ -123,6 +123,9 @@ func (s *State) append(m *marker) error {
 	s.Activate(s.Replica.LogEndOffset())
 	if m.endsRun {
 		s.readLimits.Push(s.oldestRun())
+		if oldest := s.runs.Front().Value.(*intent); slices.Contains(ended, oldest) {
+			s.startCatchUp(oldest)
+		}
 	}
 	s.Commits.Wait(index, port.CommitDurable, m)
 	for _, in := range ended {

@@ -230,7 +230,8 @@ func TestLimitsOfAPartition(t *testing.T) {
 	f.expectStable(f.partition().HighWatermark())
 
 	f.automatic = false
-	requests = []mail.Request{f.request(last, 0)}
+	f.expect(f.send(f.request(last, 0)))
+	requests = nil
 	for range 16_384 {
 		requests = append(requests, f.request(last, 0))
 	}

@@ -23,7 +23,10 @@ type Counts struct {
 type Shard struct {
 	*port.Shard
 	Counts Counts
+	// Dispatch passes a write that AwaitOwner has delayed to its partition.
+	Dispatch func(*mail.Request)
 
+	owners       ownerCache
 	coordinators [core.TransactionsPartitions]coordinator
 	queued       int      // joins in all queues
 	dirty        []*State // partitions with markers to write
@@ -34,6 +37,7 @@ type Shard struct {
 type coordinator struct {
 	queue    list.List // of *intent
 	requests int       // unanswered
+	owners   ownerChecks
 }
 
 // joinRequest is a request to a coordinator.
@@ -85,6 +89,9 @@ func (m *Shard) Idle() bool { return len(m.dirty) == 0 && m.queued == 0 }
 
 // Flush writes the pending markers and sends the queued joins.
 func (m *Shard) Flush() {
+	if m.due {
+		m.sendOwnerChecks()
+	}
 	if m.due = false; m.Idle() {
 		return
 	}

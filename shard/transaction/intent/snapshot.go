@@ -25,7 +25,7 @@ const (
 
 // AppendState appends the state, or nothing if no transaction has used the partition.
 func (s *State) AppendState(b []byte) []byte {
-	if !s.active && len(s.byID) == 0 {
+	if !s.active && len(s.byID) == 0 && !s.mayHaveLostAll() {
 		return b
 	}
 	var flags byte
@@ -49,6 +49,12 @@ func (s *State) AppendState(b []byte) []byte {
 		b = be.AppendUint32(appendOffsets(b, in.first, in.next, in.committedEnd), in.firstCRC)
 	}
 	return s.aborted.AppendState(b)
+}
+
+// mayHaveLostAll reports whether the partition may look unused only because all of its transactional
+// entries were lost. A cluster without transactions stores nothing, so that release 0.2 can read it.
+func (s *State) mayHaveLostAll() bool {
+	return s.host.MayLackEntries() && (s.incomplete || TransactionsTopic(s.Shard) != nil)
 }
 
 // Restore loads the output of AppendState.

@@ -54,6 +54,7 @@ type State struct {
 	// readLimits has an item for each uncommitted marker that ends a run: the first offset of the
 	// oldest run that was open before it.
 	readLimits core.Queue[core.Offset]
+	catchUps   core.Queue[catchUp] // ascending
 	unwritten  core.Queue[*marker] // markers that could not be appended yet
 	requests   map[requestKey]bool // the coordinators' requests that are not answered yet
 	unsynced   []*waiter           // writes that need a marker to be fsynced by a quorum

@@ -19,7 +19,8 @@ func TestTimedOutWritesFreeTheirSlots(t *testing.T) {
 		requests[i] = f.request(stuck, 0)
 		requests[i].Wait = int64(time.Second)
 	}
-	f.expect(f.send(requests...))
+	f.expect(f.send(requests[0])) // the others need not wait until the producer is confirmed
+	f.expect(f.send(requests[1:]...))
 	f.expect(f.send(f.request(other, 0)), proto.CodeOverloaded)
 	f.pass(2 * time.Second)
 	f.expect(f.Responses(), slices.Repeat([]proto.Code{proto.CodeTimedOut}, len(requests))...)

@@ -315,19 +315,20 @@ func (i *instance) produce(t *transaction, prepare batchSender, others []*exchan
 }
 
 // staged runs when all of a transaction's writes have succeeded. An operator may now reset or delete
-// the group, either before the transaction ends or at the same time.
+// the group. That waits for the transaction, so a change that finishes first proves an abort.
 func (i *instance) staged(t *transaction, end func()) {
 	a := i.app
 	t.stagedBeforeChange = t.stagedBeforeChange || a.change == groupUnchanged
-	switch {
-	case a.finished || !i.FaultsOn || !i.happens(i.groupChange):
+	if a.finished || !i.FaultsOn || !i.happens(i.groupChange) {
 		end()
-	case i.Chance(3):
-		a.changeGroup(func() {})
-		i.After(i.Between(0, 4*i.stepTime()), end)
-	default:
-		a.changeGroup(end)
+		return
 	}
+	a.changeGroup(func() {
+		if !t.commitRequested && !t.uncertain {
+			t.setAborted()
+		}
+	})
+	i.After(i.Between(0, world.Pick(i.World, 4*i.stepTime(), 40*i.stepTime(), 3e9)), end)
 }
 
 // requestCommit records that the transaction may be committed from now on.

@@ -39,7 +39,7 @@ var (
 	eventOperatorAbort        = Events.Add("aborts by an operator")
 	eventGroupReset           = Events.Add("groups reset")
 	eventGroupDeleted         = Events.Add("groups deleted")
-	eventCommitAfterChange    = Events.Add("commits after a reset or deletion")
+	eventCommitAfterChange    = Events.Add("commits during a reset or deletion")
 	eventDiskFull             = Events.Add("writes rejected by a full disk")
 	eventEndedOnFullDisks     = Events.Add("runs that ended all transactions on full disks")
 	EventEndedAfterDeletion   = Events.Add("transactions that outlived one of their topics")

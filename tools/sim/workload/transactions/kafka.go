@@ -233,6 +233,9 @@ func (k *kafkaInstance) resume(t *transaction, times int) {
 		switch {
 		case v != succeeded && k.mayBeRetired(k.producer.ID):
 			k.stop()
+		case v != succeeded && t.scratch != nil && t.scratch.Topic.Deleted && !t.committed():
+			k.Count(EventEndedAfterDeletion)
+			k.stop()
 		case v != succeeded:
 			k.Fail("resume: %s gets Kafka error %d for the commit of %v", k.name, kafkaCodeOf(m), t.result)
 		case times > 1:

@@ -9,7 +9,7 @@ import (
 )
 
 // With the fault "delete", transactions also write to scratch topics, which an operator deletes. Such a
-// transaction must still end, and must be atomic in its other partitions.
+// transaction must still end, and must be atomic in its other partitions. Its commit may be rejected.
 
 func (r *Run) createScratchTopics() {
 	for i := 0; i < 2 && r.faults.Has("delete"); i++ {
