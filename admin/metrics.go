@@ -42,6 +42,7 @@ type MetricsOptions struct {
 
 	Security func() SecuritySample
 	Remote   func() RemoteSample
+	Losses   *Losses
 	// PerTopic adds series per topic and partition.
 	PerTopic bool
 }
@@ -90,6 +91,12 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	}
 	if m.options.Node != nil {
 		m.node(p)
+	}
+	if losses := m.options.Losses; losses != nil {
+		if p.values != nil {
+			losses.observe(p.values)
+		}
+		losses.write(p)
 	}
 }
 

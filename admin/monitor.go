@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -43,7 +44,7 @@ type Monitor struct {
 // MonitorSources holds a Monitor's data sources.
 type MonitorSources struct {
 	Config    *core.Config
-	Metrics   *Metrics // a separate instance, with per-topic series
+	Metrics   *Metrics // a separate instance, with per-topic series and Losses
 	Server    *netio.Server
 	Events    *Events
 	Log       *slog.Logger
@@ -62,16 +63,53 @@ func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	close(m.ready)
 	ticker := time.NewTicker(m.Config.Admin.SampleInterval)
 	defer ticker.Stop()
+	losses := m.Metrics.options.Losses
 	for {
 		select {
 		case <-ctx.Done():
+			if len(losses.changed) > 0 {
+				_ = losses.save() // it logs its errors
+			}
 			return
+		case <-losses.changed:
+			_ = losses.save()
 		case <-ticker.C:
 			m.mu.Lock()
 			m.sample()
 			m.mu.Unlock()
+			losses.retrySave()
 		}
 	}
+}
+
+// SampleNow takes a sample even if the last one is fresh.
+func (m *Monitor) SampleNow() {
+	<-m.ready
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sampled = time.Time{}
+	m.sample()
+}
+
+// AcknowledgeAlert serves ACKNOWLEDGE_ALERT.
+func (m *Monitor) AcknowledgeAlert(name, subject string) (bool, error) {
+	<-m.ready
+	a, err := alert.FindLoss(name)
+	if err != nil {
+		return false, proto.CodeInvalidRequest.Errorf("%v", err)
+	}
+	if a.Scope == alert.Node {
+		if subject != fmt.Sprint(m.Config.Broker.NodeID) {
+			return false, nil
+		}
+		subject = ""
+	}
+	cleared, err := m.Metrics.options.Losses.acknowledge(name, subject)
+	if err != nil {
+		return false, proto.CodeStorageError.Errorf("the alert was not cleared: %v", err)
+	}
+	m.SampleNow()
+	return cleared, nil
 }
 
 // sample adds the current metrics to the history, unless the last sample is still fresh.
@@ -120,6 +158,8 @@ func keep(key history.Key) []history.Resolution {
 		return history.TenMinutes
 	case "group_queue_trimmed_total":
 		return history.CoarseHour
+	case "scheduled_damages_total", "remote_corrupt_blocks_total":
+		return history.Day
 	}
 	switch {
 	case !alert.NeedsHistory(key):

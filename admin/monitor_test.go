@@ -93,18 +93,6 @@ func TestDiskAlertAgreesWithTheForecast(t *testing.T) {
 	}
 }
 
-func TestDeletedJobsRaiseAnAlertForAnHour(t *testing.T) {
-	h := history.New(keep)
-	for now := time.Minute; now < 70*time.Minute; now += time.Minute {
-		h.Add(now, map[history.Key]float64{seriesKey("group_queue_trimmed_total", "g"): 20})
-		got := firing(h)
-		if now <= time.Hour && !strings.HasPrefix(got, "JobsDeleted: 20 deleted") ||
-			now > 65*time.Minute && got != "" {
-			t.Fatalf("after %v: alerts are %q", now, got)
-		}
-	}
-}
-
 func TestAQueueWithoutWorkersIsDescribedByItsDepth(t *testing.T) {
 	h := history.New(keep)
 	for now := 10 * time.Second; now <= 70*time.Second; now += 10 * time.Second {

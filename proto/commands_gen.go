@@ -47,6 +47,7 @@ const (
 	CommandDescribeAccess       Command = 61
 	CommandDescribeBroker       Command = 70
 	CommandCloseConnection      Command = 71
+	CommandAcknowledgeAlert     Command = 72
 	CommandCancelScheduled      Command = 80
 	CommandDescribeScheduled    Command = 81
 	CommandAlterSchedule        Command = 82
@@ -104,6 +105,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAcknowledgeAlert, Name: "ACKNOWLEDGE_ALERT", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCancelScheduled, Name: "CANCEL_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeScheduled, Name: "DESCRIBE_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterSchedule, Name: "ALTER_SCHEDULE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -204,6 +206,8 @@ func commandName(c Command) string {
 		return "DESCRIBE_BROKER"
 	case CommandCloseConnection:
 		return "CLOSE_CONNECTION"
+	case CommandAcknowledgeAlert:
+		return "ACKNOWLEDGE_ALERT"
 	case CommandCancelScheduled:
 		return "CANCEL_SCHEDULED"
 	case CommandDescribeScheduled:
@@ -313,6 +317,8 @@ func NewRequest(c Command) Message {
 		return new(DescribeBrokerRequest)
 	case CommandCloseConnection:
 		return new(CloseConnectionRequest)
+	case CommandAcknowledgeAlert:
+		return new(AcknowledgeAlertRequest)
 	case CommandCancelScheduled:
 		return new(CancelScheduledRequest)
 	case CommandDescribeScheduled:
@@ -418,6 +424,8 @@ func NewResponse(c Command) Message {
 		return new(DescribeBrokerResponse)
 	case CommandCloseConnection:
 		return new(CloseConnectionResponse)
+	case CommandAcknowledgeAlert:
+		return new(AcknowledgeAlertResponse)
 	case CommandCancelScheduled:
 		return new(CancelScheduledResponse)
 	case CommandDescribeScheduled:

@@ -212,6 +212,10 @@ func frameCases() []frameCase {
 			&CloseConnectionRequest{Connection: "1.0.7.1"}},
 		{"close_connection.json", "close connection response", 71,
 			&CloseConnectionResponse{Closed: true}},
+		{"acknowledge_alert.json", "acknowledge alert request", 72,
+			&AcknowledgeAlertRequest{Alert: "JobsDeleted", Subject: "mailer"}},
+		{"acknowledge_alert.json", "acknowledge alert response", 72,
+			&AcknowledgeAlertResponse{Cleared: true}},
 		{"cancel_scheduled.json", "cancel scheduled request", 80, &CancelScheduledRequest{
 			TopicID: vectorTopic, TimeoutMs: 5000, Matches: []ScheduledMatch{
 				{Value: []byte("cart-7")}, {ByID: true, Value: []byte("reminder-9")}}}},

@@ -53,6 +53,7 @@ type Alert struct {
 	Check    string // how to investigate; shown only in the runbook
 	Next     string // what to do; commands in backticks, %s as in Summary
 	Page     string // relative to docs/
+	Loss     *Loss  // set if the alert fires until it is acknowledged
 
 	when   []condition            // all must be true; the first is never true for 0
 	detail func([]float64) string // formats the conditions' values; nil uses Meaning
@@ -101,7 +102,7 @@ func (a *Alert) judge(brokers []report.Status) (findings []Finding) {
 	values := map[string][]float64{} // by subject, then by condition
 	for i, c := range a.when {
 		for _, s := range brokers {
-			for subject, value := range s.Signals[c.signal()] {
+			for subject, value := range s.Signals[a.signalOf(c)] {
 				if a.Scope == Node {
 					subject = fmt.Sprint(s.Broker.Node)
 				}

@@ -137,7 +137,7 @@ func Measure(h *history.Store) report.Signals {
 				}
 			}
 			if len(values) > 0 {
-				signals[c.signal()] = values
+				signals[a.signalOf(c)] = values
 			}
 		}
 	}

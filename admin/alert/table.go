@@ -100,7 +100,7 @@ var Table = []*Alert{down, {
 }, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s is falling behind",
-	Meaning: "the group has consumers and is not paused, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
+	Meaning: "the group has consumers and is not paused or blocked, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
 	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle.",
 	Next:    "Add consumers, or find out what is slowing them down. `pulsectl group lag %s` shows the lag by partition.",
 	when: []condition{
@@ -109,7 +109,8 @@ var Table = []*Alert{down, {
 		{lowest, "pulsemq_group_backlog_records", 1, ">", 0},
 		{highest, "pulsemq_group_size", 1, ">", 0},
 		{last, "pulsemq_group_queue_paused_partitions", 0, unless, 0},
-		{last, "pulsemq_group_queue_breaker_open_partitions", 0, unless, 0}},
+		{last, "pulsemq_group_queue_breaker_open_partitions", 0, unless, 0},
+		{last, "pulsemq_group_blocked_seconds", 0, unless, 60}},
 	detail: func(v []float64) string {
 		return words.Seconds(v[0]) + " behind, and the backlog grew by " + words.Count(v[1]) +
 			" in the last 5 min"
@@ -128,15 +129,18 @@ var Table = []*Alert{down, {
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
 	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
-}, {
+}, untilAcknowledged(Loss{
+	Counter: "pulsemq_group_queue_trimmed_total", Gauge: "pulsemq_group_unacknowledged_deleted_jobs",
+	Help:   "Unfinished jobs that were deleted since the alert JobsDeleted was last acknowledged.",
+	signal: "increase(pulsemq_group_queue_trimmed_total[60m])",
+}, Alert{
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Unfinished jobs of queue group %s were deleted",
-	Meaning: "in the last hour, retention or a trim deleted jobs that the group had not finished",
+	Meaning: "retention or a trim deleted jobs that the group had not finished",
 	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
 	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers.",
-	when:    []condition{{increase, "pulsemq_group_queue_trimmed_total", 60, ">", 0}},
-	detail:  counted("%s deleted by retention or a trim in the last hour"),
-}, {
+	detail:  counted("%s deleted by retention or a trim"),
+}), {
 	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues/limits.md",
 	Summary: "The circuit breaker of queue group %s is open",
 	Meaning: "too many deliveries failed, so the broker stopped delivering jobs",
@@ -151,21 +155,27 @@ var Table = []*Alert{down, {
 	Next:    "Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically.",
 	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
-}, {
+}, untilAcknowledged(Loss{
+	Counter: "pulsemq_transaction_losses_total", Gauge: "pulsemq_unacknowledged_transaction_losses",
+	Help:   "Transactions that may have been partly committed since the alert TransactionLoss was last acknowledged.",
+	signal: "pulsemq_transaction_loss",
+}, Alert{
 	Name: "TransactionLoss", Severity: Act, Scope: Node, Page: "operations/recovery.md",
 	Summary: "A transaction on node %s may be partly committed",
-	Meaning: "in the last hour, the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed",
+	Meaning: "the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed",
 	Check:   "Search the node's log for `partly committed` and `lost the outcome`. These lines name the transactional ID or the partition.",
 	Next:    "Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced.",
-	when:    positive("pulsemq_transaction_loss"),
-}, {
+}), untilAcknowledged(Loss{
+	Counter: "pulsemq_scheduled_damages_total", Gauge: "pulsemq_unacknowledged_scheduled_corruptions",
+	Help:   "Times that scheduled messages were lost since the alert ScheduledDamage was last acknowledged.",
+	signal: "increase(pulsemq_scheduled_damages_total[60m])",
+}, Alert{
 	Name: "ScheduledDamage", Severity: Act, Scope: Node, Page: "messages/delays.md",
 	Summary: "Scheduled messages on node %s are corrupt",
-	Meaning: "some scheduled messages could not be read in the last hour and will not be delivered",
+	Meaning: "some scheduled messages could not be read and will not be delivered",
 	Check:   "Look for I/O errors in the kernel log (`dmesg`). The node's log names the affected topic.",
 	Next:    "Find the affected topic in the node's log, and check the disk.",
-	when:    []condition{{increase, "pulsemq_scheduled_damages_total", 60, ">", 0}},
-}, {
+}), {
 	Name: "RemoteFenced", Severity: Act, Scope: Cluster, Page: "operations/tiered-storage.md",
 	Summary: "The cluster has stopped using its bucket",
 	Meaning: "another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted",
@@ -194,14 +204,17 @@ var Table = []*Alert{down, {
 	Check:   "`pulsectl events` shows the object's key and the error. The consumer's error names the topic.",
 	Next:    "Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`.",
 	when:    []condition{{increase, "pulsemq_remote_read_failures_total", 5, ">", 0}},
-}, {
+}, untilAcknowledged(Loss{
+	Counter: "pulsemq_remote_corrupt_blocks_total", Gauge: "pulsemq_unacknowledged_remote_corruptions",
+	Help:   "Corrupt downloads from the bucket since the alert RemoteCorruption was last acknowledged.",
+	signal: "increase(pulsemq_remote_corrupt_blocks_total[60m])",
+}, Alert{
 	Name: "RemoteCorruption", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
 	Summary: "Node %s has downloaded corrupt messages",
-	Meaning: "in the last hour, messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD",
+	Meaning: "messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD",
 	Check:   "`pulsectl events` shows the object's key and the first corrupt offset.",
 	Next:    "Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one.",
-	when:    []condition{{increase, "pulsemq_remote_corrupt_blocks_total", 60, ">", 0}},
-}, {
+}), {
 	Name: "BucketUnavailable", Severity: Act, Scope: Node, Page: "operations/tiered-storage.md",
 	Summary: "Node %s cannot use the bucket",
 	Meaning: "the node's checks of the bucket have failed for a minute, so its disk fills up and reads of offloaded messages may stall",
@@ -291,6 +304,14 @@ var Table = []*Alert{down, {
 	Next:    "Review them with `pulsectl queue describe %s`. Set dead.letter.topic on the topic so that future failures can be replayed.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
+}, {
+	Name: "GroupBlocked", Severity: Watch, Scope: Group, Page: "concepts/transactions.md",
+	Summary: "Group %s is blocked by a transaction",
+	Meaning: "an open transaction has kept messages from the group for more than a minute",
+	Check:   "`pulsectl group lag GROUP` shows the blocked partitions, and `pulsectl transaction list --topic TOPIC` shows the transaction and its client. A Flink job keeps a transaction open from one checkpoint to the next.",
+	Next:    "Find the transaction with `pulsectl transaction list`. Fix its client, or abort it.",
+	when:    []condition{{last, "pulsemq_group_blocked_seconds", 0, ">", 60}},
+	detail:  func(v []float64) string { return "blocked for " + words.Seconds(v[0]) },
 }, {
 	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
 	Summary: "Queue group %s is keeping old messages on disk",

@@ -26,6 +26,8 @@ func (a *API) brokerRoutes() {
 		"Get node, topic and group metrics, along with alerts"), getOverview)
 	register(a, view, alsoReturns[Health](a, operation("GET /health", "getHealth",
 		"Get the active alerts (503 if any is critical)"), 503, "application/json"), getHealth)
+	route(a, all, operation("POST /alerts/{alert}/ack", "acknowledgeAlert",
+		"Clear an alert about lost data"), acknowledgeAlert)
 	route(a, view, operation("GET /history", "getHistory", "Get the recent history of metrics"),
 		getHistory)
 	route(a, view, operation("GET /events", "listEvents",
@@ -51,6 +53,14 @@ func getHealth(ctx context.Context, c *caller, _ *struct{}) (*response[Health], 
 		return &response[Health]{http.StatusServiceUnavailable, Health{false, o.Findings}}, err
 	}
 	return &response[Health]{http.StatusOK, Health{true, o.Findings}}, err
+}
+
+func acknowledgeAlert(ctx context.Context, c *caller, in *struct {
+	Alert   string `path:"alert" doc:"The name of the alert, such as JobsDeleted."`
+	Subject string `query:"subject" doc:"Clear it only for this group or node ID."`
+}) (List[alert.Finding], error) {
+	cleared, err := operate.AcknowledgeAlert(ctx, c.Admin(), in.Alert, in.Subject)
+	return listOf(cleared), err
 }
 
 func getHistory(ctx context.Context, c *caller, in *struct {

@@ -232,3 +232,9 @@ func TestDeadLettersAreFoundByTheirTopic(t *testing.T) {
 	u.await("GET /health", `200 .*"alarm":"DeadLetters","severity":"watch","scope":"topic",`+
 		`"subject":"t.dead",.*"detail":"1 in the .*pulsectl dlq peek t.dead `, healthy)
 }
+
+func TestOnlyAlertsAboutLostDataAreAcknowledged(t *testing.T) {
+	u := newUser(t)
+	u.expect("POST /alerts/JobsDeleted/ack?subject=mailer", `200 .*"items":\[\]`)
+	u.expect("POST /alerts/DiskFull/ack", `4\d\d .*must be one of JobsDeleted`)
+}

@@ -28,7 +28,7 @@ var (
 // TenMinutes is for counters whose current rate is not displayed.
 var TenMinutes = []Resolution{{time.Minute, 11}}
 
-// CoarseHour is for a counter of rare events that an alert looks back an hour for.
+// CoarseHour is for a counter of rare events.
 var CoarseHour = []Resolution{{5 * time.Minute, 13}}
 
 const (

@@ -20,7 +20,8 @@ type QueueSummary struct {
 	Topics  []string `json:"topics"`
 	Workers int      `json:"workers"`
 	Depth
-	Hold string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
+	Hold    string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator,transaction" doc:"Why deliveries are stopped or throttled."`
+	Blocked int64  `json:"blocked,omitempty" doc:"Messages that are not ready yet because an open transaction blocks them, including the transaction's own."`
 
 	Scheduled        int64    `json:"scheduled" doc:"Messages that are scheduled for the group's topics. Canceled ones count until they are cleaned up."`
 	DeadLetterTopics []string `json:"dead_letter_topics"`
@@ -91,17 +92,17 @@ func SummarizeQueues(ctx context.Context, a *pulsemq.Admin,
 	return queues, nil
 }
 
-// addTopicCounts fills in the scheduled messages and the names of the dead-letter topics.
+// addTopicCounts fills in the scheduled and blocked messages, and the names of the dead-letter topics.
 func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
 	type counts struct {
-		scheduled  int64
-		deadLetter string
+		scheduled, blocked int64
+		deadLetter         string
 	}
 	topics := distinct(queues, func(q QueueSummary) []string { return q.Topics })
 	found, errs := inParallel(topics, func(topic string) (counts, error) {
 		d, err := a.DescribeTopic(ctx, topic)
 		scheduled, scheduledErr := a.DescribeScheduled(ctx, topic, 0, nil)
-		return counts{scheduled.Waiting, settingOf(&d, proto.TopicConfigDeadLetterTopic)},
+		return counts{scheduled.Waiting, BlockedMessages(&d), settingOf(&d, proto.TopicConfigDeadLetterTopic)},
 			cmp.Or(err, scheduledErr)
 	})
 	for n := range queues {
@@ -113,6 +114,9 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 				q.Unavailable = !errors.Is(errs[i], pulsemq.ErrNotAllowed) && !errors.Is(errs[i], pulsemq.ErrUnknownTopic)
 			}
 			q.Scheduled += found[i].scheduled
+			if q.Blocked += found[i].blocked; q.Blocked > 0 && q.Ready == 0 {
+				q.Hold = cmp.Or(q.Hold, "transaction")
+			}
 			if name := found[i].deadLetter; name != "" && !slices.Contains(q.DeadLetterTopics, name) {
 				q.DeadLetterTopics = append(q.DeadLetterTopics, name)
 			}

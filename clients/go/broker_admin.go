@@ -33,3 +33,11 @@ func (a *Admin) CloseConnection(ctx context.Context, node uint32, id string) (bo
 		&proto.CloseConnectionRequest{Connection: id})
 	return err == nil && response.Closed, err
 }
+
+// AcknowledgeAlert clears an alert about lost data on the given broker, and reports whether it was
+// firing there. The subject is the group or the node ID that the alert is about.
+func (a *Admin) AcknowledgeAlert(ctx context.Context, node uint32, alert, subject string) (bool, error) {
+	response, err := askNode[proto.AcknowledgeAlertResponse](ctx, a, node,
+		&proto.AcknowledgeAlertRequest{Alert: alert, Subject: subject})
+	return err == nil && response.Cleared, err
+}

@@ -82,7 +82,7 @@ type GroupOffset struct {
 	CommittedAt    time.Time // zero if the group has not committed an offset
 	OwnerEpoch     int64
 	LogStartOffset int64
-	HighWatermark  int64
+	HighWatermark  int64 // includes the messages that an open transaction blocks
 	Err            error
 }
 

@@ -37,6 +37,7 @@ func newConsume(s *session) *cobra.Command {
 		Long: `Prints a topic's messages. By default, it starts at the oldest message and stops at the
 end of the log. With -n, it waits until it has printed that many messages. With --follow,
 it runs until interrupted. Control characters are escaped in a terminal, but not in a pipe.
+If it has stopped early because of an open transaction, it says so on standard error.
 
 With -g, it joins a consumer group and shares the partitions with the group's other
 consumers. It resumes from the group's committed offsets, so --from applies only to
@@ -156,7 +157,10 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) && f.follow {
 		err = nil // an interrupt is how --follow ends
 	}
-	return errors.Join(err, printer.flush())
+	if err = errors.Join(err, printer.flush()); err == nil && !f.follow && !f.countGiven {
+		s.noteBlockedTopics(ctx, client.Admin(), []string{f.topic})
+	}
+	return err
 }
 
 func (s *session) assign(ctx context.Context, consumer *pulsemq.Consumer, f *consumeFlags,

@@ -128,10 +128,10 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 		return printJSON(s, all...)
 	}
 	var rows [][]string
-	var caughtUp []string // topics with a partition that shows no lag
+	var behind []string // topics with a partition that shows lag
 	for _, l := range all {
-		if l.Lag == 0 {
-			caughtUp = append(caughtUp, l.Topic)
+		if l.Lag > 0 {
+			behind = append(behind, l.Topic)
 		}
 		age := "-"
 		if l.LagSeconds != nil {
@@ -141,7 +141,7 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 			strconv.FormatInt(l.Committed, 10),
 			strconv.FormatInt(l.End, 10), strconv.FormatInt(l.Lag, 10), age, l.Member})
 	}
-	defer s.noteBlockedTopics(ctx, a, caughtUp)
+	defer s.noteBlockedTopics(ctx, a, behind)
 	return s.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG SECONDS",
 		"CONSUMER"}, rows)
 }

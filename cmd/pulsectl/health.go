@@ -72,6 +72,7 @@ otherwise.`,
 	flags.BoolVar(&watch, "watch", false, "keep refreshing until interrupted")
 	flags.BoolVar(&untilHealthy, "exit-when-healthy", false, "wait until the cluster is healthy, then exit")
 	flags.DurationVar(&every, "every", 2*time.Second, "refresh interval for --watch and --exit-when-healthy")
+	cmd.AddCommand(newHealthAck(s))
 	return cmd
 }
 

@@ -34,7 +34,8 @@ func newQueueList(s *session) *cobra.Command {
   DEAD            failed permanently and not moved to a dead-letter topic
 
 ACKS/S and FAILS/S cover the last 10 seconds, and need the operate permission.
-HELD BY says why deliveries are stopped or throttled.`,
+HELD BY says why deliveries are stopped or throttled. Messages that an open transaction
+blocks are not ready yet, and are reported below the table.`,
 		Example: "  pulsectl queue list",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -61,9 +62,14 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 	if s.output == outputJSON {
 		return cmp.Or(printJSON(s, queues...), partial)
 	}
+	var blocked []string
+	defer func() { s.noteBlockedTopics(ctx, a, blocked) }()
 	t := topTable{header: []string{"GROUP", "TOPICS", "WORKERS", "READY", "IN FLIGHT", "RETRYING",
 		"SCHEDULED", "DEAD-LETTERED", "DEAD", "ACKS/S", "FAILS/S", "HELD BY"}}
 	for _, q := range queues {
+		if q.Blocked > 0 && q.Ready == 0 {
+			blocked = append(blocked, q.Topics...)
+		}
 		deadLettered, acks, failures := "-", "-", "-"
 		if q.DeadLettered != nil {
 			deadLettered = fmt.Sprint(*q.DeadLettered)

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +28,7 @@ type purgedTopic struct {
 	operate.Depth
 	Executed  bool  `json:"executed"`
 	Scheduled int64 `json:"scheduled_kept,omitempty"` // messages that are still delivered later
+	Blocked   int64 `json:"blocked_kept,omitempty"`   // messages that an open transaction blocks
 
 	ends map[uint32]int64 // by partition, as of when the jobs were counted
 }
@@ -40,6 +43,9 @@ its dead jobs. The group then receives only newer jobs.
 
 The messages stay in the topic, so other groups are not affected. Scheduled messages and
 the dead-letter topic are not affected either.
+
+An open transaction blocks the messages after it. The purge waits up to 2 seconds for the
+transaction to end. If it stays open, the purge drops the earlier jobs and exits with 1.
 
 Stop the workers first, or add --force, which ends their leases and makes them rejoin.`,
 		Example:           "  pulsectl queue purge mailer\n  pulsectl queue purge mailer --execute --force",
@@ -60,14 +66,23 @@ Stop the workers first, or add --force, which ends their leases and makes them r
 }
 
 func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurge) error {
+	blocked, err := f.awaitTransactions(ctx, a)
+	if err != nil {
+		return err
+	}
 	topics, err := f.count(ctx, a)
 	if err != nil {
 		return err
 	}
+	var incomplete error
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t, verb := topics[name], "would drop"
 		scheduled, _ := a.DescribeScheduled(ctx, name, 0, nil) // only for the note below
-		t.Scheduled = scheduled.Waiting
+		t.Scheduled, t.Blocked = scheduled.Waiting, blocked[name]
+		if t.Blocked > 0 {
+			incomplete = errors.Join(incomplete, fmt.Errorf("topic %s: the purge leaves %s that an open transaction blocks: purge again when the transaction has ended (see pulsectl transaction list --topic %[1]s)",
+				name, counted(t.Blocked, "message")))
+		}
 		if f.execute {
 			if err := a.SeekGroup(ctx, f.group, name, t.ends, f.force); err != nil {
 				return fmt.Errorf("topic %s: %w", name, err)
@@ -89,10 +104,37 @@ func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurg
 			return err
 		}
 	}
-	if !f.execute && s.output != outputJSON {
+	if f.execute {
+		return incomplete
+	}
+	if incomplete != nil {
+		fmt.Fprintf(s.err, "pulsectl: %v\n", incomplete)
+	}
+	if s.output != outputJSON {
 		_, err = fmt.Fprintln(s.out, "nothing was changed; add --execute to purge")
 	}
 	return err
+}
+
+// purgeWait is how long a purge waits for the open transactions in the group's topics.
+const purgeWait = 2 * time.Second
+
+// awaitTransactions returns the messages that stay blocked, by topic. A dry run does not wait.
+func (f *queuePurge) awaitTransactions(ctx context.Context, a *pulsemq.Admin) (map[string]int64, error) {
+	topics, err := f.count(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	blocked, deadline := map[string]int64{}, time.Now()
+	if f.execute {
+		deadline = deadline.Add(purgeWait)
+	}
+	for name := range topics {
+		if blocked[name], err = operate.AwaitTransactions(ctx, a, name, time.Until(deadline)); err != nil {
+			return nil, fmt.Errorf("topic %s: %w", name, err)
+		}
+	}
+	return blocked, nil
 }
 
 // count returns the group's jobs by topic.

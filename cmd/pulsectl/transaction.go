@@ -216,8 +216,8 @@ func (s *session) noteBlocked(d *pulsemq.TopicDescription) {
 	}
 }
 
-// noteBlockedTopics calls noteBlocked for each topic, because lag and queue depth leave out blocked
-// records. The note is only a hint, so it neither fails the command nor waits long for a leader.
+// noteBlockedTopics calls noteBlocked for each topic, to explain why a consumer or a group has
+// stopped. The note is only a hint, so it neither fails the command nor waits long for a leader.
 func (s *session) noteBlockedTopics(ctx context.Context, a *pulsemq.Admin, topics []string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

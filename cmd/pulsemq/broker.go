@@ -124,6 +124,7 @@ func (b *broker) start(ctx context.Context) error {
 		health.Cluster = &b.probes
 	}
 	metrics := newMetricsPage()
+	b.operators.losses = admin.OpenLosses(b.config.Storage.DataDir, b.log)
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
@@ -243,7 +244,8 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
-		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes},
+		Losses: b.operators.losses,
+		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes},
 	})
 }
 
@@ -264,7 +266,7 @@ func (b *broker) stop() error {
 	if failed {
 		cancel()
 	}
-	b.operators.stop()
+	b.operators.stop(failed)
 	if b.server != nil {
 		if !failed && !b.node.TransferLeaderships(min(handOverMax, timeout/3)) {
 			b.log.Warn("some partition leaders could not be transferred to other nodes")

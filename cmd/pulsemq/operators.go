@@ -20,6 +20,7 @@ import (
 type operators struct {
 	events       admin.Events
 	monitor      *admin.Monitor
+	losses       *admin.Losses
 	api          *api.API
 	decompressor *api.Decompressor  // shared by all of the API's clients
 	cancel       context.CancelFunc // stops background work; nil until serving
@@ -111,8 +112,11 @@ func connectOnce(ctx context.Context, address string,
 	return client, err
 }
 
-func (o *operators) stop() {
+func (o *operators) stop(failed bool) {
 	if o.cancel != nil {
+		if !failed {
+			o.monitor.SampleNow() // so that the latest data loss raises its alert after the restart
+		}
 		o.api.Close()
 		o.cancel()
 		o.running.Wait()

@@ -94,11 +94,12 @@ groups:
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) > 0
           unless sum by (job, group) (pulsemq_group_queue_paused_partitions) > 0
           unless sum by (job, group) (pulsemq_group_queue_breaker_open_partitions) > 0
+          unless max by (job, group) (pulsemq_group_blocked_seconds) > 60
         labels:
           severity: critical
         annotations:
           summary: "Group {{ $labels.group }} is falling behind"
-          description: "The group has consumers and is not paused, but it lags by more than a minute and its backlog has grown in the last 5 minutes. Add consumers, or find out what is slowing them down. `pulsectl group lag GROUP` shows the lag by partition."
+          description: "The group has consumers and is not paused or blocked, but it lags by more than a minute and its backlog has grown in the last 5 minutes. Add consumers, or find out what is slowing them down. `pulsectl group lag GROUP` shows the lag by partition."
       - alert: PulseMQQueueBlocked
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"} offset 1m) > 0
@@ -117,12 +118,12 @@ groups:
           description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers."
       - alert: PulseMQJobsDeleted
         expr: |
-          sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
+          sum by (job, group) (pulsemq_group_unacknowledged_deleted_jobs{group!~"dlq-replay\\..*"}) > 0
         labels:
           severity: critical
         annotations:
           summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
-          description: "In the last hour, retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers."
+          description: "Retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. Then clear the alert with `pulsectl health ack JobsDeleted GROUP`."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -141,20 +142,20 @@ groups:
           description: "A transaction is unfinished a minute after its timeout, or its coordinator has been down for a minute, so consumers cannot read past its records. Find its partitions with `pulsectl transaction list` and `describe`. Start any node that is down, and free space on any full disk. The transaction then finishes automatically."
       - alert: PulseMQTransactionLoss
         expr: |
-          sum by (job, instance) (pulsemq_transaction_loss) > 0
+          sum by (job, instance) (pulsemq_unacknowledged_transaction_losses) > 0
         labels:
           severity: critical
         annotations:
           summary: "A transaction on node {{ $labels.instance }} may be partly committed"
-          description: "In the last hour, the node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed. Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced."
+          description: "The node found that corruption or `pulsectl cluster abandon` has removed log entries that a transaction needed. Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced. Then clear the alert with `pulsectl health ack TransactionLoss`."
       - alert: PulseMQScheduledDamage
         expr: |
-          sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0
+          sum by (job, instance) (pulsemq_unacknowledged_scheduled_corruptions) > 0
         labels:
           severity: critical
         annotations:
           summary: "Scheduled messages on node {{ $labels.instance }} are corrupt"
-          description: "Some scheduled messages could not be read in the last hour and will not be delivered. Find the affected topic in the node's log, and check the disk."
+          description: "Some scheduled messages could not be read and will not be delivered. Find the affected topic in the node's log, and check the disk. Then clear the alert with `pulsectl health ack ScheduledDamage`."
       - alert: PulseMQRemoteFenced
         expr: |
           sum by (job) (pulsemq_remote_fenced) > 0
@@ -189,12 +190,12 @@ groups:
           description: "In the last 5 minutes, a consumer got STORAGE_ERROR because an object is missing, unusable or denied. Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`."
       - alert: PulseMQRemoteCorruption
         expr: |
-          sum by (job, instance) (increase(pulsemq_remote_corrupt_blocks_total[60m])) > 0
+          sum by (job, instance) (pulsemq_unacknowledged_remote_corruptions) > 0
         labels:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} has downloaded corrupt messages"
-          description: "In the last hour, messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD. Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one."
+          description: "Messages from the bucket failed their checksums in two downloads, so consumers got CORRUPT_RECORD. Find the object with `pulsectl events`, and put an earlier version of it back if the bucket has one. Then clear the alert with `pulsectl health ack RemoteCorruption`."
       - alert: PulseMQBucketUnavailable
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_remote_unavailable[1m]) and pulsemq_remote_unavailable offset 1m) > 0
@@ -276,6 +277,14 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
           description: "Jobs failed permanently and are not in a dead-letter topic. Review them with `pulsectl queue describe GROUP`. Set dead.letter.topic on the topic so that future failures can be replayed."
+      - alert: PulseMQGroupBlocked
+        expr: |
+          max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.group }} is blocked by a transaction"
+          description: "An open transaction has kept messages from the group for more than a minute. Find the transaction with `pulsectl transaction list`. Fix its client, or abort it."
       - alert: PulseMQQueueHoldsData
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0

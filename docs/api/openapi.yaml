@@ -1349,6 +1349,19 @@ components:
       required:
         - items
       type: object
+    ListFinding:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/Finding"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
     ListGroupActivity:
       additionalProperties: false
       properties:
@@ -2299,6 +2312,10 @@ components:
     QueueSummary:
       additionalProperties: false
       properties:
+        blocked:
+          description: Messages that are not ready yet because an open transaction blocks them, including the transaction's own.
+          format: int64
+          type: integer
         dead:
           format: int64
           type: integer
@@ -2323,6 +2340,7 @@ components:
             - concurrency
             - rate
             - coordinator
+            - transaction
           type: string
         in_flight:
           format: int64
@@ -3628,6 +3646,40 @@ paths:
       summary: List users, roles and permissions
       tags:
         - access
+  /api/v1/alerts/{alert}/ack:
+    post:
+      operationId: acknowledgeAlert
+      parameters:
+        - description: The name of the alert, such as JobsDeleted.
+          in: path
+          name: alert
+          required: true
+          schema:
+            description: The name of the alert, such as JobsDeleted.
+            type: string
+        - description: Clear it only for this group or node ID.
+          explode: false
+          in: query
+          name: subject
+          schema:
+            description: Clear it only for this group or node ID.
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListFinding"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Clear an alert about lost data
+      tags:
+        - alerts
   /api/v1/brokers:
     get:
       operationId: listBrokers

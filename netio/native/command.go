@@ -39,6 +39,8 @@ func (s *session) handle(p []byte) {
 		s.callOperator(h.RequestID, &proto.DescribeBrokerRequest{}, p)
 	case proto.CommandCloseConnection:
 		s.callOperator(h.RequestID, &proto.CloseConnectionRequest{}, p)
+	case proto.CommandAcknowledgeAlert:
+		s.callOperator(h.RequestID, &proto.AcknowledgeAlertRequest{}, p)
 	case proto.CommandDescribeReplicas:
 		s.describeReplicas(h.RequestID, p)
 	case proto.CommandDescribeCluster, proto.CommandAlterCluster:

@@ -61,6 +61,7 @@ var worstCases = []proto.Message{
 	&proto.DescribeAccessRequest{},
 	&proto.DescribeBrokerRequest{},
 	&proto.CloseConnectionRequest{},
+	&proto.AcknowledgeAlertRequest{},
 	&proto.DescribeClusterRequest{},
 	&proto.DescribeReplicasRequest{},
 	&proto.AlterClusterRequest{},

@@ -15,12 +15,14 @@ type Operator interface {
 	DescribeBroker(*proto.DescribeBrokerRequest) (proto.Message, error)
 	// CloseConnection returns the closed connection's details, or nil if it was not open.
 	CloseConnection(id string) (*netio.ConnInfo, error)
+	// AcknowledgeAlert reports whether the alert was firing.
+	AcknowledgeAlert(alert, subject string) (bool, error)
 }
 
 // operationsMax limits a reactor's concurrent calls to the Operator.
 const operationsMax = 64
 
-// WithOperator makes a native listener serve DESCRIBE_BROKER and CLOSE_CONNECTION.
+// WithOperator makes a native listener serve DESCRIBE_BROKER, CLOSE_CONNECTION and ACKNOWLEDGE_ALERT.
 func WithOperator(l netio.Listener, o Operator) netio.Listener {
 	plain := l.NewFactory
 	l.NewFactory = func(r *netio.Reactor) netio.SessionFactory {
@@ -58,11 +60,21 @@ func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
 
 // runOperator returns the Operator's response, and the change that it made, if any.
 func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
-	r, closing := m.(*proto.CloseConnectionRequest)
-	if !closing {
-		response, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
-		return response, nil, err
+	switch r := m.(type) {
+	case *proto.CloseConnectionRequest:
+		return closeConnection(o, r)
+	case *proto.AcknowledgeAlertRequest:
+		if cleared, err := o.AcknowledgeAlert(r.Alert, r.Subject); !cleared {
+			return &proto.AcknowledgeAlertResponse{}, nil, err
+		}
+		return &proto.AcknowledgeAlertResponse{Cleared: true},
+			&change{"an alert was acknowledged", []any{"alert", r.Alert, "subject", r.Subject}}, nil
 	}
+	response, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
+	return response, nil, err
+}
+
+func closeConnection(o Operator, r *proto.CloseConnectionRequest) (proto.Message, *change, error) {
 	closed, err := o.CloseConnection(r.Connection)
 	if closed == nil {
 		return &proto.CloseConnectionResponse{}, nil, err

@@ -50,6 +50,7 @@ access:
   - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs `secure`.'}
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}
+  - {command: ACKNOWLEDGE_ALERT, cluster: manage}
   - {command: DESCRIBE_CLUSTER, cluster: operate}
   - {command: DESCRIBE_REPLICAS, cluster: operate}
   - {command: ALTER_CLUSTER, cluster: manage}

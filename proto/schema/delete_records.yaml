@@ -12,7 +12,7 @@ request:
     - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown.'}
-    - {name: before_offset, type: i64, doc: 'First offset to keep, or -1 for the high watermark. An offset above the actual high watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.'}
+    - {name: before_offset, type: i64, doc: 'First offset to keep, or -1 for the high watermark. An offset above the actual high watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset after the first record of an open transaction returns PARTITION_UNAVAILABLE until that transaction has ended. An offset at or below the log start offset has no effect.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
   doc: Reports the new start of the log.

@@ -12,7 +12,7 @@ doc: |-
   A transaction starts with its first PRODUCE, COMMIT_OFFSET or SETTLE that has the `transaction` field, and ends with
   END_TRANSACTION. The coordinator tracks the connection that last sent INIT_TRANSACTION or END_TRANSACTION for the
   name. When that connection closes, the coordinator aborts the open transaction and retires the epoch. The client then
-  needs a new name.
+  needs a new name. A new coordinator aborts the transaction a few seconds after that connection has closed.
 request:
   doc: Names the transactional ID.
   fields:

@@ -49,6 +49,10 @@ The first 1,000 topics and 1,000 groups, sorted by name, get their own alerts. T
 "(others)". A broker keeps the history for its alerts in memory, so periods such as "the last hour" start over when it
 restarts.
 
+An alert about lost data (JobsDeleted, TransactionLoss, ScheduledDamage or RemoteCorruption) keeps firing until you
+acknowledge it, even after a restart. Each node stores these alerts in ` + "`alerts.json`" + ` in its data directory. To clear
+one, run ` + "`pulsectl health ack ALERT`" + ` or send ` + "`POST /api/v1/alerts/ALERT/ack`" + `. Both need ` + "`manage`" + ` on the cluster.
+
 | Alert | Severity | Summary |
 |---|---|---|
 `

@@ -426,6 +426,11 @@ export interface ListEvent {
   next?: string;
 }
 
+export interface ListFinding {
+  items: Finding[];
+  next?: string;
+}
+
 export interface ListGroupActivity {
   items: GroupActivity[];
   next?: string;
@@ -728,12 +733,13 @@ export interface QueueSetting {
 }
 
 export interface QueueSummary {
+  blocked?: number;
   dead: number;
   dead_letter_topics: string[];
   dead_lettered?: number;
   dying: number;
   group: string;
-  hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator";
+  hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator" | "transaction";
   in_flight: number;
   incomplete?: string;
   ready: number;
@@ -1122,6 +1128,10 @@ export interface Operations {
     input: {  };
     output: Access;
   };
+  acknowledgeAlert: {
+    input: { alert: string; subject?: string };
+    output: ListFinding;
+  };
   listBrokers: {
     input: {  };
     output: ListBroker;
@@ -1470,6 +1480,7 @@ export interface Operations {
 
 export const routes = {
   getAccess: ["GET", "/api/v1/access"],
+  acknowledgeAlert: ["POST", "/api/v1/alerts/{alert}/ack"],
   listBrokers: ["GET", "/api/v1/brokers"],
   decommissionNode: ["POST", "/api/v1/brokers/{node}/decommission"],
   drainNode: ["POST", "/api/v1/brokers/{node}/drain"],

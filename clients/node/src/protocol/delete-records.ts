@@ -11,8 +11,9 @@ export interface DeleteRecordsRequest {
   leaderEpoch: number;
   /**
    * First offset to keep, or -1 for the high watermark. An offset above the actual high
-   * watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or
-   * below the log start offset has no effect.
+   * watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset after
+   * the first record of an open transaction returns PARTITION_UNAVAILABLE until that transaction
+   * has ended. An offset at or below the log start offset has no effect.
    */
   beforeOffset: bigint;
   /** Timeout in milliseconds. 0 uses the broker's default. */

@@ -18,8 +18,9 @@ public sealed record DeleteRecordsRequest : IMessage<DeleteRecordsRequest>
 
     /// <summary>
     /// First offset to keep, or -1 for the high watermark. An offset above the actual high
-    /// watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or
-    /// below the log start offset has no effect.
+    /// watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset after
+    /// the first record of an open transaction returns PARTITION_UNAVAILABLE until that
+    /// transaction has ended. An offset at or below the log start offset has no effect.
     /// </summary>
     public required long BeforeOffset { get; init; }
 

@@ -41,7 +41,9 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
     /// The offset after the last record that consumers can read, or -1 on error. If transactions
     /// have left an offset gap at the end of the partition, it excludes that gap, so a group that
     /// has read everything has no lag. If the committed offset is inside that gap or inside an
-    /// open transaction, this field equals the committed offset.
+    /// open transaction, this field equals the committed offset. If the request does not take
+    /// ownership, this field also counts the records that an open transaction blocks (since
+    /// release 0.4), so that they show as lag.
     /// </summary>
     public required long HighWatermark { get; init; }
 

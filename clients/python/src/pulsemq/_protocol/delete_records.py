@@ -17,7 +17,9 @@ class DeleteRecordsRequest(Message):
     leader_epoch: The leader epoch that the client knows, or -1 if unknown.
     before_offset: First offset to keep, or -1 for the high watermark. An offset above
         the actual high watermark, which includes open transactions, returns
-        OFFSET_OUT_OF_RANGE. An offset at or below the log start offset has no effect.
+        OFFSET_OUT_OF_RANGE. An offset after the first record of an open transaction returns
+        PARTITION_UNAVAILABLE until that transaction has ended. An offset at or below the
+        log start offset has no effect.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 

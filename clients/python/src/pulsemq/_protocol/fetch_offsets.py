@@ -160,7 +160,9 @@ class FetchOffsetsResult(Structure):
         error. If transactions have left an offset gap at the end of the partition, it
         excludes that gap, so a group that has read everything has no lag. If the committed
         offset is inside that gap or inside an open transaction, this field equals the
-        committed offset.
+        committed offset. If the request does not take ownership, this field also counts the
+        records that an open transaction blocks (since release 0.4), so that they show as
+        lag.
     """
 
     __slots__ = (

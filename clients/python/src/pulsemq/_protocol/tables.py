@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from pulsemq._protocol.abort_transaction import AbortTransactionRequest, AbortTransactionResponse
+from pulsemq._protocol.acknowledge_alert import AcknowledgeAlertRequest, AcknowledgeAlertResponse
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
 from pulsemq._protocol.alter_cluster import AlterClusterRequest, AlterClusterResponse
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
@@ -103,6 +104,7 @@ class Command:
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
     CLOSE_CONNECTION = 71
+    ACKNOWLEDGE_ALERT = 72
     CANCEL_SCHEDULED = 80
     DESCRIBE_SCHEDULED = 81
     ALTER_SCHEDULE = 82
@@ -398,6 +400,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (61, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
+    (72, 1, 1),
     (80, 1, 1),
     (81, 1, 1),
     (82, 1, 1),
@@ -496,6 +499,8 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_broker_response": DescribeBrokerResponse,
     "close_connection_request": CloseConnectionRequest,
     "close_connection_response": CloseConnectionResponse,
+    "acknowledge_alert_request": AcknowledgeAlertRequest,
+    "acknowledge_alert_response": AcknowledgeAlertResponse,
     "cancel_scheduled_request": CancelScheduledRequest,
     "cancel_scheduled_response": CancelScheduledResponse,
     "describe_scheduled_request": DescribeScheduledRequest,

@@ -16,8 +16,9 @@ pub struct DeleteRecordsRequest {
     /// The leader epoch that the client knows, or -1 if unknown.
     pub leader_epoch: i32,
     /// First offset to keep, or -1 for the high watermark. An offset above the actual high
-    /// watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset at or
-    /// below the log start offset has no effect.
+    /// watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE. An offset after
+    /// the first record of an open transaction returns PARTITION_UNAVAILABLE until that
+    /// transaction has ended. An offset at or below the log start offset has no effect.
     pub before_offset: i64,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,

@@ -13,7 +13,9 @@ import java.util.UUID;
  * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
  * @param beforeOffset First offset to keep, or -1 for the high watermark. An offset above
  *     the actual high watermark, which includes open transactions, returns OFFSET_OUT_OF_RANGE.
- *     An offset at or below the log start offset has no effect.
+ *     An offset after the first record of an open transaction returns PARTITION_UNAVAILABLE
+ *     until that transaction has ended. An offset at or below the log start offset has no
+ *     effect.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record DeleteRecordsRequest(

@@ -106,6 +106,8 @@ public final class Messages {
           Map.entry("describe_broker_response", new Codec<>(DescribeBrokerResponse::read, DescribeBrokerResponse::write)),
           Map.entry("close_connection_request", new Codec<>(CloseConnectionRequest::read, CloseConnectionRequest::write)),
           Map.entry("close_connection_response", new Codec<>(CloseConnectionResponse::read, CloseConnectionResponse::write)),
+          Map.entry("acknowledge_alert_request", new Codec<>(AcknowledgeAlertRequest::read, AcknowledgeAlertRequest::write)),
+          Map.entry("acknowledge_alert_response", new Codec<>(AcknowledgeAlertResponse::read, AcknowledgeAlertResponse::write)),
           Map.entry("cancel_scheduled_request", new Codec<>(CancelScheduledRequest::read, CancelScheduledRequest::write)),
           Map.entry("cancel_scheduled_response", new Codec<>(CancelScheduledResponse::read, CancelScheduledResponse::write)),
           Map.entry("describe_scheduled_request", new Codec<>(DescribeScheduledRequest::read, DescribeScheduledRequest::write)),
