@@ -50,6 +50,8 @@ type decider interface {
 	registeredIn(state *cluster.Metadata) bool
 	// mayServe reports whether the node may accept clients.
 	mayServe() bool
+	// reportWaiting tells /readyz what the node is waiting for, if anything.
+	reportWaiting()
 	// leaderTerm returns the term in which the node decides commands and has applied all those of
 	// earlier terms, or 0.
 	leaderTerm() core.Term

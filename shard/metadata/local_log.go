@@ -147,5 +147,6 @@ func (localLog) stop()                                            {}
 func (localLog) status() Status                                   { return Status{} }
 func (localLog) registeredIn(*cluster.Metadata) bool              { return true }
 func (localLog) leaderTerm() core.Term                            { return 1 }
+func (localLog) reportWaiting()                                   {}
 func (localLog) mayServe() bool                                   { return true }
 func (localLog) transferLeadership(core.PartitionID, core.NodeID) {}

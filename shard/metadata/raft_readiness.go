@@ -42,7 +42,9 @@ func (rn *raftNode) mayServe() bool {
 	if !rn.registered() {
 		return false
 	}
-	if rn.votersDeadline != 0 && (rn.hasVoters() || rn.shard.Now >= rn.votersDeadline) {
+	if rn.votersDeadline != 0 && rn.hasVoters() {
+		rn.votersDeadline, rn.bootstrapping = 0, false
+	} else if rn.shard.Now >= rn.votersDeadline {
 		rn.votersDeadline = 0
 	}
 	return rn.votersDeadline == 0

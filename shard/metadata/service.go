@@ -126,7 +126,10 @@ func (s *Service) controllerTerm() core.Term {
 // publish shows a state to the reactors. The node has to be registered before it is ready.
 func (s *Service) publish(state *cluster.Metadata) {
 	view := state.View()
-	s.ready = len(view.Brokers()) > 0 && s.decider.mayServe()
+	wasReady := s.ready
+	if s.ready = len(view.Brokers()) > 0 && s.decider.mayServe(); s.ready && !wasReady {
+		s.decider.reportWaiting() // now, because the broker can finish starting before the next tick
+	}
 	s.shard.Ports.Out.Publish(view)
 }
 
