@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -63,5 +64,24 @@ func TestReadyzSaysWhatTheNodeWaitsFor(t *testing.T) {
 	health.serveReady(w, nil)
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "a majority must be up") {
 		t.Errorf("got %d %s, want 503 with the reason", w.Code, w.Body)
+	}
+}
+
+// deadlineRecorder is a response writer that supports write deadlines.
+type deadlineRecorder struct {
+	*httptest.ResponseRecorder
+	deadline time.Time
+}
+
+func (w *deadlineRecorder) SetWriteDeadline(at time.Time) error {
+	w.deadline = at
+	return nil
+}
+
+func TestCanStopExtendsItsDeadlineWhenAuthenticationIsRequired(t *testing.T) {
+	w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+	(&stopProbe{health: NewHealth()}).ServeHTTP(statusOnly{w}, httptest.NewRequest("GET", "/can-stop?wait=1h", nil))
+	if time.Until(w.deadline) < 59*time.Minute {
+		t.Errorf("the write deadline is %v, want it after the wait of an hour", w.deadline)
 	}
 }

@@ -247,3 +247,6 @@ func (g *Guard) lacksCertificate(r *http.Request) bool {
 type statusOnly struct{ http.ResponseWriter }
 
 func (statusOnly) Write(p []byte) (int, error) { return len(p), nil }
+
+// Unwrap lets /can-stop extend its write deadline through an http.ResponseController.
+func (s statusOnly) Unwrap() http.ResponseWriter { return s.ResponseWriter }
