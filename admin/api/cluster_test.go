@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -48,7 +49,10 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	c.Nodes[2].Crash()
 	u.await("GET /cluster/partitions?topic=t", `200 (.*"leader":[12],[^}]*"in_sync":\[1,2\]){6}`,
 		`200 (.*"topic":"t","partition":[0-5],){6}`)
-	u.expect("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":".*lone.. partition 0: node 3 is not responding`)
+	partial := u.expect("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":".*lone.. partition 0: node 3 is not responding`)
+	if strings.Contains(partial, `"unfinished"`) {
+		t.Errorf("an autoscaler gets a partial count: %s", partial)
+	}
 	u.expect("DELETE /topics/lone?execute=true", "200")
 	u.expect("GET /cluster/partitions?unhealthy=true", `200 (.*"in_sync":\[1,2\]){6}`)
 	u.await("GET /cluster", `200 "up":false`, `200 (.*"up":true){3}`)

@@ -65,6 +65,7 @@ type Queue struct {
 
 	Ready      int64  `json:"ready" doc:"All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."`
 	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
+	Unfinished *int64 `json:"unfinished,omitempty" doc:"Jobs that are ready, in flight, waiting for a retry or being dead-lettered. Scale workers on this number. It is absent if a partition could not be counted."`
 	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
 }
 
@@ -119,7 +120,9 @@ func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], 
 func getGroup(ctx context.Context, c *caller, in *GroupPath) (Group, error) {
 	a := c.Admin().Partial()
 	g, err := describeGroup(ctx, a, in.Group)
-	g.Missing = textOf(a.Missing())
+	if g.Missing = textOf(a.Missing()); g.Missing != "" && g.Queue != nil {
+		g.Queue.Unfinished = nil // an autoscaler would take a partial count for a shorter queue
+	}
 	return g, err
 }
 
@@ -150,11 +153,16 @@ func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, e
 }
 
 func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, error) {
-	q := &Queue{Blockers: []Blocker{}}
+	q := &Queue{Blockers: []Blocker{}, Unfinished: new(int64)}
 	partitions, err := a.DescribeQueue(ctx, group)
 	for _, p := range partitions {
 		var depth operate.Depth
 		depth.Add(&p)
+		if p.Err != nil {
+			q.Unfinished = nil
+		} else if q.Unfinished != nil {
+			*q.Unfinished += depth.Unfinished()
+		}
 		q.Ready += depth.Ready
 		q.Available += p.Available
 		q.Leased += p.Leased

@@ -2268,6 +2268,10 @@ components:
           description: "All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."
           format: int64
           type: integer
+        unfinished:
+          description: Jobs that are ready, in flight, waiting for a retry or being dead-lettered. Scale workers on this number. It is absent if a partition could not be counted.
+          format: int64
+          type: integer
       required:
         - available
         - leased

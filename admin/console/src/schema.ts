@@ -718,6 +718,7 @@ export interface Queue {
   key_waiting: number;
   leased: number;
   ready: number;
+  unfinished?: number;
 }
 
 export interface QueueChange {
