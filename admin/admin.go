@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
 )
 
 // Timeouts of the admin port. The write timeout is long because a profile runs for as long as the
@@ -33,8 +34,8 @@ type Port struct {
 	log      *slog.Logger
 	server   *http.Server
 	listener net.Listener
-	tls      *tls.Config // nil: plain
-	address  string      // as configured
+	tls      *secure.Store // nil without TLS
+	address  string        // as configured
 
 	api atomic.Pointer[http.Handler] // nil until the broker serves
 }
@@ -99,8 +100,8 @@ func New(o Options) *Port {
 		ConnState:         newConnectionLimit(cmp.Or(o.Connections, ConnectionsMax), o.Memory).note,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
-	if o.Guard != nil && o.Guard.TLS != nil {
-		a.tls = o.Guard.TLS.ServerWithOptionalCertificate()
+	if o.Guard != nil {
+		a.tls = o.Guard.TLS
 	}
 	return a
 }
@@ -112,8 +113,10 @@ func (a *Port) Start() error {
 		return fmt.Errorf("cannot open the admin port on %s: %w; choose another address with --admin HOST:PORT (admin.host, admin.port)",
 			a.address, err)
 	}
-	if a.tls != nil {
-		l = tls.NewListener(l, a.tls)
+	if a.tls != nil && a.tls.Optional() {
+		l = secure.OptionalListener(l.(*net.TCPListener), a.tls.ServerWithOptionalCertificate())
+	} else if a.tls != nil {
+		l = tls.NewListener(l, a.tls.ServerWithOptionalCertificate())
 	}
 	a.listener = l
 	go func() {

@@ -241,7 +241,7 @@ func (m *Monitor) settings() (list []report.Setting) {
 	for _, v := range m.Config.List(nil) {
 		values[v.Name] = v.Value
 	}
-	for _, key := range core.Keys() {
+	for _, key := range m.Config.Keys() {
 		list = append(list, report.Setting{Key: key.Name, Value: values[key.Name],
 			Default: key.Default, Doc: key.Doc})
 	}

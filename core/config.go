@@ -3,6 +3,7 @@ package core
 import (
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,6 +72,8 @@ type NetworkConfig struct {
 	SlowReaderTimeout   time.Duration
 	SendBufferMax       Size
 	Plaintext           bool
+
+	Listeners []ListenerConfig // the settings listeners.NAME.*, in ascending order of names
 }
 
 // KafkaConfig configures the listener for Kafka clients.
@@ -160,6 +163,7 @@ type ClusterConfig struct {
 
 	// The files for mutual TLS between nodes. They are empty if not set.
 	CertFile, KeyFile, CAFile, CRLFile string
+	TLSMode                            TLSMode
 }
 
 // Enabled reports whether the broker is a cluster node, even if it is the only one so far.
@@ -322,7 +326,8 @@ func (c *Config) resolve(m Machine) {
 	}
 	if _, nodes, _ := net.SplitHostPort(c.Cluster.Listen); c.Kafka.Optional &&
 		(c.Kafka.Port == c.Network.Port || c.Kafka.Port == c.Admin.Port ||
-			strconv.Itoa(c.Kafka.Port) == nodes) {
+			strconv.Itoa(c.Kafka.Port) == nodes ||
+			slices.ContainsFunc(c.Network.Listeners, func(l ListenerConfig) bool { return l.Port == c.Kafka.Port })) {
 		c.Kafka.Port = KafkaOff // the operator has chosen the port for something else
 	}
 	if c.Kafka.AdvertisedPort == 0 && c.Kafka.Port != KafkaOff {

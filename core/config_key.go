@@ -104,7 +104,7 @@ var keys = append([]Key{
 		"Number of reactors, the threads that handle client connections. `auto` is the number of available CPUs minus broker.shards, and at least 1. With 8 or more CPUs, `auto` also subtracts one CPU for each replication thread, and leaves a tenth of the CPUs free.",
 		func(c *Config) any { return &c.Broker.Reactors }},
 	{"broker.pin-threads", "true", Domain{Kind: KindBool},
-		"Pin shard, reactor and replication threads to CPUs. Threads are never pinned under a CPU quota, such as a container's CPU limit. Turn this off when several brokers share a machine.",
+		"Pin shard, reactor and replication threads to CPUs. Threads are not pinned under a CPU quota, such as a container's CPU limit, unless the quota covers every CPU that the broker may run on. Turn this off when several brokers share a machine.",
 		func(c *Config) any { return &c.Broker.PinThreads }},
 	{"broker.optimize-for", "balanced", Domain{Kind: KindChoice, Choices: optimizeForNames},
 		"Trades CPU time for latency under light load. `latency` keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is spare, but replication threads never do. A spinning thread uses a whole CPU even when idle. `cpu` makes a lightly loaded reactor read requests only every 8 ms, so that they share wakeups and fsyncs.",
@@ -346,6 +346,9 @@ var keys = append([]Key{
 	{"cluster.crl-file", "auto", fileDomain,
 		"PEM file with certificate revocation lists from the CAs in cluster.ca-file. `auto` means no revocation checks.",
 		func(c *Config) any { return &c.Cluster.CRLFile }},
+	{"cluster.tls-mode", "required", tlsModeDomain,
+		"With `optional`, a node that has cluster.cert-file uses TLS where the other node supports it, and plaintext otherwise. Use it only while you [turn on TLS](operations/enable-security.md).",
+		func(c *Config) any { return &c.Cluster.TLSMode }},
 
 	{"topics.auto-create", "false", Domain{Kind: KindBool},
 		"Create a topic automatically when a producer or consumer uses a name that does not exist.",
@@ -423,14 +426,18 @@ var keys = append([]Key{
 func Keys() []Key { return slices.Clone(keys) }
 
 // KeyNames returns the names of all keys.
-func KeyNames() []string {
-	names := make([]string, len(keys))
-	for i, key := range keys {
+func KeyNames() []string { return namesOf(keys) }
+
+func namesOf(list []Key) []string {
+	names := make([]string, len(list))
+	for i, key := range list {
 		names[i] = key.Name
 	}
 	return names
 }
 
-func keyIndex(name string) int {
-	return slices.IndexFunc(keys, func(k Key) bool { return k.Name == name })
+func keyIndex(name string) int { return indexOfKey(keys, name) }
+
+func indexOfKey(list []Key, name string) int {
+	return slices.IndexFunc(list, func(k Key) bool { return k.Name == name })
 }

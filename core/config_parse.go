@@ -1,6 +1,9 @@
 package core
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Setting is a key and its unparsed value, with the source that they came from.
 type Setting struct {
@@ -14,7 +17,8 @@ type Setting struct {
 // overridden settings. If there are any, the config must not be used.
 func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	var c Config
-	var errs ConfigErrors
+	settings, errs := c.addListeners(settings)
+	keys := c.Keys()
 	for _, key := range keys {
 		v, err := key.parse(key.Default)
 		Assert(err == nil, "the default of a setting must be a valid value")
@@ -23,11 +27,11 @@ func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	last := make(map[string]Setting)
 	invalid := make(map[string]bool)
 	for _, s := range settings {
-		at := keyIndex(s.Key)
+		at := indexOfKey(keys, s.Key)
 		if at < 0 {
 			// The value of an unknown key may be a secret, so leave it out of the error.
 			errs = append(errs, ConfigError{Key: s.Key, Source: s.Source,
-				Problem: "unknown setting" + didYouMean(s.Key, KeyNames(),
+				Problem: "unknown setting" + didYouMean(s.Key, namesOf(keys),
 					"pulsemq config print lists all settings")})
 			continue
 		}
@@ -47,7 +51,11 @@ func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	c.resolve(machine)
 	// Skip relations that involve an invalid value. They would only repeat its error.
 	understood := func(name string) bool { return !invalid[name] }
-	for _, configErr := range c.relationErrors(understood) {
+	conflicts := c.relationErrors(understood)
+	if len(invalid) == 0 {
+		conflicts = append(conflicts, c.listenerErrors()...)
+	}
+	for _, configErr := range conflicts {
 		configErr.Source = last[configErr.Key].Source
 		errs = append(errs, configErr)
 	}
@@ -64,7 +72,7 @@ func DefaultConfig(machine Machine) Config {
 // Validate reports every error in a configuration that was built in code.
 func (c *Config) Validate() ConfigErrors {
 	var errs ConfigErrors
-	for _, key := range keys {
+	for _, key := range c.Keys() {
 		v := load(key.field(c))
 		if key.auto(v) {
 			continue
@@ -73,7 +81,7 @@ func (c *Config) Validate() ConfigErrors {
 			errs = append(errs, ConfigError{Key: key.Name, Value: key.format(v), Problem: problem})
 		}
 	}
-	return append(errs, c.relationErrors(func(string) bool { return true })...)
+	return slices.Concat(errs, c.relationErrors(func(string) bool { return true }), c.listenerErrors())
 }
 
 // ConfigValue is one line of a printed configuration.
@@ -86,6 +94,7 @@ type ConfigValue struct {
 // List describes the effective configuration, one entry per key in the order of
 // the declarations. settings are those it was parsed from.
 func (c *Config) List(settings []Setting) []ConfigValue {
+	keys := c.Keys()
 	list := make([]ConfigValue, len(keys))
 	for i, key := range keys {
 		list[i] = ConfigValue{key.Name, key.format(load(key.field(c))), "default"}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -96,7 +97,7 @@ func TestPrintedConfigurationReadsBack(t *testing.T) {
 		}
 		again, errs := ParseConfig(settings, testMachine)
 		config.Kafka.Optional = false // the port is set now
-		if errs != nil || again != config {
+		if errs != nil || !reflect.DeepEqual(again, config) {
 			t.Fatalf("%+v reads back as %+v, %v", config, again, errs)
 		}
 	})

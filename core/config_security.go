@@ -11,6 +11,7 @@ import (
 // so they name files and never contain secrets. An empty file name means not set.
 type TLSConfig struct {
 	CertFile, KeyFile string
+	Mode              TLSMode
 	CAFile            string
 	MinVersion        TLSVersion
 	ClientCAFile      string
@@ -65,6 +66,7 @@ type AuditConfig struct {
 
 // The types of choice settings. Each value is an index into its key's Choices.
 type (
+	TLSMode         = int
 	TLSVersion      = int
 	CertificateName = int
 	LoginMode       = int
@@ -76,6 +78,12 @@ type (
 const (
 	ConsoleIDToken ConsoleToken = iota
 	ConsoleAccessToken
+)
+
+// The values of tls.mode and cluster.tls-mode.
+const (
+	TLSRequired TLSMode = iota
+	TLSOptional
 )
 
 // The values of tls.min-version.
@@ -130,15 +138,18 @@ func (c *Config) Reachable() bool {
 // Confidential reports whether passwords and tokens may be sent as they are: over TLS, within one
 // machine, or on a network that the operator has declared trusted.
 func (c *Config) Confidential() bool {
-	return c.TLS.Enabled() || !c.Reachable() || c.Network.Plaintext
+	return c.TLS.Enabled() || c.PlaintextTrusted()
 }
+
+// PlaintextTrusted is like Confidential for a connection to network.port or kafka.port without TLS.
+func (c *Config) PlaintextTrusted() bool { return !c.Reachable() || c.Network.Plaintext }
 
 // NodesExposed reports whether other machines can reach the cluster port without TLS, and the
 // operator has not declared that intentional.
 func (c *Config) NodesExposed() bool {
 	host, _, _ := net.SplitHostPort(c.Cluster.Listen)
-	return c.Cluster.Enabled() && !HostIsLoopback(host) && c.Cluster.CertFile == "" &&
-		!c.Network.Plaintext
+	return c.Cluster.Enabled() && !HostIsLoopback(host) && !c.Network.Plaintext &&
+		(c.Cluster.CertFile == "" || c.Cluster.TLSMode == TLSOptional)
 }
 
 // HostIsLoopback reports whether only this machine reaches a listener on host.
@@ -174,20 +185,24 @@ func requiredClaimsProblem(text string) string {
 }
 
 var (
-	fileDomain  = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
-	urlDomain   = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
-	claimDomain = Domain{Kind: KindText, Noun: "name", Check: textProblem}
+	fileDomain    = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
+	urlDomain     = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
+	tlsModeDomain = choiceOf("required", "optional")
+	claimDomain   = Domain{Kind: KindText, Noun: "name", Check: textProblem}
 )
 
 func choiceOf(words ...string) Domain { return Domain{Kind: KindChoice, Choices: words} }
 
 var securityKeys = []Key{
 	{"tls.cert-file", "auto", fileDomain,
-		"PEM file with the broker's certificate and chain. When this is set, the client ports require TLS. All TLS files are reloaded every 10 seconds and on SIGHUP. `auto` means no TLS.",
+		"PEM file with the broker's certificate and chain. When this is set, the client ports use TLS. All TLS files are reloaded every 10 seconds and on SIGHUP. `auto` means no TLS.",
 		func(c *Config) any { return &c.TLS.CertFile }},
 	{"tls.key-file", "auto", fileDomain,
 		"PEM file with the private key for tls.cert-file. `auto` means not set.",
 		func(c *Config) any { return &c.TLS.KeyFile }},
+	{"tls.mode", "required", tlsModeDomain,
+		"With `optional`, ports that use tls.cert-file also accept connections without TLS. Use it only while you [turn on TLS](operations/enable-security.md).",
+		func(c *Config) any { return &c.TLS.Mode }},
 	{"tls.ca-file", "auto", fileDomain,
 		"PEM file with the CAs that the HTTP API trusts when it connects to other brokers. Each broker's certificate (tls.cert-file) must be signed by one of these CAs. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.TLS.CAFile }},
@@ -284,9 +299,9 @@ var securityRelations = []Relation{
 	needs("cluster.ca-file", "cluster.cert-file"),
 	needs("cluster.crl-file", "cluster.ca-file"),
 	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
-		"must be a loopback address if you set tls.cert-file without cluster.cert-file or network.plaintext.",
+		"must be a loopback address if a listener uses TLS without cluster.cert-file or network.plaintext.",
 		func(c *Config) string {
-			if !c.TLS.Enabled() || !c.NodesExposed() {
+			if !c.ClientTLS() || c.Cluster.CertFile != "" || !c.NodesExposed() {
 				return ""
 			}
 			return "anyone who can reach this port could pose as a node and bypass TLS and authentication: set cluster.cert-file, or set network.plaintext=true if the network is trusted"

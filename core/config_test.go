@@ -12,9 +12,10 @@ var testMachine = Machine{CPUs: 8, MemoryBytes: 16 * GiB}
 // Every field of Config is bound to exactly one key, so that no choice exists
 // that cannot be configured, printed and documented.
 func TestKeysBindEveryField(t *testing.T) {
-	var c Config
-	bound := map[any]string{&c.Kafka.Optional: "whether kafka.port is set"}
-	for _, key := range keys {
+	c := Config{Network: NetworkConfig{Listeners: []ListenerConfig{{Name: "a"}}}}
+	bound := map[any]string{&c.Kafka.Optional: "whether kafka.port is set",
+		&c.Network.Listeners[0].Name: "the NAME in its keys"}
+	for _, key := range c.Keys() {
 		field := key.field(&c)
 		if other, twice := bound[field]; twice {
 			t.Errorf("%s and %s are bound to the same field", key.Name, other)
@@ -24,6 +25,9 @@ func TestKeysBindEveryField(t *testing.T) {
 	var check func(name string, v reflect.Value)
 	check = func(name string, v reflect.Value) {
 		if _, ok := bound[v.Addr().Interface()]; ok {
+			return
+		} else if v.Kind() == reflect.Slice && v.Len() > 0 {
+			check(name, v.Index(0))
 			return
 		} else if v.Kind() != reflect.Struct {
 			t.Errorf("no key is bound to %s", name)

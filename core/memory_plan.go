@@ -114,7 +114,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.shards*int(p.History))/4)
 	p.garbage, p.state = p.Heap/5, max(stateBytesMin, p.Heap/16)
 	p.Connections, p.connectionBytes = c.Network.MaxConnections, plainConnectionBytes
-	if c.TLS.CertFile != "" {
+	if c.ClientTLS() {
 		p.connectionBytes = tlsConnectionBytes
 		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
 	}

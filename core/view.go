@@ -1,5 +1,7 @@
 package core
 
+import "strings"
+
 // View is an immutable snapshot of the cluster's metadata. The shard that owns the metadata
 // partition publishes a new View after each change. Reactors use the newest one to serve METADATA
 // requests and topic lookups without asking a shard.
@@ -50,6 +52,33 @@ const (
 	ListenerKafka   = "kafka"
 	ListenerNodes   = "nodes"
 )
+
+// NamedListener returns the name under which nodes advertise the listener of the settings
+// listeners.NAME.*. protocol is ListenerClients or ListenerKafka, which is also the result for the
+// default listener, whose name is empty.
+func NamedListener(protocol, name string) string {
+	if name == "" {
+		return protocol
+	}
+	return protocol + ":" + name
+}
+
+// HintAddress returns a node's address for a leader hint, or "" if it is not known. Hints are made
+// without regard to the client's listener, so they have no address if any node has several. The
+// client then takes the address from its metadata.
+func HintAddress(brokers []Broker, node NodeID) (address string) {
+	for i := range brokers {
+		for _, l := range brokers[i].Listeners {
+			if strings.HasPrefix(l.Name, ListenerClients+":") {
+				return ""
+			}
+		}
+		if brokers[i].ID == node {
+			address = brokers[i].Address(ListenerClients)
+		}
+	}
+	return address
+}
 
 // Address returns the address of the named listener, or "" if the broker has not advertised it.
 func (b *Broker) Address(listener string) string {

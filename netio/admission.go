@@ -12,7 +12,7 @@ import (
 // connections are waiting to authenticate, it closes the oldest.
 func (c *Conn) expectLogin() {
 	g := &c.reactor.auth
-	if !g.required {
+	if !c.loginRequired() {
 		return
 	}
 	c.Principal = unauthenticated
@@ -43,22 +43,23 @@ func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
 	g := &r.auth
 	l.policy = g.policy
-	if g.Security == nil || !c.Open() || !g.required && l.transport.identity == nil {
+	required := c.loginRequired()
+	if g.Security == nil || !c.Open() || !required && l.transport.identity == nil {
 		return
 	}
 	_, guarded := c.session.(AuthSession)
 	switch why := c.certificateProblem(); {
-	case g.required && !guarded:
+	case required && !guarded:
 		c.End()
 	case why != "":
 		c.endLogin(why)
 	case l.identity != nil:
 		c.checkLogin()
-	case l.transport.identity != nil && (g.required || l.transport.identity.Via == viaSocket):
+	case l.transport.identity != nil && (required || l.transport.identity.Via == viaSocket):
 		if e := c.setIdentity(l.transport.identity); e != nil {
 			c.endWithError(e)
 		}
-	case !g.required:
+	case !required:
 	case c.Principal == Anonymous:
 		c.endLogin("authentication is now required")
 	case time.Duration(r.now-c.openedAt)+l.transport.took >= g.Timeout:
@@ -73,7 +74,7 @@ func (c *Conn) certificateProblem() string {
 	if p.chains == nil {
 		return ""
 	}
-	if newest := c.reactor.auth.TLS.Current(); newest != p.trust {
+	if newest := p.store.Current(); newest != p.trust {
 		if p.trust = newest; !newest.Trusts(p.chains) {
 			return "the certificate is no longer trusted"
 		}

@@ -32,7 +32,6 @@ var errTLSRequired = proto.CodeHandshakeRequired.Errorf("this port requires TLS:
 type handshakes struct {
 	security *Security
 	log      *slog.Logger
-	config   *tls.Config
 	limit    int           // limit on handshakes in progress
 	tokens   chan struct{} // rate limiter: holds one per handshake in the last second
 	failures atomic.Uint64
@@ -55,24 +54,22 @@ type handshake struct {
 func newHandshakes(security *Security, limit int, log *slog.Logger) *handshakes {
 	// GOMAXPROCS reflects a CPU quota, but the broker raises it well above the number of CPUs.
 	cpus := min(runtime.GOMAXPROCS(0), runtime.NumCPU()+2)
-	h := &handshakes{security: security, log: log, limit: limit,
+	return &handshakes{security: security, log: log, limit: limit,
 		waiting: make(map[limitKey][]*handshake),
 		tokens:  make(chan struct{}, handshakesPerCPU*cpus)}
-	h.config = &tls.Config{GetConfigForClient: h.awaitToken}
-	return h
 }
 
 // awaitToken is called after the ClientHello, so clients that send nothing do not count toward the
 // rate limit.
-func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+func (h *handshakes) awaitToken(l *Listener, hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	select {
 	case h.tokens <- struct{}{}:
 		time.AfterFunc(time.Second, func() { <-h.tokens })
-		if d := h.security.Delegation; d != nil &&
+		if d := l.Delegation; d != nil &&
 			slices.Contains(hello.SupportedProtos, secure.DelegationProtocol) {
 			return d.Server(), nil
 		}
-		return h.security.TLS.Current().Server, nil
+		return l.TLS.Current().Server, nil
 	case <-hello.Context().Done():
 		return nil, hello.Context().Err()
 	}
@@ -131,19 +128,33 @@ func (h *handshakes) stop() {
 	}
 }
 
-// run performs the handshake and wraps the socket in TLS.
-func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
+// run performs the handshake and wraps the socket in TLS. It leaves the socket as it is if TLS is
+// optional and the client does not start a handshake.
+func (h *handshakes) run(one *handshake, l *Listener, conn *net.TCPConn, s *socket) error {
 	defer h.end(one)
 	began := time.Now()
-	secured, err := secure.Accept(one.ctx, conn, h.config)
+	if l.TLS.Optional() {
+		// A TLS client sends its hello at once, but a Kafka client may connect long before it sends.
+		starts, err := secure.StartsHandshake(one.ctx, conn)
+		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		if !starts {
+			s.transport.took = time.Since(began)
+			return nil
+		}
+	}
+	secured, err := secure.Accept(one.ctx, conn, &tls.Config{
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return h.awaitToken(l, hello) }})
 	var chains secure.Chains
 	if err == nil {
-		chains, err = h.chainsOf(secured.State())
+		chains, err = l.chainsOf(secured.State())
 	}
 	if err == nil {
 		secured.Attach(&s.loop.tls, s.Write)
 		s.stream = &tlsStream{socket: s, tls: secured}
-		s.transport = transportAuth{chains: chains, trust: h.security.TLS.Current(), took: time.Since(began)}
+		s.transport = transportAuth{chains: chains, store: l.TLS, trust: l.TLS.Current(), took: time.Since(began)}
+		s.authenticator = l.TLSLogins
 		s.transport.identity, err = s.transport.trust.Identity(s.transport.chains)
 	}
 	if err != nil && err != io.EOF { // EOF is a load balancer's probe
@@ -153,9 +164,9 @@ func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 }
 
 // chainsOf returns the verified chains of the client's certificate, if any.
-func (h *handshakes) chainsOf(state tls.ConnectionState) (secure.Chains, error) {
+func (l *Listener) chainsOf(state tls.ConnectionState) (secure.Chains, error) {
 	if state.NegotiatedProtocol == secure.DelegationProtocol {
-		return h.security.Delegation.Verify(state.PeerCertificates)
+		return l.Delegation.Verify(state.PeerCertificates)
 	}
 	return state.VerifiedChains, nil
 }
@@ -186,8 +197,11 @@ func (s *Server) startTLS(conn *net.TCPConn, c *socket) {
 		s.handshakes.addOverflow(one, c.loop.reactor.settings.OverflowMax)
 	}
 	s.accept.running.Go(func() {
-		err := s.handshakes.run(one, conn, c)
+		err := s.handshakes.run(one, &s.listeners[c.listener], conn, c)
 		if err == nil {
+			if c.transport.store == nil {
+				c.plaintext = &s.plaintext
+			}
 			s.accept.enrolls <- struct{}{}
 			s.enroll(conn, c)
 			<-s.accept.enrolls
@@ -210,3 +224,6 @@ func (s *Server) HandshakeFailures() uint64 {
 	}
 	return s.handshakes.failures.Load()
 }
+
+// PlaintextConnections returns the number of connections without TLS on listeners where it is optional.
+func (s *Server) PlaintextConnections() int { return int(s.plaintext.Load()) }

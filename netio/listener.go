@@ -18,8 +18,11 @@ import (
 
 // Listener is an endpoint for clients of one protocol.
 type Listener struct {
-	// Name identifies the listener. It is empty for the native protocol.
-	Name string
+	// Protocol is core.ListenerClients or core.ListenerKafka. Name is empty for the protocol's
+	// default listener.
+	Protocol, Name string
+
+	ListenerSecurity
 
 	// Host is an IP address or host name; empty means all addresses. Port 0 picks a free port.
 	Host string
@@ -32,7 +35,8 @@ type Listener struct {
 	// that the client connected to.
 	Advertised Address
 
-	// NewFactory returns a reactor's session factory. It is called once per reactor.
+	// NewFactory returns a reactor's session factory. It is called once per reactor and protocol:
+	// a protocol's listeners share the first one's factory, and therefore its memory budgets.
 	NewFactory func(*Reactor) SessionFactory
 
 	// Reject encodes the error for a client that cannot be served. If nil, nothing is sent.
@@ -132,6 +136,7 @@ func (l *Listener) hosts() ([]string, error) {
 // container's.
 func (l *Listener) advertised(reached *net.TCPAddr) Address {
 	a := l.Advertised
+	a.Listener = l.Name
 	if a.Host == "" {
 		a.Host = reached.AddrPort().Addr().Unmap().WithZone("").String()
 	}

@@ -2,6 +2,7 @@ package netio
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"time"
 
@@ -47,10 +48,22 @@ type LoginStep struct {
 // LoggedIn reports whether the connection has authenticated or does not need to.
 func (c *Conn) LoggedIn() bool { return c.Principal != unauthenticated }
 
+// authenticator returns the authenticator of the connection's listener. The reactor must have a
+// Security.
+func (c *Conn) authenticator() *login.Authenticator {
+	return cmp.Or(c.login.authenticator, c.reactor.auth.Logins)
+}
+
+// loginRequired reports whether the connection's listener requires authentication.
+func (c *Conn) loginRequired() bool {
+	g := &c.reactor.auth
+	return g.Security != nil && c.authenticator().Required(g.policy)
+}
+
 // Mechanisms returns the SASL mechanisms, or nil if authentication is not required.
 func (c *Conn) Mechanisms() []string {
-	if g := &c.reactor.auth; g.required {
-		return g.Logins.Mechanisms()
+	if c.loginRequired() {
+		return c.authenticator().Mechanisms()
 	}
 	return nil
 }
@@ -60,9 +73,9 @@ func (c *Conn) Mechanisms() []string {
 // is not required yet. In that case, the Login method checks the client's credentials, but the
 // connection stays anonymous.
 func (c *Conn) OfferLogin() []string {
-	if g := &c.reactor.auth; !g.required && g.policy != nil && g.policy.HadUser() {
+	if g := &c.reactor.auth; !c.loginRequired() && g.policy != nil && g.policy.HadUser() {
 		c.login.optional = true
-		return g.Logins.Mechanisms()
+		return c.authenticator().Mechanisms()
 	}
 	return c.Mechanisms()
 }
@@ -73,7 +86,7 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	r, l := c.reactor, &c.login
 	security, policy := r.auth.Security, r.auth.policy
 	switch {
-	case !r.auth.required && !l.optional:
+	case !c.loginRequired() && !l.optional:
 		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("authentication is not enabled on this broker")})
 		return
 	case l.stepping:
@@ -84,7 +97,7 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 		done(LoginStep{Err: ErrOverloaded})
 		return
 	case mechanism != "" || l.exchange == nil:
-		l.exchange = security.Logins.Begin(mechanism)
+		l.exchange = c.authenticator().Begin(mechanism)
 	}
 	l.stepping = true
 	exchange, data := l.exchange, bytes.Clone(data)
@@ -118,7 +131,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 	case err != nil: // audited even if the client did not wait for the response
 		step = LoginStep{Err: c.reactor.loginFailed()}
 		c.recordLoginFailure(&access.Identity{Name: l.exchange.Claimed}, err.Error())
-	case id != nil && !c.reactor.auth.required:
+	case id != nil && !c.loginRequired():
 		step.Done = true
 	case id != nil && c.Open() && l.endReason == "":
 		step.Err = c.setIdentity(id)

@@ -38,18 +38,8 @@ func (r *Reactor) CheckLeader(p *core.TopicPartition) *proto.Error {
 		Code: proto.CodeNotLeader,
 		Text: fmt.Sprintf("node %d is the partition's leader", p.Leader),
 		Leader: &proto.LeaderHint{NodeID: uint32(p.Leader), LeaderEpoch: int32(p.LeaderEpoch),
-			Address: r.addressOf(p.Leader)},
+			Address: core.HintAddress(r.view.Brokers(), p.Leader)},
 	}
-}
-
-// addressOf returns a node's client address, or "" if it has not announced one.
-func (r *Reactor) addressOf(node core.NodeID) string {
-	for _, b := range r.view.Brokers() {
-		if b.ID == node {
-			return b.Address(core.ListenerClients)
-		}
-	}
-	return ""
 }
 
 // Topic finds a topic by name or ID. Exactly one of the two must be given.

@@ -98,9 +98,10 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 		}
 	case *socket:
 		at.events = c
-		at.conn = at.loop.reactor.Open(at.stream, at.loop.factories[at.listener], at.advertised)
+		at.conn = at.loop.reactor.open(at.stream, at.loop.factories[at.listener], at.advertised,
+			loginState{authenticator: at.authenticator, transport: at.transport})
 		at.conn.rawSocket = at
-		at.conn.login.transport = at.transport
+		at.countPlaintext(1)
 		if at.regularLimits != nil {
 			at.conn.addOverflow()
 		}
@@ -147,6 +148,7 @@ func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
 		at.conn.OnClose()
 		at.loop.scheduleTurn(at.loop.reactor.Flush())
 		at.loop.connections.Add(-1)
+		at.countPlaintext(-1)
 		at.limits.release(at.address)
 	}
 	return gnet.None

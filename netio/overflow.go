@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -32,10 +33,10 @@ func newOverflowLimits(c *core.Config) *connectionLimits {
 }
 
 // acquireOverflow counts a new connection as an overflow connection. It returns false if the broker
-// is not full, does not require authentication, or has too many overflow connections.
-func (s *Server) acquireOverflow(key limitKey) bool {
+// is not full or has too many overflow connections, or if the listener requires no authentication.
+func (s *Server) acquireOverflow(l *Listener, key limitKey) bool {
 	return s.security != nil && s.limits.fullFor(key) &&
-		s.security.Logins.Required(access.Of(s.views.Load())) && s.overflow.acquire(key) == nil
+		cmp.Or(l.PlaintextLogins, s.security.Logins).Required(access.Of(s.views.Load())) && s.overflow.acquire(key) == nil
 }
 
 // addOverflow registers an overflow connection with its reactor, and closes the oldest if there are

@@ -53,15 +53,15 @@ func TestPauseStopsReading(t *testing.T) {
 		Links: [][]*mail.Link{links}, Views: views, Clock: clock,
 		Log: slog.New(slog.DiscardHandler),
 		Listeners: []Listener{
-			{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return session }},
-			{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return echo("") }}},
+			{Protocol: "a", Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return session }},
+			{Protocol: "b", Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return echo("") }}},
 	})
 	must(nil, err)
 	must(nil, server.Start())
 	defer func() { must(nil, server.Shutdown(context.Background())) }()
 	var conns [2]net.Conn
 	for i := range conns {
-		conns[i], err = net.Dial("tcp", server.Addresses()[i].String())
+		conns[i], err = net.Dial("tcp", server.sockets[i].Addr().String())
 		must(nil, err)
 		defer conns[i].Close()
 		must(nil, conns[i].SetDeadline(time.Now().Add(10*time.Minute)))

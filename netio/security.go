@@ -31,16 +31,24 @@ func unauthenticatedLimit(c *core.Config) int {
 // Security is the authentication state shared by all reactors. Without it, a reactor allows
 // everything.
 type Security struct {
+	// Logins is for the local socket, and for listeners that have no authenticator of their own.
 	Logins *login.Authenticator
-	TLS    *secure.Store // nil for plaintext listeners
 	Audit  core.Auditor
-	// Delegation is nil unless clients log in by certificate.
-	Delegation *secure.Delegation
 	// Timeout limits the time from accepting a connection until it has authenticated.
 	Timeout time.Duration
 
 	steps  atomic.Int32 // authentication steps in progress
 	meters meters
+}
+
+// ListenerSecurity is the TLS and authentication of one listener.
+type ListenerSecurity struct {
+	TLS *secure.Store // nil without TLS
+	// Delegation is nil unless the admin API connects on behalf of clients with certificates.
+	Delegation *secure.Delegation
+	// TLSLogins and PlaintextLogins authenticate the connections with and without TLS. They differ
+	// only in the mechanisms that they offer.
+	TLSLogins, PlaintextLogins *login.Authenticator
 }
 
 // AuthSession is a Session that serves nothing before authentication and authorizes every request.
@@ -54,10 +62,9 @@ type AuthSession interface {
 // authState is a reactor's authentication state.
 type authState struct {
 	*Security
-	view     core.View // the source of policy and required
-	policy   *access.Policy
-	required bool
-	changes  uint64 // number of view changes
+	view    core.View // the source of policy
+	policy  *access.Policy
+	changes uint64 // number of view changes
 
 	principals      map[string]*Principal    // connected principals, by name and groups
 	unauthenticated core.Queue[mail.ConnRef] // recent connections, oldest first
@@ -69,7 +76,6 @@ func (g *authState) update(view core.View) {
 	if g.Security != nil && view != g.view {
 		g.view, g.policy = view, access.Of(view)
 		g.changes++
-		g.required = g.Logins.Required(g.policy)
 	}
 }
 
@@ -77,12 +83,14 @@ func (g *authState) update(view core.View) {
 type transportAuth struct {
 	identity *access.Identity // from a certificate or the local socket; may be nil
 	chains   secure.Chains
+	store    *secure.Store // the listener's certificates; nil without TLS
 	trust    *secure.Set   // the set that last verified chains
 	took     time.Duration // time already used of Security.Timeout
 }
 
 // loginState is a connection's authentication state.
 type loginState struct {
+	authenticator   *login.Authenticator // nil selects Security.Logins
 	transport       transportAuth
 	identity        *access.Identity // nil until authenticated
 	policy          *access.Policy   // as of the last checkAccess

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,8 +48,9 @@ type Server struct {
 	network  network
 	accept   acceptor
 
-	security   *Security   // nil without authentication
-	handshakes *handshakes // nil without TLS
+	security   *Security    // nil without authentication
+	handshakes *handshakes  // nil if no listener has TLS
+	plaintext  atomic.Int64 // open connections without TLS on listeners where it is optional
 
 	views   *mail.Views
 	started atomic.Bool
@@ -88,7 +90,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		accept:    newAcceptor(o.Log),
 		views:     o.Views,
 	}
-	if o.Security != nil && o.Security.TLS != nil {
+	if slices.ContainsFunc(o.Listeners, func(l Listener) bool { return l.TLS != nil }) {
 		s.handshakes = newHandshakes(o.Security, min(handshakesMax, unauthenticatedLimit(o.Config)), o.Log)
 	}
 	settings := NewSettings(o.Config)
@@ -106,8 +108,12 @@ func NewServer(o ServerOptions) (*Server, error) {
 				Views: o.Views, Links: links, Security: o.Security, Memory: o.Memory}),
 			wake: w, cpu: -1, optimizeFor: o.Config.Broker.OptimizeFor,
 		}
-		for i := range s.listeners {
-			l.factories = append(l.factories, s.listeners[i].NewFactory(l.reactor))
+		byProtocol := make(map[string]SessionFactory)
+		for _, listener := range s.listeners {
+			if byProtocol[listener.Protocol] == nil {
+				byProtocol[listener.Protocol] = listener.NewFactory(l.reactor)
+			}
+			l.factories = append(l.factories, byProtocol[listener.Protocol])
 		}
 		if i < len(o.CPUs) {
 			l.cpu = o.CPUs[i]
@@ -161,7 +167,8 @@ func (s *Server) Start() error {
 func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	remote := conn.RemoteAddr().(*net.TCPAddr)
 	key := limitKeyOf(remote)
-	overflow := s.acquireOverflow(key)
+	l := &s.listeners[listener]
+	overflow := s.acquireOverflow(l, key)
 	if !overflow {
 		if rejection := s.limits.acquire(key); rejection != nil {
 			s.reject(conn, listener, rejection)
@@ -173,8 +180,9 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	if overflow {
 		c.limits, c.regularLimits = s.overflow, s.limits
 	}
-	c.advertised = s.listeners[listener].advertised(conn.LocalAddr().(*net.TCPAddr))
-	if s.handshakes != nil {
+	c.advertised = l.advertised(conn.LocalAddr().(*net.TCPAddr))
+	c.authenticator = l.PlaintextLogins
+	if l.TLS != nil {
 		enrolled()
 		s.startTLS(conn, c)
 		return
@@ -210,10 +218,10 @@ func (s *Server) forget(c *socket) {
 	c.limits.release(c.address)
 }
 
-// reject tells a refused connection why, unless it expects TLS.
+// reject tells a refused connection why, unless it may expect TLS.
 func (s *Server) reject(conn *net.TCPConn, listener int, rejection *proto.Error) {
-	if encode := s.listeners[listener].Reject; encode != nil && s.handshakes == nil {
-		s.sendLast(conn, encode(rejection))
+	if l := &s.listeners[listener]; l.Reject != nil && l.TLS == nil {
+		s.sendLast(conn, l.Reject(rejection))
 	} else {
 		conn.Close()
 	}
@@ -330,13 +338,13 @@ func (s *Server) closeWakers() {
 }
 
 // Addresses returns the first listener's bound addresses.
-func (s *Server) Addresses() []net.Addr { return s.AddressesOf(s.listeners[0].Name) }
+func (s *Server) Addresses() []net.Addr { return s.AddressesOf(s.listeners[0].Protocol) }
 
-// AddressesOf returns the named listener's bound addresses.
-func (s *Server) AddressesOf(name string) []net.Addr {
+// AddressesOf returns the bound addresses of a protocol's default listener.
+func (s *Server) AddressesOf(protocol string) []net.Addr {
 	var list []net.Addr
 	for i, l := range s.sockets {
-		if s.listeners[s.socketListeners[i]].Name == name {
+		if listener := &s.listeners[s.socketListeners[i]]; listener.Protocol == protocol && listener.Name == "" {
 			list = append(list, l.Addr())
 		}
 	}

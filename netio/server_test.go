@@ -18,7 +18,7 @@ func TestListenersCreateTheirOwnSessions(t *testing.T) {
 	views := &mail.Views{}
 	views.Publish(testView{})
 	listener := func(name string, reject func(*proto.Error) []byte) Listener {
-		return Listener{Host: "127.0.0.1", Reject: reject,
+		return Listener{Protocol: name, Host: "127.0.0.1", Reject: reject,
 			NewFactory: func(*Reactor) SessionFactory { return echo(name) }}
 	}
 	server, err := NewServer(ServerOptions{
@@ -41,7 +41,7 @@ func TestListenersCreateTheirOwnSessions(t *testing.T) {
 		}
 	}()
 	dial := func(listener int) net.Conn {
-		conn, err := net.Dial("tcp", server.Addresses()[listener].String())
+		conn, err := net.Dial("tcp", server.sockets[listener].Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}

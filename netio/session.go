@@ -42,4 +42,6 @@ type SessionFactory interface {
 type Address struct {
 	Host string
 	Port int
+	// Listener is the name of the listener that the client came through, or "" for a default one.
+	Listener string
 }

@@ -12,6 +12,11 @@ import (
 // Open registers a new connection and creates its session. The caller must pass input to Receive,
 // and call OnClose when the connection is gone.
 func (r *Reactor) Open(socket core.Conn, kind SessionFactory, address Address) *Conn {
+	return r.open(socket, kind, address, loginState{})
+}
+
+// open is Open for a connection with a listener's authenticator and its transport's credentials.
+func (r *Reactor) open(socket core.Conn, kind SessionFactory, address Address, login loginState) *Conn {
 	r.beginEvent()
 	var number uint32
 	if n := len(r.free); n > 0 {
@@ -31,6 +36,7 @@ func (r *Reactor) Open(socket core.Conn, kind SessionFactory, address Address) *
 		Principal:  Anonymous,
 		lastReadAt: r.uptime,
 		openedAt:   r.now,
+		login:      login,
 	}
 	entry.conn = c
 	r.Stats.ConnectionsOpened++

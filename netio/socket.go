@@ -2,11 +2,13 @@ package netio
 
 import (
 	"net"
+	"sync/atomic"
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/login"
 )
 
 // directBytesPerEvent limits how much one connection reads straight into slabs before other
@@ -35,10 +37,18 @@ type socket struct {
 	limits        *connectionLimits // the limits that count this socket
 	regularLimits *connectionLimits // set only while this is an overflow connection
 	transport     transportAuth
+	authenticator *login.Authenticator
+	plaintext     *atomic.Int64 // Server.plaintext, if the client could have used TLS and did not
 	closed        bool
 }
 
 var _ stream = (*socket)(nil)
+
+func (s *socket) countPlaintext(change int64) {
+	if s.plaintext != nil {
+		s.plaintext.Add(change)
+	}
+}
 
 // received passes the bytes on as they are, and reads the rest of a large batch from the socket
 // into its slab.

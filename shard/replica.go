@@ -139,13 +139,14 @@ func (r *localReplica) notLeader() *proto.Error {
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {
 		leader, epoch = r.log.State().Promise.Leader, r.log.State().Promise.Epoch
 	}
-	for _, b := range m.Ports.Members.Load().Brokers() {
+	brokers := m.Ports.Members.Load().Brokers()
+	for _, b := range brokers {
 		if b.ID == leader && leader != m.Options.Rules.Node {
 			err := proto.CodeNotLeader.Errorf("node %d is the leader of partition %d of topic %s",
 				leader,
 				p.Number, p.TopicLabel())
 			err.Leader = &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
-				Address: b.Address(core.ListenerClients)}
+				Address: core.HintAddress(brokers, leader)}
 			return err
 		}
 	}

@@ -14,8 +14,6 @@ import (
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
-	"github.com/pulsemq/pulsemq/netio/kafka"
-	"github.com/pulsemq/pulsemq/netio/native"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bucket"
@@ -38,7 +36,7 @@ type broker struct {
 	progress *startProgress
 	node     *loop.Node
 	nodes    *peer.Nodes      // nil without a cluster
-	kafka    []netio.Listener // empty if the Kafka listener is off
+	kafka    []netio.Listener // the default Kafka listener; empty if it is off
 	members  *mail.Views      // nil without a cluster
 	probes   mail.Probes
 	server   *netio.Server
@@ -164,17 +162,14 @@ func (b *broker) start(ctx context.Context) error {
 	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
 	// the next garbage collection.
 	debug.FreeOSMemory()
-	listeners := []netio.Listener{native.NewListener(b.config, b.memory.plan.Windows, b.log)}
-	listeners[0] = native.WithOperator(listeners[0], b.operators.monitor)
 	if cluster == nil {
 		if _, err := b.bindKafka(); err != nil {
 			return err
 		}
 	}
-	listeners = append(listeners, b.kafka...)
 	server, err := netio.NewServer(netio.ServerOptions{
 		Config:    b.config,
-		Listeners: listeners,
+		Listeners: b.listeners(),
 		Security:  &b.security.Security,
 		Memory:    b.memory.pool,
 		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log,
@@ -194,19 +189,20 @@ func (b *broker) start(ctx context.Context) error {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
 	}
+	b.logNamedListeners()
 	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
 	b.serveOperators(time.Since(began))
 	b.progress.ready(b.partitions)
 	if b.config.Log.Format == core.LogText && forPeople(os.Stderr, core.LogAuto) {
 		text := newGreeting(b.config, addressOf(server.Addresses()), admin.Address().String(),
 			os.Args[0])
-		text.kafka = here(addressOf(server.AddressesOf(kafka.Name)))
+		text.kafka = here(addressOf(server.AddressesOf(core.ListenerKafka)))
 		fmt.Fprint(os.Stderr, text)
 		return nil
 	}
 	fields := []any{"address", addressOf(server.Addresses())}
 	if len(b.kafka) > 0 {
-		fields = append(fields, "kafka", addressOf(server.AddressesOf(kafka.Name)))
+		fields = append(fields, "kafka", addressOf(server.AddressesOf(core.ListenerKafka)))
 	}
 	b.log.Info("ready", append(append(fields, "admin",
 		admin.Address().String(), "version", core.Version,

@@ -26,8 +26,9 @@ const (
 
 // certificates reloads the TLS files while the broker runs.
 type certificates struct {
-	clients  *secure.Store // nil without TLS
-	nodes    *secure.Store // nil without TLS
+	clients  *secure.Store            // nil without TLS
+	nodes    *secure.Store            // nil without TLS
+	named    map[string]*secure.Store // of the named listeners that use TLS
 	watched  []*watchedStore
 	log      *slog.Logger
 	failures atomic.Uint64
@@ -42,27 +43,44 @@ type watchedStore struct {
 }
 
 func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err error) {
-	all := &certificates{log: log, stop: make(chan struct{})}
+	all := &certificates{named: make(map[string]*secure.Store), log: log, stop: make(chan struct{})}
 	if tls := &c.TLS; tls.Enabled() {
-		all.clients, err = all.open(secure.Options{CertFile: tls.CertFile, KeyFile: tls.KeyFile,
-			CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile, MinVersion: tls.MinVersion,
-			Name: tls.ClientName, Mutual: c.Security.Login == core.LoginNone,
-			Check: func(s *secure.Set) error { return apart(s, all.nodes) }})
+		all.clients, err = all.openForClients(c, c.Security.Login == core.LoginNone, secure.Options{
+			CertFile: tls.CertFile, KeyFile: tls.KeyFile, CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile,
+			Optional: tls.Mode == core.TLSOptional})
 		if err != nil {
 			return nil, fmt.Errorf("cannot set up TLS for clients (check the tls.* settings): %w",
 				err)
 		}
+	}
+	for _, l := range c.NamedListeners() {
+		if l.TLS == core.ListenerTLSOff {
+			continue
+		}
+		all.named[l.Name], err = all.openForClients(c, l.Login == core.LoginNone, secure.Options{
+			CertFile: l.CertFile, KeyFile: l.KeyFile, CAFile: l.ClientCAFile, CRLFile: l.ClientCRLFile,
+			Optional: l.TLS == core.ListenerTLSOptional})
+		if err != nil {
+			return nil, fmt.Errorf("cannot set up TLS for a listener (check the %s settings): %w", l.Setting("*"), err)
+		}
+	}
+	if c.ClientTLS() {
 		capTLSConnections(c, log)
 	}
 	if cluster := &c.Cluster; cluster.CertFile != "" {
 		all.nodes, err = all.open(secure.Options{CertFile: cluster.CertFile,
 			KeyFile: cluster.KeyFile, CAFile: cluster.CAFile, CRLFile: cluster.CRLFile,
-			MinVersion: core.TLS13, Mutual: true,
+			MinVersion: core.TLS13, Mutual: true, Optional: cluster.TLSMode == core.TLSOptional,
 			Check: func(s *secure.Set) error {
 				if id, err := peer.NodeOf(s.Own.Leaf); err != nil ||
 					id != c.Broker.NodeID && id != peer.AnyNode {
 					return fmt.Errorf("the certificate in %s must have the common name node-%d, or node-* if all nodes share it",
 						cluster.CertFile, c.Broker.NodeID)
+				}
+				for _, store := range all.named {
+					if err := apart(s, store); err != nil {
+						return err
+					}
 				}
 				return apart(s, all.clients)
 			}})
@@ -72,6 +90,15 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 		}
 	}
 	return all, nil
+}
+
+// openForClients opens the files of a listener. Without authentication, a client CA is the
+// listener's only protection, so every client then needs a certificate.
+func (c *certificates) openForClients(config *core.Config, anonymous bool, o secure.Options) (*secure.Store, error) {
+	o.MinVersion, o.Name = config.TLS.MinVersion, config.TLS.ClientName
+	o.Mutual = anonymous && o.CAFile != "" && !o.Optional
+	o.Check = func(s *secure.Set) error { return apart(s, c.nodes) }
+	return c.open(o)
 }
 
 // apart prevents a client certificate from being accepted as a node certificate.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"net"
 	"os"
 	"slices"
@@ -37,10 +38,16 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	named, err := advertiseNamedListeners(c)
+	if err != nil {
+		return nil, err
+	}
+	listeners := slices.Concat([]core.Listener{{Name: core.ListenerClients, Address: clients},
+		{Name: core.ListenerNodes, Address: nodes}}, kafka, named)
+	slices.SortFunc(listeners, func(a, b core.Listener) int { return cmp.Compare(a.Name, b.Name) })
 	return &loop.Cluster{
-		Listeners: slices.Insert([]core.Listener{{Name: core.ListenerClients, Address: clients},
-			{Name: core.ListenerNodes, Address: nodes}}, 1, kafka...),
-		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
+		Listeners: listeners,
+		Connect:   b.connect, Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
 	}, nil
 }
 

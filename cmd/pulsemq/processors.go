@@ -32,8 +32,8 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 
 // planLayout pins threads if each can have its own CPU. Only pinned threads spin.
 //
-// Nothing is pinned under a CPU quota. A quota does not reserve particular CPUs, so two containers
-// could pin themselves to the same ones, and spinning would use up the quota.
+// Nothing is pinned under a quota for only some of the CPUs. It does not reserve particular ones, so two
+// containers could pin themselves to the same ones, and spinning would use up the quota.
 func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	b := &c.Broker
 	free := topology.CPUs() - b.Shards - b.Reactors

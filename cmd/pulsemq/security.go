@@ -31,14 +31,15 @@ import (
 // security is the broker's TLS, logins and audit log.
 type security struct {
 	netio.Security
-	config       *core.Config
-	log          *slog.Logger
-	audit        *audit.Log
-	certificates *certificates
-	views        atomic.Pointer[mail.Views] // nil during the recovery
-	server       *netio.Server
-	sso          *sso.Provider      // nil without single sign-on
-	stopKeys     context.CancelFunc // stops refreshing the issuer's keys
+	netio.ListenerSecurity // of the default listeners
+	config                 *core.Config
+	log                    *slog.Logger
+	audit                  *audit.Log
+	certificates           *certificates
+	views                  atomic.Pointer[mail.Views] // nil during the recovery
+	server                 *netio.Server
+	sso                    *sso.Provider      // nil without single sign-on
+	stopKeys               context.CancelFunc // stops refreshing the issuer's keys
 }
 
 // openSecurity reads the files that the configuration names.
@@ -78,6 +79,7 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	s.audit = audit.Open(files, c.Broker.NodeID, log)
 	s.certificates.watch(s.audit)
 	s.TLS, s.Audit = s.certificates.clients, s.audit
+	s.TLSLogins, s.PlaintextLogins = s.Logins, s.Logins.With(c.LoginMode(), c.PlaintextTrusted())
 	var ctx context.Context
 	ctx, s.stopKeys = context.WithCancel(context.Background())
 	go s.Logins.WatchKeys(ctx)
@@ -160,7 +162,7 @@ func (s *security) settings() string {
 	var list []string
 	for _, v := range s.config.List(nil) {
 		if area, _, _ := strings.Cut(v.Name, "."); v.Value != "auto" &&
-			(area == "tls" || area == "security" || area == "oidc") {
+			(area == "tls" || area == "listeners" || area == "security" || area == "oidc") {
 			list = append(list, v.Name+"="+v.Value)
 		}
 	}
@@ -206,12 +208,20 @@ func (s *security) gaps() (gaps []string) {
 		gaps = append(gaps,
 			"no TLS: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
 	}
+	if c.TLS.Enabled() && c.TLS.Mode == core.TLSOptional && !c.Network.Plaintext &&
+		(c.Reachable() || !core.HostIsLoopback(c.Admin.Host)) {
+		gaps = append(gaps, "TLS is optional: remove tls.mode=optional once all clients use TLS")
+	}
 	if c.Reachable() && c.Security.Login != core.LoginNone && !s.Logins.Required(s.policy()) {
 		gaps = append(gaps,
 			"no authentication: create a user (see docs/operations/security.md), or set security.login=none if this is intentional")
 	}
 	gaps = append(gaps, s.adminPortGaps()...)
-	if c.NodesExposed() {
+	gaps = append(gaps, s.listenerGaps()...)
+	if c.NodesExposed() && c.Cluster.CertFile != "" {
+		gaps = append(gaps,
+			"TLS between nodes is optional: remove cluster.tls-mode=optional once all nodes have cluster.cert-file")
+	} else if c.NodesExposed() {
 		gaps = append(gaps,
 			"no TLS between nodes: set cluster.cert-file, or set network.plaintext=true if this is intentional")
 	}
@@ -228,7 +238,7 @@ func (s *security) adminPortGaps() (gaps []string) {
 	required := s.Logins.Required(s.policy())
 	if required && c.AdminProtected() && !c.TLS.Enabled() && !c.Network.Plaintext {
 		gaps = append(gaps,
-			"the admin port accepts passwords without TLS: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
+			"the admin port is not protected by TLS, so passwords and messages cross the network unencrypted: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
 	}
 	if !required && c.Security.Login != core.LoginNone && c.Admin.Anonymous == core.AnonymousAll {
 		gaps = append(gaps,
@@ -239,7 +249,8 @@ func (s *security) adminPortGaps() (gaps []string) {
 
 func (s *security) sample() admin.SecuritySample {
 	return admin.SecuritySample{HandshakeFailures: s.server.HandshakeFailures(),
-		ReloadFailures: s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
+		PlaintextConnections: s.server.PlaintextConnections(),
+		ReloadFailures:       s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
 		CertificateLeft: int64(s.certificates.left()), Expiring: s.certificates.expiring(),
 		KeysFailing: s.Logins.KeysFailing(), Unprotected: len(s.gaps())}
 }
@@ -261,7 +272,11 @@ func (s *security) clientOptions(caller []*x509.Certificate) []pulsemq.ClientOpt
 			if len(caller) > 0 {
 				s.Delegation.OnBehalfOf(caller, dialer.Config)
 			}
-			return dialer.DialContext(ctx, network, address)
+			conn, err := dialer.DialContext(ctx, network, address)
+			if secure.IsPlaintext(err) && s.TLS.Optional() && len(caller) == 0 {
+				return new(net.Dialer).DialContext(ctx, network, address) // that node has no TLS yet
+			}
+			return conn, err
 		})}
 }
 

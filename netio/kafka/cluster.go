@@ -14,7 +14,12 @@ import (
 // controllers.
 const endpointTypeBroker = 1
 
-// brokers returns the nodes that serve Kafka clients. It omits nodes that are down, because tools
+// listener returns the name under which nodes advertise the listener that this client uses.
+func (s *session) listener() string {
+	return core.NamedListener(core.ListenerKafka, s.conn.Address.Listener)
+}
+
+// brokers returns the nodes that have the client's listener. It omits nodes that are down, because tools
 // query and wait for every listed broker.
 func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	own := kmsg.MetadataResponseBroker{NodeID: int32(s.reactor.settings.NodeID),
@@ -30,7 +35,7 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 		}
 		broker := own
 		// Every node must report the same addresses, because clients reconnect when one changes.
-		if host, port, err := net.SplitHostPort(nodes[i].Address(core.ListenerKafka)); err == nil {
+		if host, port, err := net.SplitHostPort(nodes[i].Address(s.listener())); err == nil {
 			number, _ := strconv.ParseUint(port, 10, 16)
 			broker.NodeID, broker.Host, broker.Port = int32(nodes[i].ID), host, int32(number)
 		} else if nodes[i].ID != s.reactor.settings.NodeID {

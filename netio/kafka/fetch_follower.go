@@ -72,7 +72,7 @@ func (f *fetch) route(p *fetchPart, rack []byte) {
 	switch epoch := expectedEpoch(p.partition, p.epoch); {
 	case p.partition.Leader == own:
 		if len(rack) > 0 && !r.inRack(own, rack) && f.session.redirects.allow(p.partition.ID, r.Uptime()) {
-			p.preferred = r.followerIn(rack, p.partition)
+			p.preferred = f.session.followerIn(rack, p.partition)
 		}
 	case len(rack) == 0 || !r.inRack(own, rack) || epoch >= 0 && epoch != p.partition.LeaderEpoch:
 		f.fail(p, r.CheckLeader(p.partition))
@@ -100,12 +100,13 @@ func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
 
 // followerIn returns a follower in the rack that is not known to lag, or 0. A follower serves reads
 // only while it is in contact with every other replica.
-func (r *reactor) followerIn(rack []byte, p *core.TopicPartition) (found core.NodeID) {
+func (s *session) followerIn(rack []byte, p *core.TopicPartition) (found core.NodeID) {
+	r := s.reactor
 	for _, node := range p.Voters {
 		switch {
 		case r.settings.Unreachable(node):
 			return 0
-		case r.inRack(node, rack) && r.brokerOf(node).Address(core.ListenerKafka) != "" &&
+		case r.inRack(node, rack) && r.brokerOf(node).Address(s.listener()) != "" &&
 			!r.knownToLag(p.ID, node):
 			found = node
 		}

@@ -52,17 +52,26 @@ type Authenticator struct {
 // New returns the authenticator of a configuration. issuerCAs verify the issuer's certificate;
 // nil selects the system's CAs.
 func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authenticator {
-	a := &Authenticator{mode: c.LoginMode(),
-		mechanisms: []string{proto.MechanismSCRAM, proto.MechanismSCRAM512},
-		deriving:   make(chan struct{}, 1), hash: proto.ScramHash, now: time.Now}
-	if c.Confidential() {
-		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
-	}
+	a := &Authenticator{deriving: make(chan struct{}, 1), hash: proto.ScramHash, now: time.Now}
 	if c.OIDC.Issuer != "" {
 		a.issuers = []*tokenVerifier{{oidc: c.OIDC, keys: newKeyCache(c.OIDC, issuerCAs, log)}}
-		a.mechanisms = append(a.mechanisms, proto.MechanismBearer, proto.MechanismOAuthBearer)
 	}
-	return a
+	return a.With(c.LoginMode(), c.Confidential())
+}
+
+// With returns an authenticator for a listener. It shares a's issuers, so add those first. Only if
+// the listener's connections are confidential does it offer the mechanisms that reveal a password
+// or a token.
+func (a *Authenticator) With(mode core.LoginMode, confidential bool) *Authenticator {
+	b := *a
+	b.mode, b.mechanisms = mode, []string{proto.MechanismSCRAM, proto.MechanismSCRAM512}
+	if confidential {
+		b.mechanisms = append(b.mechanisms, proto.MechanismPlain)
+	}
+	if confidential && len(b.issuers) > 0 {
+		b.mechanisms = append(b.mechanisms, proto.MechanismBearer, proto.MechanismOAuthBearer)
+	}
+	return &b
 }
 
 // Required reports whether clients must authenticate. p is nil if the policy is not known yet.

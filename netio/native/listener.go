@@ -13,7 +13,8 @@ import (
 func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c, windowBudgetBytes)
 	return netio.Listener{
-		Host: c.Network.Host, Port: c.Network.Port,
+		Protocol: core.ListenerClients,
+		Host:     c.Network.Host, Port: c.Network.Port,
 		Settings: "(network.host, network.port)", Flag: "--listen HOST:PORT",
 		Advertised: netio.Address{Host: c.Network.AdvertisedHost, Port: c.Network.AdvertisedPort},
 		NewFactory: func(r *netio.Reactor) netio.SessionFactory { return NewFactory(r, settings, log) },

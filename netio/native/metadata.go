@@ -241,9 +241,10 @@ func (p *metadataPage) add(t *core.Topic) {
 }
 
 // brokers returns the brokers' addresses for this listener. This node's address comes from the
-// connection, and the others come from the metadata.
+// connection, and the others come from the metadata. Nodes that lack the listener are omitted.
 func (s *session) brokers() []proto.MetadataBroker {
 	var list []proto.MetadataBroker
+	listener := core.NamedListener(core.ListenerClients, s.conn.Address.Listener)
 	for _, b := range s.reactor.View().Brokers() {
 		if b.ID == s.reactor.settings.NodeID {
 			list = append(list, proto.MetadataBroker{
@@ -254,7 +255,7 @@ func (s *session) brokers() []proto.MetadataBroker {
 			})
 			continue
 		}
-		host, port, err := net.SplitHostPort(b.Address(core.ListenerClients))
+		host, port, err := net.SplitHostPort(b.Address(listener))
 		number, _ := strconv.ParseUint(port, 10, 16)
 		if err == nil {
 			list = append(list, proto.MetadataBroker{NodeID: uint32(b.ID), Host: host,

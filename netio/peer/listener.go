@@ -111,9 +111,13 @@ func (l *listener) warn(err error) {
 // greet runs the TLS handshake and reads the HELLO into c.greeting. A connection with an invalid
 // HELLO goes to the control thread, which tells the sender what is wrong. greet returns false if
 // the connection broke or stayed silent.
-func (l *listener) greet(ctx context.Context, socket net.Conn, c *conn) bool {
+func (l *listener) greet(ctx context.Context, socket *net.TCPConn, c *conn) bool {
 	var stream io.Reader = socket
-	if l.tls != nil {
+	secured, err := l.tls.expected(ctx, socket)
+	if err != nil {
+		return false
+	}
+	if secured {
 		if l.tls.handshake(ctx, socket, c) != nil {
 			return false
 		}

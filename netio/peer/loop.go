@@ -206,6 +206,9 @@ func (l *Loop) dial(k *link.Link) {
 		c := &conn{link: k, remote: address}
 		if err == nil && l.options.TLS != nil {
 			err = l.options.TLS.handshake(l.stopping, socket, c)
+			if err == errPlaintext && l.options.TLS.store.Optional() {
+				socket, err = dialer.DialContext(l.stopping, "tcp", address)
+			}
 		}
 		if err == nil {
 			err = l.enroll(socket.(*net.TCPConn), c)

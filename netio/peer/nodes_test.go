@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -289,6 +290,24 @@ func TestBusyTimeFollowsTheBusiestLinkThread(t *testing.T) {
 		n.loops[1].busy.Add(step.second)
 		if got := int64(n.Busy()); got != step.want {
 			t.Errorf("after %+v, the busy time is %d", step, got)
+		}
+	}
+}
+
+// These are the pairs that occur while TLS is turned on by two rolling restarts.
+func TestANodeWithOptionalTLSConnectsToNodesWithAndWithoutIt(t *testing.T) {
+	dir := t.TempDir()
+	required, files := nodeCertificates(t, dir), secure.FilesOf(dir, "node-1")
+	optional, err := secure.Open(secure.Options{CertFile: files.Cert, KeyFile: files.Key,
+		CAFile: secure.FilesOf(dir, "ca").Cert, Mutual: true, Optional: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, other := range []*secure.Store{nil, required[1]} {
+		p := connectPair(t, [2]int{1, 1}, [2]*secure.Store{optional, other})
+		if _, err := Probe(t.Context(), p[1].address(), NodesOptions{Node: 1, TLS: optional}); err != nil &&
+			!errors.As(err, new(*link.Rejection)) {
+			t.Errorf("the probe got no response: %v", err)
 		}
 	}
 }

@@ -16,6 +16,14 @@ const probeCredit = 1 << 20
 // Probe asks the node at an address whether it belongs to a cluster, without joining it. It uses
 // only Node, ClusterName and TLS of the options. If the node refuses, the error is a *link.Rejection.
 func Probe(ctx context.Context, address string, o NodesOptions) (inCluster bool, err error) {
+	if inCluster, err = probe(ctx, address, o); secure.IsPlaintext(err) && o.TLS.Optional() {
+		o.TLS = nil
+		return probe(ctx, address, o)
+	}
+	return inCluster, err
+}
+
+func probe(ctx context.Context, address string, o NodesOptions) (inCluster bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)

@@ -58,6 +58,19 @@ func NodeOf(c *x509.Certificate) (core.NodeID, error) {
 	return core.NodeID(id), nil
 }
 
+// errPlaintext is the result of a handshake with a node that does not use TLS.
+var errPlaintext = errors.New("the other node does not use TLS: set cluster.cert-file on all nodes, and cluster.tls-mode=optional until all have it")
+
+// expected reports whether an accepted connection needs a handshake. h is nil without TLS.
+func (h *handshaker) expected(ctx context.Context, socket *net.TCPConn) (bool, error) {
+	if h == nil || !h.store.Optional() {
+		return h != nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	return secure.StartsHandshake(ctx, socket)
+}
+
 // handshake wraps a socket in TLS. On failure, it closes the socket.
 func (h *handshaker) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
@@ -73,8 +86,10 @@ func (h *handshaker) handshake(ctx context.Context, socket net.Conn, c *conn) (e
 		return nil
 	}
 	socket.Close()
-	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		err = errors.New("the other node does not use TLS: set cluster.cert-file on all nodes or on none")
+	if secure.IsPlaintext(err) {
+		if err = errPlaintext; h.store.Optional() {
+			return err
+		}
 	}
 	if minute := time.Now().Unix() / 60; err != io.EOF && !errors.Is(err, context.Canceled) &&
 		h.logged.Swap(minute) != minute {

@@ -18,7 +18,9 @@ type Options struct {
 	CertFile, KeyFile string
 	CAFile, CRLFile   string // verify the peer's certificates; optional
 	// Mutual rejects a client without a certificate.
-	Mutual     bool
+	Mutual bool
+	// Optional allows connections without TLS.
+	Optional   bool
 	MinVersion core.TLSVersion
 	Name       core.CertificateName
 	// Check can reject a set before it is used.
@@ -44,6 +46,9 @@ func Open(o Options) (*Store, error) {
 
 // Mutual reports whether every client needs a certificate. The store may be nil.
 func (s *Store) Mutual() bool { return s != nil && s.options.Mutual }
+
+// Optional reports whether connections without TLS are allowed too.
+func (s *Store) Optional() bool { return s.options.Optional }
 
 // Current returns the latest set. The pointer changes whenever the files do.
 func (s *Store) Current() *Set { return s.current.Load() }

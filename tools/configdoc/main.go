@@ -66,7 +66,7 @@ func render() string {
 	b.WriteString(introduction)
 	b.WriteString("\n## Keys of the broker\n")
 	group := ""
-	for _, key := range core.Keys() {
+	for _, key := range append(core.Keys(), core.ListenerKeys("NAME")...) {
 		if prefix, _, _ := strings.Cut(key.Name, "."); prefix != group {
 			group = prefix
 			fmt.Fprintf(&b,

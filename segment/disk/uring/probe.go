@@ -53,7 +53,7 @@ func explainUnavailable(err error, disabled string) error {
 		return fmt.Errorf("io_uring: not permitted, probably by a container's seccomp profile: %w",
 			err)
 	case errors.Is(err, syscall.ENOMEM):
-		return fmt.Errorf("io_uring: not enough memory for a ring (before Linux 5.12, check the locked-memory limit): %w",
+		return fmt.Errorf("io_uring: not enough memory for a ring (check the locked-memory limit, ulimit -l): %w",
 			err)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return fmt.Errorf("io_uring: no file descriptor left for a ring: %w", err)

@@ -134,7 +134,7 @@ func (c *Cluster) addresses(node uint32) (advertised, responded string, err erro
 	defer c.mu.Unlock()
 	b, ok := c.brokers[node]
 	if !ok {
-		return "", "", fmt.Errorf("the address of node %d is unknown", node)
+		return "", "", fmt.Errorf("the address of node %d is unknown; check that the node has the listener that this client uses", node)
 	}
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), c.responded[node], nil
 }

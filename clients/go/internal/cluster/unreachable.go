@@ -41,7 +41,7 @@ func (e *unreachableError) Error() string {
 func (l *Link) unreachable(cause error) error {
 	e := &unreachableError{node: l.node, cause: cause}
 	if l.cluster.misadvertised(l.node, cause) {
-		e.hint = "; if it is running, set its network.advertised-host and network.advertised-port to an address that clients can reach"
+		e.hint = "; if it is running, set its network.advertised-host and network.advertised-port to an address that clients can reach (for a named listener, listeners.NAME.advertised-host and advertised-port)"
 	}
 	return e
 }

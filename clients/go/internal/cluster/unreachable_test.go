@@ -21,7 +21,7 @@ func failing(err error) func(context.Context, string, string) (net.Conn, error) 
 }
 
 func TestUnreachableNodeText(t *testing.T) {
-	const hint = "; if it is running, set its network.advertised-host and network.advertised-port to an address that clients can reach"
+	const hint = "; if it is running, set its network.advertised-host and network.advertised-port to an address that clients can reach (for a named listener, listeners.NAME.advertised-host and advertised-port)"
 	for _, test := range []struct {
 		name, host, reachedAt string
 		cause                 error

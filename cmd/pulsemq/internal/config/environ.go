@@ -32,6 +32,10 @@ func readEnviron(environ []string) []core.Setting {
 	var settings []core.Setting
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
+		if key, ok := listenerKey(name); ok {
+			settings = append(settings, core.Setting{Key: key, Value: value, Source: "variable " + printable(name)})
+			continue
+		}
 		if !strings.HasPrefix(name, core.EnvPrefix) || name == binaryVariable || serviceLink.MatchString(name) ||
 			strings.HasSuffix(name, "_PORT") && serviceLinkValue.MatchString(value) {
 			continue
@@ -49,6 +53,13 @@ func readEnviron(environ []string) []core.Setting {
 		return strings.Compare(a.Source, b.Source)
 	})
 	return settings
+}
+
+// listenerKey returns the setting for a variable such as PULSEMQ_LISTENERS_EXTERNAL_ADVERTISED_HOST.
+func listenerKey(variable string) (key string, ok bool) {
+	rest, ok := strings.CutPrefix(variable, core.EnvPrefix+"LISTENERS_")
+	rest = strings.ReplaceAll(strings.Replace(rest, "_", ".", 1), "_", "-")
+	return core.ListenerPrefix + strings.ToLower(rest), ok
 }
 
 // printable leaves a name as it is unless it could break a line.

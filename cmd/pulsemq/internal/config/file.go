@@ -42,7 +42,8 @@ var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
 // foldCase lowercases the value of a setting that takes fixed words, because YAML files often
 // spell them FALSE or INFO.
 func foldCase(key, value string) string {
-	for _, k := range core.Keys() {
+	listener, _, _ := strings.Cut(strings.TrimPrefix(key, core.ListenerPrefix), ".")
+	for _, k := range append(core.Keys(), core.ListenerKeys(listener)...) {
 		if k.Name == key && (k.Kind == core.KindBool || k.Kind == core.KindChoice) {
 			return strings.ToLower(value)
 		}

@@ -45,7 +45,8 @@ func MemoryBytes(root fs.FS) (core.Size, error) {
 	return memory, nil
 }
 
-// Processors returns the CPUs that the process may run on, and whether it has a cgroup CPU quota.
+// Processors returns the CPUs that the process may run on, and whether a cgroup CPU quota keeps
+// it from using all of them. A Kubernetes pod with exclusive CPUs has a quota that covers them.
 func Processors() (allowed []int, quota bool) {
 	var set unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &set); err != nil { // more processors than a set holds
@@ -56,8 +57,10 @@ func Processors() (allowed []int, quota bool) {
 			allowed = append(allowed, cpu)
 		}
 	}
-	return allowed, CPUQuota(os.DirFS("/")) > 0
+	return allowed, quotaBinds(CPUQuota(os.DirFS("/")), len(allowed))
 }
+
+func quotaBinds(quota float64, cpus int) bool { return quota > 0 && quota < float64(cpus) }
 
 // CPUQuota returns the smallest CPU quota of this process's cgroups, in CPUs, or 0 if there is none.
 func CPUQuota(root fs.FS) (cpus float64) {

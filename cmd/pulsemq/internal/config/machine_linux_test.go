@@ -80,3 +80,9 @@ func TestCPUQuota(t *testing.T) {
 		t.Errorf("%d processors, allowed are %v", runtime.NumCPU(), allowed)
 	}
 }
+
+func TestAQuotaForAllAllowedCPUsDoesNotPreventPinning(t *testing.T) {
+	if quotaBinds(0, 4) || quotaBinds(4, 4) || !quotaBinds(3.5, 4) {
+		t.Error("a quota must count only if it is for fewer CPUs than the process may use")
+	}
+}
