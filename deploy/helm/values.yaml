@@ -30,8 +30,25 @@ tls:
 # `secrets` and contain ca.pem, plus POD.pem and POD.key for each pod.
 nodeCertificates: ""
 
+# Listeners for clients outside Kubernetes. Each port is a NodePort that reaches any broker, and the
+# NodePorts after it reach one broker each: 30091 is node 1 if the port is 30090. 0 is off.
+external:
+  port: 0
+  kafkaPort: 0
+  # The name or address at which clients reach the NodePorts. The default is the IP address of each
+  # pod's Kubernetes node.
+  host: ""
+  # A Secret with tls.crt and tls.key for that host. The default is tls.secret.
+  tlsSecret: ""
+
+safeguards:
+  # How long a pod that is asked to stop waits until the cluster can do without it. At most 3600.
+  stopWaitSeconds: 3600
+  # Upgrade even if that removes a running node, or restarts one while another is not ready.
+  force: false
+
 storage:
-  size: 20Gi
+  size: 20Gi # to raise it later, see docs/operations/deploying.md
   class: ""
 
 # The bucket for tiered topics. Set either `url` or `claim`. See docs/operations/tiered-storage.md.

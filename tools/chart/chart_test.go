@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"net/http"
@@ -13,8 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
 // issue writes a Secret as cert-manager does, with a CA of its own.
@@ -125,7 +129,7 @@ func TestTheBrokerUsesTheBucketsSecret(t *testing.T) {
 // Tools that use helm template can't be stopped from raising replicas in one step. The new pods wait
 // until the user deletes pod 0. This broker has no topics, and must keep its user.
 func TestAStandaloneBrokerGrowsWhenItsPodIsDeleted(t *testing.T) {
-	r := newRelease(t, "monitoring.serviceMonitor=true")
+	r := newRelease(t, "monitoring.serviceMonitor=true", "external.port=30090")
 	r.upgrade()
 	r.expect(r.get(0, "/metrics"), "pulsemq_connections")
 	ctl := r.createAdministrator("--brokers", service+":9090")
@@ -136,4 +140,17 @@ func TestAStandaloneBrokerGrowsWhenItsPodIsDeleted(t *testing.T) {
 	r.upgrade("replicas=3")
 	ctl("", "cluster health --exit-when-healthy")
 	r.expect(ctl("", "cluster health -o json"), `"nodes":3,`)
+
+	// Clients of the external listener are sent to each node's NodePort.
+	password := strings.TrimSpace(string(must(os.ReadFile(filepath.Join(r.dir, "password")))))
+	outside := must(link.Dial(link.WithSecurity(t.Context(), link.Security{Login: sasl.Secret("ops",
+		func(context.Context) (string, error) { return password, nil })}), podIP(0)+":9190", "test"))
+	defer outside.Close()
+	var m proto.MetadataResponse
+	check(outside.Call(t.Context(), &proto.MetadataRequest{}, &m))
+	for i := range 3 {
+		if b := m.Brokers[i]; b.Host != podIP(i) || int(b.Port) != 30091+i {
+			t.Errorf("node %d is advertised as %s:%d, want %s:%d", i+1, b.Host, b.Port, podIP(i), 30091+i)
+		}
+	}
 }

@@ -200,7 +200,7 @@ func (r *release) replacePod(i int, t template) {
 // The pods share a network, so each listens on its own address instead of 0.0.0.0.
 func (r *release) startPod(i int, t template) pod {
 	name, container := fmt.Sprint("pulsemq-", i), t.Spec.Containers[0]
-	replacements := []string{"$(POD)", name, "0.0.0.0", podIP(i), "/var/lib/pulsemq", r.claim(i),
+	replacements := []string{"$(POD)", name, "$(HOST_IP)", podIP(i), "0.0.0.0", podIP(i), "/var/lib/pulsemq", r.claim(i),
 		"/etc/pulsemq", filepath.Join(r.dir, name)}
 	for _, mount := range container.VolumeMounts {
 		for _, volume := range t.Spec.Volumes {

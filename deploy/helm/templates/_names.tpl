@@ -43,3 +43,13 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ $m.tokenSecret | default (print (include "pulsemq.name" .) "-metrics") }}
 {{- end -}}
 {{- end }}
+
+{{/* The listeners for clients outside Kubernetes, as a YAML map by name. */}}
+{{- define "pulsemq.external" -}}
+{{- with (.Values.external).port }}
+external: {protocol: pulsemq, port: 9190, nodePort: {{ int . }}}
+{{- end }}
+{{- with (.Values.external).kafkaPort }}
+externalkafka: {protocol: kafka, port: 9192, nodePort: {{ int . }}}
+{{- end }}
+{{- end }}

@@ -12,7 +12,7 @@ so it is always empty under `helm template`.
 {{- define "pulsemq.nodesSecured" -}}
 {{- $plaintext := eq (get .Values.config "network.plaintext" | toString | lower) "true" -}}
 {{- $nodeTLS := or (.Values.tls).nodeSecret .Values.nodeCertificates (hasKey .Values.config "cluster.cert-file") -}}
-{{ if or (not (include "pulsemq.clientTLS" .)) $nodeTLS $plaintext }}true{{ end }}
+{{ if or (not (or (include "pulsemq.clientTLS" .) (.Values.external).tlsSecret)) $nodeTLS $plaintext }}true{{ end }}
 {{- end }}
 
 {{/*
@@ -32,7 +32,36 @@ before the others are added.
 {{- if and $clustered (not (include "pulsemq.nodesSecured" .)) }}
   {{- fail "a cluster with TLS for clients needs TLS between nodes too: set tls.nodeSecret" }}
 {{- end }}
+{{- if and (eq $running "clustered") (not (.Values.safeguards).force) }}
+  {{- include "pulsemq.checkPods" . }}
+{{- end }}
 {{- if and (.Values.tls).nodeSecret .Values.nodeCertificates }}
   {{- fail "set either tls.nodeSecret or nodeCertificates, not both" }}
 {{- end }}
+{{- end }}
+
+{{/*
+Rejects an upgrade that could cost the cluster its majority. A decommissioned broker exits, so a
+ready pod is still a member. A rollout replaces pods from the last to the first, and doesn't look at
+the earlier ones before it stops a pod.
+*/}}
+{{- define "pulsemq.checkPods" -}}
+{{- $name := include "pulsemq.name" . }}
+{{- $down := "" }}
+{{- $unsafe := "" }}
+{{- range $i := until (int (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec.replicas) }}
+  {{- $pod := printf "%s-%d" $name $i }}
+  {{- $ready := false }}
+  {{- range ((lookup "v1" "Pod" $.Release.Namespace $pod).status).conditions }}
+    {{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) }}
+  {{- end }}
+  {{- if not $ready }}
+    {{- $down = $pod }}
+  {{- else if ge $i (int $.Values.replicas) }}
+    {{- fail (printf "%s is still a member of the cluster. Before you lower replicas, run: pulsectl cluster decommission %d --execute" $pod (add1 $i)) }}
+  {{- else if $down }}
+    {{- $unsafe = (printf "%s is not ready, so restarting %s could make the cluster unavailable. Fix that pod first, or add --set safeguards.force=true" $down $pod) }}
+  {{- end }}
+{{- end }}
+{{- with $unsafe }}{{ fail . }}{{ end }}
 {{- end }}

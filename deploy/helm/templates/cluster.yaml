@@ -19,7 +19,7 @@ spec:
   podSelector:
     matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
   ingress:
-    - ports: [{port: clients}, {port: kafka}, {port: admin}]
+    - ports: [{port: clients}, {port: kafka}, {port: admin}{{ range $listener, $_ := include "pulsemq.external" . | fromYaml }}, {port: {{ $listener }}}{{ end }}]
     - ports: [{port: nodes}]
       from:
         - podSelector:

@@ -1,7 +1,9 @@
 {{- include "pulsemq.checkUpgrade" . }}
 {{- $name := include "pulsemq.name" . }}
 {{- $scheme := include "pulsemq.scheme" . | upper }}
-{{- $mounts := dict "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "remote-secret" (.Values.remote).secret "metrics-token" (include "pulsemq.tokenSecret" .) }}
+{{- $external := include "pulsemq.external" . | fromYaml }}
+{{- $stopWait := (.Values.safeguards).stopWaitSeconds | default 3600 | int }}
+{{- $mounts := dict "tls/external" (.Values.external).tlsSecret "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "remote-secret" (.Values.remote).secret "metrics-token" (include "pulsemq.tokenSecret" .) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,12 +14,6 @@ spec:
   serviceName: {{ $name }}-nodes
   # No node becomes ready until a majority is running.
   podManagementPolicy: Parallel
-  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if not (contains "/can-stop" (toJson .spec.template.spec.containers)) }}
-  # The running pods have no preStop hook, so each restarted node gets a fixed time to catch up.
-  minReadySeconds: 30
-  {{- end }}
-  {{- end }}
   selector:
     matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
   template:
@@ -31,7 +27,7 @@ spec:
       serviceAccountName: {{ quote . }}
       {{- end }}
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 420 # 300 for the preStop hook, 120 for the shutdown
+      terminationGracePeriodSeconds: {{ add $stopWait 120 }} # the preStop hook, and 120 for the shutdown
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       imagePullSecrets: [{{ range .Values.image.pullSecrets }}{name: {{ quote . }}}, {{ end }}]
@@ -74,25 +70,50 @@ spec:
             - --set=cluster.key-file=/secrets/{{ . }}/$(POD).key
             {{- end }}
             {{- end }}
+            {{- range $listener, $l := $external }}
+            - --set=listeners.{{ $listener }}.protocol={{ $l.protocol }}
+            - --set=listeners.{{ $listener }}.port={{ $l.port }}
+            - --set=listeners.{{ $listener }}.advertised-host={{ $.Values.external.host | default "$(HOST_IP)" }}
+            - --set=listeners.{{ $listener }}.advertised-port-base={{ $l.nodePort }}
+            {{- if $.Values.external.tlsSecret }}
+            - --set=listeners.{{ $listener }}.cert-file=/tls/external/tls.crt
+            - --set=listeners.{{ $listener }}.key-file=/tls/external/tls.key
+            {{- end }}
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- if $external }}
+            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            {{- end }}
           ports:
             - {name: admin, containerPort: 9080}
             - {name: clients, containerPort: 9090}
             - {name: nodes, containerPort: 9091}
             - {name: kafka, containerPort: 9092}
+            {{- range $listener, $l := $external }}
+            - {name: {{ $listener }}, containerPort: {{ $l.port }}}
+            {{- end }}
           # /healthz responds during recovery, so no startup probe is needed.
           livenessProbe:
             httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            # A frozen broker can't respond to the preStop hook, so don't wait for it.
+            terminationGracePeriodSeconds: 10
           readinessProbe:
             httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 3
+            {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+            {{- if not (contains "/can-stop" (toJson .spec.template.spec.containers)) }}
+            # The running pods have no preStop hook, so each restarted node gets a fixed time to catch
+            # up. Older Kubernetes releases ignore minReadySeconds under parallel pod management.
+            initialDelaySeconds: 30
+            {{- end }}
+            {{- end }}
           # Delays the shutdown until the other nodes have caught up and can take over.
           lifecycle:
             preStop:
-              httpGet: {path: "/can-stop?wait=300s", port: admin, scheme: {{ $scheme }}}
+              httpGet: {path: "/can-stop?wait={{ $stopWait }}s", port: admin, scheme: {{ $scheme }}}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
