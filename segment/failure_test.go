@@ -431,3 +431,16 @@ func TestFailedSegmentIsReadUpToItsDurablePoint(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullDiskIsNotCountedAsFailing(t *testing.T) {
+	r := newFixture(t, nil)
+	o := r.serve(16)[0]
+	o.append(1, 100<<10)
+	r.settle()
+	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*.log", Err: core.ErrDiskFull})
+	o.append(1, 100<<10)
+	r.until("the fault", func() bool { return fault.Hits() == 1 })
+	if r.settle(); r.store.stats.Failures != 0 {
+		t.Fatalf("%d failures were counted, want none", r.store.stats.Failures)
+	}
+}

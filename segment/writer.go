@@ -490,7 +490,9 @@ func (s *writers) chainFailed(w *writer) {
 		w.postpone(err) // no file was made
 		return
 	}
-	s.stats.Failures++
+	if !errors.Is(err, core.ErrDiskFull) { // a full disk is not failing
+		s.stats.Failures++
+	}
 	switch w.step {
 	case writerCreating, writerInitializing:
 		l.writing.createFailed = true
