@@ -94,14 +94,15 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
 
-# Where SeaweedFS is kept between runs.
+# Where SeaweedFS and rclone are kept between runs.
 SEAWEEDFS ?= $(ROOT)/bin/seaweedfs
 
 .PHONY: remote
-remote: ## Test tiered storage against SeaweedFS, a real S3 server; needs micromamba
-	@[ -x "$(SEAWEEDFS)/bin/weed" ] || micromamba create -y -q -p "$(SEAWEEDFS)" -c conda-forge seaweedfs >/dev/null
+remote: ## Test tiered storage against SeaweedFS and rclone, two real S3 servers; needs micromamba
+	@[ -x "$(SEAWEEDFS)/bin/weed" ] && [ -x "$(SEAWEEDFS)/bin/rclone" ] || \
+		micromamba create -y -q -p "$(SEAWEEDFS)" -c conda-forge seaweedfs rclone >/dev/null
 	@cd "$(ROOT)" && $(AS_BUILT) PULSEMQ_WEED="$(abspath $(SEAWEEDFS))/bin/weed" \
-		go test -count=1 -p 1 -parallel 4 -run '$(ONLY)' ./tools/remote ./tools/tiering
+		PULSEMQ_RCLONE="$(abspath $(SEAWEEDFS))/bin/rclone" go test -count=1 -p 1 -parallel 4 -run '$(ONLY)' ./tools/remote ./tools/tiering
 
 .PHONY: sdks
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python

@@ -37,7 +37,7 @@ func Check(ctx context.Context, store Store) []CheckResult {
 		name string
 		run  func() error
 	}
-	steps := []step{{"put", c.put}, {"get", c.get}, {"list", c.list}}
+	steps := []step{{"exists", c.exists}, {"put", c.put}, {"get", c.get}, {"list", c.list}}
 	if s, ok := store.(checksummer); ok {
 		steps = append(steps, step{"checksum", func() error { return s.CheckChecksums(ctx, c.keys[0]) }})
 	}
@@ -65,6 +65,11 @@ type check struct {
 func (c *check) do(op core.BucketOp) *core.BucketOp {
 	c.store.Do(c.ctx, &op)
 	return &op
+}
+
+// exists comes before any put, because some servers create a missing bucket for a put.
+func (c *check) exists() error {
+	return c.do(core.BucketOp{Kind: core.BucketList, Key: c.prefix, Limit: 1}).Err
 }
 
 func (c *check) put() error {

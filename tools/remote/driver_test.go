@@ -46,6 +46,15 @@ func TestDriver(t *testing.T) {
 	t.Run("TLS", func(t *testing.T) { overTLS(t, server) })
 }
 
+// TestDriverWithRclone shows that the driver doesn't depend on the habits of one server.
+func TestDriverWithRclone(t *testing.T) {
+	server := s3test.StartRclone(t)
+	t.Run("Conformance", func(t *testing.T) {
+		buckettest.Conformance(t, func(t *testing.T) bucket.Store { return open(t, server.Config(t.Name())) })
+	})
+	t.Run("WrongSettings", func(t *testing.T) { wrongSettings(t, server) })
+}
+
 func wrongSettings(t *testing.T, server *s3test.Server) {
 	wrongKey := server.Config("kept")
 	wrongKey.Credentials = writeFile(t, "[default]\naws_access_key_id = test-key\naws_secret_access_key = not-the-secret\n")
@@ -67,6 +76,9 @@ func wrongSettings(t *testing.T, server *s3test.Server) {
 	if open(t, wrongBucket).Do(context.Background(), &list); !errors.Is(list.Err, core.ErrBucketDenied) ||
 		!strings.Contains(list.Err.Error(), "remote.url") {
 		t.Errorf("listing a missing bucket: got %v, want a denial that names the setting", list.Err)
+	}
+	if results := bucket.Check(context.Background(), open(t, wrongBucket)); len(results) != 1 || results[0].Err == nil {
+		t.Errorf("checking a missing bucket: got %v, want a failure before the first put", results)
 	}
 	if right.Do(context.Background(), &list); len(list.Keys) != 1 {
 		t.Errorf("the bucket has %v, want the one object (%v)", list.Keys, list.Err)

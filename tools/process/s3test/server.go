@@ -1,5 +1,5 @@
-// Package s3test starts SeaweedFS, a real S3 server, on the loopback interface. make remote installs
-// it and sets PULSEMQ_WEED to its path.
+// Package s3test starts real S3 servers on the loopback interface: SeaweedFS and rclone. make remote
+// installs them, and sets PULSEMQ_WEED and PULSEMQ_RCLONE to their paths.
 package s3test
 
 import (
@@ -43,16 +43,14 @@ type Server struct {
 // Available reports whether SeaweedFS is installed.
 func Available() bool { return os.Getenv("PULSEMQ_WEED") != "" }
 
-// Start starts a server and kills it when the test ends. It skips the test unless Available.
+// Start starts SeaweedFS and kills it when the test ends. It skips the test unless Available.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	if !Available() || testing.Short() {
 		t.Skip("it needs SeaweedFS; make remote runs it")
 	}
 	dir := t.TempDir()
-	s := &Server{Credentials: filepath.Join(dir, "credentials")}
-	write(t, s.Credentials, fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
-		accessKey, secretKey))
+	s := new(Server)
 	write(t, filepath.Join(dir, "s3.json"), fmt.Sprintf(
 		`{"identities":[{"name":"test","actions":["Admin","Read","Write","List"],"credentials":[{"accessKey":%q,"secretKey":%q}]}]}`,
 		accessKey, secretKey))
@@ -68,12 +66,41 @@ func Start(t testing.TB) *Server {
 		_, port, _ := net.SplitHostPort(address)
 		arguments, s.Address = append(arguments, "-"+flag+"="+port), address // the last one is S3's
 	}
+	s.run(t, dir, os.Getenv("PULSEMQ_WEED"), arguments...)
+	return s
+}
+
+// StartRclone is like Start, for rclone serve s3.
+func StartRclone(t testing.TB) *Server {
+	t.Helper()
+	program, dir := os.Getenv("PULSEMQ_RCLONE"), t.TempDir()
+	if program == "" || testing.Short() {
+		t.Skip("it needs rclone; make remote runs it")
+	}
+	address, err := process.FreeAddress()
+	if err == nil {
+		err = os.Mkdir(filepath.Join(dir, "buckets"), 0o700)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Address: address}
+	s.run(t, dir, program, "serve", "s3", "buckets", "--addr", address, "--auth-key", accessKey+","+secretKey)
+	return s
+}
+
+// run starts the server's process in a directory, and creates the bucket and the credentials file.
+func (s *Server) run(t testing.TB, dir, program string, arguments ...string) {
+	t.Helper()
+	s.Credentials = filepath.Join(dir, "credentials")
+	write(t, s.Credentials, fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
+		accessKey, secretKey))
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	s.command = exec.Command(os.Getenv("PULSEMQ_WEED"), arguments...)
+	s.command = exec.Command(program, arguments...)
 	s.command.Dir, s.command.Stdout, s.command.Stderr = dir, log, log
 	s.command.Env = []string{"HOME=" + dir, "AWS_EC2_METADATA_DISABLED=true"}
 	if err := s.command.Start(); err != nil {
@@ -85,9 +112,8 @@ func Start(t testing.TB) *Server {
 	})
 	if err := s.createBucket(); err != nil {
 		text, _ := os.ReadFile(log.Name())
-		t.Fatalf("SeaweedFS did not start: %v\n%s", err, text[max(0, len(text)-4096):])
+		t.Fatalf("%s did not start: %v\n%s", program, err, text[max(0, len(text)-4096):])
 	}
-	return s
 }
 
 func write(t testing.TB, path, text string) {
