@@ -50,6 +50,7 @@ type Metadata struct {
 	footprint    footprint
 	tieredTopics int
 	remote       Remote
+	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
 	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
 	restoredEpoch core.LeaderEpoch
 
@@ -170,7 +171,9 @@ func (m *Metadata) Partition(id core.PartitionID) (*core.Topic, core.PartitionNu
 
 // Apply applies one command. A rejected command returns an error and changes only the epoch.
 func (m *Metadata) Apply(c Command) (Change, *proto.Error) {
-	m.epoch++
+	if m.epoch++; m.needsUpload(c) {
+		m.changed = m.epoch
+	}
 	m.view = nil
 	change := Change{Epoch: m.epoch}
 	err := m.applyAllowed(c, &change)

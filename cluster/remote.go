@@ -20,8 +20,8 @@ const (
 	RemoteUnused RemoteMode = iota
 	// RemoteActive means that partitions may upload.
 	RemoteActive
-	// RemoteFenced means that another cluster with the same ID has written to the bucket. Nothing is
-	// uploaded, deleted or offloaded until an operator resumes the cluster.
+	// RemoteFenced means that another cluster may need the same objects. Nothing is uploaded, deleted
+	// or offloaded until an operator resumes the cluster.
 	RemoteFenced
 )
 
@@ -32,7 +32,7 @@ func (m RemoteMode) String() string { return remoteModeNames[m] }
 // remoteTokensMax is how many tokens the metadata remembers.
 const remoteTokensMax = 64
 
-// RemoteToken is the random number in the keys of one controller's snapshots.
+// RemoteToken is the random number in the key of a snapshot.
 type RemoteToken struct {
 	Token uint64 // never 0
 	Epoch uint64 // the metadata epoch at which it was committed
@@ -72,20 +72,38 @@ func (m *Metadata) Tiering() bool {
 	return m.remote.Mode != RemoteUnused || m.tieredTopics > 0 && m.featureLevel >= core.LevelTiering
 }
 
-// Uploaded reports whether the bucket has the current state, apart from the command that recorded
-// the upload.
-func (m *Metadata) Uploaded() bool { return m.remote.Uploaded != 0 && m.epoch <= m.remote.Uploaded+1 }
+// Uploaded reports whether the bucket has every change that a restore needs. The changes before a
+// state was restored from a snapshot count as uploaded, because every new controller uploads anyway.
+func (m *Metadata) Uploaded() bool { return m.remote.Uploaded != 0 && m.changed <= m.remote.Uploaded }
 
-// OwnsSnapshot reports whether this cluster can have uploaded the snapshot with the given metadata
-// epoch and token. A controller uploads only while its token is the newest.
-func (m *Metadata) OwnsSnapshot(epoch, token uint64) bool {
-	tokens := m.remote.Tokens
+// needsUpload reports whether a command that is about to be applied makes the bucket's snapshot out of
+// date. The commands of an idle cluster don't.
+func (m *Metadata) needsUpload(c Command) bool {
+	switch c := c.(type) {
+	case *RemoteSet:
+		return c.Token != 0
+	case *NodeStart:
+		n := m.Node(c.Node)
+		return n == nil || n.Start != c.Start // otherwise it only renews the node's token
+	}
+	return true
+}
+
+// Owns reports whether a token was the newest at a metadata epoch. A controller uploads only while its
+// token is the newest.
+func (r Remote) Owns(epoch, token uint64) bool {
+	tokens := r.Tokens
 	if len(tokens) == remoteTokensMax && epoch < tokens[0].Epoch {
 		return true // its token has been forgotten
 	}
 	at := slices.IndexFunc(tokens, func(t RemoteToken) bool { return t.Token == token })
-	return at >= 0 && tokens[at].Epoch <= epoch && epoch <= m.epoch &&
-		(at == len(tokens)-1 || epoch < tokens[at+1].Epoch)
+	return at >= 0 && tokens[at].Epoch <= epoch && (at == len(tokens)-1 || epoch < tokens[at+1].Epoch)
+}
+
+// OwnsSnapshot reports whether this cluster can have uploaded the snapshot with the given metadata
+// epoch and token.
+func (m *Metadata) OwnsSnapshot(epoch, token uint64) bool {
+	return epoch <= m.epoch && m.remote.Owns(epoch, token)
 }
 
 // ResetRemote prepares a restored cluster's state for a new prefix in the bucket. The caller must
@@ -101,7 +119,7 @@ type RemoteAction uint8
 
 // The numbers are stored on disk.
 const (
-	// RemoteClaim adds a new controller's token.
+	// RemoteClaim adds the token for the next upload.
 	RemoteClaim RemoteAction = iota + 1
 	// RemoteFence adds a token, and fences the cluster.
 	RemoteFence

@@ -2,6 +2,7 @@ package alert
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/admin/report"
@@ -38,5 +39,13 @@ func TestAlertsOfTheBucketNameTheirCause(t *testing.T) {
 		`unprotected for 20 min: the open transaction "billing-1" blocks it`}
 	if !slices.Equal(details, want) {
 		t.Errorf("got %q, want %q", details, want)
+	}
+}
+
+func TestAFullDiskNamesTheBucketAtOnce(t *testing.T) {
+	findings := Judge([]report.Status{{Broker: report.Broker{Node: 1}, Remote: report.Remote{Problem: "denied"},
+		Signals: report.Signals{"pulsemq_storage_full": {"": 1}}}})
+	if len(findings) != 1 || !strings.HasSuffix(findings[0].Detail, "cannot use the bucket: denied") {
+		t.Errorf("got %+v, want a full disk with the bucket's error", findings)
 	}
 }

@@ -23,8 +23,18 @@ var Table = []*Alert{down, {
 	Summary: "The disk on node %s is full",
 	Meaning: "free space is below storage.min-free, so producers are rejected",
 	Check:   "Run `df -h` on the data directory. `pulsectl top` shows the topics and their sizes.",
-	Next:    "Add disk space, or trim topics whose old messages you no longer need. Trimming deletes messages permanently.",
+	Next:    "Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Otherwise trim topics whose old messages you no longer need. Trimming deletes messages permanently.",
 	when:    positive("pulsemq_storage_full"),
+	cause: func(s *report.Status, node string) string {
+		switch {
+		case fmt.Sprint(s.Broker.Node) != node:
+		case s.Remote.Problem != "":
+			return "the node offloads nothing, because it cannot use the bucket: " + s.Remote.Problem
+		case s.Remote.Mode == report.RemoteFenced:
+			return "the node offloads nothing, because the cluster is fenced"
+		}
+		return ""
+	},
 }, {
 	Name: "DiskFailing", Severity: Act, Scope: Node, Page: "operations/recovery.md",
 	Summary: "The disk on node %s is failing",
@@ -178,9 +188,9 @@ var Table = []*Alert{down, {
 }), {
 	Name: "RemoteFenced", Severity: Act, Scope: Cluster, Page: "operations/tiered-storage.md",
 	Summary: "The cluster has stopped using its bucket",
-	Meaning: "another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted",
-	Check:   "Look for a clone of this cluster's disks, or a node that was started from an old copy. `pulsectl remote status` shows each node's bucket.",
-	Next:    "Stop the cluster that you don't want to keep. Then run `pulsectl remote resume` on the other one to see what resuming would delete.",
+	Meaning: "another cluster may need the same objects, so nothing is uploaded, offloaded or deleted",
+	Check:   "`pulsectl remote status` shows the reason: this cluster runs on a copy of its disks, has been restored elsewhere, or has found another cluster with the same ID.",
+	Next:    "Stop the cluster that you don't want to keep. If the one that you keep is fenced, run `pulsectl remote resume` on it to see what resuming would delete.",
 	when:    positive("pulsemq_remote_fenced"),
 }, {
 	Name: "RemotePartitionFenced", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",

@@ -13,6 +13,12 @@ type RemoteWait struct {
 	Wait bool `json:"wait,omitempty" doc:"Wait up to 30 seconds for the operation to finish. It continues in the background if done is false."`
 }
 
+// ResumeConfirmation says whether to resume a cluster.
+type ResumeConfirmation struct {
+	Confirmation
+	Force bool `json:"force,omitempty" doc:"Resume even if the dry run has needs_force."`
+}
+
 // RemoteVerified is the state of a verification.
 type RemoteVerified struct {
 	operate.RemoteProgress
@@ -67,15 +73,15 @@ func verifyTopicRemote(ctx context.Context, c *caller, in *struct {
 	return RemoteVerified{progress, status}, err
 }
 
-func resumeRemote(ctx context.Context, c *caller, in *struct{ Body Confirmation }) (operate.RemoteResume, error) {
-	return operate.ResumeRemote(ctx, c.Admin(), "", in.Body.Execute)
+func resumeRemote(ctx context.Context, c *caller, in *struct{ Body ResumeConfirmation }) (operate.RemoteResume, error) {
+	return operate.ResumeRemote(ctx, c.Admin(), "", in.Body.Execute, in.Body.Force)
 }
 
 func resumeTopicRemote(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body Confirmation
 }) (operate.RemoteResume, error) {
-	return operate.ResumeRemote(ctx, c.Admin(), in.Topic, in.Body.Execute)
+	return operate.ResumeRemote(ctx, c.Admin(), in.Topic, in.Body.Execute, false)
 }
 
 // remoteWaitMax leaves time for the response within requestTime.

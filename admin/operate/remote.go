@@ -13,7 +13,7 @@ import (
 
 // RemoteStatus is the state of tiered storage in a cluster, or in one of its topics.
 type RemoteStatus struct {
-	Mode      string          `json:"mode" doc:"unused until the first topic is tiered, then active. fenced if another cluster writes to the same place. Empty if unknown."`
+	Mode      string          `json:"mode" doc:"unused until the first topic is tiered, then active. fenced if another cluster may need the same objects. Empty if unknown."`
 	Nodes     []report.Remote `json:"nodes" doc:"Each node's view of the bucket. Empty unless you have the operate permission on the cluster."`
 	Topics    []RemoteTopic   `json:"topics"`
 	Inherited []string        `json:"inherited" doc:"Key prefixes of other clusters that are still read after a restore. Don't delete them."`

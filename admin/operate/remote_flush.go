@@ -38,6 +38,9 @@ func (f *RemoteFlush) Step(ctx context.Context, a *pulsemq.Admin) (RemoteProgres
 			"flushing all topics needs the operate and manage permissions on the cluster")
 	}
 	topics, err := startOrDescribe(ctx, a, f.Topic, f.asked, a.FlushRemote)
+	if err == nil && !f.asked { // the flush has made the controller check its snapshot
+		nodes, err = remoteNodes(ctx, a)
+	}
 	if err == nil && f.Topic == "" {
 		topics, err = withGroupsTopic(ctx, topics, a.DescribeRemote)
 	}

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -49,7 +50,7 @@ func remoteStateOf(p *pulsemq.RemotePartition) string {
 func (s *RemoteStatus) problems() []string {
 	list := []string{}
 	if s.Mode == report.RemoteFenced {
-		list = append(list, "The cluster is fenced, because another cluster with the same ID writes to its bucket. "+
+		list = append(list, "The cluster is fenced, because "+s.fenceCause()+". "+
 			"Nothing is uploaded, offloaded or deleted. For the next steps, run `pulsectl remote resume`.")
 	}
 	for _, n := range s.Nodes {
@@ -65,6 +66,19 @@ func (s *RemoteStatus) problems() []string {
 		list = append(list, s.Topics[i].problems(explained)...)
 	}
 	return list
+}
+
+// fenceCause says why the cluster is fenced.
+func (s *RemoteStatus) fenceCause() string {
+	switch cmp.Or(controllerOf(s.Nodes), &report.Remote{}).FenceReason {
+	case report.FencedAsCopy:
+		return "it was started from a copy of its data directory"
+	case report.FencedByOther:
+		return "another cluster with the same ID has written to its bucket"
+	case report.FencedByRestore:
+		return "it has been restored elsewhere"
+	}
+	return "another cluster may need its objects"
 }
 
 // problems describes the first partition in each bad state. If explained is set, it leaves out those

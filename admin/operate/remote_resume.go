@@ -16,6 +16,8 @@ type RemoteResume struct {
 	Fences   []RemoteFence `json:"fences" doc:"What is fenced. If it is empty, there is nothing to resume."`
 	Warning  string        `json:"warning,omitempty" doc:"What resuming can destroy, and what to check first."`
 	Executed bool          `json:"executed"`
+
+	NeedsForce bool `json:"needs_force,omitempty" doc:"True if resuming can lose messages, and is rejected without force."`
 }
 
 // RemoteFence is a cluster or partition that has stopped uploading.
@@ -37,12 +39,23 @@ First make sure that this is the cluster to keep, and that the other one is stop
 its own remote.url. Never resume a clone or an old copy while you still need the original's
 data.`
 
+const resumeCopyWarning = `This cluster was started from a copy of its data directory, so the original may still
+need the objects in the bucket.
+
+Resuming declares this cluster the owner. Do that if you have moved the cluster to new disks,
+and will never start the old ones again. Never resume a copy that you made for a test.`
+
+const resumeRestoredWarning = `This cluster has been restored elsewhere, and the restored cluster reads its objects.
+
+Resuming lets this cluster delete them again, and the restored cluster then loses messages
+permanently. Resume only if the restore was a rehearsal, or if you have given it up.`
+
 const resumeEmptyWarning = `The controller cannot use the bucket. If the cause is temporary, such as an outage, a wrong
 remote.url or a file system that is not mounted, fix it. Uploads then continue automatically.
 
-Resume only if the bucket was lost, or if you have moved it. Check remote.url for typos first:
-the cluster continues in that bucket even if it is empty. Offloaded messages whose objects
-are not there cannot be read.`
+Resume only if the bucket was lost. Its objects are not missing just because this node can't
+see them. Check remote.url for typos first: the cluster continues in that bucket even if it
+is empty. Offloaded messages whose objects are not there cannot be read.`
 
 const resumeTopicWarning = `The bucket has a restore point that is ahead of the partition's log. The log has lost
 entries, for example in an unclean election or because the broker was started from an old
@@ -56,8 +69,9 @@ copy the messages from there.`
 
 // ResumeRemote finds what is fenced in a topic, or whether the cluster is fenced if topic is "". With
 // execute, it asks the broker to resume. The partitions are resumed once [GetRemoteStatus] no longer
-// shows them as fenced.
-func ResumeRemote(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) (RemoteResume, error) {
+// shows them as fenced. Resuming the cluster needs force if it would take the bucket from another
+// cluster, or continue in a bucket that lacks the cluster's data.
+func ResumeRemote(ctx context.Context, a *pulsemq.Admin, topic string, execute, force bool) (RemoteResume, error) {
 	s, err := GetRemoteStatus(ctx, a, topic)
 	if err != nil {
 		return RemoteResume{}, err
@@ -69,6 +83,14 @@ func ResumeRemote(ctx context.Context, a *pulsemq.Admin, topic string, execute b
 	r, err := s.resumePlan(topic)
 	if err != nil || !execute || len(r.Fences) == 0 {
 		return r, err
+	}
+	if r.NeedsForce && !force {
+		cause := "the controller cannot use the bucket"
+		if s.Mode == report.RemoteFenced {
+			cause = s.fenceCause()
+		}
+		return r, pulsemq.ErrInvalidRequest.Errorf(
+			"resuming can lose messages, because %s: read the warning of pulsectl remote resume, and add --force if you are sure", cause)
 	}
 	topics, err := a.ResumeRemote(ctx, topic)
 	r.Executed = err == nil
@@ -89,10 +111,14 @@ func (s *RemoteStatus) resumePlan(topic string) (RemoteResume, error) {
 	switch fenced := s.Mode == report.RemoteFenced; {
 	case fenced && topic != "":
 		return r, pulsemq.ErrInvalidRequest.Errorf("the whole cluster is fenced; resume it first, without naming a topic")
+	case topic == "" && controller.Problem != "" && len(controller.Foreign) == 0:
+		return RemoteResume{Fences: cluster, Warning: resumeEmptyWarning, NeedsForce: true}, nil
+	case fenced && controller.FenceReason == report.FencedAsCopy:
+		return RemoteResume{Fences: cluster, Warning: resumeCopyWarning}, nil
+	case fenced && controller.FenceReason == report.FencedByRestore:
+		return RemoteResume{Fences: cluster, Warning: resumeRestoredWarning, NeedsForce: true}, nil
 	case fenced:
-		return RemoteResume{Fences: cluster, Warning: resumeClusterWarning}, nil
-	case topic == "" && controller.Problem != "":
-		return RemoteResume{Fences: cluster, Warning: resumeEmptyWarning}, nil
+		return RemoteResume{Fences: cluster, Warning: resumeClusterWarning, NeedsForce: true}, nil
 	case topic == "" && s.Mode == report.RemoteActive && !controller.Controller:
 		return r, pulsemq.ErrNotLeader.Errorf("cannot find out whether the cluster is fenced, because no controller has responded")
 	}

@@ -9,6 +9,13 @@ const (
 	RemoteFenced = "fenced"
 )
 
+// The reasons for a fence.
+const (
+	FencedAsCopy    = "copy"
+	FencedByOther   = "other-cluster"
+	FencedByRestore = "restored"
+)
+
 // Remote is one node's view of the bucket.
 type Remote struct {
 	Node    uint32   `json:"node"`
@@ -18,6 +25,8 @@ type Remote struct {
 	Problem string   `json:"problem,omitempty" doc:"Why the node's last check of the bucket failed."`
 	Foreign []string `json:"foreign,omitempty" doc:"The first keys that another cluster has written, while this cluster is fenced."`
 	Error   string   `json:"error,omitempty" doc:"Why the node did not respond."`
+
+	FenceReason string `json:"fence_reason,omitempty" doc:"Why the cluster is fenced, if known: copy if the data directory is a copy, other-cluster if another cluster with the same ID has written to the bucket, or restored if the cluster has been restored elsewhere."`
 
 	Controller    bool      `json:"controller,omitempty" doc:"True on the node that uploads the metadata."`
 	Epoch         uint64    `json:"metadata_epoch" doc:"The version of the node's metadata."`

@@ -154,7 +154,7 @@ func (t *Table) restore(ctx context.Context, source restoreSource, arguments []s
 		return 0, err
 	}
 	arguments = with(arguments, "--data-dir", filepath.Join(dir, "data"))
-	command := exec.CommandContext(ctx, t.Program, with([]string{"remote", "restore", source.cluster, "--execute"}, arguments...)...)
+	command := exec.CommandContext(ctx, t.Program, with([]string{"remote", "restore", source.cluster, "--execute", "--rehearsal"}, arguments...)...)
 	command.Env = process.Environment()
 	began := time.Now()
 	if out, err := command.CombinedOutput(); err != nil {

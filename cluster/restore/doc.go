@@ -10,6 +10,6 @@
 //  3. It writes the metadata log, and uploads the new cluster's first snapshot.
 //  4. It removes the mark.
 //
-// The result is the data directory of a single broker, which can also bootstrap a cluster. Nothing is
-// ever written or deleted under the prefix of the cluster that is being restored.
+// The result is the data directory of a single broker, which can also bootstrap a cluster. Only Fence
+// writes under the prefix of the cluster that is being restored, and nothing is deleted there.
 package restore

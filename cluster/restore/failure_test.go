@@ -155,15 +155,12 @@ func TestRestoreRejectsBadInputAndChangesNothing(t *testing.T) {
 func TestCorruptSnapshotNeedsTheOperatorsChoice(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	want, prefix := n.ReadAll(id), object.MetadataPrefix(n.View.ClusterID())
-	older := n.newest(prefix)
-	kept, _ := n.Bucket.Store.Object(older)
 	n.Create("later", 1)
 	n.upload()
-	newest := n.newest(prefix)
+	keys := n.Bucket.Store.Keys(prefix)
+	older, newest := keys[len(keys)-2], keys[len(keys)-1]
 	n.corrupt(newest)
 	wantError(t, n.tryRestore(mem.New(), n.options()), newest, "checksum", "bucket's versions")
-
-	n.Bucket.Store.Put(older, kept)
 	wantError(t, n.tryRestore(mem.New(), n.options()), newest, "--snapshot "+older)
 	n.restore(func(o *restore.Options) { o.Snapshot = older })
 	n.wantRecords(id, want)
@@ -249,6 +246,9 @@ func TestRestoreFollowsALiveCluster(t *testing.T) {
 			n.produce(id, 1)
 			n.Create(map[bool]string{false: "first", true: "second"}[isPoint], 1)
 			n.upload()
+			if !isPoint {
+				n.Bucket.Store.Delete(op.Key) // as the controller does an hour later
+			}
 			if _, exists := n.Bucket.Store.Object(op.Key); exists {
 				t.Fatalf("the cluster has not replaced %s", op.Key)
 			}

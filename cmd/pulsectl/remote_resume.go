@@ -16,23 +16,25 @@ import (
 
 func newRemoteResume(s *session) *cobra.Command {
 	var c change
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "resume [TOPIC]",
 		Short: "Resume the uploads of a fenced cluster or topic",
-		Long: `A cluster or a partition fences itself when it finds data in its bucket that it did not write.
-It then uploads, offloads and deletes nothing, so that it cannot harm that data.
+		Long: `A cluster or a partition fences itself when another cluster may need its objects in the
+bucket. It then uploads, offloads and deletes nothing, so that it cannot harm them.
 
 This command shows what is fenced and what resuming would destroy. Add --execute to delete
 the foreign keys and upload again. Without TOPIC, it resumes the cluster. It needs the manage
 permission on the cluster.
 
-If the bucket was lost, resuming the cluster makes it continue in an empty one.`,
+Resuming the cluster also needs --force if another cluster has used the bucket, or if the
+bucket was lost and the cluster is to continue in an empty one.`,
 		Example:           "  pulsectl remote resume\n  pulsectl remote resume orders --execute",
 		Args:              optionalTopic,
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				r, err := operate.ResumeRemote(ctx, a, topicArgument(args), c.execute)
+				r, err := operate.ResumeRemote(ctx, a, topicArgument(args), c.execute, force)
 				if err == nil && r.Executed {
 					err = awaitResumed(ctx, a, r.Topic)
 				}
@@ -44,6 +46,7 @@ If the bucket was lost, resuming the cluster makes it continue in an empty one.`
 		},
 	}
 	c.flags(cmd)
+	cmd.Flags().BoolVar(&force, "force", false, "resume the cluster even if that can lose messages")
 	return cmd
 }
 
@@ -88,6 +91,10 @@ func (s *session) printResume(r *operate.RemoteResume) (err error) {
 	if err := s.table([]string{"TO RESUME", "FOREIGN KEYS", "ERROR"}, rows); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "\n%s\n\nnothing was changed; add --execute to resume %s\n", r.Warning, subject)
+	flags := "--execute"
+	if r.NeedsForce {
+		flags += " --force"
+	}
+	_, err = fmt.Fprintf(s.out, "\n%s\n\nnothing was changed; add %s to resume %s\n", r.Warning, flags, subject)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/origin"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/peer"
@@ -150,11 +151,17 @@ func (b *broker) start(ctx context.Context) error {
 	if b.bucket != nil {
 		options.Bucket, options.Device = b.bucket, b.device
 	}
+	directory := b.checkOrigin()
+	if directory == origin.Copy {
+		options.AdoptCopy = b.recordOrigin
+	}
 	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err
 	}
-	b.node = node
+	if b.node = node; directory == origin.Unrecorded {
+		b.recordOrigin()
+	}
 	if err := awaitFirstSnapshots(ctx, node, int(b.config.Broker.Shards)); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,16 +11,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/bucket"
+	"github.com/pulsemq/pulsemq/segment/disk/posix"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/object"
 )
 
 func newRemoteCheck(sources *config.Sources) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Test whether the bucket works",
-		Long: `Tests whether the bucket in remote.url does everything that the broker needs. It puts,
-reads, lists and deletes five small objects under a new prefix, and checks that an S3
-server rejects an upload with a wrong checksum. It touches nothing else.
+		Long: `Tests whether the bucket in remote.url exists and does everything that the broker needs.
+It puts, reads, lists and deletes five small objects under a new prefix, and checks that an
+S3 server rejects an upload with a wrong checksum. It touches nothing else. If the data
+directory's cluster has nothing in the bucket, it says so.
 
 Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or configuration.`,
 		Example: `  pulsemq remote check --config /etc/pulsemq.yaml
@@ -45,16 +51,39 @@ Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or confi
 			}
 		}
 		location, results := bucket.Location(&loaded.Config), bucket.Check(cmd.Context(), store)
-		write := writeCheckText
+		write, warning := writeCheckText, missingCluster(cmd.Context(), &loaded.Config, store, results)
 		if *output == "json" {
 			write = writeCheckJSON
 		}
 		if err := write(cmd.OutOrStdout(), location, results); err != nil || results[len(results)-1].Err != nil {
 			return failure{exitFailure, err}
 		}
-		return nil
+		_, err = io.WriteString(cmd.ErrOrStderr(), warning)
+		return err
 	}
 	return cmd
+}
+
+// missingCluster returns a warning if a working bucket has no snapshot of the data directory's cluster.
+// A mistyped prefix and an unmounted directory pass every other step.
+func missingCluster(ctx context.Context, c *core.Config, store bucket.Store, results []bucket.CheckResult) string {
+	if _, err := os.Stat(c.Storage.DataDir); err != nil || results[len(results)-1].Err != nil {
+		return ""
+	}
+	directory, err := posix.OpenDir(c.Storage.DataDir, posix.DirOptions{})
+	if err != nil {
+		return ""
+	}
+	defer directory.Close()
+	_, cluster, err := format.ReadIdentity(directory.FS())
+	if err != nil {
+		return "" // the broker has not started yet
+	}
+	list := &core.BucketOp{Kind: core.BucketList, Key: object.MetadataPrefix(cluster), Limit: 1}
+	if store.Do(ctx, list); list.Err != nil || len(list.Keys) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: the bucket has nothing of this node's cluster, %s. If the cluster has tiered topics, remote.url is wrong or not mounted.\n", cluster)
 }
 
 func writeCheckText(w io.Writer, location string, results []bucket.CheckResult) error {

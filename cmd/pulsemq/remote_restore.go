@@ -38,8 +38,9 @@ user, with the broker's configuration. Afterward, start the broker. To get a clu
 also start the other nodes, with empty data directories.
 
 The restored cluster has a new ID. It reads the old cluster's objects, but never changes
-or deletes them, so you can rehearse a restore while the old cluster is running. If a
-restore is interrupted, run it again.
+or deletes them. The old cluster is fenced, so that it can't delete them either. To try a
+restore while the old cluster stays in use, add --rehearsal. If a restore is interrupted,
+run it again.
 
 Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		Example: `  pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml
@@ -54,6 +55,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 	var o restore.Options
 	flags := cmd.Flags()
 	execute := flags.Bool("execute", false, "restore the cluster instead of showing what would be restored")
+	rehearsal := flags.Bool("rehearsal", false, "don't fence the old cluster, because it stays in use")
 	flags.StringVar(&o.Retention, "retention", "",
 		"raise retention.ms of the tiered topics to this `duration`, or to unlimited")
 	flags.StringVar(&o.Snapshot, "snapshot", "", "use the metadata snapshot with this `key` instead of the newest")
@@ -73,7 +75,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		ctx, release := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer release()
 		o.Cluster = args[0]
-		report, err := restoreCluster(ctx, b, o, *execute, cmd.ErrOrStderr())
+		report, err := restoreCluster(ctx, b, o, *execute, *rehearsal, cmd.ErrOrStderr())
 		if err == nil && *output == "json" {
 			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
 		} else if err == nil {
@@ -92,20 +94,26 @@ type restoreReport struct {
 	clusterContents
 	DataDir    string `json:"data_dir"`
 	Executed   bool   `json:"executed"`
+	Rehearsal  bool   `json:"rehearsal,omitempty"`
 	NewCluster string `json:"new_cluster,omitempty"`
 }
 
-func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute bool,
+func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute, rehearsal bool,
 	progress io.Writer) (*restoreReport, error) {
 	dir := b.config.Storage.DataDir
 	if err := checkRestorable(dir); err != nil {
 		return nil, fmt.Errorf("cannot restore into %s: %w", dir, err)
 	}
+	if execute && !rehearsal {
+		if err := restore.Fence(ctx, b, o.Cluster, time.Now()); err != nil {
+			return nil, b.explain(err)
+		}
+	}
 	plan, err := b.plan(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	report := &restoreReport{clusterContents: describeContents(plan), DataDir: dir, Executed: execute}
+	report := &restoreReport{clusterContents: describeContents(plan), DataDir: dir, Executed: execute, Rehearsal: rehearsal}
 	if !execute {
 		return report, nil
 	}
@@ -153,6 +161,14 @@ func (r *restoreReport) writeText(w io.Writer) error {
 		text = fmt.Sprintf("\nRestored into %s as the new cluster %s.\n"+
 			"Start the broker now. To get a cluster, also start the other nodes with empty data directories.\n"+
 			"Keep the old cluster's objects in the bucket, because the new cluster reads them.\n", r.DataDir, r.NewCluster)
+	}
+	switch {
+	case r.Rehearsal:
+		text += "This is a rehearsal. The old cluster keeps the bucket, and may delete objects that the new one reads.\n"
+	case r.Executed:
+		text += "The old cluster is fenced: if it comes back, it uploads and deletes nothing.\n"
+	default:
+		text += "That fences the old cluster. If it is still in use, also add --rehearsal.\n"
 	}
 	_, err := io.WriteString(w, text)
 	return err

@@ -17,7 +17,7 @@ func (b *broker) remoteSample() admin.RemoteSample {
 		Report: report.Remote{Node: uint32(b.config.Broker.NodeID),
 			Mode: status.Mode.String(), Usable: status.Usable(now), Problem: status.Problem, Foreign: status.Foreign,
 			Controller: status.Controller, Epoch: b.node.Views.Load().Epoch(), UploadedEpoch: status.Uploaded,
-			Pending: status.Pending},
+			Pending: status.Pending, FenceReason: status.FenceReason},
 		Active: status.Mode == port.RemoteActive, Fenced: status.Mode == port.RemoteFenced,
 		Unavailable: status.Problem != "",
 	}

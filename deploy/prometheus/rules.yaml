@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk on node {{ $labels.instance }} is full"
-          description: "Free space is below storage.min-free, so producers are rejected. Add disk space, or trim topics whose old messages you no longer need. Trimming deletes messages permanently."
+          description: "Free space is below storage.min-free, so producers are rejected. Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Otherwise trim topics whose old messages you no longer need. Trimming deletes messages permanently."
       - alert: PulseMQDiskFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_storage_failures_total[60m])) > 0
@@ -163,7 +163,7 @@ groups:
           severity: critical
         annotations:
           summary: "The cluster has stopped using its bucket"
-          description: "Another cluster with the same ID has written to the bucket, so nothing is uploaded, offloaded or deleted. Stop the cluster that you don't want to keep. Then run `pulsectl remote resume` on the other one to see what resuming would delete."
+          description: "Another cluster may need the same objects, so nothing is uploaded, offloaded or deleted. Stop the cluster that you don't want to keep. If the one that you keep is fenced, run `pulsectl remote resume` on it to see what resuming would delete."
       - alert: PulseMQRemotePartitionFenced
         expr: |
           sum by (job, topic) (pulsemq_topic_remote_fenced_partitions) > 0

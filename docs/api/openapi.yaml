@@ -2521,6 +2521,9 @@ components:
         error:
           description: Why the node did not respond.
           type: string
+        fence_reason:
+          description: "Why the cluster is fenced, if known: copy if the data directory is a copy, other-cluster if another cluster with the same ID has written to the bucket, or restored if the cluster has been restored elsewhere."
+          type: string
         foreign:
           description: The first keys that another cluster has written, while this cluster is fenced.
           items:
@@ -2726,6 +2729,9 @@ components:
           items:
             $ref: "#/components/schemas/RemoteFence"
           type: array
+        needs_force:
+          description: True if resuming can lose messages, and is rejected without force.
+          type: boolean
         topic:
           description: Absent for the cluster.
           type: string
@@ -2745,7 +2751,7 @@ components:
             type: string
           type: array
         mode:
-          description: unused until the first topic is tiered, then active. fenced if another cluster writes to the same place. Empty if unknown.
+          description: unused until the first topic is tiered, then active. fenced if another cluster may need the same objects. Empty if unknown.
           type: string
         nodes:
           description: Each node's view of the bucket. Empty unless you have the operate permission on the cluster.
@@ -2986,6 +2992,16 @@ components:
         - filtered
         - foreign
         - executed
+      type: object
+    ResumeConfirmation:
+      additionalProperties: false
+      properties:
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        force:
+          description: Resume even if the dry run has needs_force.
+          type: boolean
       type: object
     Retries:
       additionalProperties: false
@@ -5117,7 +5133,7 @@ paths:
         content:
           application/json:
             schema:
-              $ref: "#/components/schemas/Confirmation"
+              $ref: "#/components/schemas/ResumeConfirmation"
         required: true
       responses:
         "200":

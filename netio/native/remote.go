@@ -155,7 +155,11 @@ func (r *remoteParts) add(t *core.Topic) {
 }
 
 func (r *remoteParts) start(id uint64) {
-	sc := r.session.gather(id, len(r.led), r)
+	count := len(r.led)
+	if r.action != nil && r.action != proto.RemoteActionResume {
+		count++ // the last part makes the node check the bucket and the metadata snapshot
+	}
+	sc := r.session.gather(id, count, r)
 	if sc == nil {
 		return
 	}
@@ -168,14 +172,23 @@ func (r *remoteParts) start(id uint64) {
 
 func (r *remoteParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	reactor := r.session.reactor
-	q.Kind, q.Partition, q.LeaderEpoch = mail.RequestRemote, r.led[i].id, -1
+	if q.Kind, q.Partition = mail.RequestAdmin, core.MetadataPartition; i < len(r.led) {
+		q.Kind, q.Partition, q.LeaderEpoch = mail.RequestRemote, r.led[i].id, -1
+	}
 	q.Wait, q.Body = reactor.settings.RequestTimeout, r.action
 	return reactor.Shard(q.Partition), nil
 }
 
-func (r *remoteParts) failed(i int, e *proto.Error) { r.led[i].entry.Error = *e }
+func (r *remoteParts) failed(i int, e *proto.Error) {
+	if i < len(r.led) {
+		r.led[i].entry.Error = *e
+	}
+}
 
 func (r *remoteParts) onResponse(i int, a *mail.Response) {
+	if i == len(r.led) {
+		return
+	}
 	described, ok := a.Body.(*proto.RemotePartition)
 	core.Assert(ok, "a leader describes its tiered storage")
 	if id := described.BlockingTransaction; id != "" && !r.session.conn.VisibleTransactions()(id) {

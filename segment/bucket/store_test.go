@@ -17,6 +17,10 @@ func TestAnEmptyMountPointAcceptsNoObjects(t *testing.T) {
 	if store.Do(t.Context(), data); !errors.Is(data.Err, core.ErrBucketDenied) {
 		t.Errorf("without the cluster's metadata: got %v, want a denial", data.Err)
 	}
+	get := &core.BucketOp{Kind: core.BucketGet, Key: data.Key, Data: [][]byte{{0}}}
+	if store.Do(t.Context(), get); !errors.Is(get.Err, core.ErrBucketDenied) {
+		t.Errorf("reading an object: got %v, want a denial instead of a missing object", get.Err)
+	}
 	for _, op := range []*core.BucketOp{put(object.MetadataKey("c", object.MetadataName{Epoch: 1}), 1), data} {
 		if store.Do(t.Context(), op); op.Err != nil {
 			t.Error(op.Err)

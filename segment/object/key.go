@@ -74,6 +74,14 @@ func PointKey(cluster string, id core.PartitionID, n PointName) string {
 // MetadataKey returns the key of a metadata snapshot.
 func MetadataKey(cluster string, n MetadataName) string { return MetadataPrefix(cluster) + n.String() }
 
+// RestoredKey returns the key of the marker that a restore leaves next to the old cluster's snapshots.
+func RestoredKey(cluster string, nonce uint64) string {
+	return fmt.Sprintf("%srestored-%016x", MetadataPrefix(cluster), nonce)
+}
+
+// IsRestoredKey reports whether RestoredKey could have built a key for this cluster.
+func IsRestoredKey(cluster, key string) bool { return key == RestoredKey(cluster, keyFields(key)[1]) }
+
 // ParseDataKey returns the name in a key. It returns false unless DataKey could have built the key
 // for this cluster and partition.
 func ParseDataKey(cluster string, id core.PartitionID, key string) (Name, bool) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
@@ -23,14 +24,14 @@ func copyDisk(n *shardtest.Node) *disk.FS {
 }
 
 // startCopy starts another node on a copied data directory, with the original's bucket.
-func startCopy(t *testing.T, original *shardtest.Node, files *disk.FS) *shardtest.Node {
+func startCopy(t *testing.T, original *shardtest.Node, files *disk.FS, change ...func(*port.Options)) *shardtest.Node {
 	n := shardtest.New(t, len(original.Machines))
 	n.Bucket.Store, n.Bucket.Nonces, *n.Clock = original.Bucket.Store, 1<<32, *original.Clock
-	n.Restart(files)
+	n.Restart(files, change...)
 	return n
 }
 
-// startClone copies a node's disk, and starts the copy while the original is stopped.
+// startClone makes an exact image of a node's disk, and starts it while the original is stopped.
 func startClone(t *testing.T, original *shardtest.Node) (clone *shardtest.Node) {
 	original.Bucket.Hold = func(*core.BucketOp) bool { return true }
 	clone = startCopy(t, original, copyDisk(original))
@@ -92,15 +93,15 @@ func TestCloneDeletesNothingOfTheOriginal(t *testing.T) {
 	pass(2*time.Hour, original, clone)
 	wantState(t, original, port.RemoteActive, true)
 	wantState(t, clone, port.RemoteFenced, false)
-	if keys := snapshots(original); len(keys) != 1 || newestSnapshot(t, original).View().TopicByName("tiered") == nil {
-		t.Errorf("the bucket has %v, want only the original's snapshot", keys)
+	if keys := snapshots(original); len(status(original).Foreign) > 0 || newestSnapshot(t, original).View().TopicByName("tiered") == nil {
+		t.Errorf("the bucket has %v, want only the original's snapshots", keys)
 	}
 }
 
 func TestCloneIsNoticedAlthoughItChangesNothing(t *testing.T) {
 	original := tieredNode(t)
 	clone := startClone(t, original)
-	pass(3*time.Minute, original, clone)
+	pass(20*time.Minute, original, clone)
 	wantState(t, original, port.RemoteFenced, false)
 	wantState(t, clone, port.RemoteFenced, false)
 }
@@ -118,7 +119,7 @@ func TestOldCopyFencesItselfBeforeItWrites(t *testing.T) {
 	if after := snapshots(old); len(after) != len(before)+1 {
 		t.Errorf("the snapshots went from %v to %v, want one more", before, after)
 	}
-	pass(61*time.Second, original)
+	pass(16*time.Minute, original)
 	wantState(t, original, port.RemoteFenced, false)
 }
 
@@ -136,7 +137,7 @@ func TestFenceReachesTheOtherClusterAfterARestart(t *testing.T) {
 	wantState(t, clone, port.RemoteActive, true)
 	original.Bucket.Fail = nil
 	restart(original)
-	pass(2*time.Minute, original, clone)
+	pass(16*time.Minute, original, clone)
 	wantState(t, clone, port.RemoteFenced, false)
 }
 
@@ -165,29 +166,20 @@ func TestResumeDeletesOnlyKeysThatHaveFencedTheCluster(t *testing.T) {
 	wantState(t, n, port.RemoteActive, true)
 }
 
-// A copy of a running broker's disk has the token under which the original continues to upload.
-func TestOldCopyIsFencedAlthoughItHasGrownBeforeItsFirstCheck(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "a cluster's epoch rises before it has a controller")
+// An old copy's epoch can pass the original's before it gets to see the bucket.
+func TestOldCopyThatHasGrownOwnsNoLaterSnapshot(t *testing.T) {
 	original := tieredNode(t)
-	files := original.Disks[0].Dir.FS.Kill(1)
-	// Kill has stopped the original, so the test uploads its next snapshot.
-	remote := original.Service().State().Remote()
-	later := object.MetadataKey(original.View.ClusterID(),
-		object.MetadataName{Epoch: remote.Uploaded + 2, Token: remote.Newest().Token})
-	original.Bucket.Store.Put(later, nil)
-
-	old := shardtest.New(t, len(original.Machines))
-	old.Bucket.Store, old.Bucket.Nonces, *old.Clock = original.Bucket.Store, 1<<32, *original.Clock
-	old.Bucket.Fail = func(*core.BucketOp) error { return mem.ErrTimeout }
-	old.Restart(files)
-	for range 70 { // enough to forget the original's token, if each restart added one
-		old.Admin(&proto.AlterTopicRequest{Name: "tiered", Set: []proto.TopicConfig{{Key: "retention.ms", Value: "1h"}}})
-		restart(old)
+	old := original.Service().State().Clone()
+	original.Create("later", 1)
+	pass(11*time.Second, original)
+	later := newestSnapshot(t, original)
+	for old.Epoch() <= later.Epoch() {
+		if _, err := old.Apply(&cluster.ProducerReserve{Count: 1}); err != nil {
+			t.Fatal(err)
+		}
 	}
-	old.Bucket.Fail = nil
-	pass(2*time.Hour, old)
-	if wantState(t, old, port.RemoteFenced, false); !exists(old, later) {
-		t.Error("the original's snapshot was deleted")
+	if old.OwnsSnapshot(later.Epoch(), later.Remote().Newest().Token) {
+		t.Error("the old copy takes a snapshot with a topic that it lacks for its own")
 	}
 }
 
@@ -228,7 +220,7 @@ func TestFenceOutlastsTheForeignKey(t *testing.T) {
 	n := tieredNode(t)
 	key := object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7})
 	n.Bucket.Store.Put(key, nil)
-	pass(2*time.Minute, n)
+	pass(16*time.Minute, n)
 	n.Bucket.Store.Delete(key)
 	pass(2*time.Minute, n)
 	wantState(t, n, port.RemoteFenced, false)

@@ -61,6 +61,25 @@ func (j *bucketJob) Expire() {
 	}
 }
 
+// work calls run on a worker, and then next.
+func (j *bucketJob) work(run, next func()) {
+	w := &workerStep{job: j, run: run, next: next}
+	j.submit(func() bool { return j.shard.Ports.Workers.Submit(w) })
+}
+
+type workerStep struct {
+	job       *bucketJob
+	run, next func()
+}
+
+func (w *workerStep) Run() { w.run() }
+
+func (w *workerStep) Done() {
+	if !w.job.ended {
+		w.next()
+	}
+}
+
 // request sends a request, and calls next if it succeeds.
 func (j *bucketJob) request(op *core.BucketOp, next func()) {
 	op.Handler = func(op *core.BucketOp) {
@@ -83,15 +102,15 @@ func (j *bucketJob) request(op *core.BucketOp, next func()) {
 
 // list passes the keys under a prefix to page, one page at a time. page calls its second argument
 // when it is ready for the next page, and list calls done after the last one.
-func (j *bucketJob) list(prefix string, shallow bool, page func(keys []string, next func()), done func()) {
+func (j *bucketJob) list(prefix string, shallow bool, page func(keys []core.BucketKey, next func()), done func()) {
 	var from func(after string)
 	from = func(after string) {
 		op := &core.BucketOp{Kind: core.BucketList, Key: prefix, After: after, Shallow: shallow}
 		j.request(op, func() {
-			keys, last := make([]string, 0, len(op.Keys)), after
+			keys, last := make([]core.BucketKey, 0, len(op.Keys)), after
 			for _, k := range op.Keys {
 				if strings.HasPrefix(k.Key, prefix) && k.Key > after {
-					keys, last = append(keys, k.Key), max(last, k.Key)
+					keys, last = append(keys, k), max(last, k.Key)
 				}
 			}
 			switch {

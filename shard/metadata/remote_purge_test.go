@@ -62,7 +62,7 @@ func TestPurgeWaitsForTheSnapshotWithTheDeletion(t *testing.T) {
 	}
 }
 
-// A new controller may be a clone, so it waits for its own hour.
+// A node that has just started may be a clone, so it waits for its own hour.
 func TestNewControllerRemovesWhatItsPredecessorsHaveDeleted(t *testing.T) {
 	n := tieredNode(t)
 	key := putData(n, "tiered")
@@ -126,7 +126,7 @@ func TestFailedCheckStopsAPurgeInProgress(t *testing.T) {
 		if cause == "clone" {
 			n.Bucket.Store.Put(object.MetadataKey(n.View.ClusterID(), object.MetadataName{Epoch: 1, Token: 7}), nil)
 		} else {
-			n.Bucket.Store.Delete(snapshots(n)[0])
+			n.Bucket.Store.Delete(snapshots(n)[len(snapshots(n))-1])
 		}
 		pass(61*time.Second, n)
 		n.Bucket.Hold = nil

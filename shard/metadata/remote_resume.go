@@ -36,21 +36,15 @@ func (r *remoteControl) alterRemote(request *mail.Request, body *proto.AlterRemo
 }
 
 // resume makes the listed place the cluster's bucket, with no other cluster's snapshots in it. The
-// new token proves that the foreign keys are not those of a newer controller. They are deleted after
-// the upload, so that the bucket always has a snapshot to restore from.
+// new token proves that the foreign keys are not those of a newer controller.
 func (d *round) resume() {
 	r := d.control
 	d.addToken(cluster.RemoteBeginResume, func() {
-		d.upload(func(c *cluster.RemoteSet) {
-			d.deleteAll(d.foreign, func() {
-				c.Action = cluster.RemoteResume
-				d.commit(c, func() {
-					r.status.Foreign = nil
-					r.sight(d.startedAt)
-					r.respondToResume(nil)
-					d.succeed()
-				})
-			})
+		d.upload(cluster.RemoteResume, d.foreign, func() {
+			r.status.Foreign, r.status.FenceReason = nil, ""
+			r.sight(d.startedAt)
+			r.respondToResume(nil)
+			d.succeed()
 		})
 	})
 }

@@ -17,9 +17,6 @@ const (
 
 	// foreignShownMax limits the foreign keys in the status.
 	foreignShownMax = 16
-
-	// predecessorsMax is how many snapshots of earlier controllers are kept for a while.
-	predecessorsMax = 8
 )
 
 var (
@@ -31,7 +28,7 @@ var (
 // round is one check of the cluster's snapshots in the bucket. On the controller, it continues with
 // whatever the check has shown to be necessary:
 //
-//	list ─> claim a token ─> upload ─> record the upload ─> delete older snapshots
+//	list ─> claim a token ─> upload ─> read back ─> record the upload ─> delete older snapshots
 //	    └─> fence ────────────┘
 //
 // Every upload directly follows a list, so a failed upload is repeated only by a new round.
@@ -44,52 +41,46 @@ type round struct {
 	// snapshot that new is not the cluster's bucket, or is an old copy of it.
 	expected uint64
 
-	own     []object.MetadataName // ascending
-	newest  uint64                // the highest epoch among the cluster's own keys, or 0
-	foreign []string
-	passed  bool // the check has passed on the controller, and the round has continued
+	recheck bool // an operator has asked for this round
+
+	own        []object.MetadataName // ascending
+	newest     uint64                // the highest epoch among the cluster's own keys, or 0
+	storedSize int64                 // the listed size of the controller's newest snapshot
+	foreign    []string              // snapshots of other clusters, and markers of restores
+	restored   bool                  // the list has a marker
+	passed     bool                  // the check has passed on the controller, and the round has continued
 }
 
 func (r *remoteControl) startRound() {
 	state := r.service.state
 	d := &round{control: r, clusterID: state.ClusterID(), startedAt: r.shard.Now,
-		expected: state.Remote().Uploaded}
+		expected: state.Remote().Uploaded, recheck: r.recheck}
 	d.bucketJob = bucketJob{shard: r.shard, failed: d.report, mayDelete: d.stillController}
-	r.round = d
+	r.round, r.recheck = d, false
+	r.shard.Ports.RemoteStatus.Used.Store(false)
 	if r.shard.Ports.Bucket == nil {
 		d.fail(errNoBucket)
 		return
 	}
-	check := func() { d.list(object.MetadataPrefix(d.clusterID), false, d.classify, d.decide) }
-	if !r.mustRetireToken() {
-		check()
-		return
-	}
-	d.addToken(cluster.RemoteClaim, check)
-	r.token = 0 // even if that fails; the token for uploads is claimed after the check, as usual
-}
-
-// mustRetireToken reports whether a single broker has just started, and its previous process's token is
-// still the newest. If this is an old copy, the original may have uploaded later epochs under that
-// token. They would look like the broker's own once its epoch has caught up, which can happen while the
-// bucket is unavailable. A newer token keeps them foreign, even across restarts.
-func (r *remoteControl) mustRetireToken() bool {
-	remote := r.service.state.Remote()
-	return r.token == 0 && !r.service.state.Clustered() && remote.Mode == cluster.RemoteActive &&
-		remote.Uploaded >= remote.Newest().Epoch
+	d.list(object.MetadataPrefix(d.clusterID), false, d.classify, d.decide)
 }
 
 // classify sorts listed keys into own and foreign ones. It ignores keys that no cluster has written.
-func (d *round) classify(keys []string, next func()) {
-	for _, key := range keys {
-		switch name, ok := object.ParseMetadataKey(d.clusterID, key); {
-		case !ok:
-		case d.control.service.state.OwnsSnapshot(name.Epoch, name.Token):
+func (d *round) classify(keys []core.BucketKey, next func()) {
+	r := d.control
+	for _, k := range keys {
+		name, isSnapshot := object.ParseMetadataKey(d.clusterID, k.Key)
+		isMarker := object.IsRestoredKey(d.clusterID, k.Key)
+		if d.restored = d.restored || isMarker; k.Key == r.stored.key {
+			d.storedSize = k.Size
+		}
+		switch {
+		case isSnapshot && r.service.state.OwnsSnapshot(name.Epoch, name.Token):
 			if d.newest = max(d.newest, name.Epoch); len(d.own) < listedMax {
 				d.own = append(d.own, name)
 			}
-		case len(d.foreign) < listedMax:
-			d.foreign = append(d.foreign, key)
+		case (isSnapshot || isMarker) && len(d.foreign) < listedMax:
+			d.foreign = append(d.foreign, k.Key)
 		}
 	}
 	next()
@@ -98,21 +89,26 @@ func (d *round) classify(keys []string, next func()) {
 // decide acts on a complete list.
 func (d *round) decide() {
 	r := d.control
-	mode := r.service.state.Remote().Mode
+	fenced := r.service.state.Remote().Mode == cluster.RemoteFenced
 	r.status.Foreign = d.foreign[:min(len(d.foreign), foreignShownMax)]
+	d.judgeOwner()
 	foreign, missing := len(d.foreign) > 0, d.newest < d.expected
 	switch {
-	case r.resume != nil && (mode == cluster.RemoteFenced || missing && !foreign):
+	case r.resume != nil && (fenced || missing && !foreign):
 		d.resume()
-	case foreign && mode != cluster.RemoteFenced && r.term == 0:
-		d.awaitMetadata()
-	case foreign && mode != cluster.RemoteFenced:
-		d.fence()
 	case missing && !foreign:
 		d.fail(d.missingError())
-	default:
+	case fenced || r.status.FenceReason == "":
 		r.respondToResume(nil) // there is nothing to resume
 		d.maintain()
+	case r.term != 0:
+		d.fence()
+	case d.restored:
+		d.fail(errRestored)
+	case foreign:
+		d.awaitMetadata()
+	default:
+		d.awaitAdoption()
 	}
 }
 
@@ -122,14 +118,14 @@ func (d *round) missingError() error {
 		found = fmt.Sprintf("has only an old metadata snapshot of cluster %s (epoch %d, but %d was uploaded)",
 			d.clusterID, d.newest, d.expected)
 	}
-	return fmt.Errorf("the bucket %s: check that remote.url is the same on every node, and that its directory is mounted; if the bucket was lost or replaced, run pulsectl remote resume", found)
+	return fmt.Errorf("the bucket %s: check that remote.url is the same on every node, and that its directory is mounted; only if the bucket was lost, see pulsectl remote resume", found)
 }
 
 // awaitMetadata handles unknown keys on a node that is not the controller. Its metadata is usually
-// just a moment behind, so its last sighting stands until it expires. Only the controller fences.
+// just a moment behind, so it tries again for a while. Only the controller fences.
 func (d *round) awaitMetadata() {
 	r := d.control
-	if r.shard.Now >= r.status.SeenUntil && r.backoff == r.shard.Options.Remote.SnapshotInterval {
+	if !r.seenRecently() && r.backoff == r.shard.Options.Remote.SnapshotInterval {
 		d.fail(fmt.Errorf("the bucket has the snapshot %s, which this node does not know: check that remote.url is the same on every node, and that the node can reach the controller",
 			d.foreign[0]))
 		return
@@ -137,16 +133,20 @@ func (d *round) awaitMetadata() {
 	d.retry()
 }
 
-// fence stops the cluster, and uploads a snapshot that the other cluster will find foreign in turn.
+// fence stops the cluster. If it may be the original, it uploads a snapshot that the other cluster will
+// find foreign in turn.
 func (d *round) fence() {
 	r := d.control
 	r.loseSight()
 	r.purge.reset()
 	d.addToken(cluster.RemoteFence, func() {
 		r.respondToResume(proto.CodeInvalidRequest.Errorf(
-			"another cluster has just uploaded %s, so this one is now fenced: stop the other cluster, then resume again",
-			d.foreign[0]))
-		d.upload(func(c *cluster.RemoteSet) { d.commit(c, d.succeed) })
+			"the cluster has just been fenced: run pulsectl remote resume again to see why"))
+		if !r.ownership.warnsOther {
+			d.succeed()
+			return
+		}
+		d.upload(cluster.RemoteRecord, nil, d.succeed)
 	})
 }
 
@@ -162,11 +162,12 @@ func (d *round) maintain() {
 	}
 	d.passed = true
 	if !r.uploadNeeded() || r.shard.Now < r.uploadAt {
-		d.deleteOlder()
+		d.checkStored(d.deleteOlder)
 		return
 	}
-	upload := func() { d.upload(func(c *cluster.RemoteSet) { d.commit(c, d.deleteOlder) }) }
-	if r.ownsToken() {
+	// Each snapshot has its own token, so that an old copy can't mistake later ones for its own.
+	upload := func() { d.upload(cluster.RemoteRecord, nil, d.deleteOlder) }
+	if remote := r.service.state.Remote(); r.ownsToken() && remote.Uploaded < remote.Newest().Epoch {
 		upload()
 		return
 	}
@@ -181,13 +182,12 @@ func (d *round) addToken(action cluster.RemoteAction, next func()) {
 		d.fail(errNotController)
 		return
 	}
+	newest := r.service.state.Remote().Newest().Token
+	if r.ownsToken() {
+		r.previous = newest
+	}
 	r.token = max(1, r.shard.Ports.Nonce())
-	r.purge.reset()
-	d.commit(&cluster.RemoteSet{Action: action, After: r.service.state.Remote().Newest().Token,
-		Token: r.token}, func() {
-		r.claimedAt = r.shard.Now
-		next()
-	})
+	d.commit(&cluster.RemoteSet{Action: action, After: newest, Token: r.token}, next)
 }
 
 // commit calls next once the command has been applied.
@@ -210,67 +210,6 @@ func (d *round) stillController() error {
 		return errNotController
 	}
 	return nil
-}
-
-// upload stores the current state, and passes the command that records the upload to next.
-func (d *round) upload(next func(*cluster.RemoteSet)) {
-	r := d.control
-	if err := d.stillController(); err != nil {
-		d.fail(err)
-		return
-	}
-	r.uploadAt = d.startedAt + int64(r.shard.Options.Remote.SnapshotInterval)
-	e := &snapshotEncoder{state: r.service.cloneState()}
-	name := object.MetadataName{Epoch: e.state.Epoch(), Token: r.token}
-	e.done = func() {
-		d.request(&core.BucketOp{Kind: core.BucketPut, Key: object.MetadataKey(d.clusterID, name),
-			Data: [][]byte{e.object}}, func() {
-			if len(d.foreign) == 0 {
-				r.sight(d.startedAt)
-			}
-			r.purge.uploaded(r, e.state)
-			next(&cluster.RemoteSet{Action: cluster.RemoteRecord, After: name.Token,
-				Uploaded: name.Epoch, UploadedAt: r.shard.WallMillis()})
-		})
-	}
-	d.submit(func() bool { return r.shard.Ports.Workers.Submit(e) })
-}
-
-// snapshotEncoder is the job that encodes a snapshot, which can have many megabytes.
-type snapshotEncoder struct {
-	state  *cluster.Metadata
-	object []byte
-	done   func()
-}
-
-func (e *snapshotEncoder) Run()  { e.object = e.state.AppendRemoteSnapshot(nil) }
-func (e *snapshotEncoder) Done() { e.done() }
-
-// deleteOlder deletes the snapshots that are older than the recorded one. Those under other tokens
-// stay for a while: if this cluster is a clone, they belong to an original that has yet to notice.
-func (d *round) deleteOlder() {
-	r := d.control
-	remote := r.service.state.Remote()
-	if remote.Mode != cluster.RemoteActive || !r.ownsToken() {
-		d.succeed()
-		return
-	}
-	spared := 0
-	if r.shard.Now < r.claimedAt+int64(r.shard.Options.Remote.PurgeDelay) {
-		spared = predecessorsMax
-	}
-	var keys []string
-	for i := len(d.own) - 1; i >= 0; i-- {
-		switch name := d.own[i]; {
-		case name.Epoch >= remote.Uploaded:
-		case name.Token != r.token && spared > 0:
-			spared--
-		default:
-			keys = append(keys, object.MetadataKey(d.clusterID, name))
-		}
-	}
-	r.purge.start(r)
-	d.deleteAll(keys, d.succeed)
 }
 
 func (d *round) succeed() {

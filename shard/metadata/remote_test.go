@@ -141,13 +141,95 @@ func TestMetadataIsUploadedEveryTenSecondsAtMost(t *testing.T) {
 			t.Fatalf("%s is not in the bucket after 11 s", old)
 		}
 	}
-	if puts > 11 || len(snapshots(n)) != 1 {
-		t.Errorf("%d uploads in 100 s left %v, want at most 11 and one snapshot", puts, snapshots(n))
+	if puts > 11 {
+		t.Errorf("%d uploads in 100 s, want at most 11", puts)
 	}
-	pass(20*time.Second, n)
-	epoch, before := n.Service().State().Epoch(), puts
-	if pass(time.Minute, n); n.Service().State().Epoch() == epoch && puts != before || status(n).Pending {
-		t.Errorf("an idle cluster made %d uploads; the status is %+v", puts-before, status(n))
+}
+
+func TestIdleClusterOnlyListsFourTimesAnHour(t *testing.T) {
+	n := tieredNode(t)
+	pass(5*time.Minute, n)
+	epoch := n.Service().State().Epoch()
+	clear(n.Bucket.Requests[:])
+	pass(45*time.Minute, n)
+	if shardtest.Clustered() && n.Service().State().Epoch() == epoch {
+		t.Fatal("the node has not renewed its token")
+	}
+	wantState(t, n, port.RemoteActive, true)
+	if r := n.Bucket.Requests; r[core.BucketList] != 3 || r[core.BucketPut]+r[core.BucketGet]+r[core.BucketDelete] > 0 ||
+		status(n).Pending {
+		t.Errorf("the requests of 45 minutes are %v, want 3 lists; the status is %+v", r, status(n))
+	}
+
+	// A node that uses the bucket checks it within a minute.
+	n.Bucket.Store = &mem.Store{}
+	n.Metadata().Ports.RemoteStatus.Used.Store(true)
+	pass(61*time.Second, n)
+	wantState(t, n, port.RemoteActive, false)
+}
+
+func TestSnapshotsStayForAnHourAndThreeForever(t *testing.T) {
+	n := tieredNode(t)
+	withTopic := snapshots(n)[len(snapshots(n))-1]
+	deleteTopic(t, n, "tiered")
+	for i := range 5 {
+		n.Create(fmt.Sprint("t", i), 1)
+		pass(11*time.Second, n)
+	}
+	all := snapshots(n)
+	if pass(58*time.Minute, n); !exists(n, withTopic) {
+		t.Fatal("the last snapshot with the deleted topic is gone before its objects are")
+	}
+	if pass(20*time.Minute, n); len(all) < 6 || !slices.Equal(snapshots(n), all[len(all)-3:]) {
+		t.Errorf("of %v, the bucket has kept %v, want the last three", all, snapshots(n))
+	}
+}
+
+func TestCorruptSnapshotIsReplaced(t *testing.T) {
+	flip := func(b []byte) []byte { return append([]byte{b[0] ^ 1}, b[1:]...) }
+	for name, c := range map[string]struct {
+		corrupt func([]byte) []byte
+		notice  func(*shardtest.Node)
+	}{
+		"by its size":  {func([]byte) []byte { return nil }, func(n *shardtest.Node) { pass(16*time.Minute, n) }},
+		"within a day": {flip, func(n *shardtest.Node) { pass(core.Day+16*time.Minute, n) }},
+		"by a flush": {flip, func(n *shardtest.Node) {
+			if n.Admin(proto.RemoteActionFlush); !status(n).Pending || !strings.Contains(status(n).Problem, "corrupt") {
+				n.T.Fatalf("the status is %+v, want a corrupt snapshot", status(n))
+			}
+			pass(11*time.Second, n)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := tieredNode(t)
+			key := snapshots(n)[len(snapshots(n))-1]
+			b, _ := n.Bucket.Store.Object(key)
+			n.Bucket.Store.Put(key, c.corrupt(b))
+			c.notice(n)
+			if s := status(n); exists(n, key) || s.Pending || s.Problem != "" ||
+				newestSnapshot(t, n).View().TopicByName("tiered") == nil {
+				t.Errorf("%s was corrupt, the bucket has %v, and the status is %+v", key, snapshots(n), s)
+			}
+		})
+	}
+}
+
+func TestUploadCountsOnlyIfItCanBeReadBack(t *testing.T) {
+	n := tieredNode(t)
+	uploaded := status(n).Uploaded
+	n.Bucket.Fail = func(op *core.BucketOp) error {
+		if isSnapshot(op, core.BucketGet) {
+			n.Bucket.Store.Put(op.Key, make([]byte, op.DataBytes()))
+		}
+		return nil
+	}
+	n.Create("later", 1)
+	if pass(time.Minute, n); status(n).Uploaded != uploaded || !strings.Contains(status(n).Problem, "corrupt") {
+		t.Fatalf("the status is %+v, want a corrupt upload", status(n))
+	}
+	n.Bucket.Fail = nil
+	if pass(11*time.Second, n); status(n).Pending || newestSnapshot(t, n).View().TopicByName("later") == nil {
+		t.Errorf("the status is %+v, want an intact upload", status(n))
 	}
 }
 
@@ -245,8 +327,8 @@ func TestRestartsAndLatePutsNeverFence(t *testing.T) {
 	}
 	pass(2*time.Hour, n)
 	wantState(t, n, port.RemoteActive, true)
-	if keys := snapshots(n); len(keys) != 2 {
-		t.Errorf("the bucket has %v, want one snapshot and the stray file", keys)
+	if keys := snapshots(n); len(keys) != 4 {
+		t.Errorf("the bucket has %v, want three snapshots and the stray file", keys)
 	}
 }
 

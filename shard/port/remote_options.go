@@ -31,7 +31,7 @@ type RemoteOptions struct {
 	ObjectAge time.Duration
 	// RestorePointInterval replaces every topic's remote.restore.point.ms, unless it is 0.
 	RestorePointInterval time.Duration
-	// SweepInterval is the time until a leader's first sweep, and the shortest time between two.
+	// SweepInterval is the time until a node's first sweep, and the shortest time between two.
 	// FullSweepInterval is the time between two full sweeps.
 	SweepInterval, FullSweepInterval time.Duration
 	// CompactionCheckInterval is how often a leader compares a compacted log's size with its manifest.
@@ -42,12 +42,17 @@ type RemoteOptions struct {
 
 	// SnapshotInterval is the shortest time between two uploads of the metadata.
 	SnapshotInterval time.Duration
-	// CheckInterval is how often a node lists its cluster's snapshots. A successful check counts for
-	// three intervals.
-	CheckInterval time.Duration
-	// PurgeDelay is how long the controller keeps a deleted partition's keys, and the snapshots of
-	// earlier controllers. PurgeInterval is how often it looks for keys that were uploaded late.
+	// CheckInterval is how often a node lists its cluster's snapshots while it uses the bucket, and
+	// IdleCheckInterval is how often it does so otherwise.
+	CheckInterval, IdleCheckInterval time.Duration
+	// PurgeDelay is how long the controller keeps a deleted partition's keys, and a snapshot that it has
+	// replaced. PurgeInterval is how often it looks for keys that were uploaded late, and how often it
+	// downloads its newest snapshot to check it.
 	PurgeDelay, PurgeInterval time.Duration
+
+	// AdoptCopy is set if the data directory is a copy. It records that the copy has replaced its
+	// original. It blocks, so only workers may call it.
+	AdoptCopy func()
 }
 
 func (o RemoteOptions) withDefaults() RemoteOptions {
@@ -71,6 +76,7 @@ func (o RemoteOptions) withDefaults() RemoteOptions {
 	o.BackoffMax = cmp.Or(o.BackoffMax, 30*time.Second)
 	o.SnapshotInterval = cmp.Or(o.SnapshotInterval, 10*time.Second)
 	o.CheckInterval = cmp.Or(o.CheckInterval, time.Minute)
+	o.IdleCheckInterval = cmp.Or(o.IdleCheckInterval, 15*o.CheckInterval)
 	o.PurgeDelay = cmp.Or(o.PurgeDelay, time.Hour)
 	o.PurgeInterval = cmp.Or(o.PurgeInterval, core.Day)
 	return o

@@ -13,6 +13,13 @@ const (
 	RemoteFenced = cluster.RemoteFenced
 )
 
+// The reasons for a fence. They appear in JSON output.
+const (
+	FencedAsCopy    = "copy"          // the data directory is a copy, and the bucket has nothing newer
+	FencedByOther   = "other-cluster" // another cluster with the same ID has uploaded a snapshot
+	FencedByRestore = "restored"      // the cluster has been restored elsewhere
+)
+
 // RemoteStatus is what a node knows about its cluster's bucket. A published status never changes.
 type RemoteStatus struct {
 	// Remote is the replicated state, as far as this node has applied it.
@@ -29,10 +36,14 @@ type RemoteStatus struct {
 	// Problem says why this node's last check of the bucket or upload of the metadata failed. It is
 	// empty if they succeeded.
 	Problem string
-	// Foreign holds the first few keys of snapshots that this cluster did not upload.
+	// Foreign holds the first few keys of snapshots and markers that this cluster did not upload.
 	Foreign []string
-	// Pending is true if the metadata has changes that are not in the bucket yet. PendingSince is
-	// the monotonic time at which this node applied the first of them.
+	// FenceReason is the reason for a fence that this node's last check has found, or "".
+	FenceReason string
+	// ActiveSince is the monotonic time of the node's startup, or of a later change of the mode or resume.
+	ActiveSince int64
+	// Pending is true if the metadata has changes that are not in the bucket yet, or if the controller
+	// has yet to check its snapshot. PendingSince is the monotonic time at which that began.
 	Pending      bool
 	PendingSince int64
 }
@@ -42,7 +53,11 @@ func (s *RemoteStatus) Usable(now int64) bool { return s.Mode == RemoteActive &&
 
 // SharedRemoteStatus holds a node's newest RemoteStatus. The metadata service publishes it, and any
 // thread may load it.
-type SharedRemoteStatus struct{ newest atomic.Pointer[RemoteStatus] }
+type SharedRemoteStatus struct {
+	newest atomic.Pointer[RemoteStatus]
+	// Used is set by every shard that sends a request to the bucket, and cleared by each check.
+	Used atomic.Bool
+}
 
 var noRemoteStatus RemoteStatus
 

@@ -115,7 +115,11 @@ func partlyOffloaded(t *testing.T) (b *broker, offloaded []string) {
 func TestASweepUploadsAMissingObjectAgainIfItsRecordsAreLocal(t *testing.T) {
 	b, offloaded := partlyOffloaded(t)
 	b.corrupted = true
-	b.Bucket.Store.Delete(b.dataKeys()[len(offloaded)])
+	local := b.dataKeys()[len(offloaded):]
+	b.Bucket.Store.Delete(local[slices.IndexFunc(local, func(key string) bool { // an object, not a page
+		data, _ := b.Bucket.Store.Object(key)
+		return len(data) > object.HeaderBytes
+	})])
 	b.wait(sweepInterval)
 	b.corrupted = false
 	if b.offload(); b.localStart() != 90 || b.status().MissingObjects != 0 {

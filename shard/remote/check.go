@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // pointKeysMax limits the keys of old restore points that a session remembers. Later checks find the
@@ -46,6 +47,9 @@ func (p *Part) storeFence() {
 // checkFirst runs the check that precedes everything else in the bucket.
 func (s *session) checkFirst() {
 	s.checkPoints(func(found []object.PointName) {
+		if s.Shard.RemoteMode() == port.RemoteFenced {
+			return // a resume starts a new session
+		}
 		s.resuming = false
 		if s.mode == modeCleanUp {
 			s.delete(s.pointKeys(found), func() { s.check.passed = true })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -53,9 +54,14 @@ func (s *session) send(r *request) {
 func (r *request) enqueue() { r.queued = r.session.shared.requests.queued.PushBack(r) }
 
 // maySubmit reports whether a queued request may start. Nothing starts while the node can't see its
-// cluster in the bucket, or while the cluster is fenced.
+// cluster in the bucket, or while the cluster is fenced. The exception is a session's first check: an
+// old copy must fence its partitions before their logs grow past the original's restore points.
 func (s *Shard) maySubmit() bool {
-	return s.requests.queued.Len() > 0 && s.requests.inFlight < requestsMax && s.BucketUsable()
+	if s.requests.queued.Len() == 0 || s.requests.inFlight >= requestsMax {
+		return false
+	}
+	r := s.requests.queued.Front().Value.(*request)
+	return s.BucketUsable() || s.RemoteMode() == port.RemoteFenced && r.Kind == core.BucketList && !r.session.check.passed
 }
 
 func (s *Shard) submitRequests() {
@@ -68,6 +74,7 @@ func (s *Shard) submitRequests() {
 		q.queued.Remove(r.queued)
 		r.queued, r.inFlight = nil, true
 		q.inFlight++
+		s.Ports.RemoteStatus.Used.Store(true)
 	}
 }
 

@@ -23,7 +23,7 @@ type rewrites struct {
 	started      int    // counts the session's rewrites
 	lastRepair   int    // the count at the last one that replaced missing objects
 	compactionID uint64 // the log's CompactionID at the start of the last one
-	finishedAt   int64  // monotonic; the start of the session before the first rewrite
+	finishedAt   int64  // monotonic; before the first rewrite, the partition's last turn
 	checkAt      int64  // monotonic; when to look at the effect of compaction again
 }
 

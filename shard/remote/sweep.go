@@ -13,7 +13,7 @@ import (
 // sweeps schedules a session's sweeps.
 type sweeps struct {
 	running   *sweep
-	startedAt int64 // monotonic; of the last sweep, or of the session
+	startedAt int64 // monotonic; of the last sweep, or the partition's last turn
 	fullAt    int64 // monotonic; when the next full sweep is due
 	wantFull  bool  // the next sweep is a full one
 	wantAudit bool  // a full sweep that deletes no objects is due now
@@ -37,7 +37,9 @@ type sweep struct {
 	origins []string                       // the other clusters whose objects are reached, and not listed yet
 	unread  []dataKey                      // the pages that could not be read
 	missing missingObjects
-	err     error // why a page could not be read
+	// confirmed is set once the sweep has checked the bucket again, because it misses objects.
+	confirmed bool
+	err       error // why a page could not be read
 }
 
 // dataKey identifies an object or a page, which may be inherited from another cluster.
@@ -75,8 +77,8 @@ func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok boo
 	return p.manifest, p.logStart, true
 }
 
-// stepSweep starts a sweep if one is due. The first one waits for an interval, which gives a cluster
-// time to notice that it has a clone. A dry sweep need not wait.
+// stepSweep starts a sweep if one is due. A node's first one waits for an interval, which gives a
+// cluster time to notice that it has a clone. A dry sweep need not wait.
 func (s *session) stepSweep() {
 	q, o, now := &s.sweeps, s.shared.options(), s.Shard.Now
 	m, logStart, ok := s.sweepBasis()
@@ -85,7 +87,8 @@ func (s *session) stepSweep() {
 	}
 	urgent := s.verified.requested || q.wantAudit && s.Manifest.Verified == s.manifest.draft.Verified
 	full := urgent || q.wantFull || s.unverified() || s.due(q.fullAt)
-	if !urgent && (!full && logStart < q.oldest || !s.due(q.startedAt+int64(o.SweepInterval))) {
+	dueAt := max(q.startedAt, s.Shard.RemoteStatus().ActiveSince) + int64(o.SweepInterval)
+	if !urgent && (!full && logStart < q.oldest || !s.due(dueAt)) {
 		return
 	}
 	b := &s.shared.budget
@@ -105,7 +108,7 @@ func (s *session) stepSweep() {
 		s.verified.start()
 	}
 	own := s.points.newest
-	s.checkPoints(func(found []object.PointName) { w.deletePoints(found, own) })
+	s.confirmOwner(func(bool) { s.checkPoints(func(found []object.PointName) { w.deletePoints(found, own) }) })
 }
 
 func (s *session) endSweep() {
@@ -247,6 +250,17 @@ func (w *sweep) isOrphan(name object.Name) bool {
 
 // finish reports the objects that a full sweep has not found.
 func (w *sweep) finish() {
+	if w.full && !w.confirmed && w.findMissing().count > 0 { // a volume may have been unmounted meanwhile
+		w.confirmed = true
+		w.confirmOwner(func(retried bool) {
+			if retried { // the list proves nothing, so a new session sweeps again
+				w.endSession()
+			} else {
+				w.finish()
+			}
+		})
+		return
+	}
 	if w.full {
 		w.missing = w.findMissing()
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)

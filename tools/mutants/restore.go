@@ -33,7 +33,7 @@ var restore = []mutant{
 	{
 		Name:  "remote-foreign-key-fences",
 		Rule:  "A snapshot under an unknown token fences the cluster.",
-		Find:  "case len(d.foreign) < listedMax:",
+		Find:  "case (isSnapshot || isMarker) && len(d.foreign) < listedMax:",
 		Put:   "case false:",
 		Tests: []string{"TestCloneDeletesNothingOfTheOriginal", "TestOldCopyFencesItselfBeforeItWrites"},
 	},

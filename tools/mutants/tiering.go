@@ -138,6 +138,20 @@ var tiering = []mutant{
 		Tests: []string{"TestAForeignRestorePointFencesThePartitionUntilItIsResumed"},
 	},
 	{
+		Name:  "remote-owner-copy",
+		Rule:  "A copy of a data directory changes nothing in the bucket.",
+		Find:  "return r.shard.Options.Remote.AdoptCopy != nil && !r.ownership.adopted",
+		Put:   "return false",
+		Tests: []string{"TestCopyWritesNothingWhileTheOriginalIsDown"},
+	},
+	{
+		Name:  "remote-owner-sweep",
+		Rule:  "A sweep looks for a restore or a clone before it deletes.",
+		Find:  "if current && !foreign {",
+		Put:   "if current {",
+		Tests: []string{"TestASweepLooksForARestoreOrACloneFirst"},
+	},
+	{
 		Name:  "remote-rewrite-all-stored",
 		Rule:  "A rewrite's manifest waits for the PUTs of all its objects.",
 		Find:  "if s.exporting || s.objects.uploads.Len() > 0 || s.waitingBytes",

@@ -91,23 +91,45 @@ func TestNodeWithAnotherURLIsNoticedAndFailoversFenceNothing(t *testing.T) {
 	}
 }
 
-func TestOldCopyFencesBothBrokersUntilResumed(t *testing.T) {
+func TestCopyFencesOnlyItself(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	original, old := processtest.Start(t, "remote.url="+dir), processtest.NewNode(t, "remote.url="+dir)
+	original, clone := processtest.Start(t, "remote.url="+dir), processtest.NewNode(t, "remote.url="+dir)
 	original.Ctl.Run("topic create tiered" + tiered)
 	original.AwaitLog(logActive)
 	original.Stop()
-	processtest.Must(t, os.CopyFS(old.Data, os.DirFS(original.Data)))
+	processtest.Must(t, os.CopyFS(clone.Data, os.DirFS(original.Data)))
+
+	clone.Start()
+	clone.AwaitLog(logFenced)
+	clone.Ctl.Expect("remote status", "3 started from a copy of its data directory")
 	original.Start()
-	awaitUpload(original.Ctl, dir, "after-the-copy")
+	original.Ctl.Run("remote flush --wait")
+	clone.Stop()
+	original.Stop()
 
-	old.Start()
-	old.AwaitLog(logFenced)
-	original.Ctl.Run("topic create causes-a-check")
-	original.AwaitLog(logFenced)
-	old.Stop()
+	// An operator who moves a broker to a new disk resumes it once.
+	moved := processtest.NewNode(t, "remote.url="+dir)
+	processtest.Must(t, os.CopyFS(moved.Data, os.DirFS(original.Data)))
+	moved.Start()
+	moved.AwaitLog(logFenced)
+	moved.Ctl.Run("remote resume --execute")
+	moved.Stop()
+	moved.Start()
+	moved.Ctl.Run("remote flush --wait")
+}
 
-	original.Ctl.Run("remote resume --execute")
-	awaitUpload(original.Ctl, dir, "after-the-resume")
+func TestClusterAcceptsANodeThatHasMovedToAnotherDisk(t *testing.T) {
+	t.Parallel()
+	c := processtest.StartCluster(t, 3, "remote.url="+t.TempDir())
+	c.Ctl.Run("topic create tiered" + tiered)
+	n := c.Nodes[2]
+	n.AwaitLog(logActive)
+	n.Stop()
+	processtest.Must(t, os.Rename(n.Data, n.Data+".old"))
+	processtest.Must(t, os.CopyFS(n.Data, os.DirFS(n.Data+".old")))
+	n.Start()
+	n.AwaitLog("the data directory is a copy;")
+	n.AwaitLog("has replaced its original")
+	c.Ctl.Run("remote flush --wait")
 }

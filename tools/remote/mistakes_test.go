@@ -30,7 +30,7 @@ func TestWrongSettingsAndCorruptObjectsDeleteNothing(t *testing.T) {
 	for _, wrong := range []struct{ setting, status, consumer string }{
 		{"remote.credentials=" + wrongKey, "remote.credentials", "remote.credentials"},
 		{"remote.url=s3://no-such-bucket/" + prefix, "remote.url", "remote.url"},
-		{"remote.url=s3://" + s3test.Bucket + "/elsewhere", "remote.url", core.ErrObjectMissing.Error()},
+		{"remote.url=s3://" + s3test.Bucket + "/elsewhere", "remote.url", "the bucket is unavailable"},
 	} {
 		b.restart(wrong.setting)
 		keys := b.keys()

@@ -61,9 +61,10 @@ func (s *fixture) clusters(flags ...string) (ids []string) {
 }
 
 // restore restores a cluster into a node's data directory.
-func (s *fixture) restore(id string, n *processtest.Node) {
+func (s *fixture) restore(id string, n *processtest.Node, flags ...string) {
 	s.t.Helper()
-	s.remoteCommand().Expect("restore "+id+" --execute -o json --data-dir "+n.Data, `0 "new_cluster":\s*"\w+"`)
+	s.remoteCommand().Expect(strings.Join(append([]string{"restore", id, "--execute -o json --data-dir", n.Data}, flags...), " "),
+		`0 "new_cluster":\s*"\w+"`)
 }
 
 // newBroker prepares a single broker, which pulsectl then connects to.

@@ -38,7 +38,7 @@ func TestRehearsalLeavesTheLiveBrokersKeysUntouched(t *testing.T) {
 
 	rehearsal := *live
 	broker := rehearsal.newBroker()
-	rehearsal.restore(id, broker)
+	rehearsal.restore(id, broker, "--rehearsal")
 	broker.Start()
 	rehearsal.wantOutput("consume orders", orders...)
 	rehearsal.produceOrders(0)
@@ -55,6 +55,11 @@ func TestRehearsalLeavesTheLiveBrokersKeysUntouched(t *testing.T) {
 	live.ctl.Run("produce orders", "later")
 	live.ctl.Run("remote flush --wait") // it was not fenced
 	live.wantOutput("consume orders", append(orders, "later")...)
+
+	// A real restore fences it.
+	rehearsal.restore(id, rehearsal.newBroker())
+	live.ctl.Expect("remote flush --wait", "1 the cluster is fenced")
+	live.ctl.Expect("remote status", "3 it has been restored elsewhere")
 }
 
 // Without remote.url, a single broker's bucket is a directory inside its data directory.

@@ -790,6 +790,7 @@ export interface Reasons {
 export interface Remote {
   controller?: boolean;
   error?: string;
+  fence_reason?: string;
   foreign?: string[];
   metadata_epoch: number;
   mode: string;
@@ -845,6 +846,7 @@ export interface RemoteProgress {
 export interface RemoteResume {
   executed: boolean;
   fences: RemoteFence[];
+  needs_force?: boolean;
   topic?: string;
   warning?: string;
 }
@@ -916,6 +918,11 @@ export interface Replayed {
   singles?: number;
   targets: ReplayTarget[];
   topic: string;
+}
+
+export interface ResumeConfirmation {
+  execute?: boolean;
+  force?: boolean;
 }
 
 export interface Retries {
@@ -1314,7 +1321,7 @@ export interface Operations {
     output: RemoteProgress;
   };
   resumeRemote: {
-    input: { body: Confirmation };
+    input: { body: ResumeConfirmation };
     output: RemoteResume;
   };
   getReplay: {

@@ -107,10 +107,27 @@ func (s *Store) removeAbandoned(uploads string) {
 	}
 }
 
+// missingError explains why a key has no file. If the key requires other files and the directory has no
+// files at all, it is probably the mount point of a volume that is not mounted.
+func (s *Store) missingError(key string) error {
+	if s.Requires == nil || s.Requires(key) == "" {
+		return core.ErrObjectMissing
+	}
+	err := fmt.Errorf("%w: the directory has no files; mount it, or correct remote.url", core.ErrBucketDenied)
+	_ = fs.WalkDir(os.DirFS(s.root), ".", func(_ string, entry fs.DirEntry, unreadable error) error {
+		if unreadable != nil || entry.IsDir() {
+			return nil
+		}
+		err = core.ErrObjectMissing
+		return fs.SkipAll
+	})
+	return err
+}
+
 func (s *Store) get(op *core.BucketOp, data *payload) core.BucketResult {
 	file, err := os.Open(s.path(op.Key))
 	if errors.Is(err, fs.ErrNotExist) {
-		err = core.ErrObjectMissing
+		err = s.missingError(op.Key)
 	}
 	if err != nil {
 		return core.BucketResult{Err: err}

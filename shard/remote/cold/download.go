@@ -46,6 +46,7 @@ func (c *Cache) download(items []*item) bool {
 		return false
 	}
 	c.downloads++
+	c.shard.Ports.RemoteStatus.Used.Store(true)
 	for _, it := range items {
 		it.state = downloading
 	}

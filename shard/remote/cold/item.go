@@ -1,6 +1,7 @@
 package cold
 
 import (
+	"cmp"
 	"container/list"
 	"errors"
 	"strings"
@@ -172,6 +173,10 @@ func (c *Cache) retry(it *item, cause error) {
 // fail records an error that another attempt would not fix. The error is cached until a reader has
 // seen it, and then for FailureTime. If no reader has asked for the item, that time starts now.
 func (c *Cache) fail(it *item, cause error) {
+	if status := c.shard.RemoteStatus(); errors.Is(cause, core.ErrObjectMissing) && status.SeenUntil == 0 &&
+		(status.Problem != "" || status.Mode != port.RemoteFenced) { // a wrong URL also looks like a missing object
+		cause = errors.New("the bucket is unavailable: " + cmp.Or(status.Problem, "this node has not found its cluster in remote.url yet"))
+	}
 	c.ColdFailures++
 	c.warn(it, "offloaded records cannot be read from the bucket", cause)
 	c.free(it)
@@ -179,9 +184,6 @@ func (c *Cache) fail(it *item, cause error) {
 	text := cause.Error()
 	if key := it.entry.Key(it.partition); !strings.Contains(text, key) { // driver errors already include the key
 		text = key + ": " + text
-	}
-	if errors.Is(cause, core.ErrObjectMissing) { // a wrong URL also looks like a missing object
-		text += "; check that remote.url is correct and mounted"
 	}
 	it.download.Failure = proto.CodeStorageError.Errorf(
 		"cannot read offsets [%d, %d) from tiered storage: %s", it.entry.Base, it.entry.Next, text)

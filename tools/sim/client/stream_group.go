@@ -150,10 +150,22 @@ func (o *ownership) responded(ok bool, e *proto.Error) bool {
 	if e != nil && e.Code == proto.CodeStaleEpoch {
 		o.Count(CountFenced)
 		o.History.LastError, o.owner = e, 0
+	} else if start := o.trimmedTo(e); start > 0 { // a takeover has succeeded anyway
+		o.group.fence = max(o.group.fence, o.owner)
+		o.taken, o.Next, o.Epoch = true, max(o.Next, start), -1
 	} else if !ok {
 		o.HandleError(o.History, "a member", e)
 	}
 	return ok
+}
+
+// trimmedTo returns the log start if a requested trim explains an error, and otherwise 0.
+func (o *ownership) trimmedTo(e *proto.Error) int64 {
+	if e == nil || e.Code != proto.CodeOffsetOutOfRange || e.Offsets == nil ||
+		e.Offsets.Earliest > o.History.TrimAsked || o.Next > e.Offsets.Latest {
+		return 0
+	}
+	return e.Offsets.Earliest
 }
 
 // Missing describes the group's unfinished work.

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
-// startCloneAndDelete starts a second cluster on copies of all disks, and deletes a topic in it. The
+// startCloneAndDelete starts a second cluster on exact images of all disks, and deletes a topic in it. The
 // original's clients continue, and its checks stay in force. An operator then stops the clone and
 // resumes the original.
 func (r *Run) startCloneAndDelete() {
@@ -30,7 +30,26 @@ func (r *Run) startCloneAndDelete() {
 		return
 	}
 	r.Count(eventClone)
-	r.mayFence, r.twin = true, client.NewCluster(r.Clone())
+	r.mayFence, r.twinClaimed = true, false
+	r.deleteInClone()
+	r.resume()
+}
+
+// startCopyAndDelete does the same with copies that the nodes recognize. The clone must not change the
+// bucket at all, so it doesn't matter whether the original is running, and nobody resumes it.
+func (r *Run) startCopyAndDelete() {
+	if r.recoverFully(); r.Failed != nil {
+		return
+	}
+	r.Count(eventCopy)
+	r.twinIsCopy = true
+	r.deleteInClone()
+	r.twinIsCopy = false
+}
+
+// deleteInClone starts a clone, deletes a topic in it, gives it time to act on that, and stops it.
+func (r *Run) deleteInClone() {
+	r.twin = client.NewCluster(r.Clone())
 	twin := r.twin
 	r.Sleep(r.Between(0, world.Pick[int64](r.World, 10e6, 1e9)))
 	for _, n := range twin.Nodes {
@@ -50,7 +69,6 @@ func (r *Run) startCloneAndDelete() {
 		r.Fail("in the clone: %v", twin.Failed)
 	}
 	r.stopClone()
-	r.resume()
 }
 
 func (r *Run) stopClone() {
@@ -93,7 +111,7 @@ func (r *Run) resume() {
 		}
 		return ""
 	})
-	if !counted[""] {
+	if r.twinClaimed && !counted[""] { // a clone that is far behind fences only itself
 		r.Fail("the original has not noticed its clone")
 	}
 	r.mayFence = false

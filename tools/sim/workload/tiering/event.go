@@ -40,6 +40,7 @@ var (
 	eventBucketLost        = Events.Add("lost buckets")
 	EventOffloadedLost     = Events.Add("partitions trimmed after a lost bucket")
 	eventClone             = Events.Add("clones")
+	eventCopy              = Events.Add("clones that knew that they were copies")
 	eventClusterFenced     = Events.Add("fenced clusters")
 	eventPartitionFenced   = Events.Add("fenced partitions")
 )

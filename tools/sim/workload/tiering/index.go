@@ -84,6 +84,7 @@ func (c *bucketIndex) Stored(put *world.BucketChange) {
 	dir, p, ok := c.locate(put.Key)
 	if !ok {
 		r.Count(eventSnapshot)
+		r.twinClaimed = r.twinClaimed || put.ByClone
 		return
 	}
 	var frames []byte
@@ -231,8 +232,9 @@ func (c *bucketIndex) leftOver() string {
 			})
 		}
 	}
-	if snapshots := r.Bucket.Store.Keys(object.MetadataPrefix(r.clusterID)); len(snapshots) > 0 {
-		needed[snapshots[len(snapshots)-1]] = true
+	snapshots := r.Bucket.Store.Keys(object.MetadataPrefix(r.clusterID))
+	for _, key := range snapshots[max(0, len(snapshots)-3):] {
+		needed[key] = true
 	}
 	for _, key := range r.Bucket.Store.Keys(r.clusterPrefix()) {
 		if dir, p, ok := c.locate(key); !needed[key] && !c.fromLaterClone(key) && !(ok && c.foreign(dir)) {
@@ -292,6 +294,8 @@ func (c *bucketIndex) Sending(n *world.Node, op *core.BucketOp) {
 	switch _, p, _ := c.locate(op.Key); {
 	case !strings.HasPrefix(op.Key, c.run.clusterPrefix()):
 		c.run.Fail("%v sends a %v of %s, which is outside its prefix", n, op.Kind, op.Key)
+	case c.run.twinIsCopy && n.World != c.run.World:
+		c.run.Fail("%v of a copy sends a %v of %s", n, op.Kind, op.Key)
 	case p != nil && p.tiered.untiered:
 		p.Fail("%v sends a %v of %s, and the topic is not tiered", n, op.Kind, op.Key)
 	}

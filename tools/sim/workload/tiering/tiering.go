@@ -33,14 +33,16 @@ type Run struct {
 	timers       *timers
 	table        *table
 
-	twin       *client.Cluster // the running clone, or nil
-	mayFence   bool            // from the start of a clone until the operator has resumed everything
-	bootstraps bool            // the restored node has no other nodes to ask for its cluster
-	bucketLost bool            // from the loss of the bucket until the operator has recovered from it
-	missing    string          // the last report of a missing object
-	missingAt  int64
-	operating  bool  // the operator changes topics
-	corruptAt  int64 // when a cluster last had a leader that knew of flipped bits in its log
+	twin        *client.Cluster // the running clone, or nil
+	twinClaimed bool            // the clone has uploaded a snapshot
+	twinIsCopy  bool            // the clone's nodes know that their data directories are copies
+	mayFence    bool            // from the start of a clone until the operator has resumed everything
+	bootstraps  bool            // the restored node has no other nodes to ask for its cluster
+	bucketLost  bool            // from the loss of the bucket until the operator has recovered from it
+	missing     string          // the last report of a missing object
+	missingAt   int64
+	operating   bool  // the operator changes topics
+	corruptAt   int64 // when a cluster last had a leader that knew of flipped bits in its log
 
 	protectedAt int64 // when the progress that a restore must bring back was last marked
 	overdueAt   int64 // when a transaction from before then was last open beyond its timeout
@@ -79,7 +81,8 @@ func New(c *client.Cluster, f *fault.Injector) *Run {
 		CompactionCheckInterval: 300e6, RewriteInterval: world.Pick[time.Duration](w, 1e9, 3e9),
 		BackoffMin: 10e6, BackoffMax: 100e6, DownloadBackoffMin: 10e6, DownloadBackoffMax: 100e6,
 		CacheTime: 50e6, FailureTime: 100e6,
-		SnapshotInterval: 100e6, CheckInterval: checkInterval, PurgeDelay: deleteDelay, PurgeInterval: 500e6,
+		SnapshotInterval: 100e6, CheckInterval: checkInterval, IdleCheckInterval: 2*checkInterval - 1,
+		PurgeDelay: deleteDelay, PurgeInterval: 500e6,
 	}
 	if w.Chance(4) {
 		r.options.MemoryBytes = tinyMemoryBytes
@@ -97,6 +100,9 @@ func New(c *client.Cluster, f *fault.Injector) *Run {
 
 func (r *Run) configureNode(n *world.Node, o *loop.StepOptions) {
 	n.Config.Storage.SegmentTime, n.Config.Storage.CompactionInterval = r.segmentTime, 4*world.RetentionInterval
+	if r.twinIsCopy && n.World != r.World {
+		o.AdoptCopy = func() { r.Fail("%v of a copy has adopted its data directory", n) }
+	}
 	if o.Cluster != nil {
 		o.Cluster.Bootstrap = r.bootstraps
 	}
@@ -104,7 +110,9 @@ func (r *Run) configureNode(n *world.Node, o *loop.StepOptions) {
 
 func (r *Run) configureShard(o *port.Options) {
 	r.options.MemoryBytes = cmp.Or(r.options.MemoryBytes, o.Remote.MemoryBytes)
+	adopt := o.Remote.AdoptCopy
 	o.Remote, o.AbortedRangesMax = r.options, 2
+	o.Remote.AdoptCopy = adopt
 	o.Rules.GroupsPartitions = 1 // idle partitions would only make a run slower
 }
 
@@ -140,6 +148,8 @@ func (r *Run) Check() {
 	}
 	// Consecutive seeds take turns, so that a short series of runs has every incident.
 	switch r.Seed % 8 {
+	case 0:
+		r.startCopyAndDelete()
 	case 1, 4:
 		r.destroyAndRestoreTwice()
 	case 2:
