@@ -4,8 +4,8 @@ package proto
 
 import "encoding/binary"
 
-// CancelScheduledRequest selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that
-// total at most 64 KiB.
+// CancelScheduledRequest selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys
+// and IDs that total at most 64 KiB.
 type CancelScheduledRequest struct {
 	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
@@ -16,6 +16,9 @@ type CancelScheduledRequest struct {
 	// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature
 	// level 5. (Tag 0; omitted if 0.)
 	All bool
+	// Deliver one message now instead of at its due time. `matches` must be empty, so a broker before 0.4 returns
+	// INVALID_REQUEST. (Tag 1; omitted if nil.)
+	Deliver *EarlyDelivery
 }
 
 // size is the number of bytes that append writes.
@@ -29,6 +32,10 @@ func (m *CancelScheduledRequest) size() int {
 	if m.All {
 		tags++
 		n += sizeTag(0, 1)
+	}
+	if m.Deliver != nil {
+		tags++
+		n += sizeTag(1, m.Deliver.size())
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -46,10 +53,17 @@ func (m *CancelScheduledRequest) append(b []byte) []byte {
 	if m.All {
 		tags++
 	}
+	if m.Deliver != nil {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.All {
 		b = appendTag(b, 0, 1)
 		b = appendBool(b, m.All)
+	}
+	if m.Deliver != nil {
+		b = appendTag(b, 1, m.Deliver.size())
+		b = m.Deliver.append(b)
 	}
 	return b
 }
@@ -66,11 +80,15 @@ func (m *CancelScheduledRequest) decode(r *reader) {
 	}
 	m.TimeoutMs = r.u32("cancel_scheduled_request.timeout_ms")
 	m.All = false
+	m.Deliver = nil
 	tags := r.tags("cancel_scheduled_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.All = r.bool("cancel_scheduled_request.all")
+		case 1:
+			m.Deliver = new(EarlyDelivery)
+			m.Deliver.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -98,22 +116,48 @@ func (m *CancelScheduledRequest) Decode(b []byte) error {
 
 // CancelScheduledResponse confirms that the cancellation is durable.
 type CancelScheduledResponse struct {
+	// For `deliver`, true if the message was found and is now on its way to the topic. (Tag 0; omitted if 0.)
+	Delivered bool
 }
 
 // size is the number of bytes that append writes.
 func (m *CancelScheduledResponse) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
+	tags := uint64(0)
+	if m.Delivered {
+		tags++
+		n += sizeTag(0, 1)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *CancelScheduledResponse) append(b []byte) []byte {
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Delivered {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Delivered {
+		b = appendTag(b, 0, 1)
+		b = appendBool(b, m.Delivered)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *CancelScheduledResponse) decode(r *reader) {
-	r.skipTags("cancel_scheduled_response")
+	m.Delivered = false
+	tags := r.tags("cancel_scheduled_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Delivered = r.bool("cancel_scheduled_response.delivered")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.
@@ -133,6 +177,37 @@ func (m *CancelScheduledResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CANCEL_SCHEDULED response")
+}
+
+// EarlyDelivery is the message to deliver now. If several pending messages have its key or ID, the request fails
+// with INVALID_REQUEST.
+type EarlyDelivery struct {
+	// The message's key or ID.
+	Message ScheduledMatch
+	// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer message with the
+	// same key.
+	DueMs int64
+}
+
+// size is the number of bytes that append writes.
+func (m *EarlyDelivery) size() int {
+	n := 9 // fixed fields and the count of tags
+	n += m.Message.size()
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *EarlyDelivery) append(b []byte) []byte {
+	b = m.Message.append(b)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.DueMs))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *EarlyDelivery) decode(r *reader) {
+	m.Message.decode(r)
+	m.DueMs = int64(r.u64("early_delivery.due_ms"))
+	r.skipTags("early_delivery")
 }
 
 // ScheduledMatch is a key or an ID.

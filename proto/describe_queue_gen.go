@@ -332,8 +332,10 @@ type QueuePartition struct {
 	// retrying_max and by the size of the response. (Tag 3; omitted if empty.)
 	Retrying []QueueBlocker
 	// All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has
-	// found. With priorities, it is an upper bound. Absent before release 0.4. (Tag 4; omitted if 0.)
+	// found. With priorities, it is an upper bound. Valid only if has_ready is set. (Tag 4; omitted if 0.)
 	Ready uint64
+	// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. (Tag 7; omitted if 0.)
+	HasReady bool
 }
 
 // size is the number of bytes that append writes.
@@ -375,6 +377,10 @@ func (m *QueuePartition) size() int {
 		tags++
 		n += sizeTag(4, 8)
 	}
+	if m.HasReady {
+		tags++
+		n += sizeTag(7, 1)
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -414,6 +420,9 @@ func (m *QueuePartition) append(b []byte) []byte {
 	if m.Ready != 0 {
 		tags++
 	}
+	if m.HasReady {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if len(m.DeadPlaces) > 0 {
 		body := 0
@@ -451,6 +460,10 @@ func (m *QueuePartition) append(b []byte) []byte {
 		b = appendTag(b, 4, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Ready))
 	}
+	if m.HasReady {
+		b = appendTag(b, 7, 1)
+		b = appendBool(b, m.HasReady)
+	}
 	return b
 }
 
@@ -481,6 +494,7 @@ func (m *QueuePartition) decode(r *reader) {
 	m.KeyWaiting = 0
 	m.Retrying = m.Retrying[:0]
 	m.Ready = 0
+	m.HasReady = false
 	tags := r.tags("queue_partition")
 	for tags.next(r) {
 		switch tags.tag {
@@ -506,6 +520,8 @@ func (m *QueuePartition) decode(r *reader) {
 			}
 		case 4:
 			m.Ready = r.u64("queue_partition.ready")
+		case 7:
+			m.HasReady = r.bool("queue_partition.has_ready")
 		default:
 			tags.skip(r)
 		}

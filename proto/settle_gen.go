@@ -236,12 +236,23 @@ type SettledRange struct {
 	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. To attach a stack
 	// trace, append a newline, `Stack trace:`, another newline and the trace.
 	Reason string
+	// For a member that passes jobs on to others. A released job can return to the same member with the same
+	// attempt, so the member numbers its deliveries in ascending order. An extend stores the token with the lease of
+	// the record at base_offset. An outcome with a lower token then gets LEASE_LOST. Ignored before release 0.4.
+	// (Tag 0; omitted if 0.)
+	FencingToken uint64
 }
 
 // size is the number of bytes that append writes.
 func (m *SettledRange) size() int {
-	n := 26 // fixed fields and the count of tags
+	n := 25 // fixed fields
 	n += sizeBytes(len(m.Reason))
+	tags := uint64(0)
+	if m.FencingToken != 0 {
+		tags++
+		n += sizeTag(0, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -253,7 +264,16 @@ func (m *SettledRange) append(b []byte) []byte {
 	b = append(b, byte(m.Outcome))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.DelayMs))
 	b = appendBytes(b, m.Reason)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.FencingToken != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.FencingToken != 0 {
+		b = appendTag(b, 0, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.FencingToken))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -264,7 +284,16 @@ func (m *SettledRange) decode(r *reader) {
 	m.Outcome = Settlement(r.u8("settled_range.outcome"))
 	m.DelayMs = r.u32("settled_range.delay_ms")
 	m.Reason = r.string("settled_range.reason")
-	r.skipTags("settled_range")
+	m.FencingToken = 0
+	tags := r.tags("settled_range")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.FencingToken = r.u64("settled_range.fencing_token")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // SettledResult is the result for one range.

@@ -220,6 +220,12 @@ func frameCases() []frameCase {
 			TopicID: vectorTopic, TimeoutMs: 5000, Matches: []ScheduledMatch{
 				{Value: []byte("cart-7")}, {ByID: true, Value: []byte("reminder-9")}}}},
 		{"cancel_scheduled.json", "cancel scheduled response", 80, &CancelScheduledResponse{}},
+		{"cancel_scheduled.json", "early delivery request", 80, &CancelScheduledRequest{TopicID: vectorTopic,
+			Deliver: &EarlyDelivery{Message: ScheduledMatch{Value: []byte("cart-7")}, DueMs: 1_700_000_000_000}}},
+		{"cancel_scheduled.json", "early delivery response", 80, &CancelScheduledResponse{Delivered: true}},
+		{"settle.json", "settle request with a fencing token", 29, &SettleRequest{Group: "mailer", MemberID: "m",
+			TopicID: vectorTopic, Ranges: []SettledRange{{BaseOffset: 17, NextOffset: 18, Attempt: 1,
+				Outcome: SettlementExtend, FencingToken: 5}}}},
 		{"describe_scheduled.json", "describe scheduled request", 81,
 			&DescribeScheduledRequest{TopicID: vectorTopic, MessagesMax: 1, Cursor: []byte{1, 2}}},
 		{"find_job.json", "find job request", 38, &FindJobRequest{Group: "mailer", TopicID: vectorTopic,

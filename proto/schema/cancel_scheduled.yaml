@@ -8,17 +8,25 @@ doc: |-
   that were stored before the request and are not yet due. The broker responds when the cancellation is durable, and
   does not report whether anything matched. [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 request:
-  doc: Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total at most 64 KiB.
+  doc: Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs that total at most 64 KiB.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
     - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
     - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature level 5.'}
+    - {tag: 1, name: deliver, type: early_delivery, doc: 'Deliver one message now instead of at its due time. `matches` must be empty, so a broker before 0.4 returns INVALID_REQUEST.'}
 response:
   doc: Confirms that the cancellation is durable.
   fields: []
+  tagged:
+    - {tag: 0, name: delivered, type: bool, doc: 'For `deliver`, true if the message was found and is now on its way to the topic.'}
 structs:
+  - name: early_delivery
+    doc: The message to deliver now. If several pending messages have its key or ID, the request fails with INVALID_REQUEST.
+    fields:
+      - {name: message, type: scheduled_match, doc: 'The message''s key or ID.'}
+      - {name: due_ms, type: i64, doc: 'Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer message with the same key.'}
   - name: scheduled_match
     doc: A key or an ID.
     fields:

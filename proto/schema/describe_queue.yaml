@@ -43,7 +43,8 @@ structs:
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
       - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
       - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by retrying_max and by the size of the response.'}
-      - {tag: 4, name: ready, type: u64, doc: 'All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has found. With priorities, it is an upper bound. Absent before release 0.4.'}
+      - {tag: 4, name: ready, type: u64, doc: 'All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has found. With priorities, it is an upper bound. Valid only if has_ready is set.'}
+      - {tag: 7, name: has_ready, type: bool, doc: 'True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.'}
   - name: queue_place
     doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.
     fields:

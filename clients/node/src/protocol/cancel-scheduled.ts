@@ -2,8 +2,8 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 
 /**
- * Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
- * at most 64 KiB.
+ * Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
+ * that total at most 64 KiB.
  */
 export interface CancelScheduledRequest {
   /** The ID of the schedule topic, from METADATA. */
@@ -17,6 +17,11 @@ export interface CancelScheduledRequest {
    * empty. Needs feature level 5.
    */
   all?: boolean;
+  /**
+   * Deliver one message now instead of at its due time. `matches` must be empty, so a broker
+   * before 0.4 returns INVALID_REQUEST.
+   */
+  deliver?: EarlyDelivery;
 }
 
 export function readCancelScheduledRequest(r: Reader): CancelScheduledRequest {
@@ -29,6 +34,9 @@ export function readCancelScheduledRequest(r: Reader): CancelScheduledRequest {
     switch (tag) {
       case 0:
         m.all = r.bool('cancel_scheduled_request.all');
+        return true;
+      case 1:
+        m.deliver = readEarlyDelivery(r);
         return true;
       default:
         return false;
@@ -50,20 +58,73 @@ export function writeCancelScheduledRequest(w: Writer, m: CancelScheduledRequest
       t.bool(all);
     });
   }
+  const deliver = m.deliver;
+  if (deliver !== undefined) {
+    tags.add(1, (t) => {
+      writeEarlyDelivery(t, deliver);
+    });
+  }
   w.tags(tags);
 }
 
 /** Confirms that the cancellation is durable. */
-export type CancelScheduledResponse = Record<string, never>;
+export interface CancelScheduledResponse {
+  /** For `deliver`, true if the message was found and is now on its way to the topic. */
+  delivered?: boolean;
+}
 
 export function readCancelScheduledResponse(r: Reader): CancelScheduledResponse {
   const m: CancelScheduledResponse = {
   };
-  r.skipTags('cancel_scheduled_response');
+  r.tags('cancel_scheduled_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.delivered = r.bool('cancel_scheduled_response.delivered');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
-export function writeCancelScheduledResponse(w: Writer, _m: CancelScheduledResponse): void {
+export function writeCancelScheduledResponse(w: Writer, m: CancelScheduledResponse): void {
+  const tags = new Tags();
+  const delivered = m.delivered;
+  if (delivered === true) {
+    tags.add(0, (t) => {
+      t.bool(delivered);
+    });
+  }
+  w.tags(tags);
+}
+
+/**
+ * The message to deliver now. If several pending messages have its key or ID, the request fails
+ * with INVALID_REQUEST.
+ */
+export interface EarlyDelivery {
+  /** The message's key or ID. */
+  message: ScheduledMatch;
+  /**
+   * Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer
+   * message with the same key.
+   */
+  dueMs: bigint;
+}
+
+export function readEarlyDelivery(r: Reader): EarlyDelivery {
+  const m: EarlyDelivery = {
+    message: readScheduledMatch(r),
+    dueMs: r.i64('early_delivery.due_ms'),
+  };
+  r.skipTags('early_delivery');
+  return m;
+}
+
+export function writeEarlyDelivery(w: Writer, m: EarlyDelivery): void {
+  writeScheduledMatch(w, m.message);
+  w.i64(m.dueMs);
   w.noTags();
 }
 

@@ -205,9 +205,11 @@ export interface QueuePartition {
   retrying?: QueueBlocker[];
   /**
    * All records that are waiting for a worker or for their key, excluding the offset gaps that
-   * the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+   * the broker has found. With priorities, it is an upper bound. Valid only if has_ready is set.
    */
   ready?: bigint;
+  /** True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. */
+  hasReady?: boolean;
 }
 
 export function readQueuePartition(r: Reader): QueuePartition {
@@ -243,6 +245,9 @@ export function readQueuePartition(r: Reader): QueuePartition {
         return true;
       case 4:
         m.ready = r.u64('queue_partition.ready');
+        return true;
+      case 7:
+        m.hasReady = r.bool('queue_partition.has_ready');
         return true;
       default:
         return false;
@@ -301,6 +306,12 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
   if (ready !== undefined && ready !== 0n) {
     tags.add(4, (t) => {
       t.u64(ready);
+    });
+  }
+  const hasReady = m.hasReady;
+  if (hasReady === true) {
+    tags.add(7, (t) => {
+      t.bool(hasReady);
     });
   }
   w.tags(tags);

@@ -129,6 +129,13 @@ export interface SettledRange {
    * To attach a stack trace, append a newline, `Stack trace:`, another newline and the trace.
    */
   reason: string;
+  /**
+   * For a member that passes jobs on to others. A released job can return to the same member
+   * with the same attempt, so the member numbers its deliveries in ascending order. An extend
+   * stores the token with the lease of the record at base_offset. An outcome with a lower token
+   * then gets LEASE_LOST. Ignored before release 0.4.
+   */
+  fencingToken?: bigint;
 }
 
 export function readSettledRange(r: Reader): SettledRange {
@@ -140,7 +147,15 @@ export function readSettledRange(r: Reader): SettledRange {
     delayMs: r.u32('settled_range.delay_ms'),
     reason: r.string('settled_range.reason'),
   };
-  r.skipTags('settled_range');
+  r.tags('settled_range', (tag) => {
+    switch (tag) {
+      case 0:
+        m.fencingToken = r.u64('settled_range.fencing_token');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -151,7 +166,14 @@ export function writeSettledRange(w: Writer, m: SettledRange): void {
   w.u8(m.outcome);
   w.u32(m.delayMs);
   w.string(m.reason);
-  w.noTags();
+  const tags = new Tags();
+  const fencingToken = m.fencingToken;
+  if (fencingToken !== undefined && fencingToken !== 0n) {
+    tags.add(0, (t) => {
+      t.u64(fencingToken);
+    });
+  }
+  w.tags(tags);
 }
 
 /** The result for one range. */

@@ -5,8 +5,8 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
-/// at most 64 KiB.
+/// Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
+/// that total at most 64 KiB.
 /// </summary>
 public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 {
@@ -24,6 +24,12 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
     /// empty. Needs feature level 5.
     /// </summary>
     public bool All { get; set; }
+
+    /// <summary>
+    /// Deliver one message now instead of at its due time. `matches` must be empty, so a broker
+    /// before 0.4 returns INVALID_REQUEST.
+    /// </summary>
+    public EarlyDelivery? Deliver { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 80;
@@ -50,6 +56,9 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
                 case 0:
                     m.All = r.Bool("cancel_scheduled_request.all");
                     break;
+                case 1:
+                    m.Deliver = EarlyDelivery.Read(r);
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -68,6 +77,10 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
         if (All)
         {
             tags.Add(0, t => t.Bool(All));
+        }
+        if (Deliver is { } deliver)
+        {
+            tags.Add(1, t => deliver.Write(t));
         }
         w.Tags(tags);
     }

@@ -7,6 +7,11 @@ namespace PulseMQ.Protocol;
 /// <summary>Confirms that the cancellation is durable.</summary>
 public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
 {
+    /// <summary>
+    /// For `deliver`, true if the message was found and is now on its way to the topic.
+    /// </summary>
+    public bool Delivered { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 80;
 
@@ -20,13 +25,29 @@ public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
     public static CancelScheduledResponse Read(Reader r)
     {
         var m = new CancelScheduledResponse();
-        r.SkipTags("cancel_scheduled_response");
+        foreach (var tag in r.Tags("cancel_scheduled_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Delivered = r.Bool("cancel_scheduled_response.delivered");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
     /// <inheritdoc/>
     public void Write(Writer w)
     {
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Delivered)
+        {
+            tags.Add(0, t => t.Bool(Delivered));
+        }
+        w.Tags(tags);
     }
 }

@@ -88,9 +88,15 @@ public sealed record QueuePartition : IStructure<QueuePartition>
 
     /// <summary>
     /// All records that are waiting for a worker or for their key, excluding the offset gaps that
-    /// the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+    /// the broker has found. With priorities, it is an upper bound. Valid only if has_ready is
+    /// set.
     /// </summary>
     public ulong Ready { get; set; }
+
+    /// <summary>
+    /// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.
+    /// </summary>
+    public bool HasReady { get; set; }
 
     /// <inheritdoc/>
     public static QueuePartition Read(Reader r)
@@ -130,6 +136,9 @@ public sealed record QueuePartition : IStructure<QueuePartition>
                     break;
                 case 4:
                     m.Ready = r.U64("queue_partition.ready");
+                    break;
+                case 7:
+                    m.HasReady = r.Bool("queue_partition.has_ready");
                     break;
                 default:
                     r.Skip();
@@ -176,6 +185,10 @@ public sealed record QueuePartition : IStructure<QueuePartition>
         if (Ready != 0)
         {
             tags.Add(4, t => t.U64(Ready));
+        }
+        if (HasReady)
+        {
+            tags.Add(7, t => t.Bool(HasReady));
         }
         w.Tags(tags);
     }

@@ -34,6 +34,14 @@ public sealed record SettledRange : IStructure<SettledRange>
     /// </summary>
     public required string Reason { get; init; }
 
+    /// <summary>
+    /// For a member that passes jobs on to others. A released job can return to the same member
+    /// with the same attempt, so the member numbers its deliveries in ascending order. An extend
+    /// stores the token with the lease of the record at base_offset. An outcome with a lower
+    /// token then gets LEASE_LOST. Ignored before release 0.4.
+    /// </summary>
+    public ulong FencingToken { get; set; }
+
     /// <inheritdoc/>
     public static SettledRange Read(Reader r)
     {
@@ -46,7 +54,18 @@ public sealed record SettledRange : IStructure<SettledRange>
             DelayMs = r.U32("settled_range.delay_ms"),
             Reason = r.Text("settled_range.reason"),
         };
-        r.SkipTags("settled_range");
+        foreach (var tag in r.Tags("settled_range"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.FencingToken = r.U64("settled_range.fencing_token");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -59,6 +78,11 @@ public sealed record SettledRange : IStructure<SettledRange>
         w.U8((byte)Outcome);
         w.U32(DelayMs);
         w.Text(Reason);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (FencingToken != 0)
+        {
+            tags.Add(0, t => t.U64(FencingToken));
+        }
+        w.Tags(tags);
     }
 }

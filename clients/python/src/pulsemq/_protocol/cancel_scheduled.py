@@ -7,17 +7,20 @@ from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes
 
 _L0 = Struct(">16s")
 _L1 = Struct(">I")
+_L2 = Struct(">q")
 
 
 class CancelScheduledRequest(Message):
-    """Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that
-    total at most 64 KiB.
+    """Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys
+    and IDs that total at most 64 KiB.
 
     topic_id: The ID of the schedule topic, from METADATA.
     matches: The keys and IDs to cancel.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     all: Cancel every scheduled message. Recurring schedules are not affected. `matches`
         must be empty. Needs feature level 5.
+    deliver: Deliver one message now instead of at its due time. `matches` must be
+        empty, so a broker before 0.4 returns INVALID_REQUEST.
     """
 
     __slots__ = (
@@ -25,6 +28,7 @@ class CancelScheduledRequest(Message):
         "matches",
         "timeout_ms",
         "all",
+        "deliver",
     )
     COMMAND = 80
     VERSION = 1
@@ -36,11 +40,13 @@ class CancelScheduledRequest(Message):
         matches: list[ScheduledMatch],
         timeout_ms: int,
         all: bool = False,
+        deliver: EarlyDelivery | None = None,
     ) -> None:
         self.topic_id = topic_id
         self.matches = matches
         self.timeout_ms = timeout_ms
         self.all = all
+        self.deliver = deliver
 
     @classmethod
     def read(cls, r: Reader) -> CancelScheduledRequest:
@@ -48,9 +54,12 @@ class CancelScheduledRequest(Message):
         matches = [ScheduledMatch.read(r) for _ in range(r.count("cancel_scheduled_request.matches", 3))]
         timeout_ms = r.one(_L1, "cancel_scheduled_request.timeout_ms")
         all: bool = False
+        deliver: EarlyDelivery | None = None
         for tag in r.tags("cancel_scheduled_request"):
             if tag == 0:
                 all = r.bool("cancel_scheduled_request.all")
+            elif tag == 1:
+                deliver = EarlyDelivery.read(r)
             else:
                 r.skip_value()
         return cls(
@@ -58,6 +67,7 @@ class CancelScheduledRequest(Message):
             matches,
             timeout_ms,
             all,
+            deliver,
         )
 
     def write(self, b: bytearray) -> None:
@@ -71,23 +81,84 @@ class CancelScheduledRequest(Message):
             value = bytearray()
             value.append(self.all)
             tags.add(0, value)
+        if self.deliver is not None:
+            value = bytearray()
+            self.deliver.write(value)
+            tags.add(1, value)
         tags.end(b)
 
 
 class CancelScheduledResponse(Message):
-    """Confirms that the cancellation is durable."""
+    """Confirms that the cancellation is durable.
 
-    __slots__ = ()
+    delivered: For `deliver`, true if the message was found and is now on its way to the
+        topic.
+    """
+
+    __slots__ = (
+        "delivered",
+    )
     COMMAND = 80
     VERSION = 1
     ANSWER = True
 
+    def __init__(
+        self,
+        delivered: bool = False,
+    ) -> None:
+        self.delivered = delivered
+
     @classmethod
     def read(cls, r: Reader) -> CancelScheduledResponse:
-        r.skip_tags("cancel_scheduled_response")
-        return cls()
+        delivered: bool = False
+        for tag in r.tags("cancel_scheduled_response"):
+            if tag == 0:
+                delivered = r.bool("cancel_scheduled_response.delivered")
+            else:
+                r.skip_value()
+        return cls(delivered)
 
     def write(self, b: bytearray) -> None:
+        tags = TagWriter()
+        if self.delivered:
+            value = bytearray()
+            value.append(self.delivered)
+            tags.add(0, value)
+        tags.end(b)
+
+
+class EarlyDelivery(Structure):
+    """The message to deliver now. If several pending messages have its key or ID, the request
+    fails with INVALID_REQUEST.
+
+    message: The message's key or ID.
+    due_ms: Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from
+        delivering a newer message with the same key.
+    """
+
+    __slots__ = (
+        "message",
+        "due_ms",
+    )
+
+    def __init__(
+        self,
+        message: ScheduledMatch,
+        due_ms: int,
+    ) -> None:
+        self.message = message
+        self.due_ms = due_ms
+
+    @classmethod
+    def read(cls, r: Reader) -> EarlyDelivery:
+        message = ScheduledMatch.read(r)
+        due_ms = r.one(_L2, "early_delivery.due_ms")
+        r.skip_tags("early_delivery")
+        return cls(message, due_ms)
+
+    def write(self, b: bytearray) -> None:
+        self.message.write(b)
+        b += _L2.pack(self.due_ms)
         b.append(0)
 
 

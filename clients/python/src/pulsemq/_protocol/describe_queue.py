@@ -212,8 +212,10 @@ class QueuePartition(Structure):
     retrying: Records that are waiting for a retry delay or snooze to end, in offset
         order. The list is limited by retrying_max and by the size of the response.
     ready: All records that are waiting for a worker or for their key, excluding the
-        offset gaps that the broker has found. With priorities, it is an upper bound. Absent
-        before release 0.4.
+        offset gaps that the broker has found. With priorities, it is an upper bound. Valid
+        only if has_ready is set.
+    has_ready: True from release 0.4 on. It distinguishes a ready count of 0 from a
+        missing one.
     """
 
     __slots__ = (
@@ -236,6 +238,7 @@ class QueuePartition(Structure):
         "key_waiting",
         "retrying",
         "ready",
+        "has_ready",
     )
 
     def __init__(
@@ -259,6 +262,7 @@ class QueuePartition(Structure):
         key_waiting: int = 0,
         retrying: list[QueueBlocker] | None = None,
         ready: int = 0,
+        has_ready: bool = False,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -279,6 +283,7 @@ class QueuePartition(Structure):
         self.key_waiting = key_waiting
         self.retrying = retrying
         self.ready = ready
+        self.has_ready = has_ready
 
     @classmethod
     def read(cls, r: Reader) -> QueuePartition:
@@ -302,6 +307,7 @@ class QueuePartition(Structure):
         key_waiting: int = 0
         retrying: list[QueueBlocker] | None = None
         ready: int = 0
+        has_ready: bool = False
         for tag in r.tags("queue_partition"):
             if tag == 0:
                 dead_places = [QueuePlace.read(r) for _ in range(r.count("queue_partition.dead_places", 22))]
@@ -313,6 +319,8 @@ class QueuePartition(Structure):
                 retrying = [QueueBlocker.read(r) for _ in range(r.count("queue_partition.retrying", 24))]
             elif tag == 4:
                 ready = r.one(_L5, "queue_partition.ready")
+            elif tag == 7:
+                has_ready = r.bool("queue_partition.has_ready")
             else:
                 r.skip_value()
         return cls(
@@ -335,6 +343,7 @@ class QueuePartition(Structure):
             key_waiting,
             retrying,
             ready,
+            has_ready,
         )
 
     def write(self, b: bytearray) -> None:
@@ -380,6 +389,10 @@ class QueuePartition(Structure):
             value = bytearray()
             value += _L5.pack(self.ready)
             tags.add(4, value)
+        if self.has_ready:
+            value = bytearray()
+            value.append(self.has_ready)
+            tags.add(7, value)
         tags.end(b)
 
 

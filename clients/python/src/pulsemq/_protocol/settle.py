@@ -8,7 +8,8 @@ from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_
 
 _L0 = Struct(">16sI")
 _L1 = Struct(">qqIBI")
-_L2 = Struct(">I")
+_L2 = Struct(">Q")
+_L3 = Struct(">I")
 
 
 class Settlement:
@@ -159,6 +160,11 @@ class SettledRange(Structure):
     reason: For nack and reject, the reason to store with the dead-lettered record. At
         most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another
         newline and the trace.
+    fencing_token: For a member that passes jobs on to others. A released job can return
+        to the same member with the same attempt, so the member numbers its deliveries in
+        ascending order. An extend stores the token with the lease of the record at
+        base_offset. An outcome with a lower token then gets LEASE_LOST. Ignored before
+        release 0.4.
     """
 
     __slots__ = (
@@ -168,6 +174,7 @@ class SettledRange(Structure):
         "outcome",
         "delay_ms",
         "reason",
+        "fencing_token",
     )
 
     def __init__(
@@ -178,6 +185,7 @@ class SettledRange(Structure):
         outcome: int,
         delay_ms: int,
         reason: str,
+        fencing_token: int = 0,
     ) -> None:
         self.base_offset = base_offset
         self.next_offset = next_offset
@@ -185,12 +193,18 @@ class SettledRange(Structure):
         self.outcome = outcome
         self.delay_ms = delay_ms
         self.reason = reason
+        self.fencing_token = fencing_token
 
     @classmethod
     def read(cls, r: Reader) -> SettledRange:
         base_offset, next_offset, attempt, outcome, delay_ms = r.unpack(_L1, "settled_range.base_offset")
         reason = r.text("settled_range.reason")
-        r.skip_tags("settled_range")
+        fencing_token: int = 0
+        for tag in r.tags("settled_range"):
+            if tag == 0:
+                fencing_token = r.one(_L2, "settled_range.fencing_token")
+            else:
+                r.skip_value()
         return cls(
             base_offset,
             next_offset,
@@ -198,6 +212,7 @@ class SettledRange(Structure):
             outcome,
             delay_ms,
             reason,
+            fencing_token,
         )
 
     def write(self, b: bytearray) -> None:
@@ -209,7 +224,12 @@ class SettledRange(Structure):
             self.delay_ms,
         )
         put_bytes(b, self.reason.encode())
-        b.append(0)
+        tags = TagWriter()
+        if self.fencing_token:
+            value = bytearray()
+            value += _L2.pack(self.fencing_token)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class SettledResult(Structure):
@@ -241,21 +261,21 @@ class SettledResult(Structure):
     @classmethod
     def read(cls, r: Reader) -> SettledResult:
         error = Failure.read(r)
-        settled = r.one(_L2, "settled_result.settled")
+        settled = r.one(_L3, "settled_result.settled")
         dead: int = 0
         for tag in r.tags("settled_result"):
             if tag == 0:
-                dead = r.one(_L2, "settled_result.dead")
+                dead = r.one(_L3, "settled_result.dead")
             else:
                 r.skip_value()
         return cls(error, settled, dead)
 
     def write(self, b: bytearray) -> None:
         self.error.write(b)
-        b += _L2.pack(self.settled)
+        b += _L3.pack(self.settled)
         tags = TagWriter()
         if self.dead:
             value = bytearray()
-            value += _L2.pack(self.dead)
+            value += _L3.pack(self.dead)
             tags.add(0, value)
         tags.end(b)

@@ -6,8 +6,8 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
-/// at most 64 KiB.
+/// Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
+/// that total at most 64 KiB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledRequest {
     /// The ID of the schedule topic, from METADATA.
@@ -19,6 +19,9 @@ pub struct CancelScheduledRequest {
     /// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
     /// empty. Needs feature level 5.
     pub all: bool,
+    /// Deliver one message now instead of at its due time. `matches` must be empty, so a broker
+    /// before 0.4 returns INVALID_REQUEST.
+    pub deliver: Option<EarlyDelivery>,
 }
 
 impl Structure for CancelScheduledRequest {
@@ -32,6 +35,7 @@ impl Structure for CancelScheduledRequest {
         r.tags("cancel_scheduled_request", |tag, r| {
             match tag {
                 0 => m.all = r.bool("cancel_scheduled_request.all")?,
+                1 => m.deliver = Some(EarlyDelivery::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -46,6 +50,9 @@ impl Structure for CancelScheduledRequest {
         let mut tags = Tags::default();
         if self.all {
             tags.add(0, |b| b.put_number(u8::from(self.all)));
+        }
+        if let Some(x) = &self.deliver {
+            tags.add(1, |b| x.write(b));
         }
         b.put_tags(&tags);
     }
@@ -64,18 +71,31 @@ impl crate::Request for CancelScheduledRequest {
 /// Confirms that the cancellation is durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledResponse {
+    /// For `deliver`, true if the message was found and is now on its way to the topic.
+    pub delivered: bool,
 }
 
 impl Structure for CancelScheduledResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
+            ..Self::default()
         };
-        r.skip_tags("cancel_scheduled_response")?;
+        r.tags("cancel_scheduled_response", |tag, r| {
+            match tag {
+                0 => m.delivered = r.bool("cancel_scheduled_response.delivered")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.delivered {
+            tags.add(0, |b| b.put_number(u8::from(self.delivered)));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -83,6 +103,34 @@ impl Message for CancelScheduledResponse {
     const COMMAND: u8 = 80;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// The message to deliver now. If several pending messages have its key or ID, the request fails
+/// with INVALID_REQUEST.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EarlyDelivery {
+    /// The message's key or ID.
+    pub message: ScheduledMatch,
+    /// Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a
+    /// newer message with the same key.
+    pub due_ms: i64,
+}
+
+impl Structure for EarlyDelivery {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            message: ScheduledMatch::read(r)?,
+            due_ms: r.i64("early_delivery.due_ms")?,
+        };
+        r.skip_tags("early_delivery")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        self.message.write(b);
+        b.put_number(self.due_ms);
+        b.put_no_tags();
+    }
 }
 
 /// A key or an ID.

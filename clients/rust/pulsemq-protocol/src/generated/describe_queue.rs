@@ -195,8 +195,11 @@ pub struct QueuePartition {
     /// limited by retrying_max and by the size of the response.
     pub retrying: Vec<QueueBlocker>,
     /// All records that are waiting for a worker or for their key, excluding the offset gaps that
-    /// the broker has found. With priorities, it is an upper bound. Absent before release 0.4.
+    /// the broker has found. With priorities, it is an upper bound. Valid only if has_ready is
+    /// set.
     pub ready: u64,
+    /// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.
+    pub has_ready: bool,
 }
 
 impl Structure for QueuePartition {
@@ -225,6 +228,7 @@ impl Structure for QueuePartition {
                 2 => m.key_waiting = r.u64("queue_partition.key_waiting")?,
                 3 => m.retrying = r.list("queue_partition.retrying", 24, QueueBlocker::read)?,
                 4 => m.ready = r.u64("queue_partition.ready")?,
+                7 => m.has_ready = r.bool("queue_partition.has_ready")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -262,6 +266,9 @@ impl Structure for QueuePartition {
         }
         if self.ready != u64::default() {
             tags.add(4, |b| b.put_number(self.ready));
+        }
+        if self.has_ready {
+            tags.add(7, |b| b.put_number(u8::from(self.has_ready)));
         }
         b.put_tags(&tags);
     }

@@ -140,19 +140,31 @@ pub struct SettledRange {
     /// bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the
     /// trace.
     pub reason: String,
+    /// For a member that passes jobs on to others. A released job can return to the same member
+    /// with the same attempt, so the member numbers its deliveries in ascending order. An extend
+    /// stores the token with the lease of the record at base_offset. An outcome with a lower
+    /// token then gets LEASE_LOST. Ignored before release 0.4.
+    pub fencing_token: u64,
 }
 
 impl Structure for SettledRange {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             base_offset: r.i64("settled_range.base_offset")?,
             next_offset: r.i64("settled_range.next_offset")?,
             attempt: r.u32("settled_range.attempt")?,
             outcome: Settlement(r.u8("settled_range.outcome")?),
             delay_ms: r.u32("settled_range.delay_ms")?,
             reason: r.string("settled_range.reason")?,
+            ..Self::default()
         };
-        r.skip_tags("settled_range")?;
+        r.tags("settled_range", |tag, r| {
+            match tag {
+                0 => m.fencing_token = r.u64("settled_range.fencing_token")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -163,7 +175,11 @@ impl Structure for SettledRange {
         b.put_number(self.outcome.0);
         b.put_number(self.delay_ms);
         b.put_sized(self.reason.as_bytes());
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.fencing_token != u64::default() {
+            tags.add(0, |b| b.put_number(self.fencing_token));
+        }
+        b.put_tags(&tags);
     }
 }
 

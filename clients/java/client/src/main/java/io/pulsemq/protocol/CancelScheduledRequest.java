@@ -8,31 +8,48 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Selects the messages to cancel. Either set `all`, or list 1 to 1,000 keys and IDs that total
- * at most 64 KiB.
+ * Selects the messages to cancel. Either set `all` or `deliver`, or list 1 to 1,000 keys and IDs
+ * that total at most 64 KiB.
  *
  * @param topicId The ID of the schedule topic, from METADATA.
  * @param matches The keys and IDs to cancel.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  * @param all Cancel every scheduled message. Recurring schedules are not affected. `matches`
  *     must be empty. Needs feature level 5.
+ * @param deliver Deliver one message now instead of at its due time. `matches` must be
+ *     empty, so a broker before 0.4 returns INVALID_REQUEST.
  */
 public record CancelScheduledRequest(
     UUID topicId,
     List<ScheduledMatch> matches,
     long timeoutMs,
-    boolean all) {
+    boolean all,
+    EarlyDelivery deliver) {
   /** Omits the tagged fields. */
   public CancelScheduledRequest(
       UUID topicId,
       List<ScheduledMatch> matches,
       long timeoutMs) {
-    this(topicId, matches, timeoutMs, false);
+    this(topicId, matches, timeoutMs, false, null);
+  }
+
+  /** Omits the tagged fields after {@code all}. */
+  public CancelScheduledRequest(
+      UUID topicId,
+      List<ScheduledMatch> matches,
+      long timeoutMs,
+      boolean all) {
+    this(topicId, matches, timeoutMs, all, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public CancelScheduledRequest withAll(boolean all) {
-    return new CancelScheduledRequest(topicId, matches, timeoutMs, all);
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CancelScheduledRequest withDeliver(EarlyDelivery deliver) {
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -41,13 +58,15 @@ public record CancelScheduledRequest(
     List<ScheduledMatch> matches = r.list("cancel_scheduled_request.matches", 3, () -> ScheduledMatch.read(r));
     long timeoutMs = r.u32("cancel_scheduled_request.timeout_ms");
     boolean all = false;
+    EarlyDelivery deliver = null;
     for (Reader.TaggedFields tags = r.tags("cancel_scheduled_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> all = r.bool("cancel_scheduled_request.all");
+        case 1 -> deliver = EarlyDelivery.read(r);
         default -> tags.skip();
       }
     }
-    return new CancelScheduledRequest(topicId, matches, timeoutMs, all);
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all, deliver);
   }
 
   /** Writes the structure. */
@@ -58,6 +77,9 @@ public record CancelScheduledRequest(
     Tags tags = new Tags();
     if (all) {
       tags.add(0, t -> t.bool(all));
+    }
+    if (deliver != null) {
+      tags.add(1, t -> deliver.write(t));
     }
     w.tags(tags);
   }

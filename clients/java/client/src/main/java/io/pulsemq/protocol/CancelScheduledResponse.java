@@ -2,18 +2,45 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
-/** Confirms that the cancellation is durable. */
-public record CancelScheduledResponse() {
+/**
+ * Confirms that the cancellation is durable.
+ *
+ * @param delivered For `deliver`, true if the message was found and is now on its way to the
+ *     topic.
+ */
+public record CancelScheduledResponse(
+    boolean delivered) {
+  /** Omits the tagged fields. */
+  public CancelScheduledResponse() {
+    this(false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CancelScheduledResponse withDelivered(boolean delivered) {
+    return new CancelScheduledResponse(delivered);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static CancelScheduledResponse read(Reader r) {
-    r.skipTags("cancel_scheduled_response");
-    return new CancelScheduledResponse();
+    boolean delivered = false;
+    for (Reader.TaggedFields tags = r.tags("cancel_scheduled_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> delivered = r.bool("cancel_scheduled_response.delivered");
+        default -> tags.skip();
+      }
+    }
+    return new CancelScheduledResponse(delivered);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
-    w.noTags();
+    Tags tags = new Tags();
+    if (delivered) {
+      tags.add(0, t -> t.bool(delivered));
+    }
+    w.tags(tags);
   }
 }

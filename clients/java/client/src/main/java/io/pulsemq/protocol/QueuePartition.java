@@ -39,8 +39,10 @@ import java.util.UUID;
  * @param retrying Records that are waiting for a retry delay or snooze to end, in offset
  *     order. The list is limited by retrying_max and by the size of the response.
  * @param ready All records that are waiting for a worker or for their key, excluding the
- *     offset gaps that the broker has found. With priorities, it is an upper bound. Absent
- *     before release 0.4.
+ *     offset gaps that the broker has found. With priorities, it is an upper bound. Valid only
+ *     if has_ready is set.
+ * @param hasReady True from release 0.4 on. It distinguishes a ready count of 0 from a
+ *     missing one.
  */
 public record QueuePartition(
     UUID topicId,
@@ -61,7 +63,8 @@ public record QueuePartition(
     int hold,
     long keyWaiting,
     List<QueueBlocker> retrying,
-    long ready) {
+    long ready,
+    boolean hasReady) {
   /** Omits the tagged fields. */
   public QueuePartition(
       UUID topicId,
@@ -78,7 +81,7 @@ public record QueuePartition(
       long windowRecords,
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of(), 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of(), 0, false);
   }
 
   /** Omits the tagged fields after {@code deadPlaces}. */
@@ -98,7 +101,7 @@ public record QueuePartition(
       long windowRecordsMax,
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of(), 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of(), 0, false);
   }
 
   /** Omits the tagged fields after {@code hold}. */
@@ -119,7 +122,7 @@ public record QueuePartition(
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces,
       int hold) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of(), 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of(), 0, false);
   }
 
   /** Omits the tagged fields after {@code keyWaiting}. */
@@ -141,7 +144,7 @@ public record QueuePartition(
       List<QueuePlace> deadPlaces,
       int hold,
       long keyWaiting) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of(), 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of(), 0, false);
   }
 
   /** Omits the tagged fields after {@code retrying}. */
@@ -164,32 +167,61 @@ public record QueuePartition(
       int hold,
       long keyWaiting,
       List<QueueBlocker> retrying) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, 0, false);
+  }
+
+  /** Omits the tagged fields after {@code ready}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces,
+      int hold,
+      long keyWaiting,
+      List<QueueBlocker> retrying,
+      long ready) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withHold(int hold) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withKeyWaiting(long keyWaiting) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withRetrying(List<QueueBlocker> retrying) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withReady(long ready) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public QueuePartition withHasReady(boolean hasReady) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -213,6 +245,7 @@ public record QueuePartition(
     long keyWaiting = 0;
     List<QueueBlocker> retrying = List.of();
     long ready = 0;
+    boolean hasReady = false;
     for (Reader.TaggedFields tags = r.tags("queue_partition"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> deadPlaces = r.list("queue_partition.dead_places", 22, () -> QueuePlace.read(r));
@@ -220,10 +253,11 @@ public record QueuePartition(
         case 2 -> keyWaiting = r.u64("queue_partition.key_waiting");
         case 3 -> retrying = r.list("queue_partition.retrying", 24, () -> QueueBlocker.read(r));
         case 4 -> ready = r.u64("queue_partition.ready");
+        case 7 -> hasReady = r.bool("queue_partition.has_ready");
         default -> tags.skip();
       }
     }
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
   }
 
   /** Writes the structure. */
@@ -257,6 +291,9 @@ public record QueuePartition(
     }
     if (ready != 0) {
       tags.add(4, t -> t.u64(ready));
+    }
+    if (hasReady) {
+      tags.add(7, t -> t.bool(hasReady));
     }
     w.tags(tags);
   }

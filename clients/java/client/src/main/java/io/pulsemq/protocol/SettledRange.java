@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -19,6 +20,10 @@ import io.pulsemq.wire.Writer;
  * @param reason For nack and reject, the reason to store with the dead-lettered record. At
  *     most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another
  *     newline and the trace.
+ * @param fencingToken For a member that passes jobs on to others. A released job can return
+ *     to the same member with the same attempt, so the member numbers its deliveries in
+ *     ascending order. An extend stores the token with the lease of the record at base_offset.
+ *     An outcome with a lower token then gets LEASE_LOST. Ignored before release 0.4.
  */
 public record SettledRange(
     long baseOffset,
@@ -26,7 +31,24 @@ public record SettledRange(
     long attempt,
     int outcome,
     long delayMs,
-    String reason) {
+    String reason,
+    long fencingToken) {
+  /** Omits the tagged fields. */
+  public SettledRange(
+      long baseOffset,
+      long nextOffset,
+      long attempt,
+      int outcome,
+      long delayMs,
+      String reason) {
+    this(baseOffset, nextOffset, attempt, outcome, delayMs, reason, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public SettledRange withFencingToken(long fencingToken) {
+    return new SettledRange(baseOffset, nextOffset, attempt, outcome, delayMs, reason, fencingToken);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static SettledRange read(Reader r) {
     long baseOffset = r.i64("settled_range.base_offset");
@@ -35,8 +57,14 @@ public record SettledRange(
     int outcome = r.u8("settled_range.outcome");
     long delayMs = r.u32("settled_range.delay_ms");
     String reason = r.string("settled_range.reason");
-    r.skipTags("settled_range");
-    return new SettledRange(baseOffset, nextOffset, attempt, outcome, delayMs, reason);
+    long fencingToken = 0;
+    for (Reader.TaggedFields tags = r.tags("settled_range"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> fencingToken = r.u64("settled_range.fencing_token");
+        default -> tags.skip();
+      }
+    }
+    return new SettledRange(baseOffset, nextOffset, attempt, outcome, delayMs, reason, fencingToken);
   }
 
   /** Writes the structure. */
@@ -47,6 +75,10 @@ public record SettledRange(
     w.u8(outcome);
     w.u32(delayMs);
     w.string(reason);
-    w.noTags();
+    Tags tags = new Tags();
+    if (fencingToken != 0) {
+      tags.add(0, t -> t.u64(fencingToken));
+    }
+    w.tags(tags);
   }
 }
