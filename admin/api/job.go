@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -118,9 +119,15 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		// The message is retained for its lease, which may last hours, so drop its contents.
 		message.Key, message.Value, message.Headers = nil, nil, nil
 	}
-	for _, handOff := range handOffs { // otherwise it could undo an extension through another node
-		_ = handOff.Wait(wait) // if the lease is lost, the worker's outcome reports that
+	// Until the broker has a hand-off, it could undo an extension through another node, and the job's
+	// earlier receipts still work. After other errors, the lease is restored on the next connection.
+	held := jobs.Items[:0]
+	for i, handOff := range handOffs {
+		if !errors.Is(handOff.Wait(ctx), pulsemq.ErrLeaseLost) {
+			held = append(held, jobs.Items[i])
+		}
 	}
+	jobs.Items = held
 	return jobs, err
 }
 
@@ -138,8 +145,6 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 		if receipt, lease, ok := parseReceipt(c.principal, in.Group, o.Receipt); !ok {
 			errs[i] = pulsemq.ErrLeaseLost.Errorf("the receipt is invalid, or belongs to another group or user")
-		} else if c.queues.superseded(receipt, o.Receipt) {
-			errs[i] = pulsemq.ErrLeaseLost.Errorf("the job was released, and has been leased again")
 		} else if sent[i] = c.queues.settle(o); sent[i] == nil {
 			others, positions = append(others, o.of(receipt, lease)), append(positions, i)
 		}

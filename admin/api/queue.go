@@ -27,9 +27,6 @@ type queues struct {
 	mu      sync.Mutex
 	members map[queueKey]*queueMember
 	held    map[string]*heldJob // by receipt
-	// newest holds the last receipt of each held delivery. A job that was released can come back to the
-	// same member with the same attempt, and the broker can't tell the two deliveries apart.
-	newest map[pulsemq.Receipt]string
 }
 
 type queueKey struct{ group, topic string }
@@ -44,11 +41,10 @@ type queueMember struct {
 }
 
 type heldJob struct {
-	delivery pulsemq.Receipt
-	member   *queueMember
-	message  *pulsemq.QueueMessage
-	lease    time.Duration
-	until    time.Time // when the lease ends, unless it was extended through another node
+	member  *queueMember
+	message *pulsemq.QueueMessage
+	lease   time.Duration
+	until   time.Time // when the lease ends, unless it was extended through another node
 }
 
 // joinQueue returns the caller's member of a group. The member must be released.
@@ -73,7 +69,6 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 			"a user can lease jobs from at most %d group/topic pairs at a time", queueMembersMax)
 	case q.members == nil:
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
-		q.newest = map[pulsemq.Receipt]string{}
 	}
 	m = &queueMember{queueKey: key, caller: c, users: 1, receipts: map[*pulsemq.QueueMessage]string{}}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
@@ -129,12 +124,10 @@ func (m *queueMember) leave() {
 
 // hold keeps a message until it is settled or its lease is over, and returns its receipt.
 func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) string {
-	delivery := message.Receipt()
-	q, receipt := &m.caller.queues, formatReceipt(m.caller.principal, delivery, lease)
+	q, receipt := &m.caller.queues, formatReceipt(m.caller.principal, message.Receipt(), lease)
 	q.mu.Lock()
 	m.users++
-	q.held[receipt], m.receipts[message] = &heldJob{delivery, m, message, lease, time.Now().Add(lease)}, receipt
-	q.newest[delivery] = receipt
+	q.held[receipt], m.receipts[message] = &heldJob{m, message, lease, time.Now().Add(lease)}, receipt
 	q.mu.Unlock()
 	m.dropIfLost(message) // the loss may have been reported already
 	return receipt
@@ -151,23 +144,12 @@ func (m *queueMember) drop(message *pulsemq.QueueMessage) {
 	q := &m.caller.queues
 	q.mu.Lock()
 	receipt, held := m.receipts[message]
-	if held && q.newest[q.held[receipt].delivery] == receipt {
-		delete(q.newest, q.held[receipt].delivery)
-	}
 	delete(m.receipts, message)
 	delete(q.held, receipt)
 	q.mu.Unlock()
 	if held {
 		m.release()
 	}
-}
-
-// superseded reports whether a receipt's job has been leased again under another receipt.
-func (q *queues) superseded(delivery pulsemq.Receipt, receipt string) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	newest, held := q.newest[delivery]
-	return held && newest != receipt
 }
 
 // settle starts sending an outcome. It returns nil if the job is not held, or its lease may have ended.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/binary"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -21,7 +20,7 @@ import (
 const receiptChecksumBytes = 8
 
 type receiptHeader struct {
-	Nonce     uint32 // a job that was released is delivered again with the same attempt number
+	Token     uint64 // a job that was released is delivered again with the same attempt number
 	TopicID   pulsemq.TopicID
 	Partition uint32
 	Offset    int64
@@ -35,7 +34,7 @@ func receiptChecksum(principal, group string, body []byte) []byte {
 }
 
 func formatReceipt(principal string, r pulsemq.Receipt, lease time.Duration) string {
-	body, _ := binary.Append(nil, binary.BigEndian, receiptHeader{rand.Uint32(), r.TopicID, r.Partition,
+	body, _ := binary.Append(nil, binary.BigEndian, receiptHeader{r.Token, r.TopicID, r.Partition,
 		r.Offset, uint32(r.Attempt), uint32(lease.Milliseconds())}) // the header has a fixed size
 	body = append(body, r.Topic+"/"+r.MemberID...)
 	return base64.RawURLEncoding.EncodeToString(append(receiptChecksum(principal, r.Group, body), body...))
@@ -52,7 +51,7 @@ func parseReceipt(principal, group, text string) (r pulsemq.Receipt, lease time.
 	n, err := binary.Decode(body, binary.BigEndian, &h)
 	topic, member, _ := strings.Cut(string(body[n:]), "/")
 	r = pulsemq.Receipt{Group: group, MemberID: member, Topic: topic, TopicID: h.TopicID,
-		Partition: h.Partition, Offset: h.Offset, Attempt: int(h.Attempt)}
+		Partition: h.Partition, Offset: h.Offset, Attempt: int(h.Attempt), Token: h.Token}
 	return r, time.Duration(h.LeaseMs) * time.Millisecond,
 		err == nil && bytes.Equal(checksum, receiptChecksum(principal, group, body))
 }

@@ -57,7 +57,7 @@ func TestALeaseKeepsItsDeadlineWhenTheLeaderMoves(t *testing.T) {
 	job := u.lease("g", "t", 1)[0]
 	for _, node := range []string{"1", "2"} { // at least one of them is a move
 		u.expect(`POST /topics/t/partitions/0/transfer-leader {"execute":true,"to":`+node+`}`, "20")
-		u.await("GET /cluster/partitions?topic=t", `200 "leader":`+node+`,`, "200 ")
+		u.await("GET /cluster/partitions?topic=t", `200 "leader":`+node+`,`, `200 "leader":\d`)
 		other.await("GET /groups/g/jobs/t/0/0", `200 "state":"in_flight"`, `200 "state":"(ready|retrying)"`)
 	}
 	status := decode[operate.JobStatus](other, "GET /groups/g/jobs/t/0/0")
@@ -67,13 +67,20 @@ func TestALeaseKeepsItsDeadlineWhenTheLeaderMoves(t *testing.T) {
 	other.expect(settling("g", job, "ack"), "204")
 }
 
-func TestARepeatedReleaseDoesNotEndTheNextLease(t *testing.T) {
+func TestAReleasedReceiptDoesNotEndTheNextLease(t *testing.T) {
 	u := newUser(t)
+	other := newUserWith(t, u.brokers)
 	u.expect(`POST /topics {"name":"t"}`, "201")
 	u.produce("t", "a")
-	first := u.lease("g", "t", 1)[0]
-	u.expect(settling("g", first, "release"), "204")
-	second := u.lease("g", "t", 1)[0]
-	u.expect(settling("g", first, "release"), `409 .*LEASE_LOST`)
-	u.expect(settling("g", second, "ack"), "204")
+	job := u.lease("g", "t", 1)[0]
+	for _, releaser := range []*user{u, other} {
+		stale := job
+		releaser.expect(settling("g", stale, "release"), "204")
+		job = u.lease("g", "t", 1)[0]
+		for _, outcome := range []string{"extend", "release", "ack", "nack", "reject"} {
+			other.expect(settling("g", stale, outcome), `409 .*LEASE_LOST`)
+			u.expect(settling("g", stale, outcome), `409 .*LEASE_LOST`)
+		}
+	}
+	other.expect(settling("g", job, "ack"), "204")
 }

@@ -37,8 +37,9 @@ type QueueConsumer struct {
 	joinID string
 
 	closed   bool
-	handsOff bool  // watchHandedOff is running
-	fatal    error // why the member cannot continue
+	handsOff bool   // watchHandedOff is running
+	tokens   uint64 // the last fencing token
+	fatal    error  // why the member cannot continue
 	reported []*PartitionError
 	memberID string
 	joined   bool

@@ -29,6 +29,8 @@ type Receipt struct {
 	Partition uint32
 	Offset    int64
 	Attempt   int
+	// Token distinguishes this delivery from later ones with the same attempt, which follow a release.
+	Token uint64
 }
 
 // Receipt returns the receipt for this delivery. See [QueueMessage.HandOff].
@@ -40,18 +42,29 @@ func (m *QueueMessage) Receipt() Receipt {
 
 func (m *QueueMessage) receipt() Receipt {
 	return Receipt{m.consumer.group, m.lease.member, m.Topic, m.lease.topic(m), m.Partition, m.Offset,
-		m.Attempt}
+		m.Attempt, m.fencingToken()}
+}
+
+// fencingToken returns the delivery's token, and assigns it on first use. The caller must hold the lock.
+func (m *QueueMessage) fencingToken() uint64 {
+	if m.token == 0 {
+		m.consumer.tokens++
+		m.token = m.consumer.tokens
+	}
+	return m.token
 }
 
 // HandOff is for gateways that pass jobs on to workers, as the HTTP API does. It is like
 // [QueueMessage.Extend], but the consumer no longer renews the lease. You can then settle the message as
-// usual, or let any client pass its [Receipt] to [Admin.Settle].
+// usual, or let any client pass its [Receipt] to [Admin.Settle]. Wait for the result before you pass the
+// job on: only then are the receipts of its earlier deliveries rejected.
 //
 // The lease ends if the consumer closes. Within a few seconds after the lease has expired or was settled
 // elsewhere, [QueueOnError] reports [ErrLeaseLost].
 func (m *QueueMessage) HandOff(d time.Duration) *QueueOutcome {
 	q := m.consumer
 	q.mu.Lock()
+	m.fencingToken()
 	if m.handedOff, m.extendAt = true, time.Now().Add(handOffCheckFirst); !q.handsOff {
 		q.handsOff = true
 		go q.watchHandedOff()
@@ -194,7 +207,7 @@ func (a *Admin) settleReceipts(ctx context.Context, outcomes []ReceiptOutcome, b
 		}
 		request.Ranges = append(request.Ranges, proto.SettledRange{BaseOffset: o.Offset,
 			NextOffset: o.Offset + 1, Attempt: uint32(o.Attempt), Outcome: o.Outcome,
-			DelayMs: millis(o.Delay), Reason: cut(o.Reason, settleReasonBytesMax)})
+			DelayMs: millis(o.Delay), Reason: cut(o.Reason, settleReasonBytesMax), FencingToken: o.Token})
 	}
 	response, err := retried(ctx, a.client, func() (*proto.SettleResponse, error) {
 		return askPartition[proto.SettleResponse](ctx, a, first.Topic, first.Partition,

@@ -103,7 +103,7 @@ func (t *settler) send() {
 			break
 		} else {
 			m.Ranges = append(m.Ranges, proto.SettledRange{BaseOffset: s.base, NextOffset: s.next,
-				Attempt: s.attempt, Outcome: s.outcome, DelayMs: s.delay, Reason: s.reason})
+				Attempt: s.attempt, Outcome: s.outcome, DelayMs: s.delay, Reason: s.reason, FencingToken: s.token()})
 		}
 		t.sent = append(t.sent, s)
 	}
@@ -121,7 +121,15 @@ func (t *settler) send() {
 // follows reports whether the outcome can be merged into range r.
 func (s *QueueOutcome) follows(r *proto.SettledRange) bool {
 	return s.base == r.NextOffset && s.attempt == r.Attempt && s.outcome == r.Outcome &&
-		s.delay == r.DelayMs && s.reason == r.Reason
+		s.delay == r.DelayMs && s.reason == r.Reason && s.token() == r.FencingToken
+}
+
+// token returns the fencing token of the outcome's message, or 0 if it has none.
+func (s *QueueOutcome) token() uint64 {
+	if s.message == nil {
+		return 0
+	}
+	return s.message.token
 }
 
 // onResponse handles a SETTLE response and reports each outcome's result.

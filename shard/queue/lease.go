@@ -49,6 +49,7 @@ type consumer struct {
 	started       bool      // its group has a window
 	waiting       bool      // in queue.ready
 	served        bool      // has had a delivery since it started waiting
+	tokens        fencingTokens
 }
 
 // PartitionID returns the ID of the partition.

@@ -134,9 +134,12 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 		if live == nil && s.started && !s.Ended {
 			live = s
 		}
-		if r.Outcome == proto.SettlementExtend {
+		switch {
+		case s.fenced(r):
+			return records, records > 0 && r.Outcome != proto.SettlementExtend
+		case r.Outcome == proto.SettlementExtend:
 			records += s.extend(v, r)
-		} else {
+		default:
 			take(s.holder)
 		}
 	}
@@ -195,14 +198,14 @@ func (q *queueGroup) failsPermanently(r *proto.SettledRange) bool {
 // extend renews the consumer's leases in a range.
 func (s *consumer) extend(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.noteDeadline(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.noteLeases(r, deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
 // resume restores the member's lost leases on records that no other worker has leased since.
 func (s *consumer) resume(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.noteDeadline(deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.noteLeases(r, deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
@@ -218,8 +221,11 @@ func (s *consumer) deadline(r *proto.SettledRange) int64 {
 	return s.queue.shard().Now + timeout
 }
 
-func (s *consumer) noteDeadline(deadline int64, records int) int64 {
+func (s *consumer) noteLeases(r *proto.SettledRange, deadline int64, records int) int64 {
 	if records > 0 {
+		if r.FencingToken != 0 {
+			s.storeToken(r)
+		}
 		s.leaseDeadline = max(s.leaseDeadline, deadline)
 		s.queue.arm()
 	}

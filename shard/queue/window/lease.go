@@ -65,6 +65,12 @@ func (w *Window) isLeasedTo(i slot, holder uint32, attempts uint16) bool {
 	return r.mark == leased && r.tag == holder && r.attempts == attempts
 }
 
+// Holds reports whether the record at an offset is leased to a holder.
+func (w *Window) Holds(holder uint32, offset int64) bool {
+	i, to := w.slots(offset, offset+1)
+	return i < to && w.at(i).mark == leased && w.at(i).tag == holder
+}
+
 // Resume leases records to a holder again if no other worker has had them since the given attempt,
 // and returns their number. It serves workers that lost their connection but kept working.
 func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
