@@ -3,7 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"net/http"
 	"time"
 
@@ -11,11 +11,11 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-const (
-	runScanTime = 10 * time.Second
-	// runMargin covers sending the copy and canceling the original, which must not come due meanwhile.
-	runMargin = requestTime / 2
-)
+const runScanTime = 10 * time.Second
+
+func errNotScheduled() error {
+	return problemf(http.StatusNotFound, "no scheduled message has this key or ID; it may have been delivered or canceled")
+}
 
 // EarlyDelivery names one scheduled message by exactly one of key, key_base64 and id.
 type EarlyDelivery struct {
@@ -31,9 +31,7 @@ type DeliveredEarly struct {
 	Executed bool      `json:"executed"`
 }
 
-// runScheduled sends a copy of a scheduled message and then cancels the original, so that a failure
-// in between can't lose it. A cancellation applies to all messages with a key or ID, so that must be
-// unique.
+// runScheduled finds the scheduled message with a key or ID, and has the broker deliver it now.
 func (a *API) runScheduled(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body EarlyDelivery
@@ -55,39 +53,33 @@ func (a *API) runScheduled(ctx context.Context, c *caller, in *struct {
 		return none, problemf(http.StatusConflict,
 			"the topic has too many scheduled messages to search in %v: cancel the message and send it again", runScanTime)
 	case count.Matches == 0:
-		return none, problemf(http.StatusNotFound,
-			"no scheduled message has this key or ID; it may have been delivered or canceled")
-	case time.Until(m.DeliverAt) < runMargin:
-		return none, problemf(http.StatusConflict, "the message is about to be delivered anyway")
-	case !b.Execute:
-		return done, nil
+		return none, errNotScheduled()
 	}
-	return done, deliverEarly(ctx, c, &m, key)
+	if err := checkNotDuplicate(ctx, c, &m); err != nil || !b.Execute {
+		return done, err
+	}
+	m.ID = b.ID // otherwise, the key identifies the message
+	delivered, err := c.Admin().DeliverScheduled(ctx, &m)
+	if err == nil && !delivered {
+		err = errNotScheduled()
+	}
+	return done, err
 }
 
-// deliverEarly continues if the HTTP client disconnects, which would otherwise leave two messages.
-func deliverEarly(ctx context.Context, c *caller, m *pulsemq.Message, key string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runMargin)
-	defer cancel()
-	producer, err := c.producer()
-	if err != nil {
-		return err
+// checkNotDuplicate fails if the topic would drop a scheduled message now, which it may not do when the
+// message is due. A lookup finds a stored message before a scheduled one.
+func checkNotDuplicate(ctx context.Context, c *caller, m *pulsemq.Message) error {
+	if m.ID == "" {
+		return nil
 	}
-	m.DeliverAt = time.Time{}
-	switch sent, err := producer.Send(ctx, m); {
-	case err != nil:
-		return err
-	case sent.Duplicate && m.ID != "":
+	job, err := c.Admin().FindJob(ctx, pulsemq.JobQuery{Topic: m.Topic, ID: m.ID})
+	noQueue := errors.Is(err, pulsemq.ErrUnknownGroup) || errors.Is(err, pulsemq.ErrGroupKindMismatch)
+	if noQueue || err == nil && job.Offset >= 0 {
 		return problemf(http.StatusConflict,
 			"the message stays scheduled, because the topic has stored another one with its ID within dedup.window.ms")
 	}
-	if key != "" {
-		err = c.Admin().CancelByKey(ctx, m.Topic, []byte(key))
-	} else {
-		err = c.Admin().CancelByID(ctx, m.Topic, m.ID)
+	if errors.Is(err, pulsemq.ErrNotAllowed) { // the lookup needs a permission that a delivery doesn't
+		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("the message was delivered, but may still be scheduled; cancel it so that it doesn't run twice: %w", err)
-	}
-	return nil
+	return err
 }

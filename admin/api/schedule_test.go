@@ -69,7 +69,7 @@ func TestAScheduledMessageRunsNowAndOthersStayScheduled(t *testing.T) {
 		u.expect(run+`{"execute":true,`+which+`}`, `200 .*"executed":true`)
 		u.expect(run+`{"execute":true,`+which+`}`, "404")
 	}
-	u.expect("GET /topics/t/messages?from=start",
-		`200 .*"now".*"key":"shared","value":"a".*"mq-priority","value":"2".*"value":"b".*"looked":3,`)
+	u.await("GET /topics/t/messages?from=start",
+		`200 .*"now".*"key":"shared","value":"a".*"mq-priority","value":"2".*"value":"b".*"looked":3,`, `200 "looked":[12],`)
 	u.expect("GET /topics/t/scheduled", `200 {"items":\[{[^}]*"id":"sent"[^}]*},{[^}]*"stays"[^}]*}\]}`)
 }

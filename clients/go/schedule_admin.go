@@ -75,6 +75,22 @@ func (a *Admin) CancelAllScheduled(ctx context.Context, topic string) error {
 	return err
 }
 
+// DeliverScheduled delivers a message from [Admin.DescribeScheduled] now instead of at its DeliverAt, exactly
+// once. It reports false if the message is no longer scheduled. The message is identified by its ID, or by its
+// key if it has none, and no other scheduled message may share that. It needs brokers of release 0.4 or later.
+//
+// The topic's dedup.window.ms applies as it does to any delivery.
+func (a *Admin) DeliverScheduled(ctx context.Context, m *Message) (bool, error) {
+	match := proto.ScheduledMatch{Value: m.Key}
+	if m.ID != "" {
+		match = proto.ScheduledMatch{ByID: true, Value: []byte(m.ID)}
+	}
+	request := &proto.CancelScheduledRequest{TimeoutMs: timeoutMs(ctx),
+		Deliver: &proto.EarlyDelivery{Message: match, DueMs: m.DeliverAt.UnixMilli()}}
+	response, err := askScheduler[proto.CancelScheduledResponse](ctx, a, m.Topic, request, &request.TopicID)
+	return err == nil && response.Delivered, err
+}
+
 func cancelScheduled[T string | []byte](ctx context.Context, a *Admin, topic string, byID bool,
 	values []T) error {
 	if len(values) == 0 {

@@ -32,7 +32,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	e.flusher = flusher{writer: w, in: &e.intake, lastAt: now}
 	e.merger = merger{writer: w, flusher: &e.flusher, lastAt: now, cancelsSince: now}
 	e.recurring = recurring{w, map[*state.Recurring]*cron.Expression{}}
-	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring,
+	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring, lister: &e.lister,
 		stage: stage{writer: w, outbox: &e.outbox}, next: state.End.Due}
 	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]*delivery{},
 		yielded: map[core.PartitionNumber]int64{}}
@@ -118,4 +118,7 @@ func (e *engine) end(err *proto.Error) {
 	e.blocks.end()
 	e.outbox.end()
 	e.lister.end(err)
+	if e.change.request != nil {
+		e.change.request.respond(err)
+	}
 }

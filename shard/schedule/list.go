@@ -19,6 +19,8 @@ type lister struct {
 	flusher *flusher
 	stage   *stage
 	pages   core.Queue[*page]
+	// searched is a finished search for an early delivery. The next one waits until the releaser takes it.
+	searched *page
 }
 
 // page is a response being built.
@@ -33,7 +35,9 @@ type page struct {
 	// The page keeps its own copy of the memtable. Otherwise a flush could move messages into a
 	// part of a run that the cursors have already passed, and the page would miss them.
 	memtable *memtable
-	search   *search // nil for a listing
+	// A listing has neither of these.
+	search *search
+	early  *earlyDelivery
 }
 
 func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest) *proto.Error {
@@ -67,6 +71,9 @@ func (l *lister) run(stalled bool) {
 		return
 	}
 	p := *l.pages.Front()
+	if p.early != nil && l.searched != nil && !l.searched.Expired() {
+		return
+	}
 	if p.memtable == nil && !p.Expired() {
 		if l.in.next < p.seen && (!stalled || p.messagesMax > 0 && l.in.hasUnread(p.seen)) {
 			return
@@ -74,6 +81,12 @@ func (l *lister) run(stalled bool) {
 		l.begin(p)
 	}
 	if p.Expired() || l.fill(p) {
+		if p.early != nil {
+			l.pages.Pop()
+			l.searched, p.memtable, p.runs = p, nil, cursors{}
+			l.wake()
+			return
+		}
 		if p.InTransit = l.stage.inTransit(); p.search != nil {
 			p.response = p.search.respond(p.search.Found)
 		}
@@ -142,6 +155,10 @@ func (p *page) add(m message) bool {
 		p.runs.after = m.Position
 		return p.search.check(m, &p.runs.content)
 	}
+	if p.early != nil {
+		p.runs.after = m.Position
+		return p.early.check(m, &p.runs.content)
+	}
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due
 	}
@@ -182,6 +199,9 @@ func (p *page) noteNulls(c *content) {
 }
 
 func (l *lister) end(err *proto.Error) {
+	if l.searched != nil {
+		l.searched.respond(err)
+	}
 	for l.pages.Len() > 0 {
 		l.pages.Pop().respond(err)
 	}

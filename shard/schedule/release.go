@@ -20,6 +20,7 @@ type releaser struct {
 	cursors
 	in        *intake
 	recurring *recurring
+	lister    *lister
 	stage     stage
 	next      int64 // due time of the first message that was seen but not staged
 
@@ -61,6 +62,7 @@ func (r *releaser) run(target *core.Topic) {
 	r.stage.partitions = uint32(len(target.Partitions))
 	r.stage.skipStalled()
 	nextRecurring := r.recurring.fire(&r.stage, now)
+	r.takeEarly(now)
 	r.refresh(r.table.Runs)
 	if last := r.take(min(now, r.in.horizon())); last != state.Start {
 		r.change.ops.Released(state.Mark{Below: r.in.next, UpTo: last})

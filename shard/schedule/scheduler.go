@@ -55,6 +55,9 @@ func (s *Scheduler) Receive(r mail.Request) {
 func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 	switch body := r.Body.(type) {
 	case *proto.CancelScheduledRequest:
+		if body.Deliver != nil {
+			return s.engine.lister.deliverEarly(r, body)
+		}
 		if body.All {
 			return cancelAll(s.engine.writer, r, body.Matches)
 		}

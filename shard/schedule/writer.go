@@ -61,7 +61,8 @@ func (r *request) respond(err *proto.Error) {
 type change struct {
 	records []record
 	ops     state.Ops
-	stages  bool // its records are due messages
+	stages  bool     // its records are due messages
+	request *request // gets its response when the change is committed; usually nil
 }
 
 type record struct {
@@ -146,7 +147,7 @@ func (w *writer) write() bool {
 		}
 		c.records[0].placed(at)
 	}
-	if len(c.ops) > 0 && w.appendOps(c.ops, nil) != nil {
+	if len(c.ops) > 0 && w.appendOps(c.ops, c.request) != nil {
 		w.wakeIn(retryWait)
 		return false
 	}

@@ -28,7 +28,7 @@ type cancel struct {
 type Cancels struct {
 	Bytes int
 	list  []cancel                  // oldest first
-	below [3]map[string]core.Offset // offset of the newest cancellation, by match type and value
+	below [3]map[string]core.Offset // the highest offset of a cancellation, by match type and value
 }
 
 // Len returns the number of cancellations.
@@ -53,7 +53,7 @@ func (c *Cancels) add(x cancel) {
 	if c.below[x.by] == nil {
 		c.below[x.by] = make(map[string]core.Offset)
 	}
-	c.below[x.by][x.value] = x.below
+	c.below[x.by][x.value] = max(c.below[x.by][x.value], x.below)
 	c.list = append(c.list, x)
 	c.Bytes += CancelBytesExtra + len(x.value)
 }

@@ -1,0 +1,77 @@
+package schedule
+
+import (
+	"bytes"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// This file delivers a message before it is due. The lister finds the message, and the releaser adds it
+// to a round of delivery. The log entry of that round also cancels the original, so a crash can neither
+// lose the message nor deliver it twice.
+
+// earlyDelivery is the state of one such request.
+type earlyDelivery struct {
+	proto.EarlyDelivery
+	matches int
+	found   message // a copy of the last match
+}
+
+// deliverEarly starts the search for a message.
+func (l *lister) deliverEarly(r *mail.Request, body *proto.CancelScheduledRequest) *proto.Error {
+	if size := len(body.Deliver.Message.Value); body.All || len(body.Matches) > 0 || size == 0 ||
+		size > proto.CancelBytesMax {
+		return proto.CodeInvalidRequest.Errorf("a request to deliver a message needs a key or ID of 1 to %d bytes, and cannot also cancel messages",
+			proto.CancelBytesMax)
+	}
+	return l.push(r, &page{messagesMax: 1, early: &earlyDelivery{EarlyDelivery: *body.Deliver},
+		runs: cursors{writer: l.writer, after: state.Start}})
+}
+
+// check examines a message, and reports whether the search continues. A cancellation applies to a key or
+// ID, so the search must rule out a second match.
+func (e *earlyDelivery) check(m message, c *content) bool {
+	c.decode(m)
+	name := c.Key
+	if e.Message.ByID {
+		name = c.id()
+	}
+	if bytes.Equal(name, e.Message.Value) {
+		e.matches, e.found = e.matches+1, message{m.Position, bytes.Clone(m.body)}
+	}
+	return e.matches < 2
+}
+
+// takeEarly adds the message that the lister has found to the round of delivery, or rejects its request.
+func (r *releaser) takeEarly(now int64) {
+	p := r.lister.searched
+	if p == nil {
+		return
+	}
+	r.lister.searched = nil
+	r.wake()
+	e, response := p.early, &proto.CancelScheduledResponse{}
+	p.response = response
+	switch {
+	case p.Expired():
+	case e.matches > 1:
+		p.respond(proto.CodeInvalidRequest.Errorf("several scheduled messages have the key or ID %s, and only a message with a unique one can be delivered early",
+			core.Quote(string(e.Message.Value))))
+	case e.matches == 0 || e.found.Due != e.DueMs || !r.isPending(e.found):
+		p.respond(nil)
+	case e.found.Due <= now: // it is delivered anyway
+		response.Delivered = true
+		p.respond(nil)
+	case r.table.Cancels.Bytes+len(e.Message.Value)+state.CancelBytesExtra > cancelBytesMax:
+		p.respond(errCancels)
+	default:
+		r.content.decode(e.found)
+		r.content.Timestamp = max(0, now)
+		r.stage.add(&r.content)
+		r.change.ops.Cancel(e.Message, e.found.Offset+1)
+		response.Delivered, r.change.request = true, &p.request
+	}
+}
