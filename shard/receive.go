@@ -56,6 +56,7 @@ func (m *Machine) Receive(r *mail.Request) {
 func (m *Machine) receiveForPartition(r *mail.Request) {
 	var err *proto.Error
 	switch p := m.partitions[r.Partition]; {
+	case r.Kind == mail.RequestGroup && m.groups.ListMoved(r):
 	case p != nil && p.local != nil:
 		err = p.local.receive(r)
 	case m.clustered() && m.replicas.byID[r.Partition] != nil:

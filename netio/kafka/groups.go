@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listGroups returns the groups that this node coordinates. Clients query every node.
+// listGroups returns the groups that this node coordinates, or did until a moment ago. Clients query
+// every node.
 func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
@@ -18,22 +19,22 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 		s.respond(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
 		return
 	}
-	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
-		if s.reactor.CheckLeader(&topic.Partitions[i]) != nil {
-			continue
+	add := func(a *mail.Response, e *proto.Error) {
+		if e != nil {
+			response.ErrorCode = int16(codeCoordinatorLoading)
+			return
 		}
-		p.add(authorizedTopic{Topic: topic}, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
-			func(a *mail.Response, e *proto.Error) {
-				if e != nil {
-					response.ErrorCode = int16(codeCoordinatorLoading)
-					return
-				}
-				for _, g := range a.Body.([]kmsg.ListGroupsResponseGroup) {
-					if s.conn.May(proto.ResourceGroup, g.Group, proto.RightSee) {
-						response.Groups = append(response.Groups, g)
-					}
-				}
-			})
+		for _, g := range a.Body.([]kmsg.ListGroupsResponseGroup) {
+			if s.conn.May(proto.ResourceGroup, g.Group, proto.RightSee) {
+				response.Groups = append(response.Groups, g)
+			}
+		}
+	}
+	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
+		q := s.groupRequest(&mail.KafkaCommand{Request: m})
+		q.Partition = topic.Partitions[i].ID
+		q.Body.(*mail.GroupCommand).Moved = s.reactor.CheckLeader(&topic.Partitions[i]) != nil
+		p.steps = append(p.steps, step{q, add})
 	}
 	p.respond(response)
 }

@@ -18,6 +18,9 @@ type GroupCommand struct {
 	Host string
 	// Visible reports whether LIST_GROUPS may show a group. If it is nil, all groups are visible.
 	Visible func(group string) bool
+	// Moved asks for a Kafka listing of the groups that this node coordinated until a moment ago. It
+	// goes to a partition that another node leads.
+	Moved bool
 	// Quota is nil unless the shard has to check the client's quota before it creates a group.
 	Quota *Quota
 }

@@ -134,6 +134,7 @@ func (c *Coordinator) failNewReplies(err *proto.Error) {
 func (c *Coordinator) Stop(why *proto.Error) {
 	m := c.shard()
 	m.Wheel.Disarm(&c.sweep)
+	c.rememberGroups()
 	for _, name := range c.sorted {
 		e := c.ByName[name]
 		e.failHeartbeats(why)

@@ -40,14 +40,25 @@ func (e *groupState) kafkaListing() kmsg.ListGroupsResponseGroup {
 }
 
 func (c *Coordinator) listKafka(r *mail.Request, b *kmsg.ListGroupsRequest) {
-	states, types := nameFilter(b.StatesFilter), nameFilter(b.TypesFilter)
-	var groups []kmsg.ListGroupsResponseGroup
+	c.reply(r, nil, filterListing(c.kafkaListings(), b), nil)
+}
+
+func (c *Coordinator) kafkaListings() (groups []kmsg.ListGroupsResponseGroup) {
 	for _, name := range c.sorted {
-		if g := c.ByName[name].kafkaListing(); states(g.GroupState) && types(g.GroupType) {
+		groups = append(groups, c.ByName[name].kafkaListing())
+	}
+	return groups
+}
+
+// filterListing returns a copy of the groups that a request selects.
+func filterListing(all []kmsg.ListGroupsResponseGroup, b *kmsg.ListGroupsRequest) (groups []kmsg.ListGroupsResponseGroup) {
+	states, types := nameFilter(b.StatesFilter), nameFilter(b.TypesFilter)
+	for _, g := range all {
+		if states(g.GroupState) && types(g.GroupType) {
 			groups = append(groups, g)
 		}
 	}
-	c.reply(r, nil, groups, nil)
+	return groups
 }
 
 // nameFilter matches the names case-insensitively, or everything if there are none.

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -12,6 +13,7 @@ type Shard struct {
 	Route func(*mail.Request)
 
 	quotaChecks []*groupCount
+	moved       map[core.PartitionID]movedGroups
 
 	groupsDirty []*Coordinator // with records for this turn's frames
 	payload     []byte         // payload of one frame; reused
