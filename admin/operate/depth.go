@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"cmp"
-
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -18,9 +16,7 @@ type Depth struct {
 // Add counts the jobs of one partition. With priorities, Ready is an estimate, because the broker
 // learns a job's priority only when it reads the job.
 func (d *Depth) Add(p *pulsemq.QueuePartition) {
-	// For brokers that don't report Ready: Available includes only as many new jobs as the window has room for.
-	room := max(0, int64(p.WindowMax)-int64(p.Window))
-	d.Ready += cmp.Or(int64(p.Ready), int64(p.Available+p.KeyWaiting)+max(0, p.HighWatermark-p.HighOffset-room))
+	d.Ready += int64(p.Ready)
 	d.InFlight += int64(p.Leased)
 	d.Retrying += int64(p.Delayed)
 	d.DeadLettering += int64(p.Dying)

@@ -59,7 +59,7 @@ type QueuePartition struct {
 	Err           error
 	Hold          QueueHold
 	KeyWaiting    uint64 // jobs in the window that wait for their key's order or rate limit
-	Ready         uint64 // all jobs that wait for a worker or their key; 0 if the broker is older than 0.4
+	Ready         uint64 // all jobs that wait for a worker or their key
 }
 
 // QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue and can still be
@@ -116,6 +116,10 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		Available: r.Available, Leased: r.Leased, Delayed: r.Delayed, Dying: r.Dying, Dead: r.Dead,
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
 		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready,
+	}
+	if !r.HasReady { // Available includes only as many new jobs as the window has room for
+		room := max(0, int64(p.WindowMax)-int64(p.Window))
+		p.Ready = p.Available + p.KeyWaiting + uint64(max(0, p.HighWatermark-p.HighOffset-room))
 	}
 	for _, b := range r.Blockers {
 		p.Blockers = append(p.Blockers, queueBlocker(&b))

@@ -75,7 +75,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		Leased:  uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DeadLetteringNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
-		Ready:    uint64(g.Ready),
+		Ready: uint64(g.Ready), HasReady: true,
 		Blockers: q.blockers(g.DeadNow > 0),
 		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
 			int(min(int64(r.RecordsMax), queueRetryingMax, g.Delayed))),
