@@ -50,6 +50,9 @@ func TestFromEachReleaseAndBack(t *testing.T) {
 				if old.level >= core.LevelTiering {
 					t.Run("bucket", func(t *testing.T) { openAndRestoreBucket(t, old, current) })
 				}
+				if old.level == core.LevelJobs-1 {
+					t.Run("replay", func(t *testing.T) { replayThroughAnUpgrade(t, old, current) })
+				}
 			})
 		}
 	}
