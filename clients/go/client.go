@@ -93,8 +93,9 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 func (c *Client) ClusterID() string { return c.cluster.ID() }
 
 // Close closes all connections and any of the client's producers and consumers that are still open.
-// Unacknowledged messages fail with [ErrClosed], so close producers first to flush them. Group
-// consumers commit and leave their groups within about a second, or five if the broker is slow.
+// Producers get one second to flush, and their remaining messages fail with [ErrClosed]. To wait
+// longer, call [Producer.Close] first. Group consumers commit and leave their groups within about a
+// second, or five if the broker is slow.
 // Open transactions abort, and those that are committing return [ErrOutcomeUnknown].
 //
 // Every call returns only when the shutdown is complete, including any [Producer.Close] in
@@ -111,18 +112,19 @@ func (c *Client) Close() error {
 		return nil
 	}
 	// Close group members first: they must notify their brokers, and their handlers may still send.
-	var members sync.WaitGroup
+	var closing sync.WaitGroup
 	for u := range users {
 		if _, ok := u.(member); ok {
-			members.Go(u.abandon)
+			closing.Go(u.abandon)
 		}
 	}
-	members.Wait()
+	closing.Wait()
 	for u := range users {
 		if _, ok := u.(member); !ok {
-			u.abandon()
+			closing.Go(u.abandon)
 		}
 	}
+	closing.Wait()
 	c.cluster.Close()
 	close(c.ended)
 	return nil

@@ -96,8 +96,8 @@ func ClientMetadataAge(d time.Duration) ClientOption {
 }
 
 // ClientLogger sets the logger for connection events and for warnings about the application, such
-// as a group waiting for a topic that does not exist. By default, connection events are not logged
-// and warnings go to [slog.Default].
+// as a group waiting for a topic that does not exist, or a broker that stays unreachable. By default,
+// connection events are not logged and warnings go to [slog.Default].
 func ClientLogger(l *slog.Logger) ClientOption {
 	return func(c *clientConfig) { c.logger, c.warnings = l, l }
 }

@@ -60,7 +60,7 @@ const connectionEventsMax = 1024
 // hook adapts onConnection to the cluster package's event type.
 func (c *clientConfig) hook() func(cluster.Event) {
 	if c.onConnection == nil {
-		return nil
+		return c.watchOutages()
 	}
 	kinds := map[cluster.EventKind]ConnectionEventKind{
 		cluster.ConnectionMade: ConnectionMade, cluster.ConnectionEnded: ConnectionEnded,

@@ -44,22 +44,24 @@ type GroupConsumer struct {
 
 	events chan struct{} // wakes a waiting Poll
 
-	mu        sync.Mutex
-	closed    bool          // no more records are handed out
-	over      chan struct{} // closed when Close has ended, with its error in overErr
-	overErr   error
-	fatal     error // why the member cannot continue
-	reported  []*PartitionError
-	memberID  string
-	joined    bool
-	epoch     int64
-	applied   int64    // version of the assignment that is in force
-	settled   bool     // the member is reading all its assigned partitions
-	settling  signal   // fires when settled becomes true
-	absent    []string // topics that did not exist when the member was created
-	owned     map[partKey]*groupPart
-	atHand    atHand
-	rewinding bool // a partition's transaction did not commit, so a poll must rewind it
+	mu       sync.Mutex
+	closed   bool          // no more records are handed out
+	over     chan struct{} // closed when Close has ended, with its error in overErr
+	overErr  error
+	fatal    error // why the member cannot continue
+	reported []*PartitionError
+	memberID string
+	joined   bool
+	epoch    int64
+	applied  int64    // version of the assignment that is in force
+	settled  bool     // the member is reading all its assigned partitions
+	settling signal   // fires when settled becomes true
+	absent   []string // topics that did not exist when the member was created
+
+	warnedLateAck bool // a transaction has acked a record that auto-commit covers
+	owned         map[partKey]*groupPart
+	atHand        atHand
+	rewinding     bool // a partition's transaction did not commit, so a poll must rewind it
 }
 
 // groupPart is a partition that the member owns.

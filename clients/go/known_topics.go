@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // knownTopics holds the topics that existed when a group member was created. Starting at the latest
@@ -33,7 +36,11 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		ask = c.cluster.Refresh // cached metadata may be stale
 	}
 	for _, name := range member.topics {
-		t, err := ask(ctx, name)
+		var t *cluster.Topic
+		err := c.checkExists(ctx, name)
+		if err == nil {
+			t, err = ask(ctx, name)
+		}
 		if errors.Is(err, ErrUnknownTopic) {
 			absent = append(absent, name)
 			c.config.warn("the group's topic does not exist; waiting for it to be created", "group", group,
@@ -60,6 +67,25 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		select {
 		case <-ctx.Done():
 			return nil, absent
+		case <-time.After(groupRetry.After(failures)):
+		}
+	}
+}
+
+// checkExists returns ErrUnknownTopic if a topic does not exist. Unlike a metadata lookup, it never
+// auto-creates the topic. It waits for an unreachable broker, and leaves other errors to that lookup.
+func (c *Client) checkExists(ctx context.Context, topic string) error {
+	for failures := 1; ; failures++ {
+		_, err := ask[proto.DescribeTopicResponse](ctx, c.Admin(), &proto.DescribeTopicRequest{Name: topic})
+		if errors.Is(err, ErrUnknownTopic) {
+			return err
+		}
+		if !Retriable(err) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
 		case <-time.After(groupRetry.After(failures)):
 		}
 	}

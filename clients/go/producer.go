@@ -421,10 +421,18 @@ func (p *Producer) Close(ctx context.Context) error {
 	}
 }
 
-// abandon closes the producer without waiting, when its client is closed. A Close that is already
+// abandonFlushTime is how long Client.Close lets an open producer flush.
+const abandonFlushTime = time.Second
+
+// abandon closes the producer after a brief flush, when its client is closed. A Close that is already
 // running keeps its own deadline.
 func (p *Producer) abandon() {
 	if p.beginClose() {
+		ctx, cancel := context.WithTimeout(context.Background(), abandonFlushTime)
+		defer cancel()
+		if p.outstanding() > 0 {
+			_ = p.Flush(ctx) // what is left fails with ErrClosed
+		}
 		p.endClose(ErrClosed)
 	}
 	<-p.ended

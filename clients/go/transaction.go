@@ -116,9 +116,16 @@ func (tx *Tx) acknowledge(claim func() error) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.done {
-		return ErrTxDone
+		return tx.tooLate()
 	}
 	return tx.fail(claim())
+}
+
+// tooLate reports a call after the transaction has ended. It also logs the call, because Transact can no
+// longer return the error to a function that doesn't check each result.
+func (tx *Tx) tooLate() error {
+	tx.client.config.warn("pulsemq: a send or ack came after its transaction had ended, and is not part of it; finish all calls before the function returns")
+	return ErrTxDone
 }
 
 // fail records err if it is the first failure, and returns the first failure.

@@ -88,6 +88,11 @@ func (g *GroupConsumer) ackIn(tx *Tx, r *Record) error {
 		o = &txOffset{commit: commit{key: key, owner: p.owner}, consumer: g, part: p, tx: tx}
 		p.acks.open, tx.offsets = o, append(tx.offsets, o)
 	}
+	if g.config.commit > 0 && r.Offset < p.processed && !g.warnedLateAck {
+		g.warnedLateAck = true
+		go g.client.config.warn("pulsemq: a transaction acked a record from an earlier poll, whose offset is also committed automatically; set GroupAutoCommit(0) to collect several polls",
+			"group", g.group, "topic", r.Topic) // the application's logger must not run under the lock
+	}
 	if r.Offset >= o.offset {
 		o.offset, o.epoch = r.Offset+1, r.LeaderEpoch
 	}

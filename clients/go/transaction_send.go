@@ -41,7 +41,7 @@ func (tx *Tx) Send(m *Message) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.done {
-		return ErrTxDone
+		return tx.tooLate()
 	}
 	if tx.err != nil {
 		return tx.err
