@@ -116,8 +116,25 @@ func (l *link) request(f *frame) bool {
 			seen.codec = batch.Codec()
 		}
 	}
+	seen.guarded = hasMetadataEpoch(f)
 	l.seen[f.Command] = seen
 	return l.lead(f) && l.hurt(f, requestFaults)
+}
+
+// hasMetadataEpoch reports whether a request is a change that the broker would reject if it were delayed.
+func hasMetadataEpoch(f *frame) bool {
+	switch f.Command {
+	case proto.CommandAlterTopic:
+		var r proto.AlterTopicRequest
+		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
+	case proto.CommandDeleteTopic:
+		var r proto.DeleteTopicRequest
+		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
+	case proto.CommandAlterQueue:
+		var r proto.AlterQueueRequest
+		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
+	}
+	return false
 }
 
 func (l *link) respond(f *frame) bool {

@@ -36,6 +36,7 @@ type Proxy struct {
 type traffic struct {
 	requests, responseBytes int
 	codec                   proto.Codec // of the last batch that was produced
+	guarded                 bool        // the last request had a metadata epoch
 }
 
 // Start listens on loopback.
@@ -133,7 +134,7 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 	defer p.mu.Unlock()
 	t := p.seen[command]
 	return line.Fields{"requests": strconv.Itoa(t.requests), "bytes": strconv.Itoa(t.responseBytes),
-		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs)}, err
+		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs), "guarded": strconv.FormatBool(t.guarded)}, err
 }
 
 // Close closes the listeners and every connection.

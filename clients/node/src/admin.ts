@@ -88,6 +88,20 @@ export class Admin {
     this.cluster.topics.delete(request.name);
   }
 
+  /** Sends a change with the metadata epoch, so that a delayed request can't undo a later one. */
+  private async guarded(send: (guard: { metadataEpoch: bigint }) => Promise<void>): Promise<void> {
+    for (let { metadataEpoch } = await this.retry(() => this.cluster.metadata({})); ;) {
+      try {
+        await send({ metadataEpoch });
+        return;
+      } catch (e) {
+        const newer = e instanceof PulseError && e.code === 'STALE_EPOCH' && e.details?.limit;
+        if (!newer || newer <= metadataEpoch) throw e;
+        metadataEpoch = newer; // the caller still wants the change
+      }
+    }
+  }
+
   private topic(name: string): Promise<Topic> {
     return this.retry(() => this.cluster.topic(name, true));
   }
@@ -120,12 +134,13 @@ export class Admin {
   alterTopic(name: string, options: TopicOptions): Promise<void> {
     checkOptions.alterTopic(options);
     const { partitions = 0, config = {} } = options;
-    return this.change(calls.alterTopic, { ...byName, name, partitions, ...changes(config) });
+    const request = { ...byName, name, partitions, ...changes(config) };
+    return this.guarded((guard) => this.change(calls.alterTopic, { ...request, ...guard }));
   }
 
   /** Deletes a topic and all of its messages. */
   deleteTopic(name: string): Promise<void> {
-    return this.change(calls.deleteTopic, { ...byName, name });
+    return this.guarded((guard) => this.change(calls.deleteTopic, { ...byName, name, ...guard }));
   }
 
   /** Returns a topic's settings and the state of each partition, as reported by its leader. */
@@ -201,7 +216,10 @@ export class Admin {
   /** Changes a queue group's settings, such as order or max.rate. null resets a setting. */
   async alterQueue(group: string, config: Record<string, string | null>): Promise<void> {
     const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0 };
-    await (await this.retry(() => this.cluster.any())).ask(calls.alterQueue, request);
+    await this.guarded(async (guard) => {
+      const live = await this.retry(() => this.cluster.any());
+      await live.ask(calls.alterQueue, { ...request, ...guard });
+    });
   }
 
   /** Stops deliveries to a queue group. Workers can still ack or nack the jobs they hold. */

@@ -1,6 +1,7 @@
 // What a worker reports when something goes wrong.
 import assert from 'node:assert/strict';
 import { on } from 'node:events';
+import { Readable } from 'node:stream';
 import { after, test } from 'node:test';
 
 import { connect } from 'pulsemq';
@@ -73,4 +74,15 @@ void test('a worker warns of an outage', async () => {
   await own.producer().send('down', 'job');
   await (await own.queueConsumer('down', 'down').poll())?.ack();
   await Promise.all([warning(/UNREACHABLE.*retrying topic "down" partition 0/), stop()]);
+});
+
+void test('a stream that reads ahead causes a warning', async () => {
+  await client.admin.createTopic('ahead');
+  await using worker = client.queueConsumer('ahead', 'ahead');
+  await using group = client.groupConsumer('ahead-group', 'ahead');
+  for (const consumer of [worker, group]) {
+    const warned = warning(/a stream reads ahead/);
+    Readable.from(consumer).destroy();
+    await warned;
+  }
 });

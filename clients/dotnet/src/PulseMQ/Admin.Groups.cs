@@ -131,7 +131,9 @@ public sealed partial class Admin
             ValidateOnly = false,
             TimeoutMs = TimeoutMs,
         };
-        return cluster.Loop.Run(() => cluster.CallAny<AlterQueueResponse>(request.Write), cancel);
+        return Guarded(
+            epoch => cluster.CallAny<AlterQueueResponse>((request with { MetadataEpoch = epoch }).Write),
+            cancel);
     }
 
     /// <inheritdoc/>

@@ -47,7 +47,10 @@ public sealed partial class Admin : IAdmin
             TimeoutMs = TimeoutMs,
             Partitions = (uint)Require.Within(partitions ?? 0, 0, int.MaxValue, nameof(partitions)),
         };
-        return Change<AlterTopicResponse>(name, request.Write, cancel);
+        return Guarded(
+            epoch => Change<AlterTopicResponse>(
+                name, (request with { MetadataEpoch = epoch }).Write, cancel),
+            cancel);
     }
 
     /// <inheritdoc/>
@@ -59,7 +62,10 @@ public sealed partial class Admin : IAdmin
             TopicId = Guid.Empty,
             TimeoutMs = TimeoutMs,
         };
-        return Change<DeleteTopicResponse>(name, request.Write, cancel);
+        return Guarded(
+            epoch => Change<DeleteTopicResponse>(
+                name, (request with { MetadataEpoch = epoch }).Write, cancel),
+            cancel);
     }
 
     /// <inheritdoc/>
@@ -133,6 +139,30 @@ public sealed partial class Admin : IAdmin
         {
             await cluster.CallAny<T>(request);
             cluster.Metadata.Forget(topic);
+        }, cancel);
+    }
+
+    /// <summary>
+    /// Sends a change with the metadata epoch, so that a delayed request can't undo a later one.
+    /// </summary>
+    private Task Guarded(Func<ulong, Task> send, CancellationToken cancel)
+    {
+        return cluster.Loop.Run(async () =>
+        {
+            var metadata = await Ask(() => cluster.Metadata.Ask(Metadata.Request([])), cancel);
+            for (var epoch = metadata.MetadataEpoch; ;)
+            {
+                try
+                {
+                    await send(epoch);
+                    return;
+                }
+                catch (MqException e) when (e.Code == Code.StaleEpoch && e.Details.Limit > epoch
+                    && !cancel.IsCancellationRequested)
+                {
+                    epoch = e.Details.Limit; // The caller still wants the change.
+                }
+            }
         }, cancel);
     }
 

@@ -9,6 +9,7 @@ import { type Cluster, idOf } from '../net/cluster.js';
 import type { GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
+import { warnOfReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { Condition, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
@@ -22,6 +23,7 @@ import { keyOf, Reading } from './reading.js';
  */
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
+  private warnedLateAck = false;
   private readonly member: Member;
   private readonly owner: RecordOwner;
   private committedAt = 0; // by the application
@@ -149,6 +151,11 @@ export class GroupConsumer extends Reading {
     return this.cluster === cluster;
   }
 
+  override [Symbol.asyncIterator](): AsyncGenerator<ConsumerRecord, void> {
+    if (this.options.commitInterval) warnOfReadAhead('use a for await loop');
+    return this.records();
+  }
+
   /** @internal Makes a transaction commit the offset after a record, or throws. */
   claim(record: ConsumerRecord, tx: object): StagedOffset {
     const { topic, partition, offset } = record;
@@ -171,6 +178,13 @@ export class GroupConsumer extends Reading {
     const failed = awaitedRetry(p);
     if (failed !== undefined && offset > failed && (acks.open?.position.offset ?? 0n) <= failed)
       throw refusal('the transaction for an earlier record was aborted; poll again');
+    if (this.options.commitInterval && offset < p.processed.offset && !this.warnedLateAck) {
+      this.warnedLateAck = true;
+      process.emitWarning(
+        'a transaction acked a record from an earlier poll, whose offset is also committed automatically; set commitInterval to false to collect several polls',
+        { code: 'PULSEMQ_LATE_ACK' },
+      );
+    }
     const position = offset + 1n === p.position.offset ? p.position : at(offset + 1n);
     acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;

@@ -11,6 +11,7 @@ import type { Abortable, QueueOptions } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
+import { warnOfReadAhead } from '../read-ahead.js';
 import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
@@ -77,6 +78,7 @@ export class QueueConsumer {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<QueueMessage, void> {
+    warnOfReadAhead('use handle, or poll with an explicit ack');
     return this.messages();
   }
 

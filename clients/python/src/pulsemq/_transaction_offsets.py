@@ -18,7 +18,7 @@ from pulsemq._protocol.commit_offset import (
     CommitOffsetResponse,
 )
 from pulsemq._protocol.shared import TransactionRef
-from pulsemq._tasks import spawn
+from pulsemq._tasks import log, spawn
 from pulsemq.errors import Code, Refused
 from pulsemq.record import Record
 
@@ -93,6 +93,12 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     retried = acks.open and acks.open.offset > acks.failed
     if _awaits_retry(p) and record.offset > acks.failed and not retried:
         raise rejection("the transaction for an earlier record was aborted; poll again")
+    if consumer._commit_interval and record.offset < p.processed and not consumer._warned_late_ack:
+        consumer._warned_late_ack = True
+        log.warning(
+            "a transaction acked a record from an earlier poll, whose offset is also committed "
+            "automatically; pass commit_interval=None to collect several polls"
+        )
     if not acks.open:
         acks.open = StagedOffset(consumer, p)
         staged.add(acks.open)

@@ -91,9 +91,24 @@ class Admin:
         return await (await reach()).ask(request, kind)
 
     async def _change_topic(self, name: str, request: Message, kind: type[M]) -> M:
-        answer = await (await self._retry(self._cluster.any)).ask(request, kind)
+        answer = await self._change(request, kind)
         self._cluster.topics.pop(name, None)
         return answer
+
+    async def _change(self, request: Message, kind: type[M]) -> M:
+        """Send a change. Its metadata epoch keeps a delayed request from undoing a later one."""
+        if not isinstance(request, AlterTopicRequest | DeleteTopicRequest | AlterQueueRequest):
+            return await (await self._retry(self._cluster.any)).ask(request, kind)
+        brokers = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
+        metadata = await self._retry(lambda: self._cluster.metadata(brokers))
+        request.metadata_epoch = metadata.metadata_epoch
+        while True:
+            try:
+                return await (await self._retry(self._cluster.any)).ask(request, kind)
+            except Refused as e:
+                if e.code != Code.STALE_EPOCH or e.details.limit <= request.metadata_epoch:
+                    raise
+                request.metadata_epoch = e.details.limit  # the caller still wants the change
 
     async def create_topic(
         self,
@@ -254,7 +269,7 @@ class Admin:
     async def alter_queue(self, group: str, config: Mapping[str, str | None]) -> None:
         """Change a queue group's settings, such as order or max.rate. None resets a setting."""
         request = AlterQueueRequest(group, *_changes(config), False, 0)
-        await (await self._retry(self._cluster.any)).ask(request, AlterQueueResponse)
+        await self._change(request, AlterQueueResponse)
 
     async def pause_queue(self, group: str) -> None:
         """Stop deliveries to a queue group. Workers can still ack or nack the jobs they hold."""

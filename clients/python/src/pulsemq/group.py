@@ -66,6 +66,7 @@ class GroupConsumer(Reading):
         super().__init__(cluster, group, {"reset": "earliest", **options})
         self._rebalance_timeout = rebalance_timeout
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
+        self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
         self._moving = asyncio.Lock()  # an assignment, or the end

@@ -131,6 +131,8 @@ class Transaction:
     def _call(self) -> Iterator[None]:
         """Run one of the application's calls. If it fails, so does the transaction."""
         if not self._open:
+            if self._entered:  # a background task or thread may swallow the exception
+                log.warning("a send or ack came after its transaction ended, and is not part of it")
             raise Closed("the transaction is not open; use it only inside its with block")
         try:
             yield

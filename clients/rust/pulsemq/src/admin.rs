@@ -75,10 +75,18 @@ impl Admin {
         self.0.options().request_timeout
     }
 
-    async fn change<R: Request>(&self, topic: &str, request: R) -> Result<()> {
-        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
-        self.0.doubt(topic);
-        Ok(())
+    /// Sends a change with the metadata epoch, so that a delayed request can't undo a later one.
+    async fn guarded<R: Request>(&self, request: impl Fn(u64) -> R) -> Result<()> {
+        let brokers = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
+        let mut epoch = retry(self.limit(), || self.0.metadata(&brokers)).await?.metadata_epoch;
+        loop {
+            let live = retry(self.limit(), || self.0.any(Role::Produce)).await?;
+            let Err(e) = live.ask(&request(epoch)).await else { return Ok(()) };
+            match e.details().filter(|d| d.code == Code::STALE_EPOCH && d.limit > epoch) {
+                Some(newer) => epoch = newer.limit, // the caller still wants the change
+                None => return Err(e),
+            }
+        }
     }
 
     async fn ask<R: Request>(&self, node: u32, request: &R) -> Result<R::Response> {
@@ -123,7 +131,9 @@ impl Admin {
             validate_only,
             ..Default::default()
         };
-        self.change(name, request).await
+        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
+        self.0.doubt(name);
+        Ok(())
     }
 
     /// Increases a topic's partition count, applies the settings in `set`, and resets those in
@@ -142,12 +152,19 @@ impl Admin {
             unset: unset.iter().map(|key| key.to_string()).collect(),
             ..Default::default()
         };
-        self.change(name, request).await
+        self.guarded(|metadata_epoch| AlterTopicRequest { metadata_epoch, ..request.clone() })
+            .await?;
+        self.0.doubt(name);
+        Ok(())
     }
 
     /// Deletes a topic and all of its messages.
     pub async fn delete_topic(&self, name: &str) -> Result<()> {
-        self.change(name, DeleteTopicRequest { name: name.into(), ..Default::default() }).await
+        let request = DeleteTopicRequest { name: name.into(), ..Default::default() };
+        self.guarded(|metadata_epoch| DeleteTopicRequest { metadata_epoch, ..request.clone() })
+            .await?;
+        self.0.doubt(name);
+        Ok(())
     }
 
     /// Returns a topic's settings and the state of each partition, as reported by its leader.
@@ -278,7 +295,7 @@ impl Admin {
     ) -> Result<()> {
         let (set, unset) = (settings(set), unset.iter().map(|key| key.to_string()).collect());
         let request = AlterQueueRequest { group: group.into(), set, unset, ..Default::default() };
-        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await.map(drop)
+        self.guarded(|metadata_epoch| AlterQueueRequest { metadata_epoch, ..request.clone() }).await
     }
 
     /// Pauses delivery to all workers of a queue group. Workers can still ack or nack the jobs they

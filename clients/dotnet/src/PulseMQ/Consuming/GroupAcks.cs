@@ -18,6 +18,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
     private readonly HashSet<OwnedPartition> rewinding = [];
     private MqException? failure;
     private bool asking;
+    private bool warned;
 
     public string Group => offsets.Group;
 
@@ -35,6 +36,14 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         {
             throw new MqException(
                 Code.InvalidTransactionState, $"cannot acknowledge {record}: {reason}");
+        }
+
+        if (!warned && record.Offset < owned.Processed.Offset)
+        {
+            warned = true;
+            loop.Warn(
+                "a transaction acked a message that already counts as processed, so its offset is "
+                + "also committed automatically; turn off AutoMark to collect several polls");
         }
 
         var isNew = owned.Staged is null;

@@ -282,6 +282,8 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
     {
         if (done)
         {
+            // A background task may swallow the exception.
+            cluster.Loop.Warn("a send or ack is not part of its transaction, which has ended");
             throw new InvalidOperationException(
                 "The transaction has ended: use it only inside its function.");
         }

@@ -28,6 +28,8 @@ pub struct Acks {
     failed: Option<i64>,
     /// The offset of a transaction that may have committed, which only the broker knows.
     pub in_doubt: Option<i64>,
+    /// Whether the ack of a record that already counted as processed has been logged.
+    warned: bool,
 }
 
 impl Acks {
@@ -139,6 +141,16 @@ impl GroupConsumer {
             return reject("the outcome of an earlier transaction is unknown; call recv again");
         } else if p.awaited_retry().is_some_and(|failed| *offset > failed && staged <= failed) {
             return reject("the transaction for an earlier record was aborted; call recv again");
+        }
+        let auto_commit = self.group.options.commit_interval.is_some();
+        if auto_commit
+            && *offset < p.processed.offset
+            && !std::mem::replace(&mut p.acks.warned, true)
+        {
+            log::warn!(
+                "a transaction acked a record after a later recv, so its offset is also committed \
+                 automatically; set commit_interval to None to collect several records"
+            );
         }
         p.acks.open = Some(transaction);
         if *offset >= staged {

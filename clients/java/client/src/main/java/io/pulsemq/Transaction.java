@@ -11,6 +11,8 @@ import io.pulsemq.producer.TransactionBatches;
 import io.pulsemq.protocol.TransactionRef;
 import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.queue.TransactionJobs;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  * <p>If a method throws, the transaction aborts even if the function catches the exception.
  */
 public class Transaction {
+  private static final Logger LOG = System.getLogger(Transaction.class.getName());
+
   private final Cluster cluster;
   private final Duration timeout;
   private final TransactionBatches batches;
@@ -124,6 +128,8 @@ public class Transaction {
   /** Runs the step even after a failure, because acks tell an abort which messages to redeliver. */
   private synchronized void perform(Runnable step) {
     if (state != State.OPEN) {
+      // A background task may swallow the exception.
+      LOG.log(Level.WARNING, "a send or ack is not part of its transaction, which has ended");
       throw new IllegalStateException("the transaction has ended: use it only inside its function");
     }
     try {

@@ -22,6 +22,7 @@ import io.pulsemq.protocol.AlterQueueRequest;
 import io.pulsemq.protocol.AlterQueueResponse;
 import io.pulsemq.protocol.AlterTopicRequest;
 import io.pulsemq.protocol.AlterTopicResponse;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CommitOffsetItem;
 import io.pulsemq.protocol.CommitOffsetRequest;
@@ -76,6 +77,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -189,7 +191,11 @@ public class Admin {
   /** Deletes a topic and all of its messages. */
   public void deleteTopic(String name) {
     var request = new DeleteTopicRequest(name, Topic.NO_ID, timeout.toMillis());
-    change(name, new Call<>(Command.DELETE_TOPIC, request::write, DeleteTopicResponse::read));
+    guarded(
+        epoch -> {
+          var sent = request.withMetadataEpoch(epoch);
+          change(name, new Call<>(Command.DELETE_TOPIC, sent::write, DeleteTopicResponse::read));
+        });
   }
 
   /** Returns the names of all topics, sorted. */
@@ -407,8 +413,12 @@ public class Admin {
   public void alterQueue(String group, Map<String, String> set, String... unset) {
     var request =
         new AlterQueueRequest(group, configs(set), List.of(unset), false, timeout.toMillis());
-    var call = new Call<>(Command.ALTER_QUEUE, request::write, AlterQueueResponse::read);
-    deadline().await(cluster.callAny(call));
+    guarded(
+        epoch -> {
+          var sent = request.withMetadataEpoch(epoch);
+          var call = new Call<>(Command.ALTER_QUEUE, sent::write, AlterQueueResponse::read);
+          deadline().await(cluster.callAny(call));
+        });
   }
 
   /**
@@ -552,8 +562,30 @@ public class Admin {
   }
 
   private void alter(AlterTopicRequest request) {
-    change(
-        request.name(), new Call<>(Command.ALTER_TOPIC, request::write, AlterTopicResponse::read));
+    guarded(
+        epoch -> {
+          var sent = request.withMetadataEpoch(epoch);
+          var call = new Call<>(Command.ALTER_TOPIC, sent::write, AlterTopicResponse::read);
+          change(request.name(), call);
+        });
+  }
+
+  /** Sends a change with the metadata epoch, so that a delayed request can't undo a later one. */
+  private void guarded(LongConsumer send) {
+    long epoch =
+        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE))
+            .metadataEpoch();
+    while (true) {
+      try {
+        send.accept(epoch);
+        return;
+      } catch (MqException e) {
+        if (e.code() != Code.STALE_EPOCH || e.details().limit() <= epoch) {
+          throw e;
+        }
+        epoch = e.details().limit(); // The caller still wants the change.
+      }
+    }
   }
 
   private void change(String topic, Call<?> call) {

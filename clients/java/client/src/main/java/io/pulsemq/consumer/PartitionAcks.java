@@ -37,6 +37,9 @@ final class PartitionAcks {
 
   boolean askingBroker;
 
+  /** Whether the ack of a record that already counted as processed has been logged. */
+  boolean warned;
+
   /** Why the broker could not be asked. The next poll throws it. */
   @Nullable MqException askFailure;
 

@@ -13,6 +13,8 @@ import io.pulsemq.protocol.CommitOffsetRequest;
 import io.pulsemq.protocol.CommitOffsetResponse;
 import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.TransactionRef;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -23,6 +25,8 @@ import java.util.Set;
  * io.pulsemq.Transaction#ack(GroupConsumer, ConsumerRecord)}.
  */
 public final class TransactionOffsets {
+  private static final Logger LOG = System.getLogger(TransactionOffsets.class.getName());
+
   private final Cluster cluster;
   private final List<Claim> claims = new ArrayList<>();
 
@@ -44,6 +48,16 @@ public final class TransactionOffsets {
 
   /** Makes the transaction commit the offset after a record, and blocks the consumer's commits. */
   public void add(GroupConsumer consumer, ConsumerRecord record) {
+    if (claim(consumer, record)) {
+      LOG.log(
+          Level.WARNING,
+          "a transaction acked a message that already counts as processed, so its offset is also"
+              + " committed automatically; set autoMark(false) to collect several polls");
+    }
+  }
+
+  /** Returns true for the first record of a partition that already counts as processed. */
+  private boolean claim(GroupConsumer consumer, ConsumerRecord record) {
     synchronized (consumer.fetcher) {
       consumers.add(consumer);
       Require.sameClient(cluster, consumer.cluster);
@@ -65,6 +79,9 @@ public final class TransactionOffsets {
       if (record.offset() >= acks.staged.offset()) {
         acks.staged = Place.after(record);
       }
+      boolean warn = !acks.warned && record.offset() < progress.processed.offset();
+      acks.warned |= warn;
+      return warn;
     }
   }
 
