@@ -48,18 +48,11 @@ func (b Batch) AppendRange(dst []byte, base, next int64, recordBytesMax int) ([]
 	skip, last := int32(base-b.BaseOffset()), int32(next-1-b.BaseOffset())
 	count, latest := 0, int64(0)
 	for c := (recordCursor{b: area}); c.off < len(area); {
-		fields := c
+		from := c.off
 		if c.next(&r); r.offsetDelta < skip || r.offsetDelta > last {
 			continue
 		}
-		fields.varint32() // the length
-		fields.off++      // the attributes
-		fields.varint64() // the timestamp delta
-		fields.varint32() // the offset delta
-		deltas := binary.AppendVarint(binary.AppendVarint([]byte{0}, r.timestampDelta),
-			int64(r.offsetDelta-skip))
-		f.left = binary.AppendVarint(f.left, int64(len(deltas)+c.off-fields.off))
-		f.left = append(append(f.left, deltas...), area[fields.off:c.off]...)
+		f.left = appendWithDeltas(f.left, area[from:c.off], r.timestampDelta, r.offsetDelta-skip)
 		count, latest = count+1, max(latest, b.BaseTimestamp()+r.timestampDelta)
 	}
 	header := [BatchHeaderBytes]byte(b)
@@ -133,9 +126,9 @@ func (b Batch) scanMirrored(records []byte, at int) (latest int64, err error) {
 			continue // readers ignore the record's own timestamp
 		}
 		timestamp := b.BaseTimestamp() + r.timestampDelta
-		if timestamp < 0 {
+		if timestamp < NoTimestamp {
 			return 0, &BatchError{Code: CodeInvalidTimestamp, Record: i, Offset: at + c.off,
-				Problem: "the timestamp must not be negative"}
+				Problem: "the timestamp must not be negative, except for -1 (no timestamp)"}
 		}
 		latest = max(latest, timestamp)
 	}

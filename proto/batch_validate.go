@@ -1,7 +1,5 @@
 package proto
 
-import "math"
-
 // ValidateHeader checks the header of a produced batch. b contains at least the first
 // BatchHeaderBytes of the batch, and batchBytes is its total size. It can therefore reject a batch
 // before the records arrive. The error is a *BatchError.
@@ -129,7 +127,7 @@ func (b Batch) ValidateDecompressed(records []byte) error {
 
 // validateRecords checks the records, and that the header has their highest timestamp.
 func (b Batch) validateRecords(records []byte, at int) error {
-	latest, err := b.scanRecords(records, at)
+	latest, err := b.scanRecords(records, at, 0)
 	if err == nil && b.TimestampType() == TimestampCreate && latest != b.MaxTimestamp() {
 		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
 			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(),
@@ -138,11 +136,11 @@ func (b Batch) validateRecords(records []byte, at int) error {
 	return err
 }
 
-// scanRecords checks the records and returns their highest timestamp. at is added to the byte
-// offsets in errors.
-func (b Batch) scanRecords(records []byte, at int) (int64, error) {
+// scanRecords checks the records and returns their highest timestamp, or 0 if none has a timestamp.
+// at is added to the byte offsets in errors. timestampMin is 0 or NoTimestamp.
+func (b Batch) scanRecords(records []byte, at int, timestampMin int64) (int64, error) {
 	c := recordCursor{b: records}
-	base, latest := b.BaseTimestamp(), int64(math.MinInt64)
+	base, latest := b.BaseTimestamp(), int64(0)
 	count := int(b.Count())
 	var r rawRecord
 	for i := range count {
@@ -155,7 +153,7 @@ func (b Batch) scanRecords(records []byte, at int) (int64, error) {
 				Problem: problem.String()}
 		}
 		timestamp := base + r.timestampDelta
-		if timestamp < 0 { // also when the sum overflows: base is not negative
+		if timestamp < timestampMin { // also when the sum overflows
 			return 0, &BatchError{Code: CodeInvalidTimestamp, Record: i, Offset: at + c.off,
 				Problem: "the timestamp must not be negative"}
 		}

@@ -32,7 +32,8 @@ type inspectJob struct {
 	repair     bool // the header gets the max timestamp of the records
 	mirrored   bool // the records may have gaps between their offsets
 
-	maxTimestamp int64 // of the records, with repair
+	maxTimestamp int64       // of the records, with repair
+	rebased      proto.Batch // replaces a batch whose base timestamp is proto.NoTimestamp
 	err          error
 }
 
@@ -70,6 +71,9 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
 	compacted, batch := p.needsKeys(r), requestBatch(r)
+	if batch.BaseTimestamp() == proto.NoTimestamp {
+		return true, nil
+	}
 	if batch.Codec() != proto.CodecNone {
 		return compacted || config.CompressionValidate || p.repairsTime(r), nil
 	}
@@ -93,7 +97,9 @@ func (p *inspector) repairsTime(r *mail.Request) bool {
 		p.Topic.Config.CompressionValidate)
 }
 
-func plausibleTime(b proto.Batch) bool { return b.MaxTimestamp() >= b.BaseTimestamp() }
+func plausibleTime(b proto.Batch) bool {
+	return b.BaseTimestamp() >= 0 && b.MaxTimestamp() >= b.BaseTimestamp()
+}
 
 // keylessMax limits the records listed in a keylessError.
 const keylessMax = 1000
@@ -157,7 +163,12 @@ func (j *inspectJob) Run() {
 	}
 }
 
-func (j *inspectJob) check(bytesMax int) error {
+func (j *inspectJob) check(bytesMax int) (err error) {
+	if j.batch.BaseTimestamp() == proto.NoTimestamp {
+		if j.rebased, err = j.batch.AppendRebased(nil, bytesMax); err != nil {
+			return err
+		}
+	}
 	if j.validate || j.repair {
 		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(), bytesMax)
 		if err == nil && j.repair {
@@ -185,12 +196,30 @@ func (j *inspectJob) Done() {
 	r := in.parked.Pop()
 	in.submitted = false
 	p.acker.addPendingBytes(-int64(r.Bytes))
+	if j.rebased != nil && j.err == nil {
+		j.err = replaceBatch(&r, j.rebased)
+	}
 	if j.repair && j.err == nil {
-		j.batch.SetMaxTimestamp(j.maxTimestamp)
+		requestBatch(&r).SetMaxTimestamp(j.maxTimestamp)
 	}
 	p.finish(&r, j.err)
-	j.err, j.batch = nil, nil
+	j.err, j.batch, j.rebased = nil, nil, nil
 	p.runParked()
+}
+
+// replaceBatch gives a request another batch. Only a batch that was compressed again can be larger
+// than the original, and then it needs a slab of its own.
+func replaceBatch(r *mail.Request, batch proto.Batch) error {
+	if len(batch) > core.BatchBytesMax {
+		return proto.CodeBatchTooLarge.Errorf("the batch has %d bytes after it was compressed again, but the limit is %d",
+			len(batch), core.BatchBytesMax)
+	}
+	if len(batch) > int(r.Bytes) {
+		r.Slab.Release()
+		r.Slab, r.Start = core.HeapSlabs{}.Get(core.BatchRoomBytes+len(batch)+core.DiskAlignment), core.BatchRoomBytes
+	}
+	r.Bytes, r.RecordsCRC = uint32(copy(r.Slab.Bytes[r.Start:], batch)), batch.RecordsCRC()
+	return nil
 }
 
 // finish appends a batch that was waiting for a record check. It rejects the batch instead if its

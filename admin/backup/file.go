@@ -77,7 +77,8 @@ func newWriter(name string, p *Partition) (*writer, error) {
 }
 
 func (w *writer) add(r *pulsemq.Record) error {
-	record := proto.Record{Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
+	// A restore could not send proto.NoTimestamp.
+	record := proto.Record{Timestamp: max(0, r.Timestamp.UnixMilli()), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, proto.Header{Key: []byte(h.Key), Value: h.Value})
 	}

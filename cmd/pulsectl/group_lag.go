@@ -209,7 +209,7 @@ func (s *session) lagSeconds(ctx context.Context, all []groupLag) {
 		room <- struct{}{}
 		readers.Go(func() {
 			defer func() { <-room }()
-			if at, err := recordTime(ctx, client, l.Topic, l.Partition, l.Committed); err == nil {
+			if at, err := recordTime(ctx, client, l.Topic, l.Partition, l.Committed); err == nil && at.UnixMilli() >= 0 {
 				age := max(0, now.Sub(at).Seconds())
 				l.LagSeconds = &age
 			}

@@ -144,7 +144,8 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 		m.Key = jsonBytes(message.Key, message.KeyBase64)
 	}
 	m.Value = s.flags.value(jsonBytes(message.Value, message.ValueBase64))
-	if text := jsonBytes(message.Timestamp, nil); text != nil && !s.flags.timestampGiven {
+	// pulsectl consume prints -1 for a message without a timestamp.
+	if text := jsonBytes(message.Timestamp, nil); text != nil && string(text) != "-1" && !s.flags.timestampGiven {
 		var err error
 		if m.Timestamp, err = inputMoment(string(text), time.Now()); err != nil {
 			return err

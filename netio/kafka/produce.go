@@ -42,7 +42,9 @@ func (s *session) parseProduce(r *reader) {
 	h := &in.header
 	var transaction []byte
 	if h.version >= 3 {
-		transaction = r.text(h.flexible, fieldsBytesMax)
+		if id := r.text(h.flexible, fieldsBytesMax); len(id) > 0 { // Kafka accepts "" for plain batches
+			transaction = id
+		}
 	}
 	acks, timeout := r.i16(), r.i32()
 	topics := r.length(h.flexible, 4)

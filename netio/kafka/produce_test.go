@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"encoding/binary"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,6 +24,27 @@ func TestMaxTimestampIsRepaired(t *testing.T) {
 					header, got)
 			}
 		}
+	}
+}
+
+func TestOnlyMinusOneMeansNoTimestamp(t *testing.T) {
+	const crcAt, attributesAt, baseTimestampAt, maxTimestampAt = 17, 21, 27, 35
+	for ms, want := range map[int64]code{-1: codeNone, -2: codeInvalidTimestamp} {
+		b, sent := newBench(t), testBatch(t, "value")
+		binary.BigEndian.PutUint64(sent[baseTimestampAt:], uint64(ms))
+		binary.BigEndian.PutUint64(sent[maxTimestampAt:], uint64(ms))
+		binary.BigEndian.PutUint32(sent[crcAt:], proto.CRC(sent[attributesAt:]))
+		if got := codeOfPart(ask(b, produce(7, acksAll, sent, 0), kmsg.NewPtrProduceResponse())); got != want {
+			t.Errorf("timestamp %d: got error %d, want %d", ms, got, want)
+		}
+	}
+}
+
+func TestPlainBatchMayHaveAnEmptyTransactionalID(t *testing.T) {
+	m := produce(7, acksLeader, testBatch(t, "value"), 0)
+	m.TransactionID = new("")
+	if got := codeOfPart(ask(newBench(t), m, kmsg.NewPtrProduceResponse())); got != codeNone {
+		t.Errorf("got error %d, want none", got)
 	}
 }
 
