@@ -8,8 +8,8 @@ const readUncommitted = 0
 
 // gapsFor works around clients that mishandle empty batches. After a response with only empty
 // batches, kafkajs requests the same offset again, so it gets a control batch instead. kafka-go,
-// whose readers use at most version 10, can get neither: it goes back to the start of the log after
-// an empty batch, and passes control records to the application.
+// whose readers use at most version 10, goes back to the start of the log after an empty batch, and
+// passes control records to the application. It gets a control record that it skips.
 func gapsFor(version int16) mail.Gaps {
 	if version <= 10 {
 		return mail.GapsHidden

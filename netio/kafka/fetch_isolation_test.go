@@ -88,7 +88,7 @@ func TestFetchIsolationLevels(t *testing.T) {
 		b.expectConsumed(11, readCommitted, 2, consumed{nil, []int64{3}, 4, 4, 4})
 		b.expectConsumed(12, readUncommitted, 0, consumed{[]int64{0, 1, 2}, []int64{3}, 4, 4, 4})
 		b.expectConsumed(10, readCommitted, 0, consumed{[]int64{0}, nil, 1, 4, 4})
-		b.expectConsumed(10, readUncommitted, 3, consumed{nil, nil, 3, 4, 4})
+		b.expectConsumed(10, readUncommitted, 3, consumed{nil, []int64{2}, 4, 4, 4})
 		tx.Produce(b.topic.Partitions[0].ID, 1)
 		tx.Commit()
 		b.expectConsumed(12, readCommitted, 0, consumed{[]int64{0, 4}, []int64{5}, 6, 6, 6})
@@ -102,6 +102,7 @@ func TestFetchEndsAnExpiredGapWithAControlBatch(t *testing.T) {
 	b.node.ProduceAttributes(b.topic.Partitions[0].ID, proto.Attributes{ExpiresAt: 1}, proto.Attributes{ExpiresAt: 1})
 	b.expectConsumed(11, readUncommitted, 0, consumed{[]int64{0}, []int64{2}, 3, 3, 3})
 	b.expectConsumed(10, readUncommitted, 0, consumed{[]int64{0}, nil, 1, 3, 3})
+	b.expectConsumed(4, readUncommitted, 1, consumed{nil, []int64{0}, 3, 3, 3})
 }
 
 func TestWatchesFollowTheIsolationLevel(t *testing.T) {

@@ -312,9 +312,8 @@ func TestFetchFromDisk(t *testing.T) {
 	}
 }
 
-// A client that can't be sent empty batches keeps waiting at a gap, and its partition is not read
-// again until a record follows.
-func TestFetchWaitsAtAHiddenGap(t *testing.T) {
+// A waiting client that can't be sent empty batches is moved past a gap when it appears.
+func TestWaitingFetchPassesAHiddenGap(t *testing.T) {
 	b := newShardBench(t, 1, 2)
 	b.fetch(fetchFrom(10, 500, 0, 0))
 	var expired proto.BatchBuilder
@@ -330,13 +329,12 @@ func TestFetchWaitsAtAHiddenGap(t *testing.T) {
 	q := b.node.ProduceBatch(b.topic.Partitions[0].ID, batch)
 	b.node.Send(&q)
 	b.run()
-	if b.expectWaiting(); b.reads() != 1 {
+	if b.reads() != 1 {
 		t.Errorf("the gap was read %d times, want once", b.reads())
 	}
-	b.produce(10, 0)
 	parts := next(b.bench, 1, 10, kmsg.NewPtrFetchResponse()).Topics[0].Partitions
-	if got := batchCounts(parts); !slices.Equal(got, []int{1, 0}) {
-		t.Errorf("the partitions have %v batches, want only the one after the gap", got)
+	if got := proto.Batch(parts[0].RecordBatches); len(got) == 0 || got.BaseOffset() != -1 || got.NextOffset() != 1 {
+		t.Errorf("got %x, want a batch from before the gap to its end", []byte(got))
 	}
 }
 

@@ -202,7 +202,7 @@ const (
 	// GapsSkipped keeps reading if a response would have only empty batches and the log has more.
 	// A response that would still end in a gap ends in a control batch.
 	GapsSkipped
-	// GapsHidden never sends an empty batch. The reader stays before a gap until a record follows
-	// it.
+	// GapsHidden is like GapsSkipped, but never sends an empty batch or a control record that the
+	// reader could deliver. A gap is covered only in a response that has no records.
 	GapsHidden
 )

@@ -30,7 +30,8 @@ type fetch struct {
 	reactor  uint8
 	received int64
 
-	offset core.Offset
+	requested core.Offset // the client's position
+	offset    core.Offset
 	// Epoch of the last record that the client read or was sent; -1 if unknown.
 	lastEpoch   core.LeaderEpoch
 	bytesLeft   int
@@ -89,7 +90,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
-	f.uncommitted = r.Uncommitted
+	f.requested, f.uncommitted = r.Offset, r.Uncommitted
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.ResponseChunkBytesMax)
@@ -219,7 +220,14 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	case mail.GapsShown:
 		showFinalGap(p.Partition, r)
 	case mail.GapsHidden:
-		expiry.DropEmpty(r)
+		if f.skipGap(r) {
+			return
+		}
+		if onlyGap := endsInGap(r, f.readEnd()) && !expiry.HasRecords(r); onlyGap {
+			f.coverHiddenGap(r)
+		} else {
+			expiry.DropEmpty(r)
+		}
 	case mail.GapsSkipped:
 		if f.skipGap(r) {
 			return
@@ -284,7 +292,7 @@ func (f *fetch) respond(r *segment.Read) {
 	m.AdjustMemory(f.client, int64(r.Bytes), f.reservedBytes)
 	f.reservedBytes = int64(r.Bytes)
 	// The log may be truncated before the next chunk.
-	f.offset, f.lastEpoch, f.skippedGap = r.Next, core.LeaderEpoch(r.Term), false
+	f.requested, f.offset, f.lastEpoch, f.skippedGap = r.Next, r.Next, core.LeaderEpoch(r.Term), false
 	// Another chunk follows if this read was limited by the chunk size rather than by the client.
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes

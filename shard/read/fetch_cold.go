@@ -21,7 +21,11 @@ func (f *fetch) awaitDownload(r *segment.Read, d *port.Download) {
 		// The client would otherwise start at the same offset again, and might never get across a gap
 		// that is larger than the cache.
 		r.Next, r.Term = f.offset, core.Term(f.lastEpoch)
-		endWithControlBatch(r, epochAt(p.Partition, r.Next-1))
+		if f.gaps == mail.GapsHidden {
+			f.coverHiddenGap(r)
+		} else {
+			endWithControlBatch(r, epochAt(p.Partition, r.Next-1))
+		}
 		f.recordsLeft = 0 // no other chunk follows
 		f.respond(r)
 		return

@@ -65,11 +65,22 @@ func endWithControlBatch(r *segment.Read, epoch core.LeaderEpoch) {
 		}
 		r.Slices[i], r.Slices = nil, r.Slices[:i]
 	}
-	control := commitBatch(int64(r.Next-1), int32(epoch))
+	control := commitBatch(r.Next-1, r.Next, epoch)
 	r.Slices, r.Bytes = append(r.Slices, control), r.Bytes+len(control)
 	if len(r.Slices) > core.ResponseSlicesMax {
 		r.Replace(bytes.Join(r.Slices, nil))
 	}
+}
+
+// coverHiddenGap replaces a read that has no records with a batch that moves the client to the end of
+// the read. kafka-go and kafka-python 2.0 deliver control records to the application, so the batch's
+// record lies just before the client's position. Clients skip that record and continue after the batch,
+// as they do when compaction has removed the rest of a batch.
+func (f *fetch) coverHiddenGap(r *segment.Read) {
+	base := f.requested - 1
+	r.Next = min(r.Next, base+math.MaxInt32)
+	r.Replace(commitBatch(base, r.Next, epochAt(f.partition.Partition, r.Next-1)))
+	f.waitExpired = true // kafka-go ignores the end of a batch that arrives after the whole wait
 }
 
 // bytesWithRecords returns the length of batches without the empty batches at its end.
@@ -85,8 +96,9 @@ func bytesWithRecords(batches []byte) (n int) {
 }
 
 // commitBatch returns a Kafka control batch that commits a transaction of producer 0. It affects no
-// records, because clients never receive a batch that is flagged as transactional.
-func commitBatch(offset int64, leaderEpoch int32) []byte {
+// records, because clients never receive a batch that is flagged as transactional. The batch has the
+// offsets [base, next), and its record has the first of them.
+func commitBatch(base, next core.Offset, leaderEpoch core.LeaderEpoch) []byte {
 	const (
 		transactionalControl = 0x30
 		crcAt, attributesAt  = 17, 21
@@ -97,13 +109,14 @@ func commitBatch(offset int64, leaderEpoch int32) []byte {
 		size   = proto.BatchHeaderBytes + len(record)
 	)
 	be := binary.BigEndian
-	b := be.AppendUint64(make([]byte, 0, size), uint64(offset))
+	b := be.AppendUint64(make([]byte, 0, size), uint64(base))
 	b = be.AppendUint32(b, uint32(size-lengthUncounted))
 	b = be.AppendUint32(b, uint32(leaderEpoch))
 	b = append(b, 2, 0, 0, 0, 0) // magic, and room for the checksum
 	b = be.AppendUint16(b, transactionalControl)
-	b = append(b, make([]byte, 4+8+8+8+2)...) // last offset delta, timestamps, producer ID and epoch
-	b = be.AppendUint32(b, math.MaxUint32)    // no sequence
+	b = be.AppendUint32(b, uint32(next-1-base))
+	b = append(b, make([]byte, 8+8+8+2)...) // timestamps, producer ID and epoch
+	b = be.AppendUint32(b, math.MaxUint32)  // no sequence
 	b = append(be.AppendUint32(b, 1), record...)
 	be.PutUint32(b[crcAt:], proto.CRC(b[attributesAt:]))
 	return b

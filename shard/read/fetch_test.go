@@ -54,8 +54,31 @@ func TestFetchContinuesPastExpiredRecordsAndDuplicates(t *testing.T) {
 			t.Errorf("gaps %d, behind one: %+v", gaps, got)
 		}
 		f.Offset = 4
-		if a := n.One(f); a.Err != nil || (a.Batches == nil) != (gaps == mail.GapsHidden) {
+		if a := n.One(f); a.Err != nil || a.Batches == nil || a.Offset != 5 {
 			t.Errorf("gaps %d, at the log's end: %+v", gaps, a)
+		}
+	}
+}
+
+// An old client may deliver a control record, unless it lies before the client's position.
+func TestHiddenGapIsCoveredByABatchThatStartsBeforeIt(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	for range 3 {
+		n.ProduceAttributes(id, proto.Attributes{ExpiresAt: 1})
+	}
+	for offset := range int64(3) {
+		f := n.FetchRequest(id, core.Offset(offset))
+		f.Gaps, f.BytesMax, f.Received = mail.GapsHidden, 1, n.Owner(id).Now
+		a := n.One(f)
+		if a.Batches == nil || len(a.Batches.Slices) != 1 {
+			t.Fatalf("from offset %d: got %+v, want one batch", offset, a)
+		}
+		b := proto.Batch(a.Batches.Slices[0])
+		var it proto.RecordIterator
+		if _ = it.Reset(b, 100); !it.Next() || it.Record().Offset != offset-1 || it.Next() || b.NextOffset() != 3 ||
+			!b.IsControl() || b.ValidateCRC() != nil {
+			t.Errorf("from offset %d: want a control batch up to the end with a record at %d, got %x", offset, offset-1, []byte(b))
 		}
 	}
 }

@@ -294,12 +294,12 @@ func TestEveryClientCrossesAbortedBatches(t *testing.T) {
 			if a.Batches == nil || fetches == 10 {
 				t.Fatalf("gaps %d: no progress at offset %d", gaps, at)
 			}
-			const attributesAt, control = 22, 0x20
-			if at = a.Offset; a.Batches.Slices[0][attributesAt]&control == 0 {
+			if first := proto.Batch(a.Batches.Slices[0]); !first.IsControl() {
 				got = append(got, b.take(a.Batches)...)
-			} else if gaps == mail.GapsHidden {
-				t.Fatal("an old client got a control batch")
+			} else if gaps == mail.GapsHidden && first.BaseOffset() >= int64(at) {
+				t.Fatal("an old client got a control record that it would deliver")
 			}
+			at = a.Offset
 		}
 		if !slices.Contains(got, end-2) || !slices.Contains(got, end-1) {
 			t.Errorf("gaps %d: got %v", gaps, got)
