@@ -27,6 +27,8 @@ const (
 type challenges struct {
 	connection uint64 // chosen on first use
 	greeted    int64  // see mail.Origin
+	opened     int64  // see mail.Origin
+	named      bool   // the client has named its library in ApiVersions
 	tokens     map[binding]heldToken
 }
 
@@ -59,11 +61,20 @@ func (s *session) origin(b binding) mail.Origin {
 		c.connection = rand.Uint64() // a counter would repeat after a restart
 	}
 	o := mail.Origin{Node: s.reactor.settings.NodeID, Connection: c.connection, Greeted: c.greeted}
+	if s.mayNotRetry((*s.exchanges.Front()).header) {
+		o.Opened = c.opened
+	}
 	// A request that was already queued at the time of the challenge is not a retry.
 	if t := c.tokens[b]; numberAfter(t.from, s.first) <= numberMask/2 {
 		o.Token = t.ChallengeToken
 	}
 	return o
+}
+
+// mayNotRetry reports whether a request may come from kafkajs, which retries neither of these requests.
+// It sends version 1 of both, and doesn't name itself.
+func (s *session) mayNotRetry(h header) bool {
+	return (h.api == apiEndTxn || h.api == apiAddOffsetsToTxn) && h.version == 1 && !s.challenges.named
 }
 
 // keepToken stores the token of a challenge, or forgets the old one if token is zero.

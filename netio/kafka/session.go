@@ -72,6 +72,7 @@ func newSession(r *reactor, c *netio.Conn) *session {
 	s.in.batch = netio.NewIngest(c)
 	s.fetch.session = s
 	s.watches.session = s
+	s.challenges.opened = r.Now()
 	return s
 }
 

@@ -112,10 +112,13 @@ func compilePattern(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile("^(?:" + pattern + ")$")
 }
 
+// matches reports whether an ID is listed. As in Kafka, the duration also selects completed
+// transactions, and an ID that has had no transaction is older than any duration.
 func (f *transactionFilter) matches(t *proto.TransactionInfo) bool {
+	old := f.olderMs < 0 || t.AgeMs > f.olderMs || t.State == proto.TransactionStateEmpty
 	_, listed := slices.BinarySearch(f.producers, t.ProducerID)
 	return (f.anyState || slices.Contains(f.states, transactionStates[t.State])) &&
-		(listed || len(f.producers) == 0) && (f.olderMs < 0 || t.AgeMs > f.olderMs) &&
+		(listed || len(f.producers) == 0) && old &&
 		(f.pattern == nil || f.pattern.MatchString(t.TransactionalID))
 }
 
@@ -156,7 +159,7 @@ func (l *transactionListing) proceed() {
 		p := &plan{session: s}
 		p.add(authorizedTopic{Topic: l.topic}, int32(l.number), s.transactionRequest(&mail.TransactionCommand{
 			Op: mail.TransactionList, ID: l.after, PageMax: transactionsPageMax,
-			OpenOnly: l.filter.olderMs >= 0, Visible: s.conn.VisibleTransactions()}), l.addPage)
+			IdleAges: true, Visible: s.conn.VisibleTransactions()}), l.addPage)
 		p.next(l.proceed)
 		return
 	}
@@ -196,7 +199,7 @@ func (l *transactionListing) fail(c code) {
 func (s *session) describeProducers(m *kmsg.DescribeProducersRequest) {
 	p, response := &plan{session: s}, &kmsg.DescribeProducersResponse{}
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, proto.RightSee)
+		topic := s.topic(t.Topic, proto.RightConsume)
 		results := make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
 		for i, number := range t.Partitions {
 			r := &results[i]

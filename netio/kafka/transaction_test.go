@@ -384,11 +384,35 @@ func TestOnlyAnOpeningApiVersionsProvesThatAConnectionIsNew(t *testing.T) {
 	}
 }
 
+func TestOnlyRequestsLikeThoseOfKafkajsAreMarkedAsNotRetried(t *testing.T) {
+	for _, c := range []struct {
+		software string
+		request  kmsg.Request
+		want     bool
+	}{
+		{"", transactionalRequest(apiEndTxn, 1), true},
+		{"", transactionalRequest(apiAddOffsetsToTxn, 1), true},
+		{"", transactionalRequest(apiAddPartitionsToTxn, 1), false},
+		{"", transactionalRequest(apiEndTxn, 3), false},
+		{"librdkafka", transactionalRequest(apiEndTxn, 1), false},
+	} {
+		b := newTransactionBench(t)
+		origins := challengeAll(b)
+		if c.software != "" {
+			b.receive(request(1, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: c.software}))
+		}
+		b.receive(request(2, c.request))
+		if b.run(); ((*origins)[0].Opened != 0) != c.want {
+			t.Errorf("%q, %T version %d: got %+v, want marked=%v", c.software, c.request, c.request.GetVersion(), (*origins)[0], c.want)
+		}
+	}
+}
+
 func TestListTransactionsFiltersAndStopsAtTheMemoryLimit(t *testing.T) {
 	b := newTransactionBench(t)
 	all := []proto.TransactionInfo{
 		{TransactionalID: "a-1", ProducerID: 1, State: proto.TransactionStateOpen, AgeMs: 5000},
-		{TransactionalID: "a-2", ProducerID: 2, State: proto.TransactionStateCommitted, AgeMs: -1},
+		{TransactionalID: "a-2", ProducerID: 2, State: proto.TransactionStateCommitted, AgeMs: 3000},
 		{TransactionalID: "ba-3", ProducerID: 3, State: proto.TransactionStateOpen, AgeMs: 10},
 		{TransactionalID: "~anonymous/4", ProducerID: 4, State: proto.TransactionStateOpen, AgeMs: 5000},
 	}
@@ -404,8 +428,9 @@ func TestListTransactionsFiltersAndStopsAtTheMemoryLimit(t *testing.T) {
 		"0 [Closed] a-1 ba-3": {StateFilters: []string{"Ongoing", "Closed", "Dead"}},
 		"0 [Closed]":          {StateFilters: []string{"Closed"}},
 		"0 [] a-2 ba-3":       {ProducerIDFilters: []int64{3, 2}},
-		"0 [] a-1":            {Version: 1, DurationFilterMillis: 1000},
-		"0 [] a-1 a-2":        {Version: 2, DurationFilterMillis: -1, TransactionalIDPattern: new("a-.")},
+		"0 [] a-1 a-2":        {Version: 1, DurationFilterMillis: 1000},
+		"0 [] a-1":            {Version: 1, DurationFilterMillis: 4000},
+		"0 [] a-2":            {Version: 2, DurationFilterMillis: -1, TransactionalIDPattern: new("a-[23]")},
 		"128 []":              {Version: 2, TransactionalIDPattern: new("a)|(b")},
 	} {
 		r := ask(b, &m, &kmsg.ListTransactionsResponse{})

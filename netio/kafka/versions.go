@@ -16,6 +16,7 @@ func (s *session) versions(x *exchange) {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
+		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
 	}
 	addFeatures(m, s.reactor.View().Level())

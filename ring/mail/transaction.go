@@ -60,6 +60,7 @@ type TransactionCommand struct {
 
 	// For TransactionList.
 	OpenOnly bool
+	IdleAges bool // an ID without a transaction reports the time since its last use as its age
 	PageMax  int
 	Visible  func(id string) bool // nil if all IDs are visible
 }
@@ -75,6 +76,9 @@ type Origin struct {
 	// Greeted is when the connection's ApiVersions was answered with nothing pipelined after it, or
 	// 0. It is monotonic time on Node, so only a coordinator on that node can use it.
 	Greeted int64
+	// Opened is when the connection was accepted, in the same time as Greeted. It is 0 unless the
+	// client may be unable to retry after a challenge.
+	Opened int64
 }
 
 // ChallengeToken is the state of an ID's binding to a connection at the time of a challenge.

@@ -50,6 +50,8 @@ func (c *Coordinator) admit(b *binding, from *mail.Origin) (token mail.Challenge
 	}
 	token = mail.ChallengeToken{LeaderEpoch: c.partition.LeaderEpoch(), Bindings: b.version}
 	greeted := from.Node == c.shard.Options.Rules.Node && from.Greeted > b.since
+	// A client that can't retry is challenged only if it is known to have left this connection.
+	greeted = greeted || from.Opened != 0 && (b.to == connection{} || from.Opened > b.since)
 	if b.free || greeted || from.Token == token || b.to == (connection{from.Node, from.Connection}) {
 		c.bind(b, from)
 		return mail.ChallengeToken{}, true

@@ -41,7 +41,11 @@ func (c *Coordinator) list(k *call) {
 		if k.result.More = len(*page) == pageMax; k.result.More {
 			break
 		}
-		*page = append(*page, c.info(id, len(id.partitions())))
+		info := c.info(id, len(id.partitions()))
+		if k.IdleAges && info.AgeMs < 0 {
+			info.AgeMs = max(0, time.Duration(c.shard.Age(id.usedAt)).Milliseconds())
+		}
+		*page = append(*page, info)
 	}
 	k.respond(nil)
 }
