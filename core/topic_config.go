@@ -31,9 +31,9 @@ type TopicConfig struct {
 	Queue               QueueConfig
 	Message             MessageConfig
 	Remote              TopicRemoteConfig
-	RemoteCopyDisabled  bool   // Kafka's way to clear Remote.Enabled
-	Mirror              bool   // only a mirror may write to the topic
-	MirrorSource        string // the ID of the topic that it copies, or ""
+	RemoteCopyDisabled  bool // Kafka's way to clear Remote.Enabled
+	Mirror              bool // only a mirror may write to the topic
+	MirrorState         MirrorState
 }
 
 // CleanupPolicy selects how old records are removed from a topic.
@@ -219,14 +219,25 @@ var topicKeys = []TopicKey{
 		func(c *TopicConfig) any { return &c.Mirror }},
 	{"mirror.source.id", "", Domain{Kind: KindText, Noun: "topic ID", Check: mirrorSourceProblem},
 		"The ID of the topic that a mirror copies. pulsectl mirror sets it, and stops copying if the source topic is recreated or belongs to the wrong cluster.",
-		func(c *TopicConfig) any { return &c.MirrorSource }},
-}
-
-func mirrorSourceProblem(id string) string {
-	if id != "" && (len(id) != 2*len(TopicID{}) || strings.Trim(id, "0123456789abcdef") != "") {
-		return "must be empty or 32 lowercase hexadecimal digits"
-	}
-	return ""
+		func(c *TopicConfig) any { return &c.MirrorState.Source }},
+	{"mirror.keep.history", "", Domain{Kind: KindBool},
+		"Make the mirror keep the messages that its source deletes, and never shorten its retention. pulsectl mirror run --keep-history sets it.",
+		func(c *TopicConfig) any { return &c.MirrorState.KeepHistory }},
+	{"mirror.own.settings", "", mirrorTextDomain("list of settings"),
+		"Comma-separated settings that the mirror doesn't copy from its source. pulsectl mirror run --config adds to this list.",
+		func(c *TopicConfig) any { return &c.MirrorState.OwnSettings }},
+	{"mirror.problem", "", mirrorTextDomain("text"),
+		"Why the mirror is not following its source. pulsectl mirror run sets it, and removes it when the problem is gone.",
+		func(c *TopicConfig) any { return &c.MirrorState.Problem }},
+	{"mirror.divergence", "", mirrorTextDomain("text"),
+		"Why the mirror's messages may differ from its source's. pulsectl mirror sets it, and doesn't promote the topic until you remove it.",
+		func(c *TopicConfig) any { return &c.MirrorState.Divergence }},
+	{"mirror.caught.up", "", mirrorTextDomain("time"),
+		"A time up to which the mirror has all of its source's messages. pulsectl mirror sets it, to detect missed tombstones after a restart.",
+		func(c *TopicConfig) any { return &c.MirrorState.CaughtUp }},
+	{"mirror.promoted.offsets", "", mirrorTextDomain("list of offsets"),
+		"The partitions' end offsets when the mirror was promoted. pulsectl mirror sets it, to detect later writes to the source.",
+		func(c *TopicConfig) any { return &c.MirrorState.PromotedOffsets }},
 }
 
 func compactionTimeDomain(least time.Duration) Domain {

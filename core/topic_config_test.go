@@ -25,8 +25,9 @@ func TestTopicKeysBindEveryField(t *testing.T) {
 			t.Errorf("%s has no doc", key.Name)
 		}
 	}
-	// The fields of Queue, Message and Remote are keys of their own.
-	if fields := reflect.TypeFor[TopicConfig]().NumField() - 3 +
+	// The fields of Queue, Message, Remote and MirrorState are keys of their own.
+	if fields := reflect.TypeFor[TopicConfig]().NumField() - 4 +
+		reflect.TypeFor[MirrorState]().NumField() +
 		reflect.TypeFor[TopicRemoteConfig]().NumField() +
 		reflect.TypeFor[MessageConfig]().NumField() +
 		reflect.TypeFor[QueueConfig]().NumField(); len(bound) != fields {

@@ -23,6 +23,13 @@ var topicKeyLevels = map[string]Level{
 
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,
+
+	"mirror.keep.history":     LevelJobs,
+	"mirror.own.settings":     LevelJobs,
+	"mirror.problem":          LevelJobs,
+	"mirror.divergence":       LevelJobs,
+	"mirror.caught.up":        LevelJobs,
+	"mirror.promoted.offsets": LevelJobs,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

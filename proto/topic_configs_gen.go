@@ -78,4 +78,16 @@ const (
 	TopicConfigMirror = "mirror"
 	// The ID of the topic that a mirror copies, in hexadecimal. Empty means unknown.
 	TopicConfigMirrorSourceID = "mirror.source.id"
+	// Whether a mirror keeps the records that its source deletes.
+	TopicConfigMirrorKeepHistory = "mirror.keep.history"
+	// Comma-separated settings that a mirror does not copy from its source.
+	TopicConfigMirrorOwnSettings = "mirror.own.settings"
+	// Why a mirror is not following its source. Empty means that no problem is known.
+	TopicConfigMirrorProblem = "mirror.problem"
+	// Why a mirror's records may differ from its source's. Empty means that no difference is known.
+	TopicConfigMirrorDivergence = "mirror.divergence"
+	// A time in RFC 3339 format up to which a mirror has all of its source's records. Empty means unknown.
+	TopicConfigMirrorCaughtUp = "mirror.caught.up"
+	// The partitions' end offsets when a mirror was promoted, separated by commas. Empty means unknown.
+	TopicConfigMirrorPromotedOffsets = "mirror.promoted.offsets"
 )

@@ -193,6 +193,13 @@ var Table = []*Alert{down, {
 	Next:    "Stop the cluster that you don't want to keep. If the one that you keep is fenced, run `pulsectl remote resume` on it to see what resuming would delete.",
 	when:    positive("pulsemq_remote_fenced"),
 }, {
+	Name: "MirrorProblem", Severity: Act, Scope: Topic, Page: "operations/mirroring.md",
+	Summary: "The mirror of topic %s needs attention",
+	Meaning: "the copy is not following its source, or may differ from it",
+	Check:   "`pulsectl mirror status` shows the problem, and `pulsectl topic describe TOPIC` shows it in the settings mirror.problem and mirror.divergence. A problem that has no topic here, such as a topic that the mirror can't read, is recorded on the first mirrored topic.",
+	Next:    "Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe %s`, and fix the cause before you promote the topic.",
+	when:    positive("pulsemq_topic_mirror_problem_partitions"),
+}, {
 	Name: "RemotePartitionFenced", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
 	Summary: "Topic %s has stopped uploading",
 	Meaning: "the bucket has a restore point that is ahead of a partition's log, so the partition uploads and deletes nothing",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -165,8 +166,7 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	settings, final := map[string]string{}, pulsemq.TopicChange{Set: map[string]string{}}
 	maps.Copy(settings, t.Settings)
 	// A restore assigns new offsets, so the topic is no longer a mirror of its source.
-	delete(settings, "mirror")
-	delete(settings, "mirror.source.id")
+	maps.DeleteFunc(settings, func(key, _ string) bool { return core.IsMirrorSetting(key) })
 	for key, value := range t.loadingSettings() {
 		if own, has := t.Settings[key]; has {
 			final.Set[key] = own

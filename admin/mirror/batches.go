@@ -50,16 +50,32 @@ func committedBatches(data []byte, aborted []abortedTransaction) (batches []prot
 		case b.IsControl():
 			delete(aborting, b.ProducerID())
 		case b.Count() > 0 && !(b.IsTransactional() && aborting[b.ProducerID()]):
-			b.MakePlain()
-			if err := proto.ValidateMirroredHeader(b, len(b)); err != nil {
+			plain, err := storableBatch(b)
+			if err != nil {
 				return batches, next, fmt.Errorf("PulseMQ cannot store the source's batch at offset %d: %w",
 					b.BaseOffset(), err)
 			}
-			batches = append(batches, b)
+			batches = append(batches, plain)
 		}
 		data, next = data[size:], b.NextOffset()
 	}
 }
+
+// storableBatch makes a batch plain in place, and returns it in the form that PulseMQ stores.
+func storableBatch(b proto.Batch) (_ proto.Batch, err error) {
+	if b.MakePlain(); b.BaseTimestamp() == proto.NoTimestamp || b.MaxTimestamp() == proto.NoTimestamp {
+		decompressing.Lock()
+		defer decompressing.Unlock()
+		if b, err = b.AppendRebased(nil, core.DecompressedBytesMax); err != nil {
+			return nil, err
+		}
+	}
+	return b, proto.ValidateMirroredHeader(b, len(b))
+}
+
+// isFiller reports whether a batch is the marker with which PulseMQ ends any gap, also after
+// compaction or expiry. Unlike a transaction's marker, it has no timestamp.
+func isFiller(b proto.Batch) bool { return b.IsControl() && b.MaxTimestamp() == 0 }
 
 // droppedBatches returns the transaction markers and the aborted batches in data that committedBatches
 // has parsed up to the offset next. It has made all other batches plain.
@@ -67,9 +83,7 @@ func droppedBatches(data []byte, next int64) (dropped []proto.Batch) {
 	for end := int64(0); end < next; {
 		size, _ := proto.BatchBytes(data)
 		b := proto.Batch(data[:size])
-		// PulseMQ ends any gap with a marker that has no timestamp, also after compaction or expiry.
-		filler := b.IsControl() && b.MaxTimestamp() == 0
-		if b.Count() > 0 && b.IsTransactional() && !filler {
+		if b.Count() > 0 && b.IsTransactional() && !isFiller(b) {
 			dropped = append(dropped, b)
 		}
 		data, end = data[size:], b.NextOffset()

@@ -81,8 +81,8 @@ func TestBadSourceBatchesAreExplained(t *testing.T) {
 		"offset 1 is corrupt":                func(b proto.Batch) { b[len(b)-1] ^= 1 },
 		"invalid offsets (0 to 0)":           func(b proto.Batch) { b.SetBaseOffset(0) },
 		"invalid offsets (1125899906842624 ": func(b proto.Batch) { b.SetBaseOffset(1 << 50) },
-		"offset 1: batch at byte 27: base timestamp -1": func(b proto.Batch) {
-			binary.BigEndian.PutUint64(b[27:], math.MaxUint64)
+		"offset 1: batch at byte 27: base timestamp -2": func(b proto.Batch) {
+			binary.BigEndian.PutUint64(b[27:], math.MaxUint64-1)
 			binary.BigEndian.PutUint32(b[17:], proto.CRC(b[21:]))
 		},
 	} {

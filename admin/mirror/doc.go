@@ -2,9 +2,9 @@
 // source) to a PulseMQ cluster (the destination). Every message keeps its offset. ADR 87 has the
 // reasons for the design.
 //
-// The package stores nothing. A partition's position is the end of its log at the destination, and
-// the broker appends a batch only there. A retry, a restart or a second mirror can therefore neither
-// lose nor duplicate a message.
+// A partition's position is the end of its log at the destination, and the broker appends a batch only
+// there. A retry, a restart or a second mirror can therefore neither lose nor duplicate a message. The
+// mirror's choices and problems are stored in the destination's topic settings (stored.go, ADR 95).
 //
 //	each round (mirror.go)                     for each source broker (fetcher.go)
 //	  write the groups' pending offsets          fetch its partitions
@@ -12,6 +12,7 @@
 //	  create and update topics  (topics.go)        compare the logs after a failure (tail.go)
 //	  read the high watermarks                     convert the batches             (batches.go)
 //	                                               write them to the destination   (write.go)
+//	  store the problems      (problems.go)
 //
 // The order of a round matters. Whatever an application wrote before it committed an offset lies
 // below the watermarks that are read after that offset. The offsets are written only once every

@@ -35,6 +35,8 @@ const (
 	positionersMax = 8
 )
 
+var errNoLeader = errors.New("the partition has no leader at the source")
+
 // fetcher fetches the partitions that one source broker leads.
 type fetcher struct {
 	*Mirror
@@ -51,7 +53,7 @@ func (m *Mirror) assign(ctx context.Context) {
 	}
 	for p := range m.running {
 		if p.leader.broker < 0 {
-			p.err = errors.New("the partition has no leader at the source")
+			p.err = errNoLeader
 			continue
 		}
 		f := m.fetchers[p.leader.broker]
@@ -125,7 +127,7 @@ func fetchRequest(partitions []*partition, wait time.Duration) *kmsg.FetchReques
 		requested.Partition, requested.FetchOffset = p.key.number, p.fetchOffset()
 		// A new leader may have truncated the log. It rejects the old epoch, and the partition then
 		// compares its tail again.
-		requested.CurrentLeaderEpoch, requested.PartitionMaxBytes = p.leader.epoch, int32(share)
+		requested.CurrentLeaderEpoch, requested.PartitionMaxBytes = p.leader.fencingEpoch(), int32(share)
 		t := &request.Topics[len(request.Topics)-1]
 		t.Partitions = append(t.Partitions, requested)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -21,6 +22,8 @@ const (
 	parallelGroupsMax = 64
 	// copyAttemptsMax limits the attempts to copy a group whose offsets another process is changing.
 	copyAttemptsMax = 3
+	// electionRounds is how many rounds the groups' offsets wait for a partition to get a leader.
+	electionRounds = 3
 )
 
 // errSuperseded means that the checkpoint would lower an offset, but the source's group has since
@@ -32,10 +35,46 @@ type checkpoint struct {
 	groups     []*sourceGroup
 	watermarks map[partitionKey]int64
 	at         time.Time
+	partial    bool // some brokers did not list their groups
 }
 
-// reached reports whether every running partition has been copied up to its watermark.
+// stoppedTopic returns the name of a topic whose messages can't be copied, or "". Any group may have
+// written to it, so no offsets are copied in the meantime.
+func (m *Mirror) stoppedTopic() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.topics {
+		// A deleted topic has no messages left to copy, but it looks the same as a hidden one.
+		if t.state == StateStopped && (t.problem != errDeleted || len(m.hidden.topics) > 0) ||
+			slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.stopped }) {
+			return t.name
+		}
+	}
+	return ""
+}
+
+// completeWatermarks reports whether a checkpoint has all the watermarks that it needs. Nobody can
+// write to a partition that has no leader, so after a few rounds it uses the last known watermark.
+func (m *Mirror) completeWatermarks(c *checkpoint) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		switch _, known := c.watermarks[p.key]; {
+		case known:
+		case p.leaderless < electionRounds:
+			return false
+		case p.watermark >= 0:
+			c.watermarks[p.key] = p.watermark
+		}
+	}
+	return true
+}
+
+// reached reports whether every partition has been copied up to its watermark.
 func (m *Mirror) reached(c *checkpoint) bool {
+	if m.stoppedTopic() != "" {
+		return false
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.running {
@@ -63,7 +102,7 @@ func (m *Mirror) outdated(c *checkpoint) bool {
 
 // hasCopied reports whether the destination has the source's messages below an offset.
 func (p *partition) hasCopied(offset int64) bool {
-	return p.seen && p.tail == nil && p.next >= offset
+	return p.next >= offset && (p.seen && p.tail == nil || p.leaderless >= electionRounds)
 }
 
 // GroupResult says what happened to a group's offsets.
@@ -84,6 +123,9 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	var results []GroupResult
 	confirm := m.confirmOnce(ctx)
 	previous, current := m.copied, map[string]map[partitionKey]commit{}
+	if c.partial {
+		maps.Copy(current, previous)
+	}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
 		if result.Partitions = len(commits); len(commits) > 0 && (all || !maps.Equal(commits, previous[g.name])) {
@@ -208,7 +250,7 @@ func (m *Mirror) confirmLowered(ctx context.Context, g *sourceGroup, stored map[
 		return nil
 	}
 	now := &sourceGroup{name: g.name}
-	m.source.readCommits(ctx, []*sourceGroup{now}, false)
+	m.source.readCommits(ctx, []*sourceGroup{now}, false, slices.Collect(maps.Keys(stored)))
 	for key, offset := range stored {
 		if now.commits[key].offset >= offset {
 			return errSuperseded

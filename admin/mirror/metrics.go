@@ -25,6 +25,10 @@ func (m *Mirror) WriteMetrics(to io.Writer) error {
 	for _, t := range topics {
 		fmt.Fprintf(w, "%s{topic=\"%s\",state=\"%s\"} 1\n", name, label(t), t.State)
 	}
+	name = describe("topic_problem", "gauge", "1 if pulsectl mirror status would show a problem for a topic.")
+	for _, t := range topics {
+		fmt.Fprintf(w, "%s{topic=\"%s\"} %d\n", name, label(t), min(len(t.Problem), 1))
+	}
 	name = describe("lag_offsets", "gauge", "How far the destination is behind the source's high watermark.")
 	failing := 0
 	for _, t := range topics {

@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -31,7 +34,7 @@ type mode uint8
 
 const (
 	modeInspect mode = iota // nothing
-	modePromote             // it completes existing mirrors, but creates no topics and changes no settings
+	modePromote             // it completes existing mirrors, but creates no topics and deletes no messages
 	modeRun
 )
 
@@ -41,20 +44,29 @@ type Mirror struct {
 	admin   *pulsemq.Admin
 	options Options
 	mode    mode
+	// planning makes modeInspect also check what only a promotion needs.
+	planning bool
 
 	goroutines           sync.WaitGroup
 	writers, positioners chan struct{} // semaphores
 	buffered             atomic.Int64  // bytes that have been fetched but not written
+	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
+	// namePartitions is set while the source can't list all offsets of a group. See readGroups.
+	namePartitions bool
 
 	mu       sync.Mutex
 	topics   map[string]*topic
 	fetchers map[int32]*fetcher
+	hidden   hidden
+	// Why the last round, and the last attempt to write offsets, failed.
+	roundErr, offsetsErr error
+
 	served   int64 // counts the parts of responses that had data
 	totals   Totals
 	warned   map[string]bool
@@ -102,61 +114,124 @@ func (m *Mirror) connect(ctx context.Context) (topics []sourceTopic, err error) 
 
 // round does the work that is not per partition. The package comment explains its order.
 func (m *Mirror) round(ctx context.Context, all bool) {
+	var failure error
 	report := func(what string, err error) bool {
 		if err != nil && ctx.Err() == nil {
 			m.warn(what, err)
+			failure = cmp.Or(failure, err)
 		}
 		return err == nil
 	}
-	m.checkGroups = m.checkGroups || all
+	if all {
+		m.checkGroups, m.namePartitions = true, false
+		m.cannotStore.Store(false)
+	}
 	if c := m.pending; c != nil && m.reached(c) {
-		_, err := m.copyOffsets(ctx, c, m.checkGroups)
-		m.pending, m.checkGroups = nil, false
-		if report("cannot copy a group's offsets; retrying", err) {
-			m.mu.Lock()
-			m.totals.OffsetsAt = c.at
-			m.mu.Unlock()
-		}
+		m.writePending(ctx)
 	}
-	c, complete := &checkpoint{at: time.Now()}, false
-	var err error
-	if m.pending == nil {
+	c, reading := &checkpoint{at: time.Now()}, m.pending == nil
+	if reading {
+		var err error
 		c.groups, err = m.readGroups(ctx, false)
-		complete = report("cannot read the groups' offsets; retrying", err)
+		c.partial = !report("cannot read the groups' offsets; retrying", err)
 	}
-	complete = report("cannot update the topics; retrying", m.updateTopics(ctx, all)) && complete
+	updated := report("cannot update the topics; retrying", m.updateTopics(ctx, all))
 	if m.pending != nil && m.outdated(m.pending) {
 		m.pending = nil
 	}
 	m.assign(ctx)
+	var err error
 	c.watermarks, err = m.readWatermarks(ctx)
-	if report("cannot read the source's high watermarks; retrying", err) && complete {
+	if err != nil && ctx.Err() == nil { // the partition reports its own problem
+		m.warn("cannot read the source's high watermarks; retrying", err)
+	}
+	if topic := m.stoppedTopic(); topic != "" {
+		m.pending = nil
+		m.warn("not copying the groups' offsets, because their output may be missing", errStopped, "topic", topic)
+	} else if reading && updated && m.completeWatermarks(c) {
 		m.pending = c
+	}
+	m.findLateWrites(ctx)
+	m.mu.Lock()
+	m.roundErr = failure
+	m.mu.Unlock()
+	m.storeFindings(ctx, all)
+}
+
+var errStopped = errors.New("a topic has stopped; fix it, or leave it out with --exclude-topic")
+
+// writePending writes the offsets of the pending checkpoint.
+func (m *Mirror) writePending(ctx context.Context) {
+	c := m.pending
+	_, err := m.copyOffsets(ctx, c, m.checkGroups)
+	m.pending, m.checkGroups = nil, false
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		m.warn("cannot copy a group's offsets; retrying", err)
+		err = fmt.Errorf("cannot copy the offsets of %w", err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.offsetsErr = err; err == nil && !c.partial {
+		m.totals.OffsetsAt = c.at
 	}
 }
 
+// readGroups returns the selected groups with their offsets. PulseMQ stores offsets in their partitions,
+// so it can't list all of a group's offsets while any partition is offline. The mirror then asks for the
+// partitions that it copies and that are online, until the next check of all topics.
 func (m *Mirror) readGroups(ctx context.Context, stable bool) ([]*sourceGroup, error) {
-	ctx, cancel := m.request(ctx)
+	request, cancel := m.request(ctx)
 	defer cancel()
-	return m.source.groups(ctx, m.options.Groups, stable)
+	groups, err := m.source.groups(request, m.options.Groups)
+	unread, online := groups, m.online()
+	if !m.namePartitions || len(online) == 0 {
+		m.source.readCommits(request, groups, stable, nil)
+		unread = slices.DeleteFunc(slices.Clone(groups), func(g *sourceGroup) bool {
+			return g.err == nil || lasting(g.err) || errors.Is(g.err, kerr.UnstableOffsetCommit)
+		})
+	}
+	if len(unread) > 0 && len(online) > 0 {
+		request, cancel := m.request(ctx)
+		defer cancel()
+		m.source.readCommits(request, unread, stable, online)
+		m.namePartitions = slices.ContainsFunc(unread, func(g *sourceGroup) bool { return g.err == nil })
+	}
+	return groups, err
 }
 
-// readWatermarks reads and records the source's high watermarks of the running partitions.
+// online returns the running partitions that have a leader at the source.
+func (m *Mirror) online() (keys []partitionKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		if p.leader.broker >= 0 {
+			keys = append(keys, p.key)
+		}
+	}
+	return keys
+}
+
+// readWatermarks reads and records the source's high watermarks of the running partitions. With an
+// error, it still returns those that it found.
 func (m *Mirror) readWatermarks(ctx context.Context) (map[partitionKey]int64, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	m.mu.Lock()
-	var keys []partitionKey
-	for p := range m.running {
-		keys = append(keys, p.key)
-	}
-	m.mu.Unlock()
+	began, keys := time.Now(), m.online()
 	marks, err := m.source.offsets(ctx, highWatermark, keys...)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for key, mark := range marks {
-		if p := m.runningPartition(key); p != nil {
+	for p := range m.running {
+		if mark, found := marks[p.key]; found {
 			p.watermark = mark
+			p.progress.note(p.next, mark, began)
+		}
+		if p.leaderless++; p.leader.broker >= 0 {
+			p.leaderless = 0
+		} else if err == nil {
+			err = fmt.Errorf("topic %s partition %d: %w", core.Quote(p.key.topic), p.key.number, errNoLeader)
 		}
 	}
 	if err == nil && len(keys) > 0 {
@@ -220,6 +295,9 @@ func (m *Mirror) warn(message string, err error, attributes ...any) {
 // lasting reports whether one of the clusters has rejected a request for a reason that will not go
 // away without an operator.
 func lasting(err error) bool {
+	if err == nil {
+		return false
+	}
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
 		return !e.Retriable
 	}

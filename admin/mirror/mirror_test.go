@@ -242,6 +242,9 @@ func TestTruncatedSourceStopsThePartition(t *testing.T) {
 	m.awaitState("rewritten", StateStopped, "differ at offset 2")
 	m.awaitState("aborted", StateStopped, "no message at offset 2")
 	destination.awaitBounds("rewritten", "0-3")
+	destination.awaitSetting("rewritten", keyProblem, stoppedPrefix)
+	expectStatus(source, destination, "rewritten", StateStopped, "differ at offset 2")
+	destination.awaitSetting("rewritten", keyDivergence, "differ at offset 2")
 	awaitCopy(source, destination, "intact", 2)
 	if _, err := newMirror(source, destination, Options{Topics: Select([]string{"rewritten"}, nil)}).
 		Promote(source.ctx, promptly(nil)); err == nil || !strings.Contains(err.Error(), "differ at offset 2") {

@@ -38,12 +38,13 @@ type Obstacle struct {
 // has not been copied yet.
 func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *quietWatch) (*checkpoint,
 	[]Obstacle, error) {
-	// The groups' states are read before their offsets, so an empty group's offsets are final.
+	// The groups' states are read before their offsets, so the last member's commit is included.
+	m.namePartitions = false // the final offsets must include those of new partitions
 	groups, err := m.readGroups(ctx, true)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := m.updateTopics(ctx, m.mode == modeInspect); err != nil {
+	if err := m.updateTopics(ctx, m.planning && watch.marks != nil); err != nil {
 		return nil, nil, err
 	}
 	c := &checkpoint{groups: groups}
@@ -57,6 +58,7 @@ func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *qui
 		return nil, nil, err
 	}
 	var obstacles []Obstacle
+	committing := watch.committing(c.commits(), time.Now())
 	busy, watched := watch.busy(c.watermarks, time.Now())
 	for _, topic := range busy {
 		obstacles = append(obstacles, Obstacle{ReasonWrites, topic,
@@ -71,6 +73,9 @@ func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *qui
 	for _, g := range groups {
 		if obstacle, found := m.groupObstacle(ctx, g, c, o); found {
 			obstacles = append(obstacles, obstacle)
+		} else if committing[g.name] && !o.IgnoreActiveGroups {
+			obstacles = append(obstacles, Obstacle{ReasonGroup, g.name, fmt.Sprintf(
+				"group %s is still committing offsets at the source; stop its consumers, or use --ignore-active-groups", core.Quote(g.name))})
 		}
 	}
 	if !watched && len(obstacles) == 0 {
@@ -80,12 +85,32 @@ func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *qui
 	return c, obstacles, nil
 }
 
+// commits returns each group's offsets in the partitions of a checkpoint.
+func (c *checkpoint) commits() map[string]map[partitionKey]int64 {
+	all := map[string]map[partitionKey]int64{}
+	for _, g := range c.groups {
+		if g.err != nil {
+			continue
+		}
+		all[g.name] = map[partitionKey]int64{}
+		for key, committed := range g.commits {
+			if _, mirrored := c.watermarks[key]; mirrored {
+				all[g.name][key] = committed.offset
+			}
+		}
+	}
+	return all
+}
+
 // topicObstacle waits for the high watermark, not the stable offset, because an open transaction may
 // still commit.
 func (m *Mirror) topicObstacle(t *topic, c *checkpoint, stable map[partitionKey]int64) (Obstacle, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	name, lag, waiting := core.Quote(t.name), int64(0), false
+	if t.skipped != nil {
+		return Obstacle{ReasonError, t.name, fmt.Sprintf("topic %s: %s", name, errorText(t.skipped))}, true
+	}
 	for _, p := range t.partitions {
 		mark := c.watermarks[p.key]
 		switch {

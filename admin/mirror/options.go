@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,11 +17,12 @@ type Options struct {
 	// ClusterID is the destination's ID. A source with the same ID is rejected.
 	ClusterID string
 
-	// Config has settings for the destination's topics, which replace those of the source.
+	// Config has settings for the destination's topics, which replace those of the source. The topics
+	// remember these settings and KeepHistory.
 	Config map[string]string
 	// Replicas is the replication factor of new topics. 0 uses the destination's default.
 	Replicas uint16
-	// KeepHistory keeps messages that the source has deleted, and ignores its retention settings.
+	// KeepHistory keeps messages that the source has deleted, and never shortens the retention.
 	KeepHistory bool
 
 	// Interval is the time between two rounds.
@@ -32,8 +34,8 @@ type Options struct {
 
 // CheckConfig validates settings for Options.Config.
 func CheckConfig(config map[string]string) error {
-	for _, key := range []string{keyMirror, keySource} {
-		if _, given := config[key]; given {
+	for key := range config {
+		if core.IsMirrorSetting(key) {
 			return fmt.Errorf("%s cannot be set, because pulsectl mirror manages it", key)
 		}
 	}
@@ -44,12 +46,15 @@ func CheckConfig(config map[string]string) error {
 }
 
 // Selection selects topics or groups by name. The zero value selects all.
-type Selection struct{ include, exclude *regexp.Regexp }
+type Selection struct {
+	include, exclude *regexp.Regexp
+	patterns         []string // of include
+}
 
 // Select returns the selection of the names that match a pattern in include and none in exclude. In
 // a pattern, * stands for any text. If include is empty, all names match.
 func Select(include, exclude []string) Selection {
-	return Selection{compilePatterns(include), compilePatterns(exclude)}
+	return Selection{compilePatterns(include), compilePatterns(exclude), include}
 }
 
 func compilePatterns(patterns []string) *regexp.Regexp {
@@ -67,4 +72,13 @@ func compilePatterns(patterns []string) *regexp.Regexp {
 func (s Selection) Has(name string) bool {
 	return (s.include == nil || s.include.MatchString(name)) &&
 		(s.exclude == nil || !s.exclude.MatchString(name))
+}
+
+// isInternal reports whether a selected topic probably belongs to the source's operator, as
+// __amazon_msk_canary does. Only a pattern that also begins with __ asks for such a topic.
+func (s Selection) isInternal(name string) bool {
+	const prefix = "__"
+	return strings.HasPrefix(name, prefix) && !slices.ContainsFunc(s.patterns, func(pattern string) bool {
+		return strings.HasPrefix(pattern, prefix) && compilePatterns([]string{pattern}).MatchString(name)
+	})
 }

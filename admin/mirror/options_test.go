@@ -47,16 +47,16 @@ func TestSettingsAreTranslated(t *testing.T) {
 				"max.compaction.lag.ms": "unlimited", "max.message.bytes": "16777216", "message.timestamp.type": "append"}},
 		{source: settings{"cleanup.policy": "", "retention.ms": "1000"},
 			want: settings{"cleanup.policy": "delete", "retention.ms": "unlimited", "retention.bytes": "unlimited"}},
-		{source: settings{"retention.ms": "1000", "retention.bytes": "1000000000", "queue.max.deliveries": "3"},
-			options: Options{KeepHistory: true, Config: settings{"retention.ms": "30d"}},
+		{source: settings{"retention.ms": "1000", "queue.max.deliveries": "3"},
+			options: Options{Config: settings{"retention.ms": "30d"}},
 			want:    settings{"retention.ms": "30d", "queue.max.deliveries": "3"}},
 	} {
-		got := wantedSettings(c.source, &c.options)
+		got := (&Mirror{options: c.options}).settingsFor(&topic{}, c.source)
 		if must(t, CheckConfig(got)); !maps.Equal(got, c.want) {
 			t.Errorf("%v: got %v, want %v", c.source, got, c.want)
 		}
 	}
-	for _, config := range []settings{{"mirror": "false"}, {"retention": "1d"}, {"retention.ms": "soon"}} {
+	for _, config := range []settings{{"mirror": "false"}, {"mirror.problem": ""}, {"retention": "1d"}, {"retention.ms": "soon"}} {
 		if CheckConfig(config) == nil {
 			t.Errorf("%v is accepted", config)
 		}

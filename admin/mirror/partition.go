@@ -21,18 +21,25 @@ const (
 )
 
 // partition is one partition that is being mirrored. Mirror.mu guards its fields. One goroutine at a
-// time claims it by setting busy. Only that goroutine changes start, next and tail, so it may read
-// them without the lock.
+// time claims it by setting busy. Only that goroutine changes start, next, tail, blank and
+// warnedOfTombstones, so it may read them without the lock.
 type partition struct {
 	key   partitionKey
 	topic *topic
 
 	leader    leader
 	watermark int64 // the source's high watermark, or -1 if unknown
+	// leaderless counts the consecutive rounds in which it had no leader at the source.
+	leaderless int
+
+	progress           progress
+	blank              bool // the destination has no messages
+	warnedOfTombstones bool
 
 	busy        bool
 	positioned  bool  // start, next and tail were read from the destination since the last failure
 	seen        bool  // it has been positioned before
+	fetched     bool  // a fetch has been copied without an error
 	start, next int64 // the destination's log start and end
 	tail        *tail // not yet compared with the source, or nil
 	served      int64 // the value of Mirror.served when it last got data
@@ -82,9 +89,17 @@ func (m *Mirror) position(ctx context.Context, p *partition) error {
 	m.mu.Lock()
 	overtaken := sourceStart > next && (next > 0 || p.seen)
 	p.start, p.next, p.tail, p.positioned, p.seen = start, next, t, true, true
+	p.blank = start == next
 	m.mu.Unlock()
 	if sourceStart <= next {
 		return nil
+	}
+	// Without --keep-history, the destination deletes its older messages too, and is an exact copy again.
+	if overtaken && m.keepsHistory(p.topic) {
+		if err := m.noteDivergence(ctx, p, fmt.Sprintf("the kept history lacks offsets %d to %d, because the source deleted them before they were copied",
+			next, sourceStart-1), false); err != nil {
+			return err
+		}
 	}
 	if err := m.write(ctx, p, appendGap(nil, next, sourceStart)); err != nil {
 		return err
@@ -92,7 +107,7 @@ func (m *Mirror) position(ctx context.Context, p *partition) error {
 	if overtaken {
 		m.reportMissed(p, next, sourceStart)
 	}
-	if start == next { // the destination has no history to keep
+	if p.blank {
 		return m.trim(ctx, p, sourceStart)
 	}
 	return nil
@@ -139,6 +154,9 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 	if err != nil {
 		return permanent{err}
 	}
+	if err := m.checkTombstones(ctx, p, fetched.RecordBatches, next); err != nil {
+		return err
+	}
 	if err := m.write(ctx, p, covering); err != nil {
 		return err
 	}
@@ -153,7 +171,7 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 
 // trimOffset returns the log start that the destination should have at least.
 func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartition) int64 {
-	if m.options.KeepHistory || p.tail != nil {
+	if fetched.LogStartOffset <= p.start || m.mode != modeRun || p.tail != nil || m.keepsHistory(p.topic) {
 		return 0
 	}
 	return min(fetched.LogStartOffset, p.next)
@@ -164,10 +182,13 @@ func (m *Mirror) release(ctx context.Context, p *partition, err error) {
 	if ctx.Err() != nil && !errors.As(err, &permanent{}) {
 		err = nil // the mirror is exiting, which has interrupted its requests
 	}
+	if errors.As(err, &divergence{}) {
+		_ = m.noteDivergence(ctx, p, errorText(err), true) // storeFindings tries again
+	}
 	m.mu.Lock()
 	p.busy, p.err = false, err
 	if err == nil {
-		p.failures = 0
+		p.failures, p.fetched = 0, p.fetched || ctx.Err() == nil
 	} else {
 		p.positioned, p.stopped = false, errors.As(err, &permanent{})
 		p.retryAt = time.Now().Add(min(retryWaitMin<<min(p.failures, 10), retryWaitMax))

@@ -1,10 +1,10 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -61,28 +61,40 @@ func (m *Mirror) promotion() (*Promotion, error) {
 	return p, nil
 }
 
-// stoppedError returns an error if a topic cannot catch up with its source.
-func (p *Promotion) stoppedError() error {
-	for _, t := range p.Topics {
-		if t.State == StateStopped {
-			return fmt.Errorf("topic %s cannot catch up with its source: %s. Nothing was promoted. Leave the topic out with --exclude-topic, or promote it as it is with --force",
-				core.Quote(t.Topic), t.Problem)
+// blocker returns an error if waiting can't make the topics equal to their sources.
+func (m *Mirror) blocker(p *Promotion) error {
+	const remedy = "Nothing was promoted. Leave the topic out with --exclude-topic, or promote it as it is with --force"
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range p.Topics {
+		switch t, name := m.topics[s.Topic], core.Quote(s.Topic); {
+		case s.State == StateStopped:
+			return fmt.Errorf("topic %s cannot catch up with its source: %s. %s", name, s.Problem, remedy)
+		case t.divergence() != "":
+			return fmt.Errorf("topic %s may differ from its source: %s. Nothing was promoted. Delete the topic here to copy it again, or accept the difference with pulsectl topic alter %[1]s --unset %[3]s",
+				name, t.divergence(), keyDivergence)
+		case lasting(t.skipped):
+			return fmt.Errorf("topic %s: %s. %s", name, errorText(t.skipped), remedy)
 		}
+	}
+	if err := m.hidden.err(); err != nil && len(p.Topics) > 0 {
+		return fmt.Errorf("%w. Nothing was promoted", err)
 	}
 	return nil
 }
 
 // Plan returns what Promote would do and wait for. It watches the source for one interval.
 func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error) {
+	m.planning = true
 	if err := m.observe(ctx); err != nil {
 		return nil, err
 	}
-	first, err := m.readWatermarks(ctx)
-	if err != nil {
+	watch := &quietWatch{}
+	if _, _, err := m.findObstacles(ctx, o, watch); err != nil {
 		return nil, err
 	}
 	sleep(ctx, m.options.Interval)
-	c, obstacles, err := m.findObstacles(ctx, o, &quietWatch{marks: first})
+	c, obstacles, err := m.findObstacles(ctx, o, watch)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +109,7 @@ func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error)
 	}
 	p.sortGroups()
 	p.Obstacles = append(p.Obstacles, obstacles...)
-	return p, p.stoppedError()
+	return p, m.blocker(p)
 }
 
 func (p *Promotion) sortGroups() {
@@ -108,7 +120,7 @@ func (p *Promotion) sortGroups() {
 // the mirrors ordinary topics. It copies the remaining messages itself, so Run need not be running.
 // If it returns both a promotion and an error, some topics may have been promoted.
 func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, error) {
-	m.mode, m.options.KeepHistory = modePromote, true // it cannot know how Run was started
+	m.mode = modePromote
 	if err := m.findTopics(ctx); err != nil {
 		return nil, err
 	}
@@ -143,9 +155,16 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 	for deadline := time.Now().Add(o.Wait); ; sleep(ctx, m.options.Interval) {
 		m.assign(ctx)
 		c, obstacles, failure := m.findObstacles(ctx, o, watch)
+		if failure == nil && len(obstacles) == 0 {
+			// The source's settings may have changed during the wait, or a running mirror may have
+			// stored a divergence. That check takes time, so the source is then read once more.
+			if failure = m.updateTopics(ctx, true); failure == nil {
+				c, obstacles, failure = m.findObstacles(ctx, o, watch)
+			}
+		}
 		p, err := m.promotion()
 		if err == nil {
-			err = p.stoppedError()
+			err = m.blocker(p)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -183,7 +202,9 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 		return nil, err
 	}
 	for i, t := range p.Topics {
-		p.Topics[i] = TopicStatus{Topic: t.Topic, State: StateMirroring, Lag: -1, Partitions: []PartitionStatus{}}
+		stored := m.topics[t.Topic].stored
+		p.Topics[i] = TopicStatus{Topic: t.Topic, State: StateMirroring, Lag: -1, Partitions: []PartitionStatus{},
+			Problem: cmp.Or(stored.divergence, strings.TrimPrefix(stored.problem, stoppedPrefix))}
 	}
 	if execute && len(p.Topics) > 0 {
 		err = p.execute(ctx, m)
@@ -194,11 +215,7 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 // execute makes the topics writable.
 func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 	err := inParallel(parallelMax, p.Topics, func(t TopicStatus) error {
-		ctx, cancel := m.request(ctx)
-		defer cancel()
-		_, err := m.admin.AlterTopic(ctx, t.Topic,
-			pulsemq.TopicChange{Set: map[string]string{keyMirror: "false"}, Unset: []string{keySource}})
-		if err != nil {
+		if err := m.makeWritable(ctx, t.Topic); err != nil {
 			return fmt.Errorf("cannot promote topic %s: %w; other topics may have been promoted, so run the command again",
 				core.Quote(t.Topic), err)
 		}
@@ -208,26 +225,25 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 	return err
 }
 
-// quietWatch finds the topics that are still being written to.
-type quietWatch struct {
-	period  time.Duration
-	marks   map[partitionKey]int64
-	began   time.Time
-	changed map[string]time.Time // by topic: when its watermarks last changed
-}
-
-// busy records the watermarks. It returns the topics that have changed within the period, and whether
-// it has watched for a whole period.
-func (w *quietWatch) busy(marks map[partitionKey]int64, now time.Time) (topics []string, watched bool) {
-	if w.changed == nil {
-		w.began, w.changed = now, map[string]time.Time{}
+// makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends, if the
+// destination can store them.
+func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	d, err := m.admin.DescribeTopic(ctx, topic)
+	if err != nil || stateOf(&d) != StateMirroring { // another promotion may have been first
+		return err
 	}
-	for key, mark := range marks {
-		if w.marks != nil && w.marks[key] != mark {
-			w.changed[key.topic] = now
+	change := pulsemq.TopicChange{Set: map[string]string{keyMirror: "false"}}
+	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyProblem, keyDivergence, keyCaughtUp} {
+		if setting(&d, key).Source == pulsemq.ConfigSourceTopic {
+			change.Unset = append(change.Unset, key)
 		}
 	}
-	w.marks = marks
-	maps.DeleteFunc(w.changed, func(_ string, at time.Time) bool { return now.Sub(at) > w.period })
-	return slices.Sorted(maps.Keys(w.changed)), now.Sub(w.began) >= w.period
+	change.Set[keyPromoted] = promotedOffsets(&d)
+	if _, err = m.admin.AlterTopic(ctx, topic, change); errors.Is(err, pulsemq.ErrInvalidConfig) {
+		delete(change.Set, keyPromoted)
+		_, err = m.admin.AlterTopic(ctx, topic, change)
+	}
+	return err
 }

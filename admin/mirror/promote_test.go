@@ -160,3 +160,20 @@ func TestQuietPeriodRestartsWithEachWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestPromotionWaitsForAGroupWithoutMembersThatStillCommits(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.commit("flink", "t", 0)
+	commits, waited := int64(0), false
+	o := promptly(func(obstacles []Obstacle) {
+		if waited = waited || has(obstacles, ReasonGroup); commits < 2 {
+			commits++
+			source.commit("flink", "t", commits)
+		}
+	})
+	o.Quiet = time.Nanosecond
+	_, err := newMirror(source, destination, Options{}).Promote(source.ctx, o)
+	if offset, _ := destination.committed("flink", "t"); err != nil || !waited || offset != 2 {
+		t.Errorf("got %v, waited=%v and offset %d; want the promotion to wait for the last commit, 2", err, waited, offset)
+	}
+}

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	keyMirror     = "mirror"
-	keySource     = "mirror.source.id"
 	keyDeadLetter = "dead.letter.topic"
+	keyPolicy     = "cleanup.policy"
 )
+
+var retentionKeys = []string{"retention.ms", "retention.bytes"}
 
 // copiedKeys lists the settings that decide which messages a topic accepts, keeps and delivers.
 // Settings for hardware, such as durability, segment sizes and tiering, are the destination's own.
@@ -26,8 +27,8 @@ func copied(key string) bool {
 	return slices.ContainsFunc(copiedKeys, func(k string) bool { return strings.HasPrefix(key, k) })
 }
 
-// wantedSettings translates a source topic's settings to those that its mirror should have.
-func wantedSettings(source map[string]string, o *Options) map[string]string {
+// wantedSettings translates a source topic's settings to PulseMQ's, and leaves out those that are not copied.
+func wantedSettings(source map[string]string) map[string]string {
 	wanted := map[string]string{}
 	for _, key := range core.TopicKeys() {
 		value, has := source[key.Name]
@@ -46,10 +47,10 @@ func wantedSettings(source map[string]string, o *Options) map[string]string {
 		}
 	}
 	if policy, has := wanted["cleanup.policy"]; has {
-		switch compacts, deletes := strings.Contains(policy, "compact"), strings.Contains(policy, "delete"); {
-		case compacts && deletes:
+		switch deletes := strings.Contains(policy, "delete"); {
+		case compacts(policy) && deletes:
 			wanted["cleanup.policy"] = core.CleanupCompactDelete.String()
-		case compacts:
+		case compacts(policy):
 			wanted["cleanup.policy"] = core.CleanupCompact.String()
 		case !deletes: // an empty policy keeps everything
 			wanted["retention.ms"], wanted["retention.bytes"] = "unlimited", "unlimited"
@@ -58,18 +59,15 @@ func wantedSettings(source map[string]string, o *Options) map[string]string {
 			wanted["cleanup.policy"] = core.CleanupDelete.String()
 		}
 	}
-	if o.KeepHistory {
-		delete(wanted, "retention.ms")
-		delete(wanted, "retention.bytes")
-	}
-	maps.Copy(wanted, o.Config)
 	return wanted
 }
 
+func compacts(policy string) bool { return strings.Contains(policy, "compact") }
+
 // removesRecords reports whether a source topic's settings let compaction or a TTL remove records.
 func removesRecords(source map[string]string) bool {
-	ttl, has := wantedSettings(source, &Options{})["message.ttl.ms"]
-	return strings.Contains(source["cleanup.policy"], "compact") || has && ttl != "unlimited"
+	ttl, has := wantedSettings(source)["message.ttl.ms"]
+	return compacts(source[keyPolicy]) || has && ttl != "unlimited"
 }
 
 // changedSettings returns the wanted settings that the topic does not have yet.
@@ -95,6 +93,15 @@ func setting(d *pulsemq.TopicDescription, key string) pulsemq.ConfigEntry {
 		}
 	}
 	return pulsemq.ConfigEntry{}
+}
+
+// settingsOf returns all of a topic's settings.
+func settingsOf(d *pulsemq.TopicDescription) map[string]string {
+	settings := map[string]string{}
+	for _, c := range d.Config {
+		settings[c.Key] = c.Value
+	}
+	return settings
 }
 
 // stateOf classifies a topic at the destination. Only a promotion sets mirror=false explicitly.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,13 +28,28 @@ type sourceTopic struct {
 }
 
 // leader is a partition's leader at the source. Its broker is -1 if there is none.
-type leader struct{ broker, epoch int32 }
+type leader struct {
+	broker, epoch int32
+	// staleEpoch is set before Kafka 2.4, whose metadata can have an old epoch during a reassignment.
+	staleEpoch bool
+}
+
+// fencingEpoch returns the epoch for a fetch request.
+func (l leader) fencingEpoch() int32 {
+	if l.staleEpoch {
+		return -1
+	}
+	return l.epoch
+}
 
 // topics returns the selected topics, except the source's internal ones.
 func (s *Source) topics(ctx context.Context, o *Options) ([]sourceTopic, error) {
 	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.client)
 	if err != nil {
 		return nil, s.explain(err)
+	}
+	if response.Version < 4 { // a request for one topic would create it
+		return nil, errors.New("the source must be Kafka 0.11 or later")
 	}
 	if id := response.ClusterID; id != nil && *id != "" && *id == o.ClusterID {
 		return nil, fmt.Errorf("the source and the destination are the same cluster (ID %s); give the source in --from and the destination in --brokers", *id)
@@ -50,7 +66,7 @@ func (s *Source) topics(ctx context.Context, o *Options) ([]sourceTopic, error) 
 				topic.err = errors.New("the source's metadata lists only some of the topic's partitions")
 				break
 			}
-			topic.leaders[p.Partition] = leader{p.Leader, p.LeaderEpoch}
+			topic.leaders[p.Partition] = leader{p.Leader, p.LeaderEpoch, response.Version < 9}
 		}
 		if topic.err == nil && len(topic.leaders) == 0 {
 			topic.err = kerr.LeaderNotAvailable
@@ -142,14 +158,22 @@ func (s *Source) offsets(ctx context.Context, b bound, keys ...partitionKey) (ma
 	return found, nil
 }
 
+// fetchByName is a fetch request in a version that has topic names. Kafka offers the newer versions even
+// if its topics have no IDs, as with an inter.broker.protocol.version below 2.8.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return 12 }
+
 // fetch sends a fetch request to one broker. Unlike a consumer, it leaves the batches as they are.
 func (s *Source) fetch(ctx context.Context, broker int32, request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	response, err := request.RequestWith(ctx, s.client.Broker(int(broker)))
+	var sent kmsg.Request = request
+	if slices.ContainsFunc(request.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == [16]byte{} }) {
+		sent = fetchByName{request}
+	}
+	received, err := s.client.Broker(int(broker)).Request(ctx, sent)
 	if err != nil {
 		return nil, err
 	}
-	if response.Version < 4 {
-		return nil, errors.New("the source must be Kafka 0.11 or later")
-	}
+	response := received.(*kmsg.FetchResponse)
 	return response, kerr.ErrorForCode(response.ErrorCode)
 }

@@ -10,8 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// groupsPerRequestMax limits the size of a request and its response.
-const groupsPerRequestMax = 100
+// These limit the size of a request and its response.
+const (
+	groupsPerRequestMax = 100
+	offsetsPerRequest   = 5000
+)
 
 // sourceGroup is a consumer group at the source.
 type sourceGroup struct {
@@ -28,41 +31,53 @@ type commit struct {
 	metadata string
 }
 
-// groups returns the selected groups with their offsets. If stable is set, a group whose offsets are
-// part of an open transaction has an error.
-func (s *Source) groups(ctx context.Context, selected Selection, stable bool) ([]*sourceGroup, error) {
-	listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, s.client)
-	if err == nil {
-		err = kerr.ErrorForCode(listed.ErrorCode)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot list the source's groups: %w", err)
-	}
-	var groups []*sourceGroup
+// groups returns the selected groups without their offsets. If a broker doesn't list its groups, the
+// result has those of the others, and an error.
+func (s *Source) groups(ctx context.Context, selected Selection) (groups []*sourceGroup, failure error) {
 	seen := map[string]bool{}
-	for _, g := range listed.Groups {
-		if selected.Has(g.Group) && !seen[g.Group] {
-			seen[g.Group] = true
-			groups = append(groups, &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share"})
+	for _, shard := range s.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		listed, _ := shard.Resp.(*kmsg.ListGroupsResponse)
+		err := shard.Err
+		if err == nil {
+			err = kerr.ErrorForCode(listed.ErrorCode)
+		}
+		if err != nil {
+			failure = fmt.Errorf("cannot list the source's groups: %w", err)
+			continue
+		}
+		for _, g := range listed.Groups {
+			if selected.Has(g.Group) && !seen[g.Group] {
+				seen[g.Group] = true
+				groups = append(groups, &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share"})
+			}
 		}
 	}
-	s.readCommits(ctx, groups, stable)
-	return groups, nil
+	return groups, failure
 }
 
-// readCommits sets each group's commits or its error.
-func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable bool) {
+// readCommits sets each group's commits in the given partitions, or its error. If there are no
+// partitions, it reads all commits. If stable is set, a group whose offsets are part of an open
+// transaction has an error.
+func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable bool, partitions []partitionKey) {
 	byName := map[string]*sourceGroup{}
 	for _, g := range groups {
 		g.commits, g.err = map[partitionKey]commit{}, errors.New("the response omits the group")
 		byName[g.name] = g
 	}
-	for chunk := range slices.Chunk(groups, groupsPerRequestMax) {
+	numbers := map[string][]int32{}
+	for _, key := range partitions {
+		numbers[key.topic] = append(numbers[key.topic], key.number)
+	}
+	var topics []kmsg.OffsetFetchRequestGroupTopic
+	for topic, list := range numbers {
+		topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic, Partitions: list})
+	}
+	for chunk := range slices.Chunk(groups, min(groupsPerRequestMax, 1+offsetsPerRequest/(1+len(partitions)))) {
 		request := kmsg.NewPtrOffsetFetchRequest()
 		request.RequireStable = stable
 		for _, g := range chunk {
 			requested := kmsg.NewOffsetFetchRequestGroup()
-			requested.Group = g.name
+			requested.Group, requested.Topics = g.name, slices.Clone(topics)
 			request.Groups = append(request.Groups, requested)
 		}
 		for _, shard := range s.client.RequestSharded(ctx, request) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,10 @@ const (
 	StatePromoted State = "promoted"
 	// StateMissing is a topic that the destination does not have.
 	StateMissing State = "missing"
+	// StateExcluded is a missing topic that is left out because its name begins with __.
+	StateExcluded State = "excluded"
+	// StateUnreadable is a topic that could not be checked, or a pattern whose topics the source may hide.
+	StateUnreadable State = "unreadable"
 )
 
 // Totals counts what a Mirror has done since it started.
@@ -59,38 +64,66 @@ func (m *Mirror) Status() ([]TopicStatus, Totals) {
 	topics := m.sortedTopics()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	statuses := make([]TopicStatus, len(topics))
-	for i, t := range topics {
-		s := TopicStatus{Topic: t.name, State: t.state, Problem: errorText(t.problem), Partitions: []PartitionStatus{}}
-		for _, p := range t.partitions {
-			ps := PartitionStatus{Partition: p.key.number, SourceEnd: p.watermark, DestinationEnd: p.next,
-				Lag: max(0, p.watermark-p.next), Stopped: p.stopped, Problem: errorText(p.err)}
-			if p.stopped && s.State != StateStopped || p.err != nil && s.Problem == "" {
-				s.Problem = fmt.Sprintf("partition %d: %s", ps.Partition, ps.Problem)
-			}
-			if p.stopped {
-				s.State = StateStopped
-			}
-			s.Lag, s.Partitions = s.Lag+ps.Lag, append(s.Partitions, ps)
+	statuses := make([]TopicStatus, 0, len(topics))
+	for _, pattern := range m.hidden.topics {
+		if m.topics[pattern] != nil {
+			continue // it has stopped
 		}
-		statuses[i] = s
+		statuses = append(statuses, TopicStatus{Topic: pattern, State: StateUnreadable,
+			Problem: errorText(hiddenTopicsError(pattern)), Partitions: []PartitionStatus{}})
+	}
+	for _, t := range topics {
+		s := t.status()
+		if problem, stopped := strings.CutPrefix(t.stored.problem, stoppedPrefix); m.mode == modeInspect {
+			if s.Problem = cmp.Or(s.Problem, problem); stopped && s.State == StateMirroring {
+				s.State, s.Problem = StateStopped, problem
+			}
+		}
+		if text := t.divergence(); text != "" && s.Problem == "" {
+			s.Problem = text
+		} else if !strings.Contains(s.Problem, text) {
+			s.Problem += "; " + text
+		}
+		statuses = append(statuses, s)
 	}
 	return statuses, m.totals
 }
 
-// errorText returns an error's text without the client library's prefix, or "" for nil.
+// status describes what this process has found out about a topic. The caller holds Mirror.mu.
+func (t *topic) status() TopicStatus {
+	s := TopicStatus{Topic: t.name, State: t.state, Problem: errorText(t.problem), Partitions: []PartitionStatus{}}
+	for _, p := range t.partitions {
+		ps := PartitionStatus{Partition: p.key.number, SourceEnd: p.watermark, DestinationEnd: p.next,
+			Lag: max(0, p.watermark-p.next), Stopped: p.stopped, Problem: errorText(p.err)}
+		if p.stopped && s.State != StateStopped || p.err != nil && s.Problem == "" {
+			s.Problem = fmt.Sprintf("partition %d: %s", ps.Partition, ps.Problem)
+		}
+		if p.stopped {
+			s.State = StateStopped
+		}
+		s.Lag, s.Partitions = s.Lag+ps.Lag, append(s.Partitions, ps)
+	}
+	s.Problem = cmp.Or(s.Problem, errorText(cmp.Or(t.skipped, t.lateWrites, t.failure)))
+	return s
+}
+
+var errorCleaner = strings.NewReplacer("pulsemq: ", "", "\n", "; ")
+
+// errorText returns an error's text in one line and without the client library's prefix, or "" for nil.
 func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return strings.ReplaceAll(err.Error(), "pulsemq: ", "")
+	return errorCleaner.Replace(err.Error())
 }
 
-// Inspect compares the two clusters once, and changes nothing. It does not compare their messages.
+// Inspect compares the two clusters once, and changes nothing. It does not compare their messages, but
+// includes what a running mirror has stored with the topics.
 func (m *Mirror) Inspect(ctx context.Context) ([]TopicStatus, error) {
 	if err := m.observe(ctx); err != nil {
 		return nil, err
 	}
+	m.findLateWrites(ctx)
 	statuses, _ := m.Status()
 	return statuses, nil
 }
@@ -101,17 +134,20 @@ func (m *Mirror) observe(ctx context.Context) error {
 		return err
 	}
 	// The destination was read first, so it cannot be ahead unless the source has lost messages.
-	if _, err := m.readWatermarks(ctx); err != nil {
-		return err
-	}
+	_, err := m.readWatermarks(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.running {
-		if p.watermark < p.next {
+		switch {
+		case p.leader.broker < 0:
+			p.err = errNoLeader
+		case p.watermark < 0:
+			p.err = err
+		case p.watermark < p.next:
 			p.stopped, p.err = true, truncated(p.watermark, p.next)
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // findTopics connects to the source, and finds the selected topics of both clusters.
@@ -119,7 +155,7 @@ func (m *Mirror) findTopics(ctx context.Context) error {
 	if _, err := m.connect(ctx); err != nil {
 		return err
 	}
-	if err := m.updateTopics(ctx, true); err != nil {
+	if err := m.updateTopics(ctx, true); err != nil && !errors.As(err, &topicError{}) {
 		return err
 	}
 	return m.addOrphans(ctx)
@@ -146,9 +182,9 @@ func (m *Mirror) addOrphans(ctx context.Context) error {
 		case errors.Is(err, pulsemq.ErrUnknownTopic):
 			return nil
 		case err == nil && stateOf(&d) == StateMirroring:
-			m.replace(&topic{name: t.Name, state: StateStopped, problem: errDeleted})
+			m.replace(&topic{name: t.Name, state: StateStopped, problem: errDeleted, checked: checked{stored: storedIn(&d)}})
 		case err == nil && stateOf(&d) == StatePromoted:
-			m.replace(&topic{name: t.Name, state: StatePromoted})
+			m.replace(&topic{name: t.Name, state: StatePromoted, checked: checked{stored: storedIn(&d)}})
 		}
 		return err
 	})

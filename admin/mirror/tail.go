@@ -197,10 +197,13 @@ func (t *tail) compare(batches []proto.Batch, lossy bool) (err error) {
 	return err
 }
 
-// diverged returns the error that stops a partition whose log is no longer a copy of the source's.
+// divergence marks the error of a partition whose log is no longer a copy of the source's.
+type divergence struct{ error }
+
+// diverged returns the error that stops such a partition.
 func diverged(format string, args ...any) error {
-	return permanent{fmt.Errorf("%s, so the source was truncated or recreated; to copy the topic again, delete it at the destination",
-		fmt.Sprintf(format, args...))}
+	return permanent{divergence{fmt.Errorf("%s, so the source was truncated or recreated; to copy the topic again, delete it at the destination",
+		fmt.Sprintf(format, args...))}}
 }
 
 func truncated(sourceEnd, destinationEnd int64) error {

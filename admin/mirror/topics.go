@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -24,9 +25,32 @@ type topic struct {
 
 	// Mirror.mu guards the rest.
 	state      State
-	problem    error
+	problem    error        // the reason for the state
 	partitions []*partition // only in StateMirroring
+	checked
+
+	failure       error  // why the last check failed
+	unstored      string // a divergence that the destination doesn't have yet
+	problemRounds int    // consecutive rounds with a problem
+
+	// Only in StatePromoted.
+	leaders           []leader // empty if the source doesn't list the topic
+	lateWrites        error
+	lateWritesChecked bool
 }
+
+// checked is the result of a topic's last successful check.
+type checked struct {
+	stored     stored
+	skipped    error         // why some of the source's settings are not in effect
+	awaited    string        // a dead-letter topic that the destination doesn't have yet
+	tombstones time.Duration // see tombstoneRetention
+}
+
+// topicError is a failure to check one topic.
+type topicError struct{ error }
+
+func (e topicError) Unwrap() error { return e.error }
 
 var (
 	errOrdinary = errors.New("the destination already has an ordinary topic with this name; delete that topic, or exclude it with --exclude-topic")
@@ -46,28 +70,56 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 	for _, s := range sources {
 		listed[s.name] = true
 	}
-	for _, t := range m.sortedTopics() {
-		switch {
-		case listed[t.name] || t.problem == errDeleted || t.state == StatePromoted:
-		case t.state == StateMirroring:
-			m.replace(&topic{name: t.name, state: StateStopped, problem: errDeleted})
-		default:
-			m.mu.Lock()
-			delete(m.topics, t.name)
-			m.mu.Unlock()
-		}
+	var failure error
+	if vanished := m.dropUnlisted(listed); all || vanished {
+		failure = m.findHidden(ctx)
 	}
-	return inParallel(parallelMax, sources, func(s sourceTopic) error {
+	return cmp.Or(failure, inParallel(parallelMax, sources, func(s sourceTopic) error {
 		err := s.err
 		if err == nil && (all || m.changed(s)) {
 			err = m.checkTopic(ctx, s)
 		}
 		m.updateLeaders(s)
-		if err != nil {
-			return fmt.Errorf("topic %s: %w", core.Quote(s.name), err)
+		if m.noteFailure(s.name, err); err != nil {
+			return topicError{fmt.Errorf("topic %s: %w", core.Quote(s.name), err)}
 		}
 		return nil
-	})
+	}))
+}
+
+// dropUnlisted handles the topics that the source no longer lists, and reports whether a mirror has
+// just lost its source.
+func (m *Mirror) dropUnlisted(listed map[string]bool) (vanished bool) {
+	for _, t := range m.sortedTopics() {
+		m.mu.Lock()
+		switch {
+		case listed[t.name] || t.problem == errDeleted:
+		case t.state == StatePromoted:
+			t.leaders = nil
+		case t.state == StateMirroring:
+			stopped := &topic{name: t.name, id: t.id, state: StateStopped, problem: errDeleted, checked: checked{stored: t.stored}}
+			m.mu.Unlock()
+			m.replace(stopped)
+			vanished = true
+			continue
+		default:
+			delete(m.topics, t.name)
+		}
+		m.mu.Unlock()
+	}
+	return vanished
+}
+
+// noteFailure records the result of a topic's check. After a failure, the next round checks it again.
+func (m *Mirror) noteFailure(name string, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch t := m.topics[name]; {
+	case t != nil && t.state != StateUnreadable:
+		t.failure = err
+	case err != nil:
+		m.topics[name] = &topic{name: name, state: StateUnreadable, problem: err}
+	}
 }
 
 // changed reports whether a topic needs a check.
@@ -76,6 +128,8 @@ func (m *Mirror) changed(s sourceTopic) bool {
 	defer m.mu.Unlock()
 	t := m.topics[s.name]
 	return t == nil || t.stale.Swap(false) || t.sourceID != s.id || t.problem == errDeleted ||
+		t.failure != nil || t.state == StateUnreadable || t.skipped != nil && !lasting(t.skipped) ||
+		m.topics[t.awaited] != nil && m.topics[t.awaited].exists() && m.topics[t.awaited].state == StateMirroring ||
 		t.state == StateMirroring && len(t.partitions) < len(s.leaders)
 }
 
@@ -83,6 +137,9 @@ func (m *Mirror) updateLeaders(s sourceTopic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if t := m.topics[s.name]; t != nil && t.sourceID == s.id && s.err == nil {
+		if t.state == StatePromoted {
+			t.leaders = s.leaders
+		}
 		for i, p := range t.partitions[:min(len(t.partitions), len(s.leaders))] {
 			if p.leader != s.leaders[i] {
 				p.leader, p.positioned = s.leaders[i], false
@@ -100,17 +157,19 @@ func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
 	positions := m.positions(s.name)
 	d, err := m.admin.DescribeTopic(ctx, s.name)
 	if errors.Is(err, pulsemq.ErrUnknownTopic) {
-		if m.mode != modeRun {
-			t.state = StateMissing
+		if t.state = StateMissing; m.options.Topics.isInternal(s.name) {
+			t.state = StateExcluded
+		}
+		if m.mode != modeRun || t.state == StateExcluded {
 			m.replace(t)
 			return nil
 		}
-		d, err = m.createTopic(ctx, s)
+		d, err = m.createTopic(ctx, t, len(s.leaders))
 	}
 	if err == nil {
-		t.id, t.state = d.ID, stateOf(&d)
+		t.id, t.state, t.stored = d.ID, stateOf(&d), storedIn(&d)
 		if t.state == StateMirroring {
-			err = m.updateTopic(ctx, s, &d)
+			err = m.updateTopic(ctx, t, s, &d)
 		}
 	}
 	switch {
@@ -127,46 +186,31 @@ func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
 	return nil
 }
 
-func (m *Mirror) createTopic(ctx context.Context, s sourceTopic) (pulsemq.TopicDescription, error) {
-	config, err := m.settingsFor(ctx, s)
+func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pulsemq.TopicDescription, error) {
+	source, err := m.source.settings(ctx, t.name)
 	if err != nil {
 		return pulsemq.TopicDescription{}, err
 	}
-	// updateTopic adds PulseMQ's own settings, and only where they differ from the destination's defaults.
+	// Before the first message, updateTopic adds PulseMQ's own settings where they differ from the
+	// destination's defaults, and raises the retention of a topic that keeps its history.
+	config := m.settingsFor(t, source)
 	maps.DeleteFunc(config, func(key, _ string) bool {
-		return copied(key) && !slices.Contains(core.KafkaSettingNames, key)
+		return copied(key) && !slices.Contains(core.KafkaSettingNames, key) ||
+			m.options.KeepHistory && slices.Contains(retentionKeys, key)
 	})
 	config[keyMirror] = "true"
-	_, err = m.admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: s.name, Partitions: uint32(len(s.leaders)),
+	_, err = m.admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: uint32(partitions),
 		Replicas: m.options.Replicas, Config: config})
 	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
 		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)
 	}
-	return m.admin.DescribeTopic(ctx, s.name)
-}
-
-// settingsFor returns the settings that a topic's mirror should have now.
-func (m *Mirror) settingsFor(ctx context.Context, s sourceTopic) (map[string]string, error) {
-	source, err := m.source.settings(ctx, s.name)
-	if err != nil {
-		return nil, err
-	}
-	wanted := wantedSettings(source, &m.options)
-	if s.id != (pulsemq.TopicID{}) {
-		wanted[keySource] = s.id.String()
-	}
-	if target := wanted[keyDeadLetter]; target != "" {
-		if _, err := m.admin.DescribeTopic(ctx, target); err != nil {
-			delete(wanted, keyDeadLetter) // until that topic exists
-		}
-	}
-	return wanted, nil
+	return m.admin.DescribeTopic(ctx, t.name)
 }
 
 // updateTopic checks that a mirror belongs to the source topic, and gives it the source's new
-// partitions and settings.
-func (m *Mirror) updateTopic(ctx context.Context, s sourceTopic, d *pulsemq.TopicDescription) error {
-	if id := setting(d, keySource).Value; id != "" && id != s.id.String() {
+// partitions and settings. It notes its findings in t, which no other goroutine has yet.
+func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
+	if id := t.stored.sourceID; id != "" && id != s.id.String() {
 		return permanent{fmt.Errorf("the destination mirrors the topic with ID %s, but the source's topic has ID %s, so it was recreated or --from names another cluster; to copy the topic again, delete it at the destination",
 			id, s.id)}
 	}
@@ -175,18 +219,18 @@ func (m *Mirror) updateTopic(ctx context.Context, s sourceTopic, d *pulsemq.Topi
 			return fmt.Errorf("cannot add partitions at the destination: %w", err)
 		}
 	}
-	if m.mode != modeRun {
+	if m.mode == modeRun {
+		if err := m.storeChoices(ctx, d, &t.stored); err != nil {
+			return fmt.Errorf("cannot store the mirror's flags with the topic: %w", err)
+		}
+	}
+	t.tombstones = tombstoneRetention(settingsOf(d)) // in case the source's settings can't be read
+	if m.mode == modeInspect && !m.planning {
 		return nil
 	}
 	// Copying continues with the old settings if the new ones cannot be read or applied.
-	wanted, err := m.settingsFor(ctx, s)
-	if changed := changedSettings(wanted, d); len(changed) > 0 {
-		if _, err = m.admin.AlterTopic(ctx, s.name, pulsemq.TopicChange{Set: changed}); err == nil {
-			m.options.Log.Info("changed a topic's settings", "topic", s.name, "settings", changed)
-		}
-	}
-	if err != nil {
-		m.warn("cannot copy a topic's settings", err, "topic", s.name)
+	if t.skipped = m.copySettings(ctx, t, d); t.skipped != nil && m.mode == modeRun {
+		m.warn("cannot copy a topic's settings", t.skipped, "topic", s.name)
 	}
 	return nil
 }
@@ -212,6 +256,12 @@ func (m *Mirror) replace(t *topic) *topic {
 	old := m.topics[t.name]
 	if old != nil && old.id == t.id && old.sourceID == t.sourceID && old.state == t.state &&
 		errorText(old.problem) == errorText(t.problem) {
+		// A divergence may have been stored since the topic was described. A running mirror forgets it
+		// until the next check, so that it notices when an operator removes one.
+		if m.mode != modeRun {
+			t.stored.divergence = cmp.Or(t.stored.divergence, old.stored.divergence)
+		}
+		old.checked, old.unstored = t.checked, cmp.Or(old.unstored, t.unstored)
 		m.mu.Unlock()
 		return old
 	}
@@ -224,6 +274,8 @@ func (m *Mirror) replace(t *topic) *topic {
 	case m.mode != modeRun:
 	case t.problem != nil:
 		log.Error("cannot mirror a topic", "topic", t.name, "error", t.problem)
+	case t.state == StateExcluded:
+		log.Info("leaving out a topic whose name begins with __; to mirror it, name it with --topic", "topic", t.name)
 	case t.state == StatePromoted:
 		log.Info("a topic has been promoted, so it is no longer mirrored", "topic", t.name)
 	default:
@@ -252,7 +304,8 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 	defer m.mu.Unlock()
 	for i := len(t.partitions); i < len(s.leaders); i++ {
 		t.partitions = append(t.partitions,
-			&partition{key: partitionKey{t.name, int32(i)}, topic: t, leader: s.leaders[i], watermark: -1})
+			&partition{key: partitionKey{t.name, int32(i)}, topic: t, leader: s.leaders[i], watermark: -1,
+				progress: progress{caughtUp: t.stored.caughtUp}})
 	}
 	for i, p := range t.partitions[:min(len(t.partitions), len(d.Partitions))] {
 		switch described := &d.Partitions[i]; {
@@ -268,7 +321,8 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 }
 
 // confirmMirror fails if a topic has been promoted or deleted. The broker protects such a topic from
-// mirrored batches, but not from changes to its log start or its groups' offsets.
+// mirrored batches, but not from changes to its log start or its groups' offsets. It also notices that
+// another mirror has chosen to keep the topic's history.
 func (m *Mirror) confirmMirror(ctx context.Context, t *topic) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
@@ -278,6 +332,17 @@ func (m *Mirror) confirmMirror(ctx context.Context, t *topic) error {
 	}
 	if err != nil {
 		t.stale.Store(true)
+		return err
 	}
-	return err
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.stored.keepHistory = m.options.KeepHistory || storedIn(&d).keepHistory
+	return nil
+}
+
+// keepsHistory reports whether a topic keeps the messages that its source deletes.
+func (m *Mirror) keepsHistory(t *topic) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return t.stored.keepHistory
 }

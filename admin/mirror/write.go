@@ -69,14 +69,15 @@ func (m *Mirror) advance(p *partition, batches []proto.Batch) {
 	defer m.mu.Unlock()
 	p.next = batches[len(batches)-1].NextOffset()
 	for _, b := range batches {
+		p.blank = p.blank && b.Count() == 0
 		m.totals.Messages += int64(b.Count())
 		m.totals.Bytes += int64(len(b))
 	}
 }
 
-// trim moves the destination's log start forward.
+// trim moves the destination's log start forward, unless that would delete kept history.
 func (m *Mirror) trim(ctx context.Context, p *partition, start int64) error {
-	if err := m.confirmMirror(ctx, p.topic); err != nil {
+	if err := m.confirmMirror(ctx, p.topic); err != nil || !p.blank && m.keepsHistory(p.topic) {
 		return err
 	}
 	ctx, cancel := m.request(ctx)

@@ -31,7 +31,8 @@ The command creates the topics, and picks up new topics, partitions and settings
 mirror can write to these topics until you run pulsectl mirror promote. A topic that
 already exists here as an ordinary topic is left alone.
 
-The command keeps no state. You can restart it at any time, and run several at once.`,
+You can restart the command at any time, and run several at once. The topics remember
+--keep-history and --config, so leaving out one of these flags later changes nothing.`,
 		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
   pulsectl mirror run --from kafka://kafka-1:9092 --topic 'orders*' --metrics 127.0.0.1:9464
   pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
@@ -54,7 +55,7 @@ The command keeps no state. You can restart it at any time, and run several at o
 	flags.StringArrayVar(&pairs, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
 	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
-		"keep the messages that the source deletes, and don't copy its retention.ms and retention.bytes")
+		"keep the messages that the source deletes, and never shorten the topics' retention")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
 	return cmd
 }

@@ -17,11 +17,11 @@ func newMirrorStatus(s *session) *cobra.Command {
 		Long: `Compares the source's topics with this cluster's, and changes nothing. The lag counts
 offsets. With -o json, the output includes each partition.
 
-A topic is mirroring, promoted, missing (not created here yet), skipped (an ordinary topic
-here) or stopped. The exit code is 3 if a topic is skipped or stopped.
+A topic is mirroring, promoted, missing (not created here yet), excluded (its name begins
+with __), skipped (an ordinary topic here), unreadable or stopped.
 
-This command does not contact pulsectl mirror run. That command's log and metrics show
-problems with individual messages.`,
+The problems include those that pulsectl mirror run has stored with the topics, and writes
+to the source after a promotion. The exit code is 3 if a topic has a problem.`,
 		Example: "  pulsectl mirror status --from kafka://kafka-1:9092",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -164,6 +164,14 @@ groups:
         annotations:
           summary: "The cluster has stopped using its bucket"
           description: "Another cluster may need the same objects, so nothing is uploaded, offloaded or deleted. Stop the cluster that you don't want to keep. If the one that you keep is fenced, run `pulsectl remote resume` on it to see what resuming would delete."
+      - alert: PulseMQMirrorProblem
+        expr: |
+          sum by (job, topic) (pulsemq_topic_mirror_problem_partitions) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The mirror of topic {{ $labels.topic }} needs attention"
+          description: "The copy is not following its source, or may differ from it. Read the settings mirror.problem and mirror.divergence with `pulsectl topic describe {{ $labels.topic }}`, and fix the cause before you promote the topic."
       - alert: PulseMQRemotePartitionFenced
         expr: |
           sum by (job, topic) (pulsemq_topic_remote_fenced_partitions) > 0

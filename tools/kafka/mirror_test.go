@@ -80,10 +80,9 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	source.pulsectl("a\nb\nc\n", "produce", "orders")
 	source.pulsectl("", "consume", "orders", "--group", "billing", "--count", "2")
 	source.pulsectl("", "tls", "issue", "mirror", "--client", "--dir", sourceFiles)
-	for _, principal := range []string{"app", "cert:mirror"} {
-		source.pulsectl("", "grant", "consume", "*", "--to", principal)
-		source.pulsectl("", "grant", "see", "*", "--on", "group", "--to", principal)
-	}
+	source.pulsectl("", "grant", "consume", "*", "--to", "app")
+	source.pulsectl("", "grant", "see", "*", "--on", "group", "--to", "app")
+	source.pulsectl("", "grant", "consume", "ord*", "--to", "cert:mirror")
 	destination.pulsectl("", "grant", "manage", "*", "--to", "app")
 	destination.pulsectl("", "grant", "produce", "*", "--to", "app")
 	destination.pulsectl("", "grant", "consume", "*", "--to", "app")
@@ -104,8 +103,12 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	for _, mechanism := range []string{"plain", "scram-sha-512"} {
 		mirror("status", login(sourceFiles+"/app", "--from-sasl", mechanism)...).expect(0, "orders  missing")
 	}
-	mirror("status", "--from-ca", source.ca, "--from-cert", sourceFiles+"/mirror.pem",
-		"--from-cert-key", sourceFiles+"/mirror.key").expect(0, "orders  missing")
+	restricted := func(more ...string) []string {
+		return append([]string{"--from-ca", source.ca, "--from-cert", sourceFiles + "/mirror.pem",
+			"--from-cert-key", sourceFiles + "/mirror.key"}, more...)
+	}
+	mirror("status", restricted("--topic", "order*")...).expect(0, "orders  missing")
+	mirror("status", restricted()...).expect(3, `unreadable`, `may hide topics that match "*"`)
 
 	run := mirror("run", login(sourceFiles+"/app", "--interval", "20ms", "--metrics", "127.0.0.1:0")...)
 	run.await(`progress topics=1 problems=0 lag=0 messages=3`)
@@ -116,6 +119,8 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 		`pulsectl_mirror_lag_offsets{topic="orders",partition="0"} 0`) {
 		t.Errorf("the metrics lack the lag:\n%s", metrics)
 	}
+	mirror("promote", restricted("--topic", "orders", "--interval", "20ms", "--execute")...).
+		expect(1, `may hide groups that match "*"`, "Nothing was promoted")
 	mirror("promote", login(sourceFiles+"/app", "--interval", "20ms", "--quiet-period", "0", "--execute", "-o", "json")...).
 		expect(0, `{"executed":true,"topics":[{"topic":"orders"`, `"groups":[{"group":"billing","partitions":1,`)
 	if got := destination.pulsectl("", "consume", "orders", "--group", "billing", "--count", "1"); !slices.Contains(strings.Fields(got), "c") {

@@ -52,6 +52,13 @@ var mirroring = []mutant{
 		Tests: []string{"TestOffsetsNeverRunAheadOfTheData"},
 	},
 	{
+		Name:  "mirror-stopped-holds-offsets",
+		Rule:  "No group's offsets are copied while a partition has stopped.",
+		Find:  "func(p *partition) bool { return p.stopped }",
+		Put:   "func(p *partition) bool { return false }",
+		Tests: []string{"TestMirrorNeverDivergesSilently"},
+	},
+	{
 		Name:  "mirror-keeps-moved-group",
 		Rule:  "A group that has moved to the destination is not set back.",
 		Find:  "o.Committed > c.offset && c.offset >= previous[key].offset",

@@ -116,6 +116,7 @@ var scenarios = map[string][]series{
 		steady("topic_remote_overdue_seconds", "topic=t", 0)},
 
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
+	"MirrorProblem":        {steady("topic_mirror_problem_partitions", "topic=t", 1)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 
 	"a group catches up":        group("g", 2, 300, -5),

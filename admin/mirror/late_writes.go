@@ -1,0 +1,99 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Nothing stops a producer from writing to the source after a promotion. The promotion therefore stores
+// the partitions' ends, and the mirror compares them with the source's.
+
+// promotedOffsetsMax limits the stored offsets. In a larger topic, partition N is added to the offset
+// number N modulo this limit. Any write still raises one of the sums.
+const promotedOffsetsMax = 200
+
+// promotedOffsets returns the value of keyPromoted for a topic, or "" if an end is unknown.
+func promotedOffsets(d *pulsemq.TopicDescription) string {
+	sums := make([]int64, min(len(d.Partitions), promotedOffsetsMax))
+	for i, p := range d.Partitions {
+		if p.Err != nil {
+			return ""
+		}
+		sums[i%promotedOffsetsMax] += p.LogEndOffset
+	}
+	texts := make([]string, len(sums))
+	for i, sum := range sums {
+		texts[i] = strconv.FormatInt(sum, 10)
+	}
+	return strings.Join(texts, ",")
+}
+
+// findLateWrites compares the promoted topics with the source. A source that can't be read is no
+// problem, because it is usually being shut down.
+func (m *Mirror) findLateWrites(ctx context.Context) {
+	var keys []partitionKey
+	promoted := slices.DeleteFunc(m.sortedTopics(), func(t *topic) bool { return t.state != StatePromoted })
+	m.mu.Lock()
+	for _, t := range promoted {
+		for i, l := range t.leaders {
+			if t.stored.promoted != "" && l.broker >= 0 {
+				keys = append(keys, partitionKey{t.name, int32(i)})
+			}
+		}
+	}
+	m.mu.Unlock()
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	marks, _ := m.source.offsets(ctx, highWatermark, keys...)
+	for _, t := range promoted {
+		m.mu.Lock()
+		complete, found := t.compareEnds(marks)
+		isNew := found != nil && t.lateWrites == nil
+		if complete || found != nil {
+			t.lateWrites, t.lateWritesChecked = found, true
+		}
+		m.mu.Unlock()
+		if isNew && m.mode == modeRun {
+			m.options.Log.Error("the source has messages that a promoted topic lacks", "topic", t.name, "error", found)
+		}
+	}
+}
+
+// compareEnds returns an error if the source has grown since the promotion, and reports whether all
+// of its watermarks are known. The caller holds Mirror.mu.
+func (t *topic) compareEnds(marks map[partitionKey]int64) (complete bool, _ error) {
+	if t.stored.promoted == "" {
+		return true, nil
+	}
+	var ends [promotedOffsetsMax]int64
+	if id := t.stored.sourceID; id == "" || id == t.sourceID.String() { // all of a recreated topic is late
+		for i, text := range strings.SplitN(t.stored.promoted, ",", promotedOffsetsMax) {
+			ends[i], _ = strconv.ParseInt(text, 10, 64)
+		}
+	}
+	var now [promotedOffsetsMax]int64
+	complete = true
+	for i := range t.leaders {
+		mark, known := marks[partitionKey{t.name, int32(i)}]
+		now[i%promotedOffsetsMax] += mark
+		complete = complete && known
+	}
+	for i, end := range ends {
+		if now[i] <= end {
+			continue
+		}
+		where := fmt.Sprintf(", first in partition %d (offsets %d to %d)", i, end, now[i]-1)
+		if len(t.leaders) > promotedOffsetsMax {
+			where = ""
+		}
+		return complete, fmt.Errorf("the source has messages that were not copied before the promotion%s; stop its producers, send those messages again, and run pulsectl topic alter %s --unset %s",
+			where, core.Quote(t.name), keyPromoted)
+	}
+	return complete, nil
+}

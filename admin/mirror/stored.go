@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// The topic settings in which a mirror stores its state. All but the first two need feature level 9.
+const (
+	keyMirror      = proto.TopicConfigMirror
+	keySource      = proto.TopicConfigMirrorSourceID
+	keyKeepHistory = proto.TopicConfigMirrorKeepHistory
+	keyOwnSettings = proto.TopicConfigMirrorOwnSettings
+	keyProblem     = proto.TopicConfigMirrorProblem
+	keyDivergence  = proto.TopicConfigMirrorDivergence
+	keyCaughtUp    = proto.TopicConfigMirrorCaughtUp
+	keyPromoted    = proto.TopicConfigMirrorPromotedOffsets
+)
+
+// errCannotStore means that the destination doesn't have these settings yet.
+var errCannotStore = errors.New("the destination needs release 0.4 and pulsectl upgrade finalize")
+
+// stored is the state that a topic has at the destination.
+type stored struct {
+	hasChoices  bool // mirror run has stored keepHistory and own
+	keepHistory bool
+	own         []string // the settings that are not copied
+
+	problem, divergence string
+	caughtUp            time.Time // zero if unknown
+
+	sourceID string
+	promoted string // see promotedOffsets
+}
+
+func storedIn(d *pulsemq.TopicDescription) stored {
+	keep := setting(d, keyKeepHistory)
+	return stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
+		own:     strings.FieldsFunc(setting(d, keyOwnSettings).Value, func(c rune) bool { return c == ',' || c == ' ' }),
+		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
+		caughtUp: parseTime(setting(d, keyCaughtUp).Value),
+		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+}
+
+func timeText(t time.Time) string { return t.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano) }
+
+// parseTime returns the zero time if the text is invalid.
+func parseTime(text string) time.Time {
+	t, _ := time.Parse(time.RFC3339Nano, text)
+	return t
+}
+
+// store changes a topic's state. An empty value removes its setting.
+func (m *Mirror) store(ctx context.Context, topic string, values map[string]string) error {
+	if m.cannotStore.Load() {
+		return errCannotStore
+	}
+	change := pulsemq.TopicChange{Set: map[string]string{}}
+	for key, value := range values {
+		if value == "" {
+			change.Unset = append(change.Unset, key)
+		} else {
+			change.Set[key] = value
+		}
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	_, err := m.admin.AlterTopic(ctx, topic, change)
+	if errors.Is(err, pulsemq.ErrInvalidConfig) && strings.Contains(err.Error(), "mirror.") {
+		m.cannotStore.Store(true)
+		m.warn("cannot store the mirror's flags and problems with its topics, so always give the same flags, and watch this log",
+			errCannotStore)
+		return errCannotStore
+	}
+	return err
+}
+
+// storeChoices adds this run's flags to a topic's choices. A flag that is left out changes nothing,
+// because it may have been forgotten.
+func (m *Mirror) storeChoices(ctx context.Context, d *pulsemq.TopicDescription, s *stored) error {
+	values := map[string]string{}
+	if !s.hasChoices || m.options.KeepHistory && !s.keepHistory {
+		s.keepHistory = m.options.KeepHistory
+		values[keyKeepHistory] = strconv.FormatBool(s.keepHistory)
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.options.Config)) {
+		if copied(key) && !slices.Contains(s.own, key) {
+			s.own = append(s.own, key)
+			values[keyOwnSettings] = strings.Join(s.own, ",")
+		}
+	}
+	if s.caughtUp.IsZero() && !slices.ContainsFunc(d.Partitions, mayHaveMessages) {
+		s.caughtUp = time.Now()
+		values[keyCaughtUp] = timeText(s.caughtUp)
+	}
+	if len(values) == 0 {
+		return nil
+	}
+	if err := m.store(ctx, d.Name, values); !errors.Is(err, errCannotStore) {
+		return err
+	}
+	return nil
+}
+
+func mayHaveMessages(p pulsemq.PartitionDescription) bool {
+	return p.Err != nil || p.LogStartOffset < p.LogEndOffset
+}

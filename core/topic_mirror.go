@@ -1,0 +1,45 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// mirrorTextBytesMax limits each text in MirrorState.
+const mirrorTextBytesMax = 4 << 10
+
+// MirrorState is what pulsectl mirror stores in a topic's settings. The broker only raises an alert
+// for Problem and Divergence. See ADR 95.
+type MirrorState struct {
+	Source          string // the ID of the topic that it copies, or ""
+	KeepHistory     bool
+	OwnSettings     string
+	Problem         string
+	Divergence      string
+	CaughtUp        string
+	PromotedOffsets string
+}
+
+// NeedsAttention reports whether the mirror has recorded something for an operator.
+func (s *MirrorState) NeedsAttention() bool { return s.Problem != "" || s.Divergence != "" }
+
+// IsMirrorSetting reports whether a topic setting belongs to mirroring.
+func IsMirrorSetting(name string) bool { return name == "mirror" || strings.HasPrefix(name, "mirror.") }
+
+func mirrorSourceProblem(id string) string {
+	if id != "" && (len(id) != 2*len(TopicID{}) || strings.Trim(id, "0123456789abcdef") != "") {
+		return "must be empty or 32 lowercase hexadecimal digits"
+	}
+	return ""
+}
+
+func mirrorTextDomain(noun string) Domain {
+	return Domain{Kind: KindText, Noun: noun, Check: func(text string) string {
+		if len(text) > mirrorTextBytesMax || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+			return fmt.Sprintf("must be at most %d bytes of text without control characters", mirrorTextBytesMax)
+		}
+		return ""
+	}}
+}
