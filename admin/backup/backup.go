@@ -78,7 +78,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
 		return nil, err
 	}
-	topics, err := j.describe(ctx)
+	topics, leftOut, err := j.cutTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		}
 		replaced := t.Scheduled.file(j.Dir, t.ID)
 		t.Time, t.Groups, t.Scheduled = began, groups[d.ID], scheduled[d.ID]
-		s, err := j.backUpTopic(ctx, t, &d)
+		s, err := j.backUpTopic(ctx, t, &d, leftOut[d.Name])
 		if err == nil {
 			err = m.write(j.Dir)
 		}
@@ -179,8 +179,8 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 	return byTopic, err
 }
 
-func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescription) (Summary,
-	error) {
+func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescription,
+	leftOut []Ranges) (Summary, error) {
 	if t.ID != d.ID.String() {
 		return Summary{}, errors.New("the directory holds a backup of a different topic with this name; use a new directory")
 	}
@@ -195,14 +195,11 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 		return Summary{}, err
 	}
 	before, missed := t.summary().Records, int64(0)
-	describe := func() (pulsemq.TopicDescription, error) { return j.describeTopic(ctx, d.Name) }
 	for i, p := range d.Partitions {
 		if i == len(t.Partitions) {
 			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
 		}
-		if err := awaitTransactions(&p, j.Timeout, describe); err != nil {
-			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
-		}
+		t.Partitions[i].LeftOut, t.Partitions[i].LeftOutRecords = leftOut[i], 0
 		w, err := newWriter(t.file(j.Dir, i), &t.Partitions[i])
 		if err != nil {
 			return Summary{}, err

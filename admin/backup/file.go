@@ -84,7 +84,7 @@ func (w *writer) add(r *pulsemq.Record) error {
 	count, kind := w.builder.Count(), kindOf(record.Headers)
 	if r.Offset != w.base+int64(count) || count == batchRecords ||
 		w.builder.BytesWith(&record) > batchBytes ||
-		kind|w.kind == attributesActive|attributesInert {
+		kind|w.kind == attributesActive|attributesInert || w.LeftOut.contain(r.Offset) != w.LeftOut.contain(w.base) {
 		if err := w.flush(); err != nil {
 			return err
 		}
@@ -108,7 +108,9 @@ func (w *writer) flush() error {
 	batch.SetBaseOffset(w.base)
 	_, err = w.file.WriteAt(batch, w.Bytes)
 	w.Bytes += int64(len(batch))
-	w.Records += int64(batch.Count())
+	if w.Records += int64(batch.Count()); w.LeftOut.contain(w.base) {
+		w.LeftOutRecords += int64(batch.Count())
+	}
 	w.CRC = crc32.Update(w.CRC, crc32.IEEETable, batch)
 	w.BatchBytesMax = max(w.BatchBytesMax, len(batch))
 	w.builder.Reset(proto.CodecZstd)

@@ -59,6 +59,11 @@ type Partition struct {
 	Attributes    bool   `json:"attributes,omitempty"` // some batches have attributes
 
 	DeadLetters []DeadLetters `json:"dead_letters,omitempty"` // in offset order
+
+	// LeftOut has the batches of transactions that may be incomplete. They are in the file and count in
+	// Records, but are restored only after the next run has added the rest.
+	LeftOut        Ranges `json:"left_out,omitempty"`
+	LeftOutRecords int64  `json:"left_out_records,omitempty"`
 }
 
 // DeadLetters is a range of replayed or discarded messages.
@@ -91,7 +96,7 @@ func (t *Topic) summary() Summary {
 	s := Summary{Topic: t.Name, Groups: len(t.Groups), Scheduled: t.Scheduled.File.Records,
 		Schedules: len(t.Scheduled.Schedules)}
 	for _, p := range t.Partitions {
-		s.Records += p.Records
+		s.Records += p.Records - p.LeftOutRecords
 	}
 	return s
 }

@@ -205,6 +205,9 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
 	err := readBatches(t.file(j.Dir, int(number)), &t.Partitions[number],
 		func(b proto.Batch) error {
+			if t.Partitions[number].LeftOut.contain(b.BaseOffset()) {
+				return nil
+			}
 			count := int64(b.Count())
 			for i, g := range t.Groups {
 				positions[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)

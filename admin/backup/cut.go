@@ -1,0 +1,193 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A backup has each transaction completely or not at all. While producers overlap, no set of end offsets
+// achieves that, so a backup reads the offsets of all partitions three times:
+//
+//	stable           floor             end
+//	  |---- included ----|--- depends ---|
+//
+// A transaction with a record below stable had finished before any floor was read. A transaction with a
+// record below a floor has finished before any end is read. The backup therefore has the rest of those
+// transactions, and leaves out the ones that lie only after the floors. The next run adds them.
+
+// cut is where a backup ends in a partition.
+type cut struct {
+	topic              string
+	number             uint32
+	stable, floor, end int64
+	leftOut            Ranges
+}
+
+// Range is the offsets [Base, Next).
+type Range struct {
+	Base int64 `json:"base"`
+	Next int64 `json:"next"`
+}
+
+// Ranges are in offset order.
+type Ranges []Range
+
+func (s Ranges) contain(offset int64) bool {
+	i := sort.Search(len(s), func(i int) bool { return s[i].Next > offset })
+	return i < len(s) && s[i].Base <= offset
+}
+
+// cutTopics describes the job's topics. Each partition's HighWatermark is where its copy ends. The second
+// result has the offsets to leave out, by topic and partition.
+func (j *Job) cutTopics(ctx context.Context) ([]pulsemq.TopicDescription, map[string][]Ranges, error) {
+	first, err := j.describe(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	floors, err := j.describeDecided(ctx, first)
+	if err != nil {
+		return nil, nil, err
+	}
+	ends, err := j.describeDecided(ctx, floors)
+	if err != nil {
+		return nil, nil, err
+	}
+	var cuts []cut
+	for i, d := range ends {
+		for n, p := range d.Partitions {
+			if p.Err == nil {
+				cuts = append(cuts, cut{topic: d.Name, number: p.Number, end: p.HighWatermark,
+					stable: max(p.LogStartOffset, highWatermark(&first[i], n)),
+					floor:  max(p.LogStartOffset, highWatermark(&floors[i], n))})
+			}
+		}
+	}
+	if err := leaveOutLater(cuts, func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }); err != nil {
+		return nil, nil, err
+	}
+	leftOut := map[string][]Ranges{}
+	for _, d := range ends {
+		leftOut[d.Name] = make([]Ranges, len(d.Partitions))
+	}
+	for _, c := range cuts {
+		leftOut[c.topic][c.number] = c.leftOut
+	}
+	return ends, leftOut, nil
+}
+
+// highWatermark returns 0 for a partition that didn't exist yet.
+func highWatermark(d *pulsemq.TopicDescription, number int) int64 {
+	if number >= len(d.Partitions) {
+		return 0
+	}
+	return d.Partitions[number].HighWatermark
+}
+
+// describeDecided describes topics again, and then waits for the transactions that were open. A partition
+// keeps the error that it had before.
+func (j *Job) describeDecided(ctx context.Context, before []pulsemq.TopicDescription) (topics []pulsemq.TopicDescription, _ error) {
+	for _, old := range before {
+		d, err := j.describeTopic(ctx, old.Name)
+		if err != nil {
+			return nil, err
+		}
+		if d.ID != old.ID {
+			return nil, fmt.Errorf("topic %s was recreated during the backup", d.Name)
+		}
+		for i, p := range old.Partitions[:min(len(old.Partitions), len(d.Partitions))] {
+			if p.Err != nil {
+				d.Partitions[i] = p
+			}
+		}
+		topics = append(topics, d)
+	}
+	for _, d := range topics {
+		describe := func() (pulsemq.TopicDescription, error) { return j.describeTopic(ctx, d.Name) }
+		for i := range d.Partitions {
+			if err := awaitTransactions(&d.Partitions[i], j.Timeout, describe); err != nil {
+				return nil, fmt.Errorf("topic %s: partition %d: %w", d.Name, i, err)
+			}
+		}
+	}
+	return topics, nil
+}
+
+// readBatches returns some of a partition's batches from an offset on, or none if the rest is unreadable.
+func (j *Job) readBatches(ctx context.Context, c *cut, offset int64) ([]byte, error) {
+	batches, err := within(ctx, j, func(ctx context.Context) ([]byte, error) {
+		return j.Client.Admin().ReadBatches(ctx, c.topic, c.number, offset)
+	})
+	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) || errors.Is(err, pulsemq.ErrCorruptRecord) {
+		return nil, nil // the copy reports those offsets
+	}
+	return batches, err
+}
+
+// leaveOutLater sets the cuts' leftOut. A transaction is known by its producer's ID and epoch.
+func leaveOutLater(cuts []cut, read func(c *cut, offset int64) ([]byte, error)) error {
+	type laterBatch struct {
+		cut *cut
+		Range
+		producer int64
+		epoch    int16
+	}
+	var later []laterBatch
+	for i := range cuts {
+		c := &cuts[i]
+		if err := c.eachTransactional(c.floor, c.end, read, func(b proto.Batch) {
+			later = append(later, laterBatch{c, Range{b.BaseOffset(), b.NextOffset()}, b.ProducerID(), b.ProducerEpoch()})
+		}); err != nil {
+			return err
+		}
+	}
+	included := map[int64]int16{} // the highest epoch of each producer
+	for i := 0; i < len(cuts) && later != nil; i++ {
+		c := &cuts[i]
+		if err := c.eachTransactional(c.stable, c.floor, read, func(b proto.Batch) {
+			included[b.ProducerID()] = max(included[b.ProducerID()], b.ProducerEpoch())
+		}); err != nil {
+			return err
+		}
+	}
+	for _, b := range later {
+		switch epoch, known := included[b.producer]; {
+		case known && b.epoch <= epoch:
+		case b.cut.leftOut.contain(b.Base - 1):
+			b.cut.leftOut[len(b.cut.leftOut)-1].Next = b.Next
+		default:
+			b.cut.leftOut = append(b.cut.leftOut, b.Range)
+		}
+	}
+	return nil
+}
+
+// eachTransactional calls visit for the committed batches of transactions in the offsets [from, to).
+func (c *cut) eachTransactional(from, to int64, read func(*cut, int64) ([]byte, error), visit func(proto.Batch)) error {
+	for from < to {
+		batches, err := read(c, from)
+		before := from
+		for err == nil && len(batches) > 0 {
+			var b proto.Batch
+			if b, batches, err = proto.NextBatch(batches); err != nil || b.NextOffset() <= from {
+				continue
+			}
+			if b.BaseOffset() < to && b.Count() > 0 && core.ProducerID(b.ProducerID()).Transactional() {
+				visit(b)
+			}
+			from = b.NextOffset()
+		}
+		if err != nil {
+			return fmt.Errorf("topic %s: partition %d: %w", c.topic, c.number, err)
+		}
+		if from == before {
+			break
+		}
+	}
+	return nil
+}
