@@ -59,7 +59,7 @@ func (m *Metadata) Readable() error {
 }
 
 // featureFinalize raises the feature level, provided that every node supports it.
-func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
+func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Error {
 	for _, n := range m.nodes {
 		if n.Level != 0 && n.Level < level {
 			return proto.CodeInvalidRequest.Errorf(
@@ -70,7 +70,13 @@ func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 	if m.featureLevel < core.LevelSafeguards && level >= core.LevelSafeguards {
 		m.pinRetention()
 	}
-	m.featureLevel = max(m.featureLevel, level)
+	before := m.featureLevel
+	if m.featureLevel = max(before, level); before < core.LevelJobs {
+		m.byName.all(func(_ string, topic *core.Topic) bool {
+			m.tierDeadLetterTopic(topic, change)
+			return true
+		})
+	}
 	m.adjustCoordinatorTopics()
 	return nil
 }

@@ -79,6 +79,8 @@ type Change struct {
 	ScheduleTopic *core.Topic
 	// Configured means that the topic's effective configuration may have changed.
 	Configured bool
+	// Tiered lists the dead-letter topics that the command has tiered along with their sources.
+	Tiered []*core.Topic
 	// Defaults means that the configuration of every topic may have changed.
 	Defaults bool
 	// Partitions lists the partitions whose leader, voters or plan changed.
@@ -202,7 +204,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *NodeRegister:
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:
-		err = m.featureFinalize(c.Level)
+		err = m.featureFinalize(c.Level, change)
 	case *NodeStart:
 		err = m.nodeStart(c)
 	case *NodeDrain:
@@ -261,6 +263,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	if topic.Replicas > core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
 		m.adjustCoordinatorTopics()
 	}
+	m.tierDeadLetterTopic(topic, change)
 	change.Topic = topic
 	return nil
 }
@@ -330,6 +333,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 		m.partitionsAdd(&topic, count-len(before.Partitions), c.Leader, c.Placement)
 	}
 	m.topicPut(&topic, before.Config.Queue.DeadLetterTopic)
+	m.tierDeadLetterTopic(&topic, change)
 	change.Topic, change.PartitionsBefore = &topic, len(before.Partitions)
 	change.Configured = topic.Config != before.Config
 	return nil

@@ -228,3 +228,37 @@ func FuzzParseRemoteSnapshot(f *testing.F) {
 		}
 	})
 }
+
+func TestDeadLetterTopicsAreTieredWithTheirSources(t *testing.T) {
+	m := newTieringMetadata(t, Options{Defaults: builtInDefaults()})
+	for i, name := range []string{"old", "old.dead", "old.dead.dead", "new", "new.dead", "other", "other.dead"} {
+		create(t, m, name, topicID(byte(i+1)), 1)
+	}
+	set := func(name string, settings ...proto.TopicConfig) {
+		t.Helper()
+		if err := alter(m, name, nil, settings...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := func(name string, enabled bool) {
+		t.Helper()
+		if got := m.View().TopicByName(name).Config.Remote.Enabled; got != enabled {
+			t.Errorf("topic %s is tiered: %t, want %t", name, got, enabled)
+		}
+	}
+	set("old.dead", deadLetter("old.dead.dead"))
+	set("old", tiered, deadLetter("old.dead"))
+	want("old.dead", false) // earlier releases apply the same commands
+	applyAll(t, m, &FeatureFinalize{core.LevelJobs})
+	want("old.dead", true)
+	want("old.dead.dead", true)
+
+	set("new", deadLetter("new.dead"))
+	want("new.dead", false)
+	set("new", tiered)
+	want("new.dead", true)
+
+	set("other.dead", proto.TopicConfig{Key: keyTiered, Value: "false"})
+	set("other", tiered, deadLetter("other.dead"))
+	want("other.dead", false)
+}

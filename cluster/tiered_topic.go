@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"maps"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -13,6 +15,27 @@ func (m *Metadata) countTopic(topic *core.Topic, sign int) {
 	if topic.Config.Remote.Enabled && !core.TopicReserved(topic.Name) {
 		m.tieredTopics += sign
 	}
+}
+
+// tierDeadLetterTopic tiers a tiered topic's dead-letter topic, unless that has its own setting. A restore
+// would otherwise lose the failed jobs. It looks only at the topics' own settings, because a default
+// applies to both topics anyway, and may be different when a standalone broker replays its log.
+func (m *Metadata) tierDeadLetterTopic(source *core.Topic, change *Change) {
+	_, own := source.Overrides[keyTiered]
+	before, exists := m.byName.get(source.Config.Queue.DeadLetterTopic)
+	if m.featureLevel < core.LevelJobs || !own || !source.Config.Remote.Enabled || !exists {
+		return
+	}
+	if _, own := before.Overrides[keyTiered]; own {
+		return
+	}
+	after := *before
+	after.Overrides = map[string]string{keyTiered: "true"}
+	maps.Copy(after.Overrides, before.Overrides)
+	after.Config = m.config(&after)
+	m.topicPut(&after, before.Config.Queue.DeadLetterTopic)
+	change.Tiered = append(change.Tiered, &after)
+	m.tierDeadLetterTopic(&after, change)
 }
 
 // tieringProblem checks a planned change of a topic's settings against the rules for tiered topics.
@@ -35,7 +58,7 @@ func cleanupProblem(before, after core.TopicConfig) *core.ConfigError {
 	}
 	return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
 		Problem: "the policy of a tiered topic cannot be changed from " + before.Cleanup.String() +
-			": set remote.storage.enable=false first, or create a new topic"}
+			": create a new topic, or set remote.storage.enable=false first (messages that are already offloaded are never compacted)"}
 }
 
 // cleanupAllowed repeats the check of the cleanup policy when a command is applied, since another

@@ -53,6 +53,9 @@ func (l localLog) apply(c *change) bool {
 		c.fail(err)
 		return false
 	}
+	for _, topic := range c.outcome.Tiered {
+		c.unsent = append(c.unsent, commandRange{mail.MessageConfigurePartition, topic, 0, len(topic.Partitions)})
+	}
 	switch topic, before := c.outcome.Topic, c.outcome.PartitionsBefore; {
 	case topic == nil:
 	case c.outcome.Deleted:

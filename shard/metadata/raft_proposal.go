@@ -192,6 +192,11 @@ func (rn *raftNode) apply(c *change) bool {
 			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
 		}
 	}
+	for _, topic := range c.outcome.Tiered {
+		for i := range topic.Partitions {
+			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
+		}
+	}
 	if Registered(c.state, &rn.shard.Options) {
 		c.unsent = append(c.unsent,
 			commandRange{mail.MessageAssignPartition, nil, 0, len(c.outcome.Partitions)})
