@@ -46,6 +46,7 @@ type localReplica struct {
 	ownScrub *ownScrub        // the last scrub requested of this follower
 
 	corruptTransferAt int64 // monotonic; earliest next leadership transfer because of corruption
+	missingOffer      missingOffer
 
 	receivedTransaction bool // the log has had a transactional batch or a marker, possibly not applied yet
 

@@ -107,6 +107,7 @@ func (s *replicas) Expire() {
 	s.readLevel()
 	s.replicator.Tick(m.Now)
 	s.transferCorrupt()
+	s.offerMissing()
 	if m.Now-s.tickedAt >= stallMin {
 		s.reconfirmLeaders()
 	}

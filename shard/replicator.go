@@ -28,6 +28,7 @@ type replicas struct {
 	tickedAt     int64 // monotonic
 
 	corruptCheckAt int64 // monotonic
+	missingCheckAt int64 // monotonic
 
 	wrote         bool  // a log has advanced since the last MessageWrote
 	reportWriteAt int64 // monotonic, before which no MessageWrote is sent

@@ -202,8 +202,8 @@ var Table = []*Alert{down, {
 }, {
 	Name: "RemoteObjectsMissing", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
 	Summary: "Objects of topic %s are missing from the bucket",
-	Meaning: "objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. A replica that still has the missing messages stops offloading",
-	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket. A follower that logs `offloads nothing` can upload some of the messages again if you make it the leader.",
+	Meaning: "objects in the bucket were deleted or are corrupt, so consumers that reach their offsets get an error. A replica that still has those messages uploads them again",
+	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket.",
 	Next:    "Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify %s`.",
 	when:    positive("pulsemq_topic_remote_missing_objects"),
 	detail:  counted("missing objects: %s"),

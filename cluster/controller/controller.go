@@ -95,10 +95,11 @@ type Controller struct {
 	voting  []core.NodeID // the voters among members
 
 	// Reports from leaders since the last Step.
-	active         []Epoch
-	caughtUp       []Epoch
-	transfersReady []Transfer
-	resigned       map[core.PartitionID]core.LeaderEpoch // until there is a later epoch
+	active          []Epoch
+	caughtUp        []Epoch
+	transfersReady  []Transfer
+	transfersWanted []Transfer
+	resigned        map[core.PartitionID]core.LeaderEpoch // until there is a later epoch
 
 	election      *election
 	maintenanceAt int64 // when the non-urgent tasks last ran
@@ -152,6 +153,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	}
 	c.assignTransferees(now, m, leaderChange)
 	c.promoteLearners(now, m, leaderChange)
+	c.startWantedTransfers(now, m, &o)
 	c.evacuate(now, m, &o)
 	if len(leaderChange.items) == 0 && c.maintenanceDue(now) {
 		c.maintenanceAt = now

@@ -448,3 +448,17 @@ func TestReplacedVoterStartsAsALearner(t *testing.T) {
 		t.Errorf("voters %v", w.voters)
 	}
 }
+
+func TestFollowerWithMissingRecordsGetsTheLeadership(t *testing.T) {
+	w := steady(t, 3)
+	id := w.m.View().TopicByName("orders").Partitions[0].ID
+	a, _ := w.m.LeaderAssignment(id)
+	follower := a.Voters[slices.IndexFunc(a.Voters, func(n core.NodeID) bool { return n != a.Leader })]
+	for _, epoch := range []core.LeaderEpoch{a.Epoch - 1, a.Epoch} {
+		w.c.HandleReports(follower, []Report{{Kind: ReportHasMissing, Partition: id, Epoch: epoch}}, w.now)
+		ordered := slices.Contains(w.c.Step(w.now, w.m).Transfers, Transfer{Epoch{Partition: id, Epoch: epoch}, follower})
+		if ordered != (epoch == a.Epoch) {
+			t.Errorf("in epoch %d, a report from epoch %d causes a transfer: %t", a.Epoch, epoch, ordered)
+		}
+	}
+}

@@ -35,6 +35,19 @@ func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderCha
 	c.transfersReady = nil
 }
 
+// startWantedTransfers orders the leadership transfers that followers have asked for.
+func (c *Controller) startWantedTransfers(now int64, m *cluster.Metadata, o *Actions) {
+	for _, y := range c.transfersWanted {
+		a, exists := m.LeaderAssignment(y.Partition)
+		if exists && a.Active && a.Epoch == y.Epoch.Epoch && y.To != a.Leader && slices.Contains(a.Voters, y.To) &&
+			c.transferring[y.Partition] == 0 && c.fit(y.To, now) && c.canLead(y.To, &a, now) {
+			c.transferring[y.Partition] = now
+			o.Transfers = append(o.Transfers, y)
+		}
+	}
+	c.transfersWanted = nil
+}
+
 // promoteLearners promotes planned replicas to voters once they have caught up.
 func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChange *leaderAssignments) {
 	for _, f := range c.caughtUp {

@@ -32,6 +32,9 @@ const (
 	ReportAbsent
 	// ReportClockSkewed: this node's clock is far from the others'. It names no partition.
 	ReportClockSkewed
+	// ReportHasMissing: this node follows Epoch, and has records that the bucket lacks. It asks to
+	// lead, because only a leader uploads. It is repeated at long intervals.
+	ReportHasMissing
 )
 
 // Notes from the controller to shards.
@@ -118,6 +121,8 @@ func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64
 			c.markIneligible(from, now)
 		case ReportClockSkewed:
 			c.markClockSkewed(from, now)
+		case ReportHasMissing:
+			c.transfersWanted = append(c.transfersWanted, Transfer{epoch, from})
 		case ReportPosition:
 			c.election.handleResponse(from, n.Partition, &Position{Partition: n.Partition,
 				Promised: n.Epoch, Term: n.Term, Index: n.Index, Suspect: n.Suspect,

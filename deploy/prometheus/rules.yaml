@@ -179,7 +179,7 @@ groups:
           severity: critical
         annotations:
           summary: "Objects of topic {{ $labels.topic }} are missing from the bucket"
-          description: "Objects were deleted from the bucket, so consumers that reach their offsets get STORAGE_ERROR. A replica that still has the missing messages stops offloading. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
+          description: "Objects in the bucket were deleted or are corrupt, so consumers that reach their offsets get an error. A replica that still has those messages uploads them again. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
       - alert: PulseMQRemoteReadsFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_remote_read_failures_total[5m])) > 0
